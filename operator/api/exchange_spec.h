@@ -16,8 +16,11 @@ enum class Transport { kAuto, kGrpc, kNccl };
 enum class Encryption { kMutualTls, kNone };
 
 struct ExchangeSpec {
-  int32_t per_step = 1;     // exchanges an active member owes per own step; 0: none while training
-  int32_t every_steps = 1;  // above 1: one exchange in so many steps
+  // Exchanges that an active member owes per own step; 0: none while training. nullopt: 1 for a
+  // built-in model, and for a script as many as pay.
+  std::optional<int32_t> per_step;
+  std::optional<int32_t>
+      every_steps;                   // one exchange in so many steps; overrides a script's `every`
   std::optional<Encoding> encoding;  // nullopt: members choose it for each link
   Transport transport = Transport::kAuto;
   // For links between pods. The processes of `grapevine run` share one machine and do not encrypt.

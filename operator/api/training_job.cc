@@ -291,8 +291,7 @@ json ToJson(const TrainingJobSpec& spec) {
   json result = {
       {"algorithm", ToString(spec.algorithm)},
       {"exchange",
-       {{"perStep", spec.exchange.per_step},
-        {"transport", ToString(spec.exchange.transport)},
+       {{"transport", ToString(spec.exchange.transport)},
         {"encryption", ToString(spec.exchange.encryption)}}},
       {"graph", {{"policy", ToString(spec.graph.policy)}, {"degree", spec.graph.degree}}},
       {"workers", ToJson(spec.workers)},
@@ -301,11 +300,12 @@ json ToJson(const TrainingJobSpec& spec) {
       {"failurePolicy", {{"maxRestarts", spec.failure_policy.max_restarts}}},
       {"suspend", spec.suspend}};
   if (spec.exchange.encoding) result["exchange"]["encoding"] = ToString(*spec.exchange.encoding);
-  // Left out for workers of earlier releases.
-  if (spec.exchange.every_steps > 1) {
-    result["exchange"]["everySteps"] = spec.exchange.every_steps;
-  }
+  if (spec.exchange.per_step) result["exchange"]["perStep"] = *spec.exchange.per_step;
+  if (spec.exchange.every_steps) result["exchange"]["everySteps"] = *spec.exchange.every_steps;
   if (!spec.scripted) result["training"] = ToJson(spec.training);
+  if (const auto& scaling = spec.script.learning_rate_scaling) {
+    result["script"]["learningRateScaling"] = ToString(*scaling);
+  }
   for (const WorkerGroup& group : spec.worker_groups) {
     result["workerGroups"].push_back(WithTemplateFrom(
         {{"name", group.name}, {"replicas", group.replicas}, {"template", group.pod_template}},

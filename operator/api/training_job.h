@@ -121,12 +121,20 @@ struct FailurePolicy {
   bool operator==(const FailurePolicy&) const = default;
 };
 
+// Overrides of the options that a training script passes to `grapevine.join`.
+struct ScriptSpec {
+  std::optional<LearningRateScaling> learning_rate_scaling;
+
+  bool operator==(const ScriptSpec&) const = default;
+};
+
 struct TrainingJobSpec {
   Algorithm algorithm = Algorithm::kAdPsgd;
   // The resource has no `training`: the template's command is a script that trains its own model,
   // and `training` below is not used.
   bool scripted = false;
   Training training;
+  ScriptSpec script;
   ExchangeSpec exchange;
   GraphSpec graph;
   Workers workers;

@@ -16,6 +16,9 @@ namespace grapevine::api {
 namespace {
 
 using nlohmann::json;
+
+constexpr std::initializer_list<LearningRateScaling> kScalings = {
+    LearningRateScaling::kLinear, LearningRateScaling::kSqrt, LearningRateScaling::kNone};
 using Violations = std::vector<Violation>;
 
 constexpr size_t kMaxJobName = 50;  // so that pod names are valid host names
@@ -191,9 +194,7 @@ void ReadTraining(FieldReader reader, Training& training, Violations* violations
   reader.Integer("batchSize", training.batch_size, 2, 65'536);
   reader.Decimal("learningRate", training.learning_rate,
                  {.min = 0, .max = 1000, .above_min = true});
-  reader.Enum(
-      "learningRateScaling", training.learning_rate_scaling,
-      {LearningRateScaling::kLinear, LearningRateScaling::kSqrt, LearningRateScaling::kNone});
+  reader.Enum("learningRateScaling", training.learning_rate_scaling, kScalings);
   ReadSchedule(reader.Child("learningRateSchedule"), epochs_right, training.epochs,
                training.learning_rate_schedule, violations);
   reader.Decimal("momentum", training.momentum, {.min = 0, .max = 0.9999});
@@ -278,14 +279,19 @@ void ReadExchangeAndGraph(FieldReader& spec, TrainingJobSpec& result) {
   const bool plain =
       result.algorithm == Algorithm::kApSgd || result.algorithm == Algorithm::kAllReduce;
   FieldReader exchange = spec.Child("exchange");
-  if (exchange.Integer("perStep", result.exchange.per_step, 0, 64) &&
-      result.exchange.per_step != 1 && result.algorithm != Algorithm::kAdPsgd) {
-    exchange.Report("perStep", "1 unless the algorithm is ADPSGD");
+  const bool asynchronous = result.algorithm == Algorithm::kAdPsgd;
+  int32_t per_step = 1;
+  if (exchange.Integer("perStep", per_step, 0, 64)) {
+    result.exchange.per_step = per_step;
+    if (per_step != 1 && !asynchronous) {
+      exchange.Report("perStep", "1 unless the algorithm is ADPSGD");
+    }
   }
-  if (exchange.Integer("everySteps", result.exchange.every_steps, 1, 1000) &&
-      result.exchange.every_steps > 1 &&
-      (result.algorithm != Algorithm::kAdPsgd || result.exchange.per_step != 1)) {
-    exchange.Report("everySteps", "1 unless the algorithm is ADPSGD and perStep is 1");
+  if (int32_t every_steps = 1; exchange.Integer("everySteps", every_steps, 1, 1000)) {
+    result.exchange.every_steps = every_steps;
+    if (every_steps > 1 && (!asynchronous || per_step != 1)) {
+      exchange.Report("everySteps", "1 unless the algorithm is ADPSGD and perStep is 1");
+    }
   }
   if (Encoding encoding{}; exchange.Enum("encoding", encoding, kEncodings)) {
     result.exchange.encoding = encoding;
@@ -369,6 +375,17 @@ void ReadAlgorithm(FieldReader& spec, TrainingJobSpec& result) {
   }
 }
 
+void ReadScript(FieldReader& spec, TrainingJobSpec& result) {
+  if (!result.scripted && !spec.Raw("script").is_null()) {
+    return spec.Report("script", "nothing with a built-in model, whose options are in training");
+  }
+  FieldReader script = spec.Child("script");
+  if (LearningRateScaling scaling{}; script.Enum("learningRateScaling", scaling, kScalings)) {
+    result.script.learning_rate_scaling = scaling;
+  }
+  script.Finish();
+}
+
 // `job`: the job's name; nullopt for a worker's spec, which has no pod templates.
 void ReadSpec(FieldReader spec, std::optional<std::string_view> job, TrainingJobSpec& result,
               Violations* violations) {
@@ -381,6 +398,7 @@ void ReadSpec(FieldReader spec, std::optional<std::string_view> job, TrainingJob
                 "a mapping with at least model and dataset; or nothing, if "
                 "spec.workers.template.spec.containers[0].command runs a training script");
   }
+  ReadScript(spec, result);
   ReadExchangeAndGraph(spec, result);
   ReadWorkers(spec.Child("workers"), result.workers, violations);
   spec.List("workerGroups", kMaxGroups, [&](const json& value, const std::string& path) {

@@ -66,8 +66,9 @@ bool AveragesAtOnce(const v1::Register& registration, const JobConfig& config) {
 }
 
 const std::string& SpecFor(const Registrant& registrant, const JobConfig& config) {
-  const bool same = registrant.knows_deltas || config.spec_json_without_deltas.empty();
-  return same ? config.spec_json : config.spec_json_without_deltas;
+  const std::string& older =
+      registrant.knows_deltas ? config.spec_json_for_0_3 : config.spec_json_for_0_2;
+  return registrant.plans_exchanges || older.empty() ? config.spec_json : older;
 }
 
 absl::Status CheckClaims(const v1::Register& registration) {
@@ -185,6 +186,7 @@ void Job::SendAssign(Registrant& registrant, const v1::Register& registration) {
   assign.set_member(registrant.id);
   assign.set_job_uid(config_.uid);
   registrant.knows_deltas = registration.knows_deltas();
+  registrant.plans_exchanges = registration.plans_exchanges();
   registrant.rules.lacks_checkpoints = registration.lacks_checkpoints();
   assign.set_spec_json(SpecFor(registrant, config_));
   assign.set_version(*VersionWith(registration));

@@ -55,6 +55,7 @@ struct Registrant {
   bool built = false;
   bool averages_at_once = false;  // it can take part in the last average of this job
   bool knows_deltas = false;
+  bool plans_exchanges = false;
   bool settled = false;
   bool settled_by_tree = false;
   bool has_heard = false;  // what the job's speaker said last

@@ -35,7 +35,7 @@ uint64_t ApplyChecked(topology::Hub& hub, const topology::JobKey& job,
 std::string SpecForWorkers(const api::TrainingJobSpec& spec) {
   nlohmann::json whole = api::ToJson(spec);
   nlohmann::json seen;
-  for (const char* field : {"algorithm", "training", "exchange", "checkpoint"}) {
+  for (const char* field : {"algorithm", "training", "script", "exchange", "checkpoint"}) {
     if (whole.contains(field)) seen[field] = std::move(whole[field]);
   }
   seen["checkpoint"].erase("everySeconds");  // the hub decides when one is written
@@ -54,12 +54,16 @@ topology::JobConfig ConfigOf(const api::TrainingJob& job) {
                              .averages_at_once = job.spec.algorithm == api::Algorithm::kAllReduce,
                              .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,
                              .guessing_loss = GuessingLoss(job.spec)};
-  const std::optional<api::Encoding>& encoding = job.spec.exchange.encoding;
+  api::TrainingJobSpec older = job.spec;
+  older.script = {};
+  older.exchange.per_step = older.exchange.per_step.value_or(1);
+  if (older.exchange.every_steps == 1) older.exchange.every_steps.reset();
+  config.spec_json_for_0_3 = SpecForWorkers(older);
+  std::optional<api::Encoding>& encoding = older.exchange.encoding;
   if (encoding == api::Encoding::kDelta4 || encoding == api::Encoding::kDelta3) {
-    api::TrainingJobSpec older = job.spec;
-    older.exchange.encoding = api::Encoding::kBFloat16;
-    config.spec_json_without_deltas = SpecForWorkers(older);
+    encoding = api::Encoding::kBFloat16;
   }
+  config.spec_json_for_0_2 = SpecForWorkers(older);
   if (!job.spec.scripted) {
     config.batch_size = job.spec.training.batch_size;
     config.data_epochs = job.spec.training.epochs;

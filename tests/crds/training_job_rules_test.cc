@@ -46,6 +46,7 @@ const Row kRows[] = {
     {R"({"training": {"seed": -1}})", Judge::kBoth, "spec.training.seed", "0"},
     {R"({"training": {"seed": 9007199254740993}})", Judge::kBoth, "spec.training.seed",
      "9007199254740991"},
+    {R"({"script": {"learningRateScaling": "Linear"}})", Judge::kBoth, "spec.script", "built-in"},
     {R"({"exchange": {"perStep": 0}})"},
     {R"({"exchange": {"perStep": 64}})"},
     {R"({"exchange": {"perStep": -1}})", Judge::kBoth, "spec.exchange.perStep", "0"},

@@ -36,6 +36,8 @@ REASONS = {
         "the same order, asked for so that Kubernetes 1.29 takes the rule",
     "trainingjobs spec.exchange.encoding: its default was Float32":
         "stored jobs keep it, and new ones choose it on all links that carry it in time",
+    "trainingjobs spec.exchange.perStep: its default was 1":
+        "stored jobs keep it, built-in models and earlier workers still get it, and scripts learn more without it",
     "communicationgraphs status.members: x-kubernetes-list-type":
         "the operator alone writes them, all at once",
     "communicationgraphs status.members[].since: may now be left out":

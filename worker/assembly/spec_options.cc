@@ -100,7 +100,8 @@ wire::Encoding WireEncoding(api::Encoding encoding) {
 wire::ExchangePolicy ExchangePolicyOf(const api::TrainingJobSpec& spec) {
   const bool star = spec.algorithm == api::Algorithm::kApSgd;
   const wire::Pace pace = PaceOf(spec.algorithm);
-  const double per_step = static_cast<double>(spec.exchange.per_step) / spec.exchange.every_steps;
+  const double per_step = static_cast<double>(spec.exchange.per_step.value_or(1)) /
+                          spec.exchange.every_steps.value_or(1);
   const std::optional<api::Encoding>& encoding = spec.exchange.encoding;
   return {.pace = pace,
           .star = star,

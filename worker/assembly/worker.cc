@@ -212,7 +212,8 @@ void Worker::SetSpec(const std::string& spec_json) {
   }
   const int32_t keep = spec->checkpoint.keep;
   LogInfo("the job's spec has changed: {} in {}, as {}, and {} kept",
-          Counted(spec->exchange.per_step, "exchange"), Counted(spec->exchange.every_steps, "step"),
+          Counted(spec->exchange.per_step.value_or(1), "exchange"),
+          Counted(spec->exchange.every_steps.value_or(1), "step"),
           spec->exchange.encoding ? api::ToString(*spec->exchange.encoding) : "the links allow",
           Counted(keep, "checkpoint"));
   job_->driver->SetPolicy(ExchangePolicyOf(*spec));

@@ -74,12 +74,15 @@ TEST(TrainingJobTest, GivesWorkersTheSameSpec) {
   EXPECT_EQ(*spec, FullJob().spec);
 }
 
-TEST(TrainingJobTest, TellsEarlierWorkersNothingOfStepsWithoutExchange) {
+TEST(TrainingJobTest, WritesOnlyThoseOptionsOfExchangesThatAreSet) {
   TrainingJob job = FullJob();
   EXPECT_FALSE(ToJson(job.spec)["exchange"].contains("everySteps"));
-  job.spec.exchange.per_step = 1;
-  job.spec.exchange.every_steps = 4;
-  EXPECT_EQ(ParseTrainingJob(ToJson(job)).job, job);
+  job.spec.exchange.per_step.reset();
+  EXPECT_FALSE(ToJson(job.spec)["exchange"].contains("perStep"));
+  for (const int32_t every_steps : {1, 4}) {
+    job.spec.exchange.every_steps = every_steps;
+    EXPECT_EQ(ParseTrainingJob(ToJson(job)).job, job);
+  }
 }
 
 TEST(TrainingJobTest, WritesNumbersWithAFractionAsStrings) {

@@ -126,6 +126,19 @@ TEST(ValidationTest, AWorkerIsNotToldTheCommandOfItsScript) {
   EXPECT_TRUE(spec->scripted);
 }
 
+TEST(ValidationTest, OnlyTheJobOfAScriptOverridesItsLearningRateScaling) {
+  const json script = json::parse(R"({"script": {"learningRateScaling": "Linear"}})");
+  const auto spec = TrainingJobSpecFromJson(script);
+  ASSERT_TRUE(spec.ok()) << spec.status();
+  EXPECT_EQ(spec->script.learning_rate_scaling, LearningRateScaling::kLinear);
+  EXPECT_EQ(ToJson(*spec)["script"], script["script"]);
+  EXPECT_EQ(Only(R"({"script": {"learningRateScaling": "Linear"}})").path, "spec.script");
+  const auto wrong =
+      TrainingJobSpecFromJson(json::parse(R"({"script": {"learningRateScaling": "Cubic"}})"));
+  EXPECT_THAT(std::string(wrong.status().message()),
+              testing::HasSubstr("spec.script.learningRateScaling"));
+}
+
 TEST(ValidationTest, TakesFractionsAsStringsAndAsNumbers) {
   json job = Minimal();
   job["spec"]["training"]["learningRate"] = 0.5;

@@ -375,6 +375,8 @@ TEST_F(ReconcilerTest, WorkersAreToldOfWhatConcernsThemAlone) {
   set("/exchange/encoding", "Delta3");  // which this worker has not said that it knows
   ASSERT_THAT(sink_->specs, SizeIs(4));
   EXPECT_THAT(sink_->specs[3], ::testing::HasSubstr(R"("encoding":"BFloat16")"));
+  // Nor does it choose the number of exchanges.
+  EXPECT_THAT(sink_->specs[3], ::testing::HasSubstr(R"("perStep":1)"));
 }
 
 TEST_F(ReconcilerTest, WritesStatusOnceAndSpeaksAfterwards) {

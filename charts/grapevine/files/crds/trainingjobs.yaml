@@ -111,15 +111,18 @@ spec:
                   message: >-
                     must each have templateFrom, or a template whose first container has an image and a command, if the
                     pods run a training script; nothing is taken from spec.workers.template
+                - rule: "!has(self.training) || !has(self.script)"
+                  fieldPath: .script
+                  message: must be left out with a built-in model, whose options are in training
                 - rule: has(self.training) || self.algorithm == 'ADPSGD'
                   fieldPath: .algorithm
                   message: must be ADPSGD if the pods run a training script; the others are for built-in models
-                - rule: self.algorithm == 'ADPSGD' || self.exchange.perStep == 1
+                - rule: self.algorithm == 'ADPSGD' || !has(self.exchange.perStep) || self.exchange.perStep == 1
                   fieldPath: .exchange.perStep
                   message: must be 1 unless the algorithm is ADPSGD
                 - rule: >-
                     !has(self.exchange.everySteps) || self.exchange.everySteps == 1 ||
-                    (self.algorithm == 'ADPSGD' && self.exchange.perStep == 1)
+                    (self.algorithm == 'ADPSGD' && (!has(self.exchange.perStep) || self.exchange.perStep == 1))
                   fieldPath: .exchange.everySteps
                   message: must be 1 unless the algorithm is ADPSGD and perStep is 1
                 - rule: >-
@@ -382,6 +385,16 @@ spec:
                       maximum: 9007199254740991
                       default: 1
                       description: Seed of all random choices of the training.
+                script:
+                  type: object
+                  description: Overrides options of the training script that the workers run. Not for built-in models.
+                  properties:
+                    learningRateScaling:
+                      type: string
+                      enum: [Linear, Sqrt, None]
+                      description: >-
+                        How the learning rate grows with the number of workers: in proportion, with its square root, or
+                        not at all. It overrides the option `lr_scale` of the script, whose default is the square root.
                 exchange:
                   type: object
                   default: {}
@@ -396,26 +409,26 @@ spec:
                       format: int32
                       minimum: 0
                       maximum: 64
-                      default: 1
                       description: >-
                         Exchanges that an active member makes for each step that it trains. 0 means none before the
-                        end.
+                        end. When left out: 1 for a built-in model. The workers of a script make several if exchanges
+                        are short compared with a step.
                     everySteps:
                       type: integer
                       format: int32
                       minimum: 1
                       maximum: 1000
                       description: >-
-                        Steps that an active member trains for each exchange. When left out: 1, or as many as an
-                        exchange takes.
+                        Steps that an active member trains for each exchange. It overrides the option `every` of a
+                        script. When left out: 1, or as many as an exchange takes.
                     encoding:
                       type: string
                       enum: [Float32, BFloat16, Int8, Delta4, Delta3]
                       description: >-
                         Format in which models are sent. BFloat16 sends half as many bytes as Float32, Int8 a quarter,
                         both less exactly. Delta4 and Delta3 send 4 or 3 bits for each weight, which tell the difference
-                        of two models. When left out: Float32, but with ADPSGD a Delta on links below 500 Mbit/s on
-                        which Float32 takes too long.
+                        of two models. When left out: Float32, but with ADPSGD a Delta on links on which Float32 takes
+                        too long compared with a step.
                     transport:
                       type: string
                       enum: [Auto, GRPC, NCCL]
