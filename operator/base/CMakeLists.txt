@@ -1,5 +1,5 @@
 grapevine_library(operator_base
-  SOURCES http_server.cc last_message.cc log.cc open_files.cc supervisor.cc tcp_address.cc
+  SOURCES http_server.cc last_message.cc log.cc open_files.cc supervisor.cc tcp_address.cc thread_pool.cc
   DEPS absl::core_headers absl::status absl::statusor absl::synchronization fmt::fmt Threads::Threads
   PRIVATE_DEPS absl::strings nlohmann_json::nlohmann_json spdlog::spdlog)
 # A target of its own, so that only programs that serve metrics link prometheus-cpp.

@@ -15,7 +15,7 @@ Prefetch::Prefetch(const PrefetchOptions& options, const Dataset& dataset,
     : options_(options),
       dataset_(dataset),
       source_(std::move(source)),
-      crew_(options.threads),
+      pool_(options.threads),
       ring_(options.depth) {
   for (PreparedBatch& batch : ring_) {
     batch.labels.resize(options_.batch_size);
@@ -103,7 +103,7 @@ void Prefetch::Fill(const Draw& draw, PreparedBatch& batch) {
     }
     return;
   }
-  crew_.Share(batch.samples, [&](int64_t i) {
+  pool_.ParallelFor(batch.samples, [&](int64_t i) {
     const std::span<float> image(batch.images.data() + i * elements, elements);
     batch.labels[i] = dataset_.GetAugmented(options_.seed, draw.data_epoch, indices[i], image);
   });

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "operator/base/mutex.h"
-#include "worker/dataset/crew.h"
+#include "operator/base/thread_pool.h"
 #include "worker/dataset/dataset.h"
 #include "worker/dataset/draw.h"
 #include "worker/dataset/placement.h"
@@ -72,7 +72,7 @@ class Prefetch {
   std::thread thread_;
 
   // Used by the thread only.
-  Crew crew_;
+  ThreadPool pool_;
   uint64_t number_ = 0;
   // The permutations in use: at most two, since a lease can span data epochs.
   struct Order {

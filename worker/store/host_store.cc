@@ -100,6 +100,14 @@ void HostStore::Apply(const Update& update) {
   }
 }
 
+void HostStore::ApplyInParallel(const Update& update) {
+  pool().ParallelFor(chunks(), [&](int64_t c) {
+    Chunk& chunk = *chunks_[c];
+    MutexLock lock(chunk.mutex);
+    update(ChunkOffset(static_cast<uint32_t>(c)), chunk.weights(), chunk.momentum());
+  });
+}
+
 void HostStore::Snapshot(uint32_t chunk, std::span<float> out) const {
   Encode(grid().RangeOf(chunk), wire::Encoding::kFloat32, std::as_writable_bytes(out));
 }

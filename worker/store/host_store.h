@@ -37,6 +37,12 @@ class HostStore final : public ParameterStore {
   using Update =
       std::function<void(size_t offset, std::span<float> weights, std::span<float> momentum)>;
   void Apply(const Update& update);
+  // Like Apply, but for several chunks at once and in any order.
+  void ApplyInParallel(const Update& update);
+
+  // How many threads ApplyInParallel and exchanges may use, the calling one included. The default
+  // is 1. It may change at any time.
+  void SetThreads(int threads) { pool().SetThreads(threads); }
 
   // Time that Read and Apply have waited for locks since the start.
   Duration blocked() const;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <span>
 
+#include "operator/base/thread_pool.h"
 #include "worker/wire/average.h"
 #include "worker/wire/chunk_grid.h"
 
@@ -32,6 +33,9 @@ class ParameterStore {
   virtual bool prefers_whole_chunks() const { return true; }
   // Whether Encode and Mix take ranges of the momentum.
   virtual bool mixes_momentum() const { return false; }
+
+  // For work on several chunks at once. It has one thread unless HostStore::SetThreads gives more.
+  ThreadPool& pool() { return pool_; }
 
   // Copies all weights, chunk by chunk.
   virtual void Read(std::span<float> out) const = 0;
@@ -73,6 +77,7 @@ class ParameterStore {
  private:
   const wire::ChunkGrid grid_;
   std::atomic<uint64_t> mixes_ = 0;
+  ThreadPool pool_;
 };
 
 }  // namespace grapevine::store

@@ -5,7 +5,7 @@
 
 #include "fmt/format.h"
 #include "operator/base/check.h"
-#include "worker/dataset/crew.h"
+#include "operator/base/thread_pool.h"
 #include "worker/dataset/permutation.h"
 
 namespace grapevine::train {
@@ -19,7 +19,7 @@ class Reader {
   Reader(const dataset::Dataset& dataset, Split split, const Pass& pass)
       : dataset_(dataset),
         split_(split),
-        crew_(pass.threads),
+        pool_(pass.threads),
         images_(pass.batch_size * dataset.shape().elements()),
         labels_(pass.batch_size) {}
 
@@ -27,7 +27,7 @@ class Reader {
   template <typename Index>
   nn::Batch Read(int64_t n, Index index) {
     const size_t elements = dataset_.shape().elements();
-    crew_.Share(n, [&](int64_t i) {
+    pool_.ParallelFor(n, [&](int64_t i) {
       labels_[i] = dataset_.Get(split_, index(i), {images_.data() + i * elements, elements});
     });
     return {.images = std::span(images_).first(n * elements),
@@ -37,7 +37,7 @@ class Reader {
  private:
   const dataset::Dataset& dataset_;
   const Split split_;
-  dataset::Crew crew_;
+  ThreadPool pool_;
   std::vector<float> images_;
   std::vector<int32_t> labels_;
 };

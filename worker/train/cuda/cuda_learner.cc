@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "operator/base/check.h"
+#include "operator/base/thread_pool.h"
 #include "worker/backend/cuda/operations.h"
 #include "worker/backend/element.h"
-#include "worker/dataset/crew.h"
 #include "worker/dataset/image_table.h"
 #include "worker/nn/network.h"
 #include "worker/train/cuda/training_kernels.h"
@@ -231,7 +231,7 @@ class CudaLearner final : public Learner {
         store_(store),
         branches_(std::move(branches)),
         group_(std::move(group)),
-        crew_(static_cast<int>(branches_.size())),
+        pool_(static_cast<int>(branches_.size())),
         device_(branches_[0]->shared().device),
         learning_rates_(Branch<T>::kSlots, device_),
         verdicts_(Branch<T>::kSlots, device_),
@@ -315,7 +315,7 @@ class CudaLearner final : public Learner {
  private:
   void FetchInto(int slot, const TrainingBatch& batch) {
     const std::vector<int> shares = SharesOf(batch.n(), branches_.size());
-    crew_.Share(static_cast<int64_t>(branches_.size()), [&](int64_t i) {
+    pool_.ParallelFor(static_cast<int64_t>(branches_.size()), [&](int64_t i) {
       size_t first = 0;
       for (int64_t before = 0; before < i; ++before) first += shares[before];
       if (shares[i] > 0) branches_[i]->Fetch(slot, batch, first, shares[i]);
@@ -347,7 +347,7 @@ class CudaLearner final : public Learner {
   DeviceStore& store_;
   const Branches branches_;
   const std::unique_ptr<CardGroup> group_;  // null for one GPU
-  dataset::Crew crew_;
+  ThreadPool pool_;
   Device& device_;                                                   // of the first GPU
   int next_ = 0;                                                     // the slot of the next step
   int under_way_ = 0;                                                // steps
