@@ -147,7 +147,8 @@ def by_gossip(text, seed, every, bits):
             member.step()
             outer.note_step()
         for number, change in changes.pop(step, []):
-            outers[number].follow(members[number].add(change))
+            for anchor, part in zip(outers[number].anchors, members[number].add(change), strict=False):
+                anchor.add_(part)
         if step % every == 0:
             order = choose.sample(range(len(members)), len(members))
             for one, other in zip(order[::2], order[1::2], strict=False):

@@ -65,6 +65,7 @@ class BoxTest(unittest.TestCase):
         self.assertEqual(weights(box), [2, 2])
         box._flat.copy_(torch.tensor([0.5, -1]))  # the worker's answer: what peers have changed
         torch.nn.init.constant_(model.weight, 3)
+        box.load()
         box.add()
         box.put()
         box.wait()
@@ -77,6 +78,17 @@ class BoxTest(unittest.TestCase):
 
     def test_weights_go_back_and_forth(self):
         self.check_exchange(torch.nn.Linear(2, 1, bias=False))
+
+    def test_changes_to_the_parameters_are_added_to_the_anchors_too(self):
+        model = torch.nn.BatchNorm1d(1)
+        box, anchors = box_of(model), [torch.ones(1), torch.ones(1)]
+        box._flat.copy_(torch.tensor([1, 2, 3, 4]))
+        box.load()
+        box.add(anchors)
+        self.assertEqual(torch.cat(anchors).tolist(), [2, 3])
+        self.assertEqual(model.running_var.tolist(), [5])
+        self.assertGreater(box.stopped_seconds(), 0)
+        self.assertEqual(box.stopped_seconds(), 0)
 
     def test_without_the_fast_functions_too(self):
         with unittest.mock.patch.object(torch, "_foreach_copy_", None), \

@@ -86,9 +86,10 @@ class StepTest(unittest.TestCase):
                 for member, sign in ((one, 1), (other, -1)):
                     changes = [sign * each for each in half]
                     with torch.no_grad():
-                        for weights, change in zip(models[member].parameters(), changes, strict=True):
+                        for weights, anchor, change in zip(models[member].parameters(), outers[member].anchors,
+                                                           changes, strict=True):
                             weights += change
-                    outers[member].follow([*changes, torch.ones(3)])  # a buffer comes last
+                            anchor += change
             plain.step([was + learned for was, learned in zip(before, progress, strict=True)])
             mean = [torch.stack(each).mean(0) for each in zip(*(model.parameters() for model in models), strict=True)]
             self.assert_close(mean, plain.weights)

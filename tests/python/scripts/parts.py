@@ -57,6 +57,7 @@ def check_box(model, staged):
     with torch.no_grad():
         model(torch.ones(2, 7))  # after which FSDP holds whole parameters
     group.meet()
+    box.load()
     box.add()
     box.put()
     group.meet()

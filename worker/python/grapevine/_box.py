@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
+import time
 import warnings
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 import torch
@@ -202,6 +204,7 @@ class Box:
         self._near = parts if self._stage is None else self._stage.parts
         self._order = memoryview(self.memory.map)[4 * elements:].cast("i")
         self._step_samples = step_samples
+        self._stopped = 0.0
 
     def describe(self) -> list[tuple[str, list[int], bool]]:
         return [(place.name, list(shape), place.trained)
@@ -220,23 +223,30 @@ class Box:
             if self._stage is not None:
                 self._stage.wait_until_loaded()
             self._group.meet()
-        if self._written:
-            _copy([self._near[number] for number in self._written], [tensors[number] for number in self._written])
+        with self._stop():
+            if self._written:
+                _copy([self._near[number] for number in self._written], [tensors[number] for number in self._written])
+            if self._stage is not None:
+                self._stage.store()
+
+    def load(self) -> None:
+        """The box has arrived with changes: starts their copy to the GPU. Call it once before `add`, at any time."""
         if self._stage is not None:
-            self._stage.store()
+            self._stage.load()
 
     @torch.no_grad()
     def take(self) -> None:
         """Copies the box's weights into the model."""
-        self._to_device()
+        self.load()
         _copy(self._tensors(), self._near)
 
     @torch.no_grad()
-    def add(self) -> list[torch.Tensor]:
-        """Adds the changes by other members to the model. Returns them, as they lie in the box until its next use."""
-        self._to_device()
-        _add(self._tensors(), self._near)
-        return self._near
+    def add(self, also: Sequence[torch.Tensor] = ()) -> None:
+        """Adds the changes by other members to the model, and to `also`, which match the model's first tensors."""
+        with self._stop():
+            _add(self._tensors(), self._near)
+            if also:
+                _add(list(also), self._near[:len(also)])
 
     def ready(self) -> bool:
         """Whether `put` has finished writing, so that the box can be handed over."""
@@ -246,9 +256,16 @@ class Box:
         if self._stage is not None:
             self._stage.wait()
 
-    def _to_device(self) -> None:
-        if self._stage is not None:
-            self._stage.load()
+    def stopped_seconds(self) -> float:
+        """For how long `put`, `add` and `wait` have stopped training since the last call. Never blocks."""
+        seconds, self._stopped = self._stopped, 0.0
+        return seconds
+
+    @contextlib.contextmanager
+    def _stop(self) -> Iterator[None]:
+        began = time.thread_time()
+        yield
+        self._stopped += time.thread_time() - began
 
     def _tensors(self) -> list[torch.Tensor]:
         _shards.reshard(self._fsdp)

@@ -29,8 +29,8 @@ class OuterStep:
         self._rule = rule
         self._steps = 0  # since the last outer one
         self._places = [place for place in places if place.trained]
-        self._anchor = [tensor.clone() for tensor in self._weights()]
-        self._momentum = [torch.zeros_like(tensor) for tensor in self._anchor]
+        self.anchors = [tensor.clone() for tensor in self._weights()]  # the caller adds what peers change
+        self._momentum = [torch.zeros_like(tensor) for tensor in self.anchors]
 
     @classmethod
     def of(cls, options: Options, places: Iterable[Place]) -> OuterStep | None:
@@ -47,7 +47,7 @@ class OuterStep:
             return False
         self._steps = 0
         lr, kept = self._rule.lr, self._rule.momentum
-        for weights, anchor, momentum in zip(self._weights(), self._anchor, self._momentum, strict=True):
+        for weights, anchor, momentum in zip(self._weights(), self.anchors, self._momentum, strict=True):
             progress = anchor.neg_().add_(weights)  # in the anchor's memory
             momentum.mul_(kept).add_(progress)
             weights.add_(progress, alpha=lr - 1).add_(momentum, alpha=lr * kept)
@@ -55,16 +55,10 @@ class OuterStep:
         return True
 
     @torch.no_grad()
-    def follow(self, changes: list[torch.Tensor]) -> None:
-        """Peers have changed the weights, and then the buffers, by this much."""
-        for anchor, change in zip(self._anchor, changes, strict=False):
-            anchor.add_(change)
-
-    @torch.no_grad()
     def restart(self) -> None:
         """The weights were replaced: there is no progress yet. Momentum stays, but for what is not finite in it."""
         self._steps = 0
-        for weights, anchor, momentum in zip(self._weights(), self._anchor, self._momentum, strict=True):
+        for weights, anchor, momentum in zip(self._weights(), self.anchors, self._momentum, strict=True):
             anchor.copy_(weights)
             momentum.nan_to_num_(0, 0, 0)
 

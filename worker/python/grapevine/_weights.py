@@ -68,7 +68,9 @@ class Weights:
         self._exchange_seconds += seconds
         self._at = _At.HERE if add else _At.ADDED
         self._mixed = False
-        if not add:
+        if add:
+            self.box.load()
+        else:
             self.replace()
 
     def note_mixed(self) -> None:
@@ -147,9 +149,7 @@ class Weights:
     def _add(self) -> None:
         """Adds the other members' changes to the model."""
         began = time.thread_time()
-        changes = self.box.add()
-        if self.outer is not None:
-            self.outer.follow(changes)
+        self.box.add(self.outer.anchors if self.outer is not None else ())
         self._at = _At.ADDED
         self._exchange_seconds += time.thread_time() - began
 
