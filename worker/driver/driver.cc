@@ -103,6 +103,10 @@ class Driver::Thread {
     idle_done_.push_back(std::move(done));
     Happened(IdleBegun{});
   }
+  void HandOver(const HandedOver& hand_over, std::function<void()> done) {
+    hand_over_done_ = std::move(done);
+    Happened(hand_over);
+  }
   void SetStarved(bool on) { Happened(pacer_.SetStarved(Now(), on)); }
   void SetResting(bool on) { Happened(pacer_.SetResting(Now(), on)); }
   StateDriver& state() { return state_; }
@@ -139,6 +143,7 @@ class Driver::Thread {
   Pacer pacer_;
   bool average_moves_ = false;  // it progressed at the last poll
   std::vector<std::function<void()>> idle_done_;
+  std::function<void()> hand_over_done_;
   bool ending_ = false;
   PeerLog peer_log_;
   Time stop_at_ = Time::max();
@@ -162,6 +167,7 @@ void Driver::Thread::Run() {
     const bool averaging = engine_.exchange() || tree_.average().active();
     if (!averaging) TellIdle();
     Publish();
+    if (hand_over_done_ && !engine_.OwesNeighbours()) std::exchange(hand_over_done_, nullptr)();
 
     const Time now = Now();
     if (stop_at_ != Time::max() && (!averaging || stop_at_ <= now)) break;
@@ -326,6 +332,10 @@ void Driver::SetPolicy(const wire::ExchangePolicy& policy) {
 }
 
 void Driver::NoteStep() { thread_->NoteStep(); }
+
+void Driver::HandOver(const HandedOver& hand_over, std::function<void()> done) {
+  thread_->Post([this, hand_over, done = std::move(done)] { thread_->HandOver(hand_over, done); });
+}
 
 void Driver::AwaitTurn() { thread_->pacer().gate().Await(); }
 

@@ -11,6 +11,7 @@
 #include "worker/driver/script_state.h"
 #include "worker/gossip/exchange.h"
 #include "worker/gossip/gossip_counts.h"
+#include "worker/gossip/hand_over.h"
 #include "worker/gossip/patience.h"
 #include "worker/gossip/view.h"
 #include "worker/links/link_maker.h"
@@ -66,6 +67,11 @@ class Driver {
   // Notes a step of the trainer: `per_step` more exchanges are owed, up to max(per_step, 1) in all.
   // Cheap enough to call at every step.
   void NoteStep();
+
+  // Instead of NoteStep, for a script. `done` is called on the gossip thread once the exchanges
+  // that follow are no longer awaited, unless another hand-over has come before or the thread has
+  // ended.
+  void HandOver(const HandedOver& hand_over, std::function<void()> done);
 
   // Waits until the policy's pace allows another step; does not wait after Stop. Only for the
   // trainer thread, and only while no other thread waits for it.

@@ -79,12 +79,18 @@ Effects Engine::Step(Time now, const GossipEvent& event) {
   for (const auto& [peer, at] : leaving_) effects.wake_at = std::min(effects.wake_at, at);
   if (round_) effects.wake_at = std::min(effects.wake_at, round_->wake_at());
   if (awaits_until_) effects.wake_at = std::min(effects.wake_at, *awaits_until_);
+  hand_over_.OnTime(now);
+  if (exchange_) {
+    hand_over_.OnExchanging(now, exchange_->begun_at(),
+                            sampler_.LeastTook(exchange_->terms().peer));
+  }
+  effects.wake_at = std::min(effects.wake_at, hand_over_.wake_at());
   RefreshCounts();
   return effects;
 }
 
 bool Engine::OwesNeighbours() const {
-  const bool awaited = round_ ? round_->awaited() : awaits_until_.has_value();
+  const bool awaited = round_ ? round_->awaited() : awaits_until_ || hand_over_.awaited();
   return awaited && !held_ && !finishing_ && !stopped();
 }
 
@@ -94,10 +100,22 @@ bool Engine::ExchangesFirst() const {
 }
 
 void Engine::AskForOffer(Time now, Effects& effects) {
-  const auto pick =
-      sampler_.Pick(now, false, [this](MemberId peer) { return accepted_.contains(peer); });
+  const auto pick = sampler_.Pick(now, false, [this](MemberId peer) {
+    return accepted_.contains(peer) && (leaves_since_ || !Repeats(peer));
+  });
   const MemberId* const peer = std::get_if<MemberId>(&pick);
   if (peer != nullptr) Send(*peer, Kind::kAccept, {.exchange = accepted_.at(*peer)}, effects);
+}
+
+// A second exchange with the same peer would not spread an update further. It is allowed once all
+// other neighbours are slow or have failed.
+bool Engine::Repeats(MemberId peer) const {
+  return hand_over_.IsPartner(peer) &&
+         std::ranges::any_of(view_.neighbours, [this](const Neighbour& other) {
+           const bool reachable = view_.side == Side::kActive || accepted_.contains(other.member);
+           return reachable && sampler_.IsResponsive(other.member) &&
+                  !hand_over_.IsPartner(other.member);
+         });
 }
 
 bool Engine::AwaitsSteps() const {
@@ -115,6 +133,7 @@ void Engine::On(Time now, const IdentityChanged& event, Effects& effects) {
   if (std::exchange(idle_, false)) counts_.parted = false;
   debt_ = 0;
   awaits_until_.reset();
+  hand_over_ = {};
   accepted_.clear();
   askers_.clear();
   view_ = {};
@@ -158,6 +177,18 @@ void Engine::On(Time now, const StepsMade& event, Effects& effects) {
   debt_ = policy_.per_step == 0
               ? 0
               : std::min(cap, debt_ + static_cast<double>(event.steps) * policy_.per_step);
+}
+
+void Engine::On(Time now, const HandedOver& event, Effects& effects) {
+  sampler_.SetStep(event.step);
+  const bool active = view_.side == Side::kActive;
+  const int useful = HandOverExchanges::MostUseful(view_.neighbours.size());
+  if (event.exchanges) {
+    hand_over_.Begin(now, event, std::min(*event.exchanges, useful));
+  } else {
+    hand_over_.Begin(now, event, active && useful > 0 ? static_cast<int>(policy_.per_step) : 0);
+  }
+  if (!active && !exchange_ && hand_over_.wanted()) AskForOffer(now, effects);
 }
 
 void Engine::On(Time, const Starved& event, Effects&) { starved_ = event.on; }
@@ -373,7 +404,8 @@ void Engine::Close(Time now, Cause cause, Effects& effects) {
     const View view = *std::exchange(next_view_, std::nullopt);
     ApplyView(now, view, effects);
   }
-  if (leaves_since_ && !counts_.parted && view_.side == Side::kPassive) AskForOffer(now, effects);
+  const bool wants = (leaves_since_ && !counts_.parted) || (hand_over_.wanted() && !stopped());
+  if (wants && view_.side == Side::kPassive) AskForOffer(now, effects);
 }
 
 void Engine::CountOutcome(Time now, const Exchange& exchange) {
@@ -433,6 +465,7 @@ void Engine::NotePeer(Time now, Cause cause, const Exchange& exchange) {
       sampler_.OnCompleted(peer, now - exchange.begun_at());
       if (leaves_since_ && exchange.begun_at() >= *leaves_since_) NoteParting(exchange);
       awaits_until_.reset();
+      hand_over_.OnCompleted(peer, exchange.begun_at());
       askers_.erase(peer);
       if (!exchange.terms().begun_here) accepted_[peer] = exchange.terms().id;
       // A lossy exchange, or one of a part, cannot tell how equal the models are.
@@ -463,8 +496,8 @@ Duration Engine::PatienceWith(MemberId peer) const {
 
 bool Engine::WantsExchange() const {
   if (round_ && !finishing_) return round_->WantsExchange();
-  return starved_ || finishing_ || debt_ >= 1 || fitter_.in_the_middle() || !askers_.empty() ||
-         (leaves_since_ && !counts_.parted);
+  return starved_ || finishing_ || debt_ >= 1 || hand_over_.wanted() || fitter_.in_the_middle() ||
+         !askers_.empty() || (leaves_since_ && !counts_.parted);
 }
 
 bool Engine::MayOffer() const {
@@ -475,7 +508,7 @@ bool Engine::MayOffer() const {
 Time Engine::TryOffer(Time now, Effects& effects) {
   const auto pick = sampler_.Pick(now, finishing_, [this](MemberId peer) {
     if (!askers_.empty()) return askers_.contains(peer);
-    return !round_ || finishing_ || round_->MayOffer(peer);
+    return finishing_ || (round_ ? round_->MayOffer(peer) : !Repeats(peer));
   });
   if (const Time* later = std::get_if<Time>(&pick)) {
     return std::exchange(askers_, {}).empty() ? *later : now;

@@ -11,6 +11,7 @@
 #include "worker/gossip/effects.h"
 #include "worker/gossip/exchange.h"
 #include "worker/gossip/gossip_counts.h"
+#include "worker/gossip/hand_over.h"
 #include "worker/gossip/link_fitter.h"
 #include "worker/gossip/patience.h"
 #include "worker/gossip/peer_sampler.h"
@@ -73,10 +74,11 @@ struct PeerRejected {
 };
 struct Tick {};  // only time has passed
 
-using GossipEvent = std::variant<IdentityChanged, ViewChanged, PolicyChanged, StepsMade, Starved,
-                                 Resting, ExchangesHeld, LeaveBegun, FinishBegun, IdleBegun,
-                                 StopBegun, FrameArrived, AverageMoved, ChunkMixed, ChunkSpoilt,
-                                 ExchangeBarred, PeerReached, PeerLost, PeerRejected, Tick>;
+using GossipEvent =
+    std::variant<IdentityChanged, ViewChanged, PolicyChanged, StepsMade, HandedOver, Starved,
+                 Resting, ExchangesHeld, LeaveBegun, FinishBegun, IdleBegun, StopBegun,
+                 FrameArrived, AverageMoved, ChunkMixed, ChunkSpoilt, ExchangeBarred, PeerReached,
+                 PeerLost, PeerRejected, Tick>;
 
 struct EngineOptions {
   uint64_t seed = 0;
@@ -127,7 +129,7 @@ class Engine {
   // Whether it has been told to begin no more exchanges.
   bool stopped() const { return idle_ || stopping_; }
 
-  // Whether the trainer has to wait for exchanges with neighbours.
+  // Whether the trainer, or a script's hand-over, has to wait for exchanges with neighbours.
   bool OwesNeighbours() const;
 
   // Whether the trainer is to wait after each step until an exchange has ended, because exchanges
@@ -143,6 +145,7 @@ class Engine {
   void On(Time now, const ViewChanged& event, Effects& effects);
   void On(Time now, const PolicyChanged& event, Effects& effects);
   void On(Time now, const StepsMade& event, Effects& effects);
+  void On(Time now, const HandedOver& event, Effects& effects);
   void On(Time now, const Starved& event, Effects& effects);
   void On(Time now, const Resting& event, Effects& effects);
   void On(Time now, const ExchangesHeld& event, Effects& effects);
@@ -179,6 +182,7 @@ class Engine {
   // Asks an active neighbour for an offer.
   void AskForOffer(Time now, Effects& effects);
 
+  bool Repeats(MemberId peer) const;
   Duration PatienceWith(MemberId peer) const;
   bool WantsExchange() const;
   bool MayOffer() const;
@@ -203,6 +207,7 @@ class Engine {
   double debt_ = 0;
   uint64_t offers_ = 0;               // the counter of the last offer
   std::optional<Time> awaits_until_;  // while the trainer waits for an exchange first
+  HandOverExchanges hand_over_;
   std::optional<Time> leaves_since_;
   std::set<uint32_t> parting_chunks_;        // exchanged in parts since then
   std::map<MemberId, ExchangeId> accepted_;  // the last exchange with each active neighbour

@@ -83,6 +83,19 @@ Duration PeerSampler::PatienceWith(MemberId peer) const {
   return found == peers_.end() ? Patience::kLeast : found->second.patience.deadline();
 }
 
+Duration PeerSampler::LeastTook(MemberId peer) const {
+  const auto found = peers_.find(peer);
+  return found == peers_.end() ? Duration() : found->second.least_took;
+}
+
+bool PeerSampler::IsResponsive(MemberId peer) const {
+  const auto found = peers_.find(peer);
+  if (found == peers_.end()) return false;
+  const Peer& known = found->second;
+  return known.refusals == 0 && known.losses == 0 && !known.timed_out &&
+         known.least_took <= step_took_;
+}
+
 bool PeerSampler::HasCompletedLast(MemberId peer) const {
   const auto found = peers_.find(peer);
   return found != peers_.end() && found->second.completed_last;
@@ -98,6 +111,7 @@ void PeerSampler::OnCompleted(MemberId peer, Duration took) {
   known->alone_until = Time::min();
   known->refusals = 0;
   known->losses = 0;
+  known->timed_out = false;
   known->completed_last = true;
 }
 
@@ -127,6 +141,7 @@ void PeerSampler::OnTimeout(MemberId peer, Time now) {
   Peer* known = Find(peer);
   if (known == nullptr) return;
   known->patience.OnTimeout();
+  known->timed_out = true;
   LeaveAlone(*known, now, kTimeoutAlone, kTimeoutAlone / 5);
 }
 

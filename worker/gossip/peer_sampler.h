@@ -43,6 +43,8 @@ class PeerSampler {
 
   // This member has made `steps` > 0 steps since the last call.
   void OnSteps(Time now, uint64_t steps);
+  // Instead, for a script, which measures its steps itself.
+  void SetStep(Duration step) { step_took_ = step; }
 
   // Whether `count` exchanges are so short against a step that the trainer may wait for them.
   bool AreShort(size_t count) const {
@@ -55,6 +57,10 @@ class PeerSampler {
   void OnVainWait() { exchange_took_ += (2 * MostWait() - exchange_took_) / 8; }
 
   Duration PatienceWith(MemberId peer) const;
+  // The least that recent exchanges with it took; zero before the first.
+  Duration LeastTook(MemberId peer) const;
+  // Whether it has not failed since its last exchange, which took no longer than a step.
+  bool IsResponsive(MemberId peer) const;
   // Whether the last exchange with it was completed: the next one will likely be too.
   bool HasCompletedLast(MemberId peer) const;
 
@@ -77,8 +83,9 @@ class PeerSampler {
     // The least that recent exchanges took: a stall is not the link's fault. Zero before the first.
     Duration least_took{};
     Time alone_until = Time::min();
-    int refusals = 0;  // in a row
-    int losses = 0;    // in a row
+    int refusals = 0;        // in a row
+    int losses = 0;          // in a row
+    bool timed_out = false;  // since the last completed exchange
     bool completed_last = false;
     bool settled = false;
   };
