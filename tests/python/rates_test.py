@@ -1,11 +1,10 @@
 """Tests how learning rates grow with the number of members."""
 
-import types
 import unittest
 
 import torch
 
-from grapevine._member import ScaledRates
+from grapevine._rates import ScaledRates, rate_factor
 
 
 class RatesTest(unittest.TestCase):
@@ -13,7 +12,7 @@ class RatesTest(unittest.TestCase):
         self.weight = torch.nn.Parameter(torch.zeros(1, dtype=torch.float64))
         self.weight.grad = -torch.ones_like(self.weight)
         self.optimizer = torch.optim.SGD([self.weight], lr=0.5)
-        self.job = types.SimpleNamespace(members=4)
+        self.workers = 4
 
     def steps(self, count):
         """How many times as far as by itself the optimizer goes in each."""
@@ -25,25 +24,19 @@ class RatesTest(unittest.TestCase):
             self.assertEqual(self.optimizer.param_groups[0]["lr"], 0.5)  # as schedulers and the script see it
         return factors
 
-    def check(self, scale, doubled, full):
-        ScaledRates(self.optimizer, scale, self.job)
-        factors = self.steps(150)
-        self.assertAlmostEqual(factors[0], 1)
-        self.assertAlmostEqual(factors[50], doubled)  # members are followed slowly
-        self.assertAlmostEqual(factors[101], full)
-        self.assertAlmostEqual(factors[-1], full)
-        self.job.members = 1  # and at once when they leave
-        self.assertAlmostEqual(self.steps(1)[0], 1)
-
-    def test_linear(self):
-        self.check("linear", 2, 4)
-
-    def test_sqrt(self):
-        self.check("sqrt", 2**0.5, 2)
+    def test_the_factor_follows_the_workers_from_the_first_step(self):
+        scale = "linear"
+        ScaledRates(self.optimizer, lambda: rate_factor(scale, self.workers))
+        self.assertEqual(self.steps(2), [4, 4])
+        scale = "sqrt"
+        self.assertEqual(self.steps(1), [2])
+        self.workers = 9
+        self.assertEqual(self.steps(1), [3])
+        scale = "none"
+        self.assertEqual(self.steps(1), [1])
 
     def test_a_step_that_fails_leaves_the_rate(self):
-        ScaledRates(self.optimizer, "linear", self.job)
-        self.steps(150)
+        ScaledRates(self.optimizer, lambda: 4)
         with self.assertRaises(ZeroDivisionError):
             self.optimizer.step(lambda: 1 / 0)
         self.assertAlmostEqual(self.steps(1)[0], 4)

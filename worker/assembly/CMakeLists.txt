@@ -3,4 +3,4 @@ grapevine_library(worker_assembly
   DEPS worker_backend worker_checkpoint worker_control worker_dataset worker_gossip worker_driver
        worker_guest worker_links worker_metrics worker_nn worker_store worker_train worker_transport worker_wire operator_api operator_api_proto
        operator_base operator_base_tls_link
-  PRIVATE_DEPS operator_base_tls worker_backend_onednn worker_train_cuda_card worker_transport_grpc fmt::fmt)
+  PRIVATE_DEPS operator_base_tls worker_backend_onednn worker_train_cuda_card worker_transport_grpc absl::strings fmt::fmt)

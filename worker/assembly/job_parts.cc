@@ -117,20 +117,22 @@ uint64_t SeedOf(const std::string& uid) { return Fnv1a(uid); }
 
 void MakeGuest(const JobPartsOptions& options, store::HostStore& store, JobParts& job) {
   auto trainer = std::make_unique<guest::GuestTrainer>(
-      guest::GuestOptions{.seed = SeedOf(job.uid),
-                          .on_step = [driver = job.driver.get()] { driver->NoteStep(); },
-                          .on_last_step = [driver = job.driver.get()] { driver->NoteLastStep(); },
-                          .status =
-                              [&job] {
-                                const gossip::GossipCounts now = job.driver->counts();
-                                const double norm = std::max(now.weights_norm, 1e-30);
-                                return nlohmann::json{{"member", job.member.load()},
-                                                      {"exchanges", now.completed},
-                                                      {"distance", now.peer_distance / norm}};
-                              },
-                          .on_failure = options.on_failure,
-                          .on_news = options.on_news},
+      guest::GuestOptions{
+          .seed = SeedOf(job.uid),
+          .on_hand_over = std::bind_front(&gossip::Driver::HandOver, job.driver.get()),
+          .on_last_step = [driver = job.driver.get()] { driver->NoteLastStep(); },
+          .status =
+              [&job] {
+                const gossip::GossipCounts now = job.driver->counts();
+                const double norm = std::max(now.weights_norm, 1e-30);
+                return nlohmann::json{{"member", job.member.load()},
+                                      {"exchanges", now.completed},
+                                      {"distance", now.peer_distance / norm}};
+              },
+          .on_failure = options.on_failure,
+          .on_news = options.on_news},
       *options.link, job.script, store, *job.leases);
+  trainer->SetOverrides(ScriptOverridesOf(job.spec));
   job.guest = trainer.get();
   job.trainer = std::move(trainer);
 }
@@ -141,6 +143,9 @@ std::vector<dataset::Warning> JobParts::Warnings() const {
   std::vector<dataset::Warning> warnings;
   if (dataset != nullptr) warnings = dataset->Warnings();
   if (!gpu_unused.empty()) warnings.push_back({.reason = "GpuUnused", .message = gpu_unused});
+  if (std::string rare = guest != nullptr ? guest->RareExchangesWarning() : ""; !rare.empty()) {
+    warnings.push_back({.reason = "RareExchanges", .message = std::move(rare)});
+  }
   return warnings;
 }
 
@@ -176,7 +181,10 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
   driver.trainer_waits = TrainerWaits(job);
   driver.on_exchange = [&job, profile = options.profile](const gossip::Exchange& each, Time ended) {
     job.partners.Note(each);
-    if (job.guest != nullptr && each.MixedElements() > 0) job.guest->NoteMixed();
+    if (job.guest != nullptr && each.MixedElements() > 0) {
+      job.guest->NoteExchange(ended - each.begun_at(), static_cast<double>(each.MixedElements()) /
+                                                           static_cast<double>(job.layout.size));
+    }
     if (profile != nullptr) profile->OnExchange(each, ended);
   };
   if (job.script) {

@@ -1,5 +1,6 @@
 #include "worker/assembly/spec_options.h"
 
+#include "absl/strings/ascii.h"
 #include "nlohmann/json.hpp"
 #include "operator/api/validation.h"
 
@@ -97,11 +98,18 @@ wire::Encoding WireEncoding(api::Encoding encoding) {
   return wire::Encoding::kFloat32;
 }
 
+guest::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec) {
+  const std::optional<api::LearningRateScaling>& scaling = spec.script.learning_rate_scaling;
+  return {.exchanges = {.every = spec.exchange.every_steps, .per_step = spec.exchange.per_step},
+          .lr_scale = scaling ? absl::AsciiStrToLower(api::ToString(*scaling)) : ""};
+}
+
 wire::ExchangePolicy ExchangePolicyOf(const api::TrainingJobSpec& spec) {
   const bool star = spec.algorithm == api::Algorithm::kApSgd;
   const wire::Pace pace = PaceOf(spec.algorithm);
-  const double per_step = static_cast<double>(spec.exchange.per_step.value_or(1)) /
-                          spec.exchange.every_steps.value_or(1);
+  // A script counts the steps between exchanges itself.
+  const double every = spec.scripted ? 1 : spec.exchange.every_steps.value_or(1);
+  const double per_step = spec.exchange.per_step.value_or(1) / every;
   const std::optional<api::Encoding>& encoding = spec.exchange.encoding;
   return {.pace = pace,
           .star = star,

@@ -5,6 +5,7 @@
 #include "absl/status/statusor.h"
 #include "operator/api/training_job.h"
 #include "worker/dataset/dataset.h"
+#include "worker/guest/guest_trainer.h"
 #include "worker/train/learner.h"
 #include "worker/train/network_trainer.h"
 #include "worker/wire/exchange_policy.h"
@@ -18,6 +19,7 @@ absl::StatusOr<api::TrainingJobSpec> ParseSpec(const std::string& spec_json);
 dataset::Source SourceOf(const api::Dataset& spec);
 train::LearnerOptions LearnerOptionsOf(const api::Training& training, int64_t samples);
 train::TrainerOptions TrainerOptionsOf(const api::TrainingJobSpec& spec);
+guest::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec);
 wire::Encoding WireEncoding(api::Encoding encoding);
 wire::ExchangePolicy ExchangePolicyOf(const api::TrainingJobSpec& spec);
 

@@ -217,6 +217,7 @@ void Worker::SetSpec(const std::string& spec_json) {
           spec->exchange.encoding ? api::ToString(*spec->exchange.encoding) : "the links allow",
           Counted(keep, "checkpoint"));
   job_->driver->SetPolicy(ExchangePolicyOf(*spec));
+  if (job_->guest != nullptr) job_->guest->SetOverrides(ScriptOverridesOf(*spec));
   errands_.Post([job = job_, keep] { job->checkpoints_kept = keep; });
 }
 

@@ -1,27 +1,19 @@
 #include "worker/guest/guest_trainer.h"
 
-#include <time.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "operator/base/log.h"
-#include "worker/train/host_learner.h"
+#include "worker/guest/merge.h"
 
 namespace grapevine::guest {
 namespace {
 
 using nlohmann::json;
 
+constexpr double kMostThreads = 8;     // more do not get more out of the memory
 constexpr int kMostNotFinite = 20;     // times in a row
 constexpr Duration kStateLasts = 10s;  // reused for joiners: averaging evens out later changes
-
-// Processor time of this thread. Time spent waiting for a core does not count.
-double ThreadSeconds() {
-  timespec now{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-  return static_cast<double>(now.tv_sec) + static_cast<double>(now.tv_nsec) * 1e-9;
-}
 
 std::optional<double> NumberIn(const json& body, const char* name) {
   const auto found = body.find(name);
@@ -44,7 +36,9 @@ GuestTrainer::GuestTrainer(GuestOptions options, ScriptLink& link,
       model_(std::move(model)),
       store_(store),
       leases_(leases),
-      batches_(options_.seed, *model_, leases) {}
+      batches_(options_.seed, *model_, leases) {
+  SetOverrides({});
+}
 
 GuestTrainer::~GuestTrainer() { Stop(); }
 
@@ -89,6 +83,7 @@ void GuestTrainer::Finish() {
     paused_ = false;
     finished_ = true;
     if (at_end_ && box_here_) options_.on_last_step();
+    if (merged_ && !at_end_) HandBack();
     // The script then hands over its steps at its next call, and not only in finish(), which may
     // come much later. One that waits for a batch has handed them over.
     const bool waits = request_ && request_->waits;
@@ -105,7 +100,13 @@ void GuestTrainer::Wake() {
   });
 }
 
-void GuestTrainer::NoteMixed() {
+void GuestTrainer::NoteExchange(Duration took, double share) {
+  const double cpu_seconds = ThreadCpuSeconds();
+  {
+    MutexLock lock(mutex_);
+    planner_.NoteExchange(ToSeconds(took), cpu_seconds - exchange_cpu_seconds_, share);
+  }
+  exchange_cpu_seconds_ = cpu_seconds;
   if (!tells_mixed_.exchange(false)) return;
   // On the link's thread, so that it follows a box that is being handed back.
   link_.Post([this] {
@@ -137,6 +138,29 @@ void GuestTrainer::SetVoice(Voice voice) {
   MutexLock lock(mutex_);
   if (voice.said.empty()) voice.said = std::move(voice_.said);
   voice_ = std::move(voice);
+}
+
+void GuestTrainer::SetOverrides(const ScriptOverrides& overrides) {
+  ExchangeSettings settings = overrides.exchanges;
+  if (!settings.every && model_->every > 0) settings.every = model_->every;
+  MutexLock lock(mutex_);
+  planner_.Set(settings);
+  lr_scale_ = overrides.lr_scale;
+}
+
+std::string GuestTrainer::RareExchangesWarning() const {
+  MutexLock lock(mutex_);
+  return planner_.warning();
+}
+
+// As the script needs it.
+json GuestTrainer::Plan() const {
+  MutexLock lock(mutex_);
+  const ExchangePlan plan = planner_.Plan(books_.members());
+  return {{"every", plan.every},
+          {"fetches", plan.fetches},
+          {"wait", plan.wait},
+          {"lr_scale", lr_scale_}};
 }
 
 std::string GuestTrainer::says() const {
@@ -218,6 +242,7 @@ void GuestTrainer::Restore(std::shared_ptr<MappedFile> state,
   link_.Post([this, state = std::move(state), done = std::move(done)]() mutable {
     restored_ = std::move(done);
     box_here_ = false;
+    merged_.reset();
     begun_ = true;
     link_.Send({{"kind", "load"}}, state);
   });
@@ -255,8 +280,9 @@ void GuestTrainer::AskToFinalize() {
   if (!finalize_ || !at_end_) return;
   if (result_) return std::exchange(finalize_, nullptr)(train::Finalized{.result = result_});
   if (!box_here_) return;
-  FillBox();
+  WriteWeights(store_, model_->weights());
   box_here_ = false;
+  merged_.reset();
   json request{{"kind", "finalize"}};
   AddVoice(request);
   link_.Send(request);
@@ -274,6 +300,9 @@ void GuestTrainer::On(const Message& message) {
     Serve();
   } else if (kind == "post") {
     OnPost(body);
+  } else if (kind == "box") {
+    if (merged_) merged_->awaits_exchanges = false;
+    Serve();
   } else if (kind == "loaded") {
     OnLoaded();
   } else if (kind == "state") {
@@ -287,6 +316,7 @@ void GuestTrainer::On(const Message& message) {
     }
     options_.on_news();
   } else if (kind == "finish") {
+    if (merged_ && !paused_) HandBack();  // the script may have made steps since
     at_end_ = true;
     box_here_ ? EndWork() : link_.Send({{"kind", "post"}});
   } else if (kind == "finalized") {
@@ -298,7 +328,12 @@ void GuestTrainer::On(const Message& message) {
 
 void GuestTrainer::OnPost(const json& body) {
   if (restored_) return;  // sent before the script heard of the checkpoint to load
-  fetches_ = body.value("fetches", json(false)) == true;
+  if (const auto seconds = NumberIn(body, "copy_seconds")) {
+    MutexLock lock(mutex_);
+    planner_.NoteCopy(*seconds);
+  }
+  due_ = body.value("due", json(false)) == true;
+  waits_ = body.value("waits", json(false)) == true;
   listens_ = body.value("listens", json(false)) == true;
   box_here_ = true;
   box_asked_ = false;
@@ -316,7 +351,7 @@ void GuestTrainer::OnLoaded() {
 
 // What the script has done since the last hand back counts too.
 void GuestTrainer::EndWork() {
-  if (!new_weights_) Merge();
+  if (!new_weights_ && !merged_) Merge();
   options_.on_last_step();
   AskToFinalize();
 }
@@ -340,8 +375,11 @@ void GuestTrainer::NoteWork(const json& body) {
     working_since_ = batches_.working() ? std::optional(now) : std::nullopt;
   }
   NoteSamples(work, seconds);
+  unmerged_steps_ += CountIn(body, "steps");
   MutexLock lock(mutex_);
   books_.counts.steps += CountIn(body, "steps");
+  if (const auto step = NumberIn(body, "step_seconds"))
+    planner_.NoteSteps(CountIn(body, "steps"), *step);
   if (const auto loss = NumberIn(body, "loss")) books_.counts.loss = *loss;
   if (const auto rate = NumberIn(body, "learning_rate")) books_.counts.learning_rate = *rate;
 }
@@ -356,7 +394,10 @@ void GuestTrainer::NoteSamples(const ScriptBatches::Work& work, double seconds) 
 // Does everything that is possible now. Called after every change.
 void GuestTrainer::Serve() {
   if (paused_) return;
-  if (box_here_ && !at_end_) HandBack();
+  if (box_here_ && !at_end_) {
+    if (!merged_ && !new_weights_) TakeUpdate();
+    if (new_weights_ || !merged_->awaits_exchanges) HandBack();
+  }
   // The script waits for a batch, so it hands over the box only if asked.
   if (new_weights_ && !box_here_ && request_ && !std::exchange(box_asked_, true)) {
     link_.Send({{"kind", "post"}});
@@ -364,49 +405,74 @@ void GuestTrainer::Serve() {
   if (request_ && !new_weights_) AnswerNext();
 }
 
+void GuestTrainer::TakeUpdate() {
+  cores_.Update(clock_.Now(), ProcessCpuSeconds());
+  store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, kMostThreads)));
+  Merge();
+  if (due_ && merged_->finite && !finished_) AwaitExchanges();
+}
+
+void GuestTrainer::AwaitExchanges() {
+  ExchangePlan plan;
+  {
+    MutexLock lock(mutex_);
+    planner_.NoteIdleCores(cores_.idle());
+    planner_.NoteHandOver(clock_.Now(), books_.members());
+    plan = planner_.Plan(books_.members());
+  }
+  // The script follows the plan that it got last. If it waits by that one only, it must not be kept
+  // for as long as exchanges in the background may take.
+  const bool outdated = waits_ && plan.wait == 0;
+  merged_->awaits_exchanges = true;
+  const gossip::HandedOver hand_over{.exchanges = plan.exchanges,
+                                     .within = FromSeconds(outdated ? 0 : plan.hold),
+                                     .script_waits = waits_,
+                                     .step = FromSeconds(plan.step)};
+  options_.on_hand_over(hand_over, [this, number = ++hand_overs_] {
+    link_.Post([this, number] {
+      if (number != hand_overs_ || !merged_) return;
+      merged_->awaits_exchanges = false;
+      Serve();
+    });
+  });
+}
+
 void GuestTrainer::HandBack() {
-  const double began = ThreadSeconds();
-  tells_mixed_ = listens_;  // before the merge, which may miss what is mixed meanwhile
-  const bool merged = !new_weights_ && Merge();
-  if (!merged) FillBox();
+  const Time began = clock_.Now();
+  const double cpu_before = ThreadCpuSeconds();
+  tells_mixed_ = listens_;  // before the pass, which may miss what is mixed meanwhile
+  const std::optional<Merged> merged = std::exchange(merged_, std::nullopt);
+  const bool adds = !new_weights_ && merged && merged->finite;
+  const uint64_t mixes = store_.mixes();
+  const bool mixed = std::exchange(mixes_, mixes) != mixes;
+  if (adds) {
+    const float lookahead = mixed && due_ && !finished_ ? Lookahead(Members(), merged->steps) : 0;
+    WriteChanges(store_, model_->weights(), lookahead, model_->layout.trained_size);
+    MutexLock lock(mutex_);
+    planner_.NoteMerge(merged->seconds + ToSeconds(clock_.Now() - began),
+                       merged->cpu_seconds + ThreadCpuSeconds() - cpu_before);
+  } else {
+    WriteWeights(store_, model_->weights());
+  }
   new_weights_ = false;
   begun_ = true;
   box_here_ = false;
-  mixes_ = store_.mixes();
   link_.Send({{"kind", "box"},
-              {"add", merged},  // else the script takes the box as its weights
+              {"add", adds},  // else the script takes the box as its weights
               {"members", Members()},
-              {"seconds", ThreadSeconds() - began}},
+              {"plan", Plan()}},
              std::exchange(donated_, nullptr));
 }
 
-// Copies the weights into the box, for the script to take as they are.
-void GuestTrainer::FillBox() {
-  float* const box = model_->weights().data();
-  store_.Apply([box](size_t offset, std::span<float> weights, std::span<float> base) {
-    std::ranges::copy(weights, box + offset);
-    std::ranges::copy(weights, base.begin());
-  });
-}
-
-// Adds the script's update to the store. False if the script's weights are not finite: it then has
-// to take those in the store.
-bool GuestTrainer::Merge() {
-  float* const box = model_->weights().data();
-  bool finite = true;
-  store_.Apply([&](size_t offset, std::span<float> weights, std::span<float> base) {
-    float* __restrict const x = weights.data();
-    float* __restrict const b = base.data();
-    float* __restrict const p = box + offset;
-    const size_t elements = weights.size();
-    finite = finite && train::AllFinite({p, elements});
-    if (!finite) return;
-    for (size_t i = 0; i < elements; ++i) {
-      const float next = x[i] + (p[i] - b[i]);
-      p[i] = next - p[i];
-      x[i] = b[i] = next;
-    }
-  });
+// Adds the script's update to the store.
+void GuestTrainer::Merge() {
+  const Time began = clock_.Now();
+  const double cpu_before = ThreadCpuSeconds();
+  const bool finite = AddUpdate(store_, model_->weights());
+  merged_ = Merged{.finite = finite,
+                   .steps = std::exchange(unmerged_steps_, 0),
+                   .seconds = ToSeconds(clock_.Now() - began),
+                   .cpu_seconds = ThreadCpuSeconds() - cpu_before};
   const uint64_t staleness = store_.mixes() - mixes_;
   {
     MutexLock lock(mutex_);
@@ -415,13 +481,11 @@ bool GuestTrainer::Merge() {
   }
   if (finite) {
     not_finite_ = 0;
-    if (!fetches_) options_.on_step();
   } else if (++not_finite_ == kMostNotFinite) {
     options_.on_failure(absl::InternalError(
         "the model's weights are no longer finite, although the script got valid ones again each "
         "time; a lower learning rate or clipped gradients may help"));
   }
-  return finite;
 }
 
 void GuestTrainer::AnswerNext() {
@@ -433,6 +497,7 @@ void GuestTrainer::AnswerNext() {
   (*answer)["kind"] = "next";
   (*answer)["over"] = finished_;
   (*answer)["members"] = Members();
+  (*answer)["plan"] = Plan();
   (*answer)["data_epochs"] = DataEpochs();
   AddVoice(*answer);
   link_.Send(*answer);

@@ -7,10 +7,14 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "operator/base/clock.h"
 #include "operator/base/mutex.h"
 #include "worker/driver/script_state.h"
+#include "worker/gossip/hand_over.h"
+#include "worker/guest/exchange_planner.h"
+#include "worker/guest/idle_cores.h"
 #include "worker/guest/script_batches.h"
 #include "worker/guest/script_link.h"
 #include "worker/guest/script_model.h"
@@ -21,8 +25,10 @@
 namespace grapevine::guest {
 
 struct GuestOptions {
-  uint64_t seed = 1;                      // the job's, for the order of samples
-  std::function<void()> on_step = [] {};  // the script's work has reached the store
+  uint64_t seed = 1;  // the job's, for the order of samples
+  // The script's update has reached the store: see gossip::Driver::HandOver.
+  std::function<void(const gossip::HandedOver&, std::function<void()> done)> on_hand_over =
+      [](const gossip::HandedOver&, const std::function<void()>& done) { done(); };
   // The script has called finish(), and all of its work is in the store. Each Finish repeats it.
   std::function<void()> on_last_step = [] {};
   // What the script's status() shows about exchanges and its member id.
@@ -30,6 +36,12 @@ struct GuestOptions {
   // The script cannot go on: its weights are not finite any more. Called once.
   std::function<void(absl::Status)> on_failure = [](const absl::Status&) {};
   std::function<void()> on_news = [] {};  // says() has changed
+};
+
+// What the job sets, in place of what its script does.
+struct ScriptOverrides {
+  ExchangeSettings exchanges;
+  std::string lr_scale;  // as the script's option; empty: not set
 };
 
 // Who speaks for the job: see topology::v1::Progress.
@@ -40,17 +52,21 @@ struct Voice {
 };
 
 // Trains through a script, which computes in a process of its own. The box is memory that both
-// share. The process that got it last owns it until it hands it over, and the other does not wait:
+// share. The process that got it last owns it until it hands it over:
 //
-//   script, after its optimiser's step, if it has the box:   p += box; box = p;          hand over
-//   worker, chunk by chunk:          x += box - base; box = x - box; base = x;           hand back
+//   script, after its optimiser's step:   box = p                     hand over
+//   worker:                               x += box - base             exchanges change x
+//   worker, after them:                   base = x; box = base - box  hand back
+//   script, at once or after a step:      p += box
 //
-// p: the script's weights; x: those in the store; base: x at the last hand back, kept where the
-// store has momentum. Every change that the script makes to p is added to x exactly once, and every
-// change that peers make to x reaches p, so the sum over members stays as exchanges leave it.
+// p: the script's weights; x: those in the store; base: x at the last hand back. Every change that
+// the script makes to p is added to x exactly once, and every change that peers make to x reaches
+// p, so the sum over members stays as exchanges leave it. An ExchangePlan says how often this
+// happens, and for how long each side waits. While members exchange, base also has a Lookahead,
+// which the next hand back takes out again.
 //
-// A script that hands over rarely is told when an exchange has changed x. It then hands over at
-// once to fetch the change; that owes no exchange.
+// A script that is set to hand over rarely is told when an exchange has changed x. It then hands
+// over at once to fetch the change; no exchange follows that.
 //
 // Thread-safe: everything happens on the link's thread. Borrows link, store and leases, which must
 // outlive it.
@@ -71,8 +87,9 @@ class GuestTrainer final : public train::Trainer {
   void SetProgress(uint32_t members, double data_epochs) override;
   // See ScriptBatches::SetBatching. REQUIRES: paused.
   void SetBatching(const api::Batching& job);
-  // From any thread.
+  // Both from any thread.
   void SetVoice(Voice voice);
+  void SetOverrides(const ScriptOverrides& overrides);
   // What the script said last as the speaker, for the next report. From any thread.
   std::string says() const;
   // A script evaluates when it wants to: Unimplemented.
@@ -104,8 +121,10 @@ class GuestTrainer final : public train::Trainer {
   // The reverse: the script loads the state, and the store gets its weights from the script.
   void Restore(std::shared_ptr<MappedFile> state, std::function<void(absl::Status)> done);
 
-  // An exchange has changed the store. From any thread.
-  void NoteMixed();
+  // An exchange has changed `share` of the store. On the thread that has made it.
+  void NoteExchange(Duration took, double share);
+  // See ExchangePlanner::warning. From any thread.
+  std::string RareExchangesWarning() const;
 
   // Call it when there may be batches again. From any thread.
   void Wake();
@@ -130,9 +149,11 @@ class GuestTrainer final : public train::Trainer {
   uint32_t Members() const;
   void AddVoice(nlohmann::json& message);
   void Serve();
+  void TakeUpdate();
+  void AwaitExchanges();
   void HandBack();
-  bool Merge();
-  void FillBox();
+  void Merge();
+  nlohmann::json Plan() const;
   void AnswerNext();
   void EndWork();
   void AskToFinalize();
@@ -148,6 +169,7 @@ class GuestTrainer final : public train::Trainer {
   train::LeaseQueue& leases_;
 
   std::shared_ptr<MappedFile> room_;  // used only on the thread that copies a donor's state
+  double exchange_cpu_seconds_ = 0;   // of the gossip thread, at the end of its last exchange
 
   // Used only on the link's thread.
   bool paused_ = true;
@@ -156,10 +178,23 @@ class GuestTrainer final : public train::Trainer {
   bool saves_ = false;      // a checkpoint of its final weights follows
   bool box_here_ = true;    // at first with the weights that the script began with
   bool box_asked_ = false;  // the script was asked for it
-  bool fetches_ = false;    // the script has handed it over only to fetch changes
+  bool due_ = false;        // the script has handed it over as planned
+  bool waits_ = false;      // and waits for it
   bool begun_ = false;      // the script has had the store's weights
   bool listens_ = false;    // the script wants to hear of exchanges
   bool new_weights_ = false;
+  // Set from when the script's update is added to the store until the box is handed back.
+  struct Merged {
+    bool finite = true;
+    bool awaits_exchanges = false;
+    int64_t steps = 0;  // in the update
+    double seconds = 0;
+    double cpu_seconds = 0;
+  };
+  std::optional<Merged> merged_;
+  int64_t unmerged_steps_ = 0;
+  uint64_t hand_overs_ = 0;
+  IdleCores cores_;
   int not_finite_ = 0;  // times in a row
   uint64_t mixes_ = 0;  // of the store, at the last hand back
   ScriptBatches batches_;
@@ -174,6 +209,8 @@ class GuestTrainer final : public train::Trainer {
 
   mutable Mutex mutex_;
   Voice voice_ ABSL_GUARDED_BY(mutex_);
+  ExchangePlanner planner_ ABSL_GUARDED_BY(mutex_);
+  std::string lr_scale_ ABSL_GUARDED_BY(mutex_);
   std::string says_ ABSL_GUARDED_BY(mutex_);
   train::Books books_ ABSL_GUARDED_BY(mutex_);
   std::optional<gossip::SharedBytes> state_ ABSL_GUARDED_BY(mutex_);

@@ -24,14 +24,17 @@ namespace grapevine::guest {
 //   log        worker  memory: the last line of its log, always
 //   assigned   worker  member, job
 //   model      script  memory: see ScriptModel; the box              box, once it is a member
-//   box        worker  add, members, seconds; memory: a state        post, at one of its next steps
-//   post       script  steps, learning_rate, loss; listens: it wants box, at once
-//                      `mixed`; fetches: it answers one
+//   box        worker  add, members, plan; memory: a state           post, at one of its next steps
+//   post       script  steps, step_seconds, learning_rate, loss;     box
+//                      copy_seconds; due: as planned, so exchanges
+//                      follow; waits: for them; listens: it wants
+//                      `mixed`
+//   box        script  it cannot wait for exchanges                  box, if the worker has it
 //   mixed      worker  an exchange has changed the store since `box` post, at one of its next steps
 //   post       worker                                                post, if it has the box
 //   next       script  want, start, wait, skip, done; as post        next: see ScriptBatches
 //   next       worker  drawn, started, over, members, data_epochs;
-//                      speaks, said, inherited_turn: see Voice
+//                      plan; speaks, said, inherited_turn: see Voice
 //   say        script  text: see Voice
 //   state      worker  whole: with the weights                       state; memory
 //   load       worker  memory: such a state                          loaded

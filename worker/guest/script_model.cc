@@ -98,6 +98,7 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
                                             {"data_epochs", 1, &model->data_epochs},
                                             {"dataset", 0, &model->dataset_samples},
                                             {"batches", 0, &model->batches},
+                                            {"every", 0, &model->every},
                                             {"batches_before", 0, &model->batches_before}}) {
     if (absl::Status status = ReadCount(text, field, least, *value); !status.ok()) return status;
   }

@@ -25,6 +25,7 @@ struct ScriptModel {
   int64_t data_epochs = 0;
   int64_t batches = 0;         // of the whole job; 0: all of its data epochs
   int64_t batches_before = 0;  // that were done before the job began
+  int64_t every = 0;           // steps from one exchange to the next; 0: not set
   bool by_data_epoch = false;  // members work on one data epoch at a time
   bool shuffled = false;
   // The memory that both processes share: the weights, by `layout`, then the samples of the steps

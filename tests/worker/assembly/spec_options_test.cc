@@ -99,6 +99,17 @@ TEST(SpecOptions, TheRateCountsExchangesWhereStepsDoNotWaitForThem) {
   EXPECT_EQ(TrainerOptionsOf(spec).schedule.scaling, optimizer::Scaling::kLinear);
 }
 
+TEST(SpecOptions, AScriptCountsTheStepsBetweenExchangesItself) {
+  api::TrainingJobSpec spec{.scripted = true};
+  EXPECT_EQ(ScriptOverridesOf(spec).exchanges.per_step, std::nullopt);
+  EXPECT_EQ(ScriptOverridesOf(spec).lr_scale, "");
+  spec.exchange.every_steps = 16;
+  spec.script.learning_rate_scaling = api::LearningRateScaling::kNone;
+  EXPECT_EQ(ExchangePolicyOf(spec).per_step, 1);
+  EXPECT_EQ(ScriptOverridesOf(spec).exchanges.every, 16);
+  EXPECT_EQ(ScriptOverridesOf(spec).lr_scale, "none");
+}
+
 TEST(SpecOptions, WithApsgdAllExchangeWithOneMember) {
   api::TrainingJobSpec spec;
   spec.algorithm = api::Algorithm::kApSgd;

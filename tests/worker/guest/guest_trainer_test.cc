@@ -34,7 +34,11 @@ class GuestTrainerTest : public testing::Test {
     SetBox({1, 2, 3});
     trainer_ = std::make_unique<GuestTrainer>(
         GuestOptions{.seed = kSeed,
-                     .on_step = [this] { ++steps_; },
+                     .on_hand_over =
+                         [this](const gossip::HandedOver&, std::function<void()> done) {
+                           ++steps_;
+                           holds_ ? exchanged_.push_back(std::move(done)) : done();
+                         },
                      .on_last_step = [this] { last_steps_.push_back(Store()); },
                      .on_failure = [this](const absl::Status& why) { failure_ = why; }},
         *script_.link, model_, store_, leases_);
@@ -63,12 +67,25 @@ class GuestTrainerTest : public testing::Test {
     return script_.Receive();
   }
 
+  // Hands over these weights. The exchanges that follow do not end yet.
+  void HandOverAndHold(const std::vector<float>& weights) {
+    holds_ = true;
+    SetBox(weights);
+    script_.Send({{"kind", "post"}, {"due", true}});
+    EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status");
+  }
+  void EndExchanges(size_t hand_over) {
+    script_.link->Do([&] { exchanged_.at(hand_over)(); });
+  }
+
   ImitatedScript script_;
   std::shared_ptr<const ScriptModel> model_;
   store::HostStore store_{3, 2};
   train::LeaseQueue leases_{{.batches_per_data_epoch = 3}};
   std::atomic<int> steps_ = 0;
-  std::vector<std::vector<float>> last_steps_;  // the store at each; on the link's thread
+  std::atomic<bool> holds_ = false;               // exchanges end only when the test says so
+  std::vector<std::function<void()>> exchanged_;  // for each such hand-over; on the link's thread
+  std::vector<std::vector<float>> last_steps_;    // the store at each; on the link's thread
   absl::Status failure_;
   std::unique_ptr<GuestTrainer> trainer_;
 };
@@ -83,7 +100,7 @@ TEST_F(GuestTrainerTest, CountsTheScriptsWorkAndThePeersOnce) {
   Begin();
   store_.LoadWeights(0, std::vector<float>{2, 2});  // a peer has moved the first weight by 1
   SetBox({1.5, 2, 4});                              // and the script two others
-  const json back = Ask({{"kind", "post"}, {"steps", 3}, {"loss", 0.5}});
+  const json back = Ask({{"kind", "post"}, {"due", true}, {"steps", 3}, {"loss", 0.5}});
   EXPECT_EQ(back["add"], true);
   EXPECT_THAT(Store(), ElementsAre(2.5, 2, 4));
   EXPECT_THAT(Box(), ElementsAre(1, 0, 0));  // what the script has to add
@@ -92,19 +109,89 @@ TEST_F(GuestTrainerTest, CountsTheScriptsWorkAndThePeersOnce) {
   EXPECT_EQ(trainer_->counts().loss, 0.5);
 }
 
+TEST_F(GuestTrainerTest, HandsBackWhatTheExchangesAfterAHandOverHaveChanged) {
+  Begin();
+  HandOverAndHold({3, 2, 3});
+  EXPECT_THAT(Store(), ElementsAre(3, 2, 3));
+  store_.LoadWeights(0, std::vector<float>{2, 2});
+  EndExchanges(0);
+  EXPECT_EQ(script_.Receive()["add"], true);
+  EXPECT_THAT(Box(), ElementsAre(-1, 0, 0));
+  HandOverAndHold({2, 2, 3});
+  EXPECT_THAT(Store(), ElementsAre(2, 2, 3)) << "no change counts twice";
+}
+
+TEST_F(GuestTrainerTest, LooksAheadOnlyAfterAnExchange) {
+  trainer_->SetProgress(4, 0);
+  Begin();
+  SetBox({3, 2, 3});
+  Ask({{"kind", "post"}, {"due", true}, {"steps", 1}});
+  EXPECT_THAT(Box(), ElementsAre(0, 0, 0));
+  store_.CountExchange();
+  SetBox({5, 2, 3});
+  Ask({{"kind", "next"}, {"want", 1}, {"steps", 1}});
+  Ask({{"kind", "post"}, {"due", true}, {"steps", 1}});
+  EXPECT_THAT(Box(), ElementsAre(testing::FloatNear(Lookahead(4, 1), 1e-6f), 0, 0));
+  EXPECT_GT(Box()[0], 0);
+  EXPECT_THAT(Store(), ElementsAre(5, 2, 3));
+}
+
+TEST_F(GuestTrainerTest, HandsBackAtOnceToAScriptThatAsks) {
+  Begin();
+  HandOverAndHold({3, 2, 3});
+  EXPECT_EQ(Ask({{"kind", "box"}})["add"], true);
+  script_.Send({{"kind", "box"}});  // has crossed the answer
+  HandOverAndHold({4, 2, 3});
+  EndExchanges(0);
+  EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status") << "these were of the hand-over before";
+  EndExchanges(1);
+  EXPECT_EQ(script_.Receive()["add"], true);
+}
+
+TEST_F(GuestTrainerTest, LosesNoStepIfTheJobEndsWhileExchangesAreAwaited) {
+  Begin();
+  HandOverAndHold({3, 2, 3});
+  trainer_->Finish();
+  EXPECT_EQ(script_.Receive()["kind"], "box");
+  EXPECT_EQ(script_.Receive()["kind"], "post");
+  SetBox({3, 5, 3});
+  EXPECT_EQ(Ask({{"kind", "post"}, {"due", true}})["kind"], "box");
+  EXPECT_THAT(Store(), ElementsAre(3, 5, 3));
+}
+
+TEST_F(GuestTrainerTest, GivesTheScriptWeightsThatHaveReplacedItsOwnWhileExchangesAreAwaited) {
+  Begin();
+  HandOverAndHold({3, 2, 3});
+  trainer_->Pause();
+  store_.Load(std::vector<float>{7, 8, 9});
+  EndExchanges(0);
+  trainer_->TakeWeights();
+  trainer_->Resume();
+  EXPECT_EQ(script_.Receive()["add"], false);
+  EXPECT_THAT(Box(), ElementsAre(7, 8, 9));
+}
+
+TEST_F(GuestTrainerTest, TellsTheScriptWhatTheJobOverrides) {
+  Begin();
+  trainer_->SetOverrides({.exchanges = {.every = 7}, .lr_scale = "linear"});
+  const json plan = Ask({{"kind", "next"}, {"want", 1}})["plan"];
+  EXPECT_EQ(plan["every"], 7);
+  EXPECT_EQ(plan["lr_scale"], "linear");
+}
+
 TEST_F(GuestTrainerTest, TellsAScriptThatListensOfAnExchangeOnceAndItsFetchOwesNone) {
   Begin();
-  Ask({{"kind", "post"}});
-  trainer_->NoteMixed();
+  Ask({{"kind", "post"}, {"due", true}});
+  trainer_->NoteExchange(1ms, 1);
   EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status") << "it does not listen";
   SetBox({1, 2, 3});
-  Ask({{"kind", "post"}, {"listens", true}});
+  Ask({{"kind", "post"}, {"due", true}, {"listens", true}});
   store_.LoadWeights(0, std::vector<float>{2, 2});
-  trainer_->NoteMixed();
-  trainer_->NoteMixed();
+  trainer_->NoteExchange(1ms, 1);
+  trainer_->NoteExchange(1ms, 1);
   EXPECT_EQ(script_.Receive()["kind"], "mixed");
   SetBox({1, 2, 4});
-  EXPECT_EQ(Ask({{"kind", "post"}, {"fetches", true}})["kind"], "box");
+  EXPECT_EQ(Ask({{"kind", "post"}})["kind"], "box");
   EXPECT_THAT(Box(), ElementsAre(1, 0, 0));
   EXPECT_THAT(Store(), ElementsAre(2, 2, 4));
   EXPECT_EQ(steps_, 2);
@@ -113,7 +200,7 @@ TEST_F(GuestTrainerTest, TellsAScriptThatListensOfAnExchangeOnceAndItsFetchOwesN
 TEST_F(GuestTrainerTest, KeepsSoundWeightsFromAScriptThatHasLostIts) {
   Begin();
   SetBox({1, std::numeric_limits<float>::quiet_NaN(), 3});
-  EXPECT_EQ(Ask({{"kind", "post"}})["add"], false);
+  EXPECT_EQ(Ask({{"kind", "post"}, {"due", true}})["add"], false);
   EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
   EXPECT_THAT(Box(), ElementsAre(1, 2, 3));
   EXPECT_EQ(steps_, 0);

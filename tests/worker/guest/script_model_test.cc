@@ -22,6 +22,7 @@ json Sound() {
       {"data_epochs", 3},
       {"batches", 0},
       {"batches_before", 0},
+      {"every", 0},
       {"shuffle", true}};
 }
 

@@ -68,12 +68,12 @@ class Group(abc.ABC):
         """All ranks soon receive "end". Any rank may call this at any time, even in a signal handler."""
 
     @abc.abstractmethod
-    def _read(self, wait: bool) -> Message | None:
-        """The next message for `receive`."""
+    def _read(self, seconds: float | None) -> Message | None:
+        """The next message for `receive`. Waits for it so long at most; None: without a limit."""
 
     def poll(self) -> None:
         """Receives all messages that have arrived."""
-        while self._take(wait=False) is not None:
+        while self._take(0) is not None:
             pass
 
     def ask(self, message: Message) -> Message:
@@ -84,12 +84,18 @@ class Group(abc.ABC):
     def wait_for(self, kind: str) -> Message:
         """Waits for a message of this kind, and returns it after `receive` has handled it."""
         while True:
-            message = self._take(wait=True)
+            message = self._take(None)
             if message is not None and message["kind"] == kind:
                 return message
 
-    def _take(self, wait: bool) -> Message | None:
-        message = self._read(wait)
+    def wait_briefly_for(self, kind: str, seconds: float) -> None:
+        """Receives messages until one of this kind has come, or the time has passed."""
+        end = time.monotonic() + seconds
+        while (message := self._take(max(0.0, end - time.monotonic()))) is not None and message["kind"] != kind:
+            pass
+
+    def _take(self, seconds: float | None) -> Message | None:
+        message = self._read(seconds)
         if message is None:
             return None
         if message["kind"] != "stopped":
@@ -146,6 +152,8 @@ class _Leader(Group):
         self._arrived: dict[socket.socket, deque[Message]] = {}  # by follower: where it has come, and this one not yet
         self._ends = False
         self._worker = Worker()
+        self._poller = select.poll()
+        self._poller.register(self._worker.fileno(), select.POLLIN)
         if ranks.size == 1:
             return
         self._listener = _new_socket()
@@ -155,9 +163,7 @@ class _Leader(Group):
             raise Error("another process of this worker has rank 0 too: a worker runs one script") from error
         self._listener.listen(ranks.size)
         self._woken, self._wake = os.pipe()
-        self._poller = select.poll()
-        for source in (self._worker.fileno(), self._woken):
-            self._poller.register(source, select.POLLIN)
+        self._poller.register(self._woken, select.POLLIN)
 
     def _followers(self) -> dict[socket.socket, deque[Message]]:
         """Accepts them only when they are needed: a script may let rank 0 make its loader first."""
@@ -223,11 +229,13 @@ class _Leader(Group):
     def ask_to_end(self) -> None:
         os.write(self._wake, b".")
 
-    def _read(self, wait: bool) -> Message | None:
+    def _read(self, seconds: float | None) -> Message | None:
         if self.ranks.size == 1:
-            return self._worker.read(wait)
+            if seconds:
+                self._poller.poll(1000 * seconds)
+            return self._worker.read(wait=seconds is None)
         followers = self._followers()
-        ready = dict(self._poller.poll(None if wait and not self._ends else 0))
+        ready = dict(self._poller.poll(0 if self._ends else seconds and 1000 * seconds))
         for follower in followers:
             if follower.fileno() in ready:
                 self._hear(follower)
@@ -238,7 +246,7 @@ class _Leader(Group):
         self._ends = False
         if message is not None:
             self._tell(message, [message["file"]] if "file" in message else [])
-        elif not wait:
+        elif seconds is not None:
             self._tell({"kind": "nothing"})
         return message
 
@@ -291,6 +299,6 @@ class _Follower(Group):
     def ask_to_end(self) -> None:
         _socket.send(self._leader, {"kind": "end"})
 
-    def _read(self, wait: bool) -> Message | None:
+    def _read(self, seconds: float | None) -> Message | None:
         message = self._hear(agreed=False)
         return None if message["kind"] == "nothing" else message

@@ -28,14 +28,14 @@ from ._options import Options, check, check_finish, check_first_epoch, check_fir
 from ._order import Order
 from ._plan import Draw, Plan
 from ._ranks import ranks
+from ._rates import ScaledRates, rate_factor
 from ._samplers import needs_equal_batches
 from ._socket import Message
-from ._weights import Weights
+from ._weights import ExchangePlan, Weights
 
 # Asks for so many batches at once that they take about this long: an answer takes up to half a millisecond while
 # PyTorch keeps all cores busy.
 _ASK_SECONDS = 0.04
-_STEPS_TO_DOUBLE = 50  # as in worker/optimizer/schedule.h
 _LOSS_SECONDS = 1.0  # between two reports of the loss
 
 
@@ -46,32 +46,6 @@ def normalisations(model: torch.nn.Module) -> list[_BatchNorm]:
 
 def batches_tracked(layer: _BatchNorm) -> int:
     return int(layer.num_batches_tracked) if layer.num_batches_tracked is not None else 0
-
-
-class ScaledRates:
-    """Learning rates that grow with the number of members, during the optimiser's step only."""
-
-    def __init__(self, optimizer: torch.optim.Optimizer, scale: str, member: Member) -> None:
-        self._optimizer, self._scale, self._member = optimizer, scale, member
-        self._followed = 1.0
-        self._rates: list[Any] = []
-        optimizer.register_step_pre_hook(self._raise)
-        optimizer.register_step_post_hook(self._restore)
-
-    def _raise(self, *_: object) -> None:
-        self._restore()  # after a step that has raised an error
-        # The factor follows a growing number of members slowly, doubling in 50 steps, and a smaller one at once.
-        self._followed = min(self._followed, self._member.members)
-        factor = self._followed if self._scale == "linear" else math.sqrt(self._followed)
-        self._followed *= 2 ** (1 / _STEPS_TO_DOUBLE)
-        self._rates = [group["lr"] for group in self._optimizer.param_groups]
-        for group in self._optimizer.param_groups:
-            group["lr"] = group["lr"] * factor
-
-    def _restore(self, *_: object) -> None:
-        for group, rate in zip(self._optimizer.param_groups, self._rates, strict=False):
-            group["lr"] = rate
-        self._rates = []
 
 
 class Member:
@@ -96,6 +70,7 @@ class Member:
         self.id = 0  # 0: not yet
         self.job = ""  # its uid
         self.members = 1
+        self._job_lr_scale = ""  # overrides that of the options
         self._data_epochs = 0.0  # done by all members together
         self._since_told = 0  # batches that this member has made
         self.speaks = False  # for the job: evaluates, saves and logs
@@ -135,8 +110,7 @@ class Member:
         self._trained = {id(each) for model in models for each in model.parameters()}
         register_optimizer_step_post_hook(self._on_any_step)
         for optimizer in optimizers:
-            if options.lr_scale != "none":
-                ScaledRates(optimizer, options.lr_scale, self)
+            ScaledRates(optimizer, lambda: rate_factor(self._job_lr_scale or options.lr_scale, self.members))
             optimizer.register_step_post_hook(self._on_step)
 
     def _on_any_step(self, optimizer: torch.optim.Optimizer, *_: object) -> None:
@@ -187,7 +161,8 @@ class Member:
         model = text({"tensors": box.describe(), "samples": plan.samples, "batch_size": plan.batch_size,
                       "processes": plan.parts, "dataset": plan.dataset, "shuffle": plan.shuffle,
                       "data_epochs": data_epochs, "batches": plan.of_all_parts(plan.total),
-                      "batches_before": plan.of_all_parts(plan.before), "by_data_epoch": plan.by_data_epoch})
+                      "batches_before": plan.of_all_parts(plan.before), "by_data_epoch": plan.by_data_epoch,
+                      "every": self.weights.own_every or 0})
         self.group.send({"kind": "model"}, [model.file, box.memory.file])
         model.close()
         self.group.wait_for("box")
@@ -207,10 +182,10 @@ class Member:
         if kind == "assigned":
             self.id, self.job = message["member"], message["job"]
         elif kind == "box":
-            self.members = message["members"]
+            self._follow_job(message)
             if "file" in message:
                 self._load_file(message["file"])
-            self._the_weights().receive(message["add"], message["seconds"])
+            self._the_weights().receive(message["add"])
         elif kind == "mixed":
             self._the_weights().note_mixed()
         elif kind == "post":
@@ -225,7 +200,7 @@ class Member:
             self.group.send({"kind": "loaded"})
         elif kind == "next":
             self._hear(message)
-            self.members = message["members"]
+            self._follow_job(message)
             self._data_epochs = message["data_epochs"]
             self._since_told = 0
             self.over = message["over"]
@@ -241,6 +216,12 @@ class Member:
             self._end()
         elif kind == "again":
             raise Error("the job goes on from an earlier checkpoint, after this script has left its loop")
+
+    def _follow_job(self, message: Message) -> None:
+        self.members = message["members"]
+        plan = message["plan"]
+        self._job_lr_scale = plan["lr_scale"]
+        self._the_weights().follow(ExchangePlan(plan["every"], plan["fetches"], plan["wait"]))
 
     def _hear(self, message: Message) -> None:
         self.speaks = message["speaks"]
@@ -264,7 +245,8 @@ class Member:
 
     def _news(self) -> Message:
         steps, self._told_steps = self._told_steps, 0
-        news: Message = {"steps": steps, "learning_rate": float(self.optimizers[0].param_groups[0]["lr"])}
+        news: Message = {"steps": steps, "step_seconds": self._the_weights().step_seconds,
+                         "learning_rate": float(self.optimizers[0].param_groups[0]["lr"])}
         now = time.monotonic()
         if self.loss is not None and now - self._loss_told_at >= _LOSS_SECONDS:
             # Waits for a GPU.
@@ -289,7 +271,7 @@ class Member:
         self._since_told += self._delivered
         self._delivered = 0
         with self._whole():
-            self.weights.note_step(self.members)
+            self.weights.note_step()
 
     # --- batches ---
 
@@ -341,6 +323,8 @@ class Member:
 
     def deliver(self) -> bool:
         """Whether the batch that was prepared first is still this member's to train on."""
+        with self._whole():
+            self._the_weights().note_batch()
         while not self._may_start and not self.over:
             self._ask(0, wait=False)
         if self.over:

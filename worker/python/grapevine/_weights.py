@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import enum
-import math
 import time
+from collections import deque
 from collections.abc import Callable
+from typing import NamedTuple
 
 from ._box import Box
 from ._group import Group
@@ -13,14 +14,15 @@ from ._options import Options
 from ._outer import OuterStep
 from ._socket import Message
 
-# The largest share of the steps' time that handing over weights may take, with and without other members.
-_EXCHANGE_SHARE = 0.03
-_ALONE_SHARE = 0.01
-# With fewer steps between exchanges, the next hand-over brings a change about as soon as fetching it would.
-_LEAST_TO_FETCH = 4
-# From so many steps between hand-overs on, every second one is better spent on fetching than on another exchange.
-_LEAST_TO_HALVE = 10
-_MEMORY = 0.9  # the weight of earlier steps in the measured step time
+_TIMED_STEPS = 16
+
+
+class ExchangePlan(NamedTuple):
+    """What the sidecar has planned from the costs that it measures: see worker/guest/exchange_plan.h."""
+
+    every: int = 1
+    fetches: int = 0
+    wait: float = 0.0
 
 
 class _At(enum.Enum):
@@ -33,39 +35,43 @@ class _At(enum.Enum):
 
 
 class Weights:
-    """Hands the box over once in several steps, so that exchanges cost little.
+    """Hands the box over as often as the sidecar has planned, and adds the changes that come back.
 
-    Each of these hand-overs owes an exchange. Where they are rare, another one fetches what an exchange has changed as
-    soon as that has ended: late changes cost accuracy, as late gradients do.
+    Exchanges follow each of these hand-overs. If they are short, the script waits for them, so that its next forward
+    pass has their change: late changes cost accuracy, as late gradients do. If `every` makes them rare, another
+    hand-over fetches what a peer's exchange has changed as soon as that has ended.
     """
 
     def __init__(self, box: Box, options: Options, group: Group, hand_over: Callable[[Message], None]) -> None:
         """`hand_over` tells the worker that it has the box, with these fields of "post"."""
         self.box = box
         self.outer = OuterStep.of(options, box.places)
-        self._every = self.outer.every if self.outer is not None else options.every
+        self.own_every = self.outer.every if self.outer is not None else options.every  # the job may override it
+        self._plan = ExchangePlan()
         self._group = group
         self._hand_over = hand_over
         self._at = _At.WORKER
-        self._steps = 0  # since the last exchange began
+        self._steps = 0  # since the last planned hand-over
         self._stepped_outer = False  # since then
-        self._fetches_left = 0  # until the next one begins
+        self._fetches_left = 0  # until the next one
         self._mixed = False  # the worker has a change to fetch
-        self._fetches = False  # the box is leaving only for that
-        self._step_seconds = 0.0
+        self._due = False  # the box is leaving for a planned hand-over
+        self._step_times: deque[float] = deque(maxlen=_TIMED_STEPS)
         self._stepped_at: float | None = None
-        # Processor time of the last one, in both processes. Time spent waiting for a core would say little about its
-        # cost, and on a busy machine it is many times as long.
-        self._exchange_seconds = 0.0
 
     @property
     def step_seconds(self) -> float:
-        """0 before the second step."""
-        return self._step_seconds
+        """The mean of recent steps but the longest, which may include an evaluation. 0 before the second step."""
+        times = self._step_times
+        return (sum(times) - max(times)) / (len(times) - 1) if len(times) > 1 else sum(times)
 
-    def receive(self, add: bool, seconds: float) -> None:
+    def follow(self, plan: ExchangePlan) -> None:
+        self._plan = plan
+        if self.outer is not None:
+            self.outer.every = plan.every
+
+    def receive(self, add: bool) -> None:
         """The worker has handed over the box. `add`: it has changes to add, not the weights themselves."""
-        self._exchange_seconds += seconds
         self._at = _At.HERE if add else _At.ADDED
         self._mixed = False
         if add:
@@ -89,30 +95,34 @@ class Weights:
         self.box.wait()
         self._at = _At.WORKER
 
-    def note_step(self, members: int) -> None:
+    def note_batch(self) -> None:
+        """The script takes a batch. A GPU may have written the box since the last step."""
+        if self._at is _At.LEAVING and self.box.ready():
+            self._leave()
+
+    def note_step(self) -> None:
         """An optimiser has made a step."""
-        now = time.perf_counter()
         if self._stepped_at is not None:
-            seconds = now - self._stepped_at
-            known = self._step_seconds
-            self._step_seconds = _MEMORY * known + (1 - _MEMORY) * seconds if known else seconds
+            self._step_times.append(time.perf_counter() - self._stepped_at)
         self._steps += 1
         if self._at in (_At.WORKER, _At.LEAVING) or self._fetches_left > 0:
             self._group.poll()
-        if self._at is _At.HERE:
-            self._add()
+        self._add()
         if self.outer is not None and self.outer.note_step():
             self._stepped_outer = True
         if self._at is _At.ADDED:
-            self._post_if_due(members)
-        if self._at is _At.LEAVING and self.box.ready():
-            self._leave()
-        self._stepped_at = time.perf_counter()
+            self._post_if_due()
+        computing = 0.0
+        if self._at is _At.LEAVING and self._due and self._plan.wait > 0:
+            computing = self._wait_for_exchanges()
+        else:
+            self.note_batch()
+        self._stepped_at = time.perf_counter() - computing
 
     def return_box(self) -> None:
         """Hands over the box with the weights as they are, if it is here."""
         if self._at in (_At.HERE, _At.ADDED):
-            self._post()
+            self._post(due=False)
         if self._at is _At.LEAVING:
             self.box.wait()
             self._leave()
@@ -124,44 +134,41 @@ class Weights:
         if self._steps == 0:
             return
         if self._at is _At.WORKER:
-            self._group.wait_for("box")
+            self._group.ask({"kind": "box"})
         self._steps = 0
         self.return_box()
 
-    def _post_if_due(self, members: int) -> None:
-        every, fetches = self._period(members)
-        due, fetches = self._group.agree([self._steps >= every if self.outer is None else self._stepped_outer, fetches])
-        if due:
-            self._steps, self._stepped_outer, self._fetches_left = 0, False, fetches
-            self._post()
+    def _post_if_due(self) -> None:
+        if self._steps >= self._plan.every if self.outer is None else self._stepped_outer:
+            self._steps, self._stepped_outer, self._fetches_left = 0, False, self._plan.fetches
+            self._post(due=True)
         elif self._mixed and self._fetches_left > 0:
             self._fetches_left -= 1
-            self._post(fetches=True)
+            self._post(due=False)
 
-    def _period(self, members: int) -> tuple[int, int]:
-        """Steps from one exchange to the next, and how many hand-overs may fetch changes in between."""
-        share = _EXCHANGE_SHARE if members > 1 else _ALONE_SHARE
-        affordable = max(1, math.ceil(self._exchange_seconds / (share * max(self._step_seconds, 1e-6))))
-        if self._every is not None:  # two neighbours may come in one period, however dear a hand-over is
-            return self._every, max(2, self._every // affordable) if self._every >= _LEAST_TO_FETCH else 0
-        return (2 * affordable, 1) if members > 1 and affordable >= _LEAST_TO_HALVE else (affordable, 0)
+    def _wait_for_exchanges(self) -> float:
+        """Returns for how long it has waited for a GPU to end the step, which counts as time of a step."""
+        began = time.perf_counter()
+        self.box.wait()
+        computing = time.perf_counter() - began
+        self._leave(waits=True)
+        self._group.wait_briefly_for("box", self._plan.wait)
+        self._add()
+        return computing
 
     def _add(self) -> None:
-        """Adds the other members' changes to the model."""
-        began = time.thread_time()
-        self.box.add(self.outer.anchors if self.outer is not None else ())
-        self._at = _At.ADDED
-        self._exchange_seconds += time.thread_time() - began
-
-    def _post(self, fetches: bool = False) -> None:
+        """Adds the other members' changes to the model, if they are here."""
         if self._at is _At.HERE:
-            self._add()
-        began = time.thread_time()
+            self.box.add(self.outer.anchors if self.outer is not None else ())
+            self._at = _At.ADDED
+
+    def _post(self, due: bool) -> None:
+        self._add()
         self.box.put()
         self._at = _At.LEAVING
-        self._fetches = fetches
-        self._exchange_seconds = time.thread_time() - began
+        self._due = due
 
-    def _leave(self) -> None:
+    def _leave(self, waits: bool = False) -> None:
         self._at = _At.WORKER
-        self._hand_over({"fetches": self._fetches, "listens": self._fetches_left > 0})
+        self._hand_over({"due": self._due, "waits": waits, "listens": self._fetches_left > 0,
+                         "copy_seconds": self.box.stopped_seconds()})
