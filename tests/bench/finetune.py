@@ -23,15 +23,21 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).parents[2]
 SAMPLE = 9 / 10 / 3.5  # tokens to train on for each character of that text
+MODEL, BATCH, BLOCK, BATCHES = "distilbert/distilgpt2", 8, 16, 158
+
+
+def text(tokens: int) -> str:
+    """With about so many tokens to train on."""
+    return "\n".join(pydoc_data.topics.topics.values())[:int(tokens / SAMPLE)]
 
 
 def arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("bars", nargs="+", choices=["epoch", "kill", "speed"])
-    parser.add_argument("--model", default="distilbert/distilgpt2")
-    parser.add_argument("--batch", type=int, default=8, help="of each member")
-    parser.add_argument("--block", type=int, default=16, help="tokens in a sample")
-    parser.add_argument("--batches", type=int, default=158, help="in a data epoch, about")
+    parser.add_argument("--model", default=MODEL)
+    parser.add_argument("--batch", type=int, default=BATCH, help="of each member")
+    parser.add_argument("--block", type=int, default=BLOCK, help="tokens in a sample")
+    parser.add_argument("--batches", type=int, default=BATCHES, help="in a data epoch, about")
     parser.add_argument("--kill-every", type=int, default=20, help="seconds")
     parser.add_argument("--seeds", type=int, nargs="+", default=[1])
     return parser.parse_args()
@@ -45,8 +51,7 @@ class Run:
         self.name += f", batches of {batch}, seed {seed}"
         self._folder = tempfile.TemporaryDirectory()
         self.folder = pathlib.Path(self._folder.name)
-        text = "\n".join(pydoc_data.topics.topics.values())
-        (self.folder / "text").write_text(text[:int(options.batches * options.batch * options.block / SAMPLE)])
+        (self.folder / "text").write_text(text(options.batches * options.batch * options.block))
         gossip = [pathlib.Path(os.environ["GRAPEVINE_PROGRAMS"], "grapevine"), "run", "--workers", str(members),
                   *(["--set", "failurePolicy.maxRestarts=1000", "--events", events] if events else []), "--"]
         command = [*(gossip if members else []), sys.executable, *(["-m", "grapevine"] if members else []),

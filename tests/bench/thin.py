@@ -46,6 +46,14 @@ n=${n##*-}
 export GRAPEVINE_LISTEN=10.0.0.$((n + 1)):0 GRAPEVINE_METRICS=10.0.0.$((n + 1)):0
 exec ip netns exec m$n unshare --pid --kill-child "$@"
 """
+IN_NETWORK = ["unshare", "--map-root-user", "--net", "--mount", "sh", "-ec", NETWORK, "sh"]  # before `grapevine run`
+IN_MEMBER = ["sh", "-ec", MEMBER, "sh"]  # before the command of its script
+
+
+def network(members: int, megabits: float, mtu: int = 1500) -> dict[str, str]:
+    """The environment that these two need."""
+    return {"MEMBERS": str(members), "MTU": str(mtu),
+            "TBF": f"rate {megabits}mbit burst 32kb latency 100ms" if megabits else ""}
 
 
 def arguments():
@@ -113,14 +121,12 @@ def train(options):
 
 
 def measure(options, megabits, folder):
-    command = ["unshare", "--map-root-user", "--net", "--mount", "sh", "-ec", NETWORK, "sh",
-               options.build.resolve() / "grapevine", "run", "--workers", str(options.members),
+    command = [*IN_NETWORK, options.build.resolve() / "grapevine", "run", "--workers", str(options.members),
                "--report", "report.json", "--set", "checkpoint.everySeconds=3600", *options.run, "--",
-               "sh", "-ec", MEMBER, "sh", sys.executable, pathlib.Path(__file__).resolve(), *sys.argv[1:]]
-    environment = {"PYTHONPATH": str(ROOT / "worker/python"), **os.environ, "MEMBERS": str(options.members),
-                   "MTU": str(options.mtu),
-                   "GRAPEVINE_WORKER": str(options.build.resolve() / "grapevine-worker"),
-                   "TBF": f"rate {megabits}mbit burst 32kb latency 100ms" if megabits else ""}
+               *IN_MEMBER, sys.executable, pathlib.Path(__file__).resolve(), *sys.argv[1:]]
+    environment = {"PYTHONPATH": str(ROOT / "worker/python"), **os.environ,
+                   **network(options.members, megabits, options.mtu),
+                   "GRAPEVINE_WORKER": str(options.build.resolve() / "grapevine-worker")}
     subprocess.run(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=True)
     report = json.loads((folder / "report.json").read_text())
     return {"megabits": megabits, "parameters": report["metrics"]["parameters"], "loss": report["loss"],

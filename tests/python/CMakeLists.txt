@@ -30,7 +30,7 @@ endfunction()
 # Each *_test.py is a test of its own: with the package from the source, and the programs just built. Those that
 # keep several cores busy are named here. Some run again with earlier frameworks, or the oldest PyTorch
 # (`./dev tools oldest`).
-foreach(name churn ending examples finetune frameworks group learning lightning loops run thin_links trainer wheel)
+foreach(name churn effective_workers ending examples finetune frameworks group learning lightning loops run thin_links trainer wheel)
   set(processors_${name}_test 2)
 endforeach()
 file(GLOB files CONFIGURE_DEPENDS *_test.py)

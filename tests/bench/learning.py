@@ -1,0 +1,231 @@
+#!/usr/bin/env python3
+"""Measures whether more workers reach the same loss sooner, beside PyTorch's DistributedDataParallel (DDP).
+
+usage: ./dev bench learning [PART...] [OPTIONS]    all parts when none is named, which takes over an hour
+
+  gpt       effective workers for a small GPT that trains from scratch (learning_gpt.py), with nothing set
+  time      its wall time to DDP's final loss, beside torchrun: 4 equal workers, and one of them slower
+  links     its effective workers with short encodings, rare exchanges and outer steps, and behind slow links;
+            needs unshare, ip and tc
+  finetune  effective workers for distilgpt2 with LoRA (examples/pytorch/finetune.py); downloads that model
+
+Effective workers are the DDP processes that reach the same loss in as many steps each. Their number is interpolated in
+its logarithm. The GPT's steps sleep, as if a GPU computed them, so that a few cores do not limit eight workers.
+"""
+
+from __future__ import annotations
+
+import argparse
+import dataclasses
+import functools
+import json
+import math
+import os
+import pathlib
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+import torch
+
+import finetune
+import learning_gpt
+import thin
+from learning_gpt import Curve, Training
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROGRAMS = pathlib.Path(os.environ.get("GRAPEVINE_PROGRAMS", ROOT / "build/release")).resolve()
+SLEEP = 0.1
+TIMED_WORKERS = 4
+MORE_STEPS = 1.25  # from one run to the next, until one reaches DDP's loss
+MOST_RUNS = 4
+
+
+class Result(NamedTuple):
+    loss: float
+    seconds: float  # from the first step to the final model
+    curve: Curve
+    report: dict[str, Any]  # of `grapevine run`
+
+
+def effective_workers(loss: float, ddp_loss: Callable[[int], float], workers: int) -> float:
+    """`ddp_loss` is asked for powers of two up to `workers`. Beyond these, the nearest two are extrapolated."""
+    upper = max(2, 2 ** math.ceil(math.log2(workers)))
+    while upper > 2 and loss > ddp_loss(upper // 2):
+        upper //= 2
+    worse, better = ddp_loss(upper // 2), ddp_loss(upper)
+    return float(upper / 2 * 2 ** ((worse - loss) / (worse - better)))
+
+
+def run(command: Sequence[object], folder: pathlib.Path, **environment: str) -> str:
+    """Returns what the command and its workers have printed."""
+    ended = subprocess.run([str(word) for word in command], cwd=folder, text=True, stdin=subprocess.DEVNULL,
+                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                           env={**os.environ, "GRAPEVINE_WORKER": str(PROGRAMS / "grapevine-worker"), **environment})
+    output = ended.stdout + "".join(log.read_text() for log in folder.glob("checkpoints/*/logs/*"))
+    if ended.returncode != 0:
+        sys.exit(f"{command}: exit status {ended.returncode}\n{output}")
+    return output
+
+
+def grapevine_run(workers: int, settings: Sequence[str]) -> list[object]:
+    return [PROGRAMS / "grapevine", "run", "--workers", workers, "--report", "report.json",
+            *(word for setting in settings for word in ("--set", setting)), "--"]
+
+
+def train_gpt(training: Training, launcher: Sequence[object], **environment: str) -> Result:
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        run([*launcher, learning_gpt.__file__, json.dumps(dataclasses.asdict(training))], folder, **environment)
+        result, report = json.loads((folder / "result.json").read_text()), folder / "report.json"
+        curve = [*learning_gpt.read_curve(folder), (result["seconds"], result["loss"])] if training.curve else []
+        return Result(result["loss"], result["seconds"], curve,
+                      json.loads(report.read_text()) if report.exists() else {})
+
+
+def by_gossip(training: Training, *settings: str, megabits: float = 0) -> Result:
+    command = grapevine_run(training.workers, settings)
+    if not megabits:
+        return train_gpt(training, [*command, sys.executable])
+    return train_gpt(training, [*thin.IN_NETWORK, *command, *thin.IN_MEMBER, sys.executable],
+                     **thin.network(training.workers, megabits))
+
+
+def by_torchrun(training: Training) -> Result:
+    return train_gpt(training, [sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc-per-node",
+                                training.workers])
+
+
+@functools.cache
+def gpt_ddp_loss(steps: int, seed: int, workers: int) -> float:
+    return learning_gpt.loss_in_one_process(Training(workers, steps, seed))
+
+
+def gpt_effective_workers(training: Training, loss: float) -> float:
+    return effective_workers(loss, functools.partial(gpt_ddp_loss, training.steps, training.seed), training.workers)
+
+
+def measure_gpt(options: argparse.Namespace) -> None:
+    for workers in options.workers:
+        found = []
+        for seed in options.seeds:
+            training = Training(workers, options.steps, seed, SLEEP)
+            result = by_gossip(training, *options.set)
+            found.append(gpt_effective_workers(training, result.loss))
+            exchanges = 2 * result.report["exchanges"]["completed"] / (workers * options.steps)
+            print(f"GPT, {workers} workers, seed {seed}: loss {result.loss:.4f}, DDP "
+                  f"{gpt_ddp_loss(options.steps, seed, workers):.4f}; {found[-1]:.2f} effective workers; "
+                  f"{exchanges:.1f} exchanges in a worker's step of {result.seconds / options.steps:.3f} s")
+        print(f"GPT, {workers} workers: {statistics.mean(found):.2f} effective workers")
+
+
+def time_to(loss: float, training: Training, settings: Sequence[str]) -> tuple[float, Result]:
+    """The time of a whole training that ends at this loss, and the first one that has reached it.
+
+    The time is interpolated between two trainings, each with the whole schedule of the learning rate.
+    """
+    before = None
+    for _ in range(MOST_RUNS):
+        result = by_gossip(training, *settings)
+        print(f"  Grapevine, {training.workers} x {training.steps} steps: loss {result.loss:.4f} after "
+              f"{result.seconds:.0f} s")
+        if result.loss <= loss:
+            if before is None:
+                return result.seconds, result
+            share = (before.loss - loss) / (before.loss - result.loss)
+            return before.seconds * (result.seconds / before.seconds) ** share, result
+        before, training = result, dataclasses.replace(training, steps=round(training.steps * MORE_STEPS))
+    return math.inf, result
+
+
+def measure_time(options: argparse.Namespace) -> None:
+    curves = {}
+    for slowdown in options.slowdowns:
+        title = f"{TIMED_WORKERS} " + ("equal workers" if slowdown == 1 else f"workers, one {slowdown:g} times as slow")
+        training = Training(TIMED_WORKERS, options.steps, options.seeds[0], SLEEP, slowdown, curve=bool(options.plot))
+        ddp = by_torchrun(training)
+        print(f"GPT, {title}\n  DDP: loss {ddp.loss:.4f} after {ddp.seconds:.0f} s")
+        seconds, gossip = time_to(ddp.loss, training, options.set)
+        print(f"  that loss after {seconds:.0f} s: {seconds / ddp.seconds:.2f} times DDP's time, "
+              f"{ddp.seconds / seconds:.2f} times as soon")
+        curves[title] = ddp.curve, gossip.curve
+    if options.plot:
+        import learning_plot
+
+        learning_plot.draw(curves, options.plot)
+
+
+def measure_links(options: argparse.Namespace) -> None:
+    def measure(title: str, *settings: str, outer: bool = False, megabits: float = 0) -> None:
+        training = Training(max(options.workers), options.steps, options.seeds[0], SLEEP, outer=outer)
+        result = by_gossip(training, *settings, *options.set, megabits=megabits)
+        sent = sum(each["bytes_sent"] for each in result.report["per_member"]) / (training.workers * training.steps)
+        print(f"GPT, {training.workers} workers, {title}: loss {result.loss:.4f}; "
+              f"{gpt_effective_workers(training, result.loss):.2f} effective workers; {sent / 1000:.1f} kB in a "
+              f"worker's step of {result.seconds / training.steps:.3f} s; {result.report['exchange']}")
+
+    def fixed(encoding: str, every: int) -> list[str]:  # shared memory would ignore the encoding
+        return ["exchange.transport=GRPC", f"exchange.encoding={encoding}", f"exchange.everySteps={every}"]
+
+    for encoding in ("Float32", "Delta4", "Delta3"):
+        measure(f"{encoding} in each step", *fixed(encoding, 1))
+    for megabits in (20, 2):
+        measure(f"nothing set behind {megabits} Mbit/s", megabits=megabits)
+    for every in (10, 40):
+        measure(f"Delta3 every {every} steps", *fixed("Delta3", every))
+        measure(f"Delta3 every {every} steps with outer steps", *fixed("Delta3", every), outer=True)
+
+
+def finetune_loss(launcher: Sequence[object], batch: int, epochs: float, seed: int) -> float:
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        (folder / "text").write_text(finetune.text(finetune.BATCHES * finetune.BATCH * finetune.BLOCK))
+        output = run([*launcher, ROOT / "examples/pytorch/finetune.py", "--model", finetune.MODEL, "--text", "text",
+                      "--block", finetune.BLOCK, "--per_device_train_batch_size", batch, "--num_train_epochs", epochs,
+                      "--seed", seed, "--eval_strategy", "no", "--save_strategy", "no", "--disable_tqdm", "1"], folder)
+    return math.log(float(re.findall(r"perplexity on the held-out text: (\S+)", output)[-1]))
+
+
+def measure_finetune(options: argparse.Namespace) -> None:
+    """Each worker makes some 40 steps, so that 4 workers make one epoch."""
+    seed = options.seeds[0]
+
+    @functools.cache
+    def ddp_loss(workers: int) -> float:
+        return finetune_loss([sys.executable], workers * finetune.BATCH, workers / 4, seed)
+
+    for workers in options.workers:
+        for settings in ([], ["script.learningRateScaling=Linear"]) if workers == 4 else ([],):
+            launcher = [*grapevine_run(workers, [*settings, *options.set]), sys.executable, "-m", "grapevine"]
+            loss = finetune_loss(launcher, finetune.BATCH, workers / 4, seed)
+            print(f"LoRA, {workers} workers, {' '.join(settings) or 'nothing set'}: loss {loss:.4f}, DDP "
+                  f"{ddp_loss(workers):.4f}; {effective_workers(loss, ddp_loss, workers):.1f} effective workers")
+
+
+PARTS = {"gpt": measure_gpt, "time": measure_time, "links": measure_links, "finetune": measure_finetune}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
+                                     usage=argparse.SUPPRESS)
+    parser.add_argument("parts", nargs="*", help=argparse.SUPPRESS)
+    parser.add_argument("--workers", type=int, nargs="+", default=[8, 4, 2], help="`links` takes the most")
+    parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3], help="all but `gpt` take the first")
+    parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
+    parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
+    parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")
+    parser.add_argument("--plot", type=pathlib.Path, metavar="FILE", help="`time` draws the loss over time")
+    options = parser.parse_args()
+    if unknown := [part for part in options.parts if part not in PARTS]:
+        parser.error(f"no part {unknown[0]!r}; there are {', '.join(PARTS)}")
+    torch.set_num_threads(1)
+    for part in options.parts or PARTS:
+        PARTS[part](options)
+
+
+if __name__ == "__main__":
+    main()

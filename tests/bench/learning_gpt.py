@@ -1,0 +1,178 @@
+"""A small GPT learns the sources of Python's standard library, which are too large for it to memorise.
+
+The same training runs in one process, under torchrun with DistributedDataParallel, and under `grapevine run`:
+
+usage: learning_gpt.py TRAINING    the fields of Training as JSON; writes result.json into the current folder
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import json
+import math
+import os
+import pathlib
+import sys
+import sysconfig
+import time
+from collections.abc import Callable, Iterable
+
+import torch
+import torch.nn.functional as F
+
+import grapevine
+
+BATCH, CONTEXT, WIDTH, HEADS, LAYERS, CHARACTERS = 8, 32, 64, 4, 2, 96
+RATE = 0.003
+HELD_OUT_SAMPLES = 4000
+CURVE_POINTS = 20
+
+Curve = list[tuple[float, float]]  # seconds since the first step, and the held-out loss then
+
+
+@dataclasses.dataclass(frozen=True)
+class Training:
+    workers: int
+    steps: int  # for each worker, if all are equally fast
+    seed: int
+    sleep: float = 0.0  # seconds in each step, as if a GPU computed it
+    slowdown: float = 1.0  # of the last worker
+    outer: bool = False
+    curve: bool = False  # the result has the loss over time, too
+
+
+class Block(torch.nn.Module):
+    def __init__(self) -> None:
+        super().__init__()
+        self.qkv, self.out, self.up, self.down = (torch.nn.Linear(WIDTH * a, WIDTH * b, bias=False)
+                                                  for a, b in ((1, 3), (1, 1), (1, 4), (4, 1)))
+
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        q, k, v = self.qkv(F.layer_norm(x, (WIDTH,))).unflatten(2, (3, HEADS, -1)).permute(2, 0, 3, 1, 4)
+        x = x + self.out(F.scaled_dot_product_attention(q, k, v, is_causal=True).transpose(1, 2).flatten(2))
+        result: torch.Tensor = x + self.down(F.relu(self.up(F.layer_norm(x, (WIDTH,)))))
+        return result
+
+
+class Gpt(torch.nn.Module):
+    def __init__(self) -> None:
+        super().__init__()
+        self.characters = torch.nn.Embedding(CHARACTERS, WIDTH)
+        self.positions = torch.nn.Embedding(CONTEXT, WIDTH)
+        self.blocks = torch.nn.Sequential(*(Block() for _ in range(LAYERS)))
+        self.head = torch.nn.Linear(WIDTH, CHARACTERS, bias=False)
+        for weights in self.parameters():
+            torch.nn.init.normal_(weights, std=0.05)
+
+    def forward(self, samples: torch.Tensor) -> torch.Tensor:
+        """The mean loss."""
+        x = self.blocks(self.characters(samples[:, :-1]) + self.positions.weight)
+        return F.cross_entropy(self.head(F.layer_norm(x, (WIDTH,))).flatten(0, 1), samples[:, 1:].flatten())
+
+
+@functools.cache
+def text(held_out: bool) -> torch.Tensor:
+    """Every twentieth block is held out."""
+    files = sorted(pathlib.Path(sysconfig.get_path("stdlib")).glob("*.py"))
+    data = torch.frombuffer(bytearray(b"".join(file.read_bytes() for file in files)), dtype=torch.uint8)
+    blocks = (data.clamp(31, 126) - 31)[:len(data) // 4096 * 4096].view(-1, 4096)
+    return blocks[(torch.arange(len(blocks)) % 20 == 0) == held_out].flatten()
+
+
+def samples(count: int, seed: int, held_out: bool = False) -> torch.Tensor:
+    source = text(held_out)
+    starts = torch.randint(len(source) - CONTEXT, (count, 1), generator=torch.Generator().manual_seed(seed))
+    return source[starts + torch.arange(CONTEXT + 1)].long()
+
+
+@torch.no_grad()
+def held_out_loss(model: Gpt) -> float:
+    batches = samples(HELD_OUT_SAMPLES, 0, held_out=True).split(200)
+    return sum(float(model(batch)) for batch in batches) / len(batches)
+
+
+class Learner:
+    """One process's part of a training."""
+
+    def __init__(self, training: Training, schedule_steps: int, rank: int = 0) -> None:
+        torch.manual_seed(training.seed)
+        self.model = Gpt()
+        self.optimizer = torch.optim.AdamW(self.model.parameters(), lr=RATE, betas=(0.9, 0.95), weight_decay=0.1,
+                                           fused=True)
+        self.schedule = torch.optim.lr_scheduler.LambdaLR(self.optimizer, lambda step: min(
+            (step + 1) / (0.05 * schedule_steps), 0.5 + 0.5 * math.cos(math.pi * step / schedule_steps)))
+        self.samples = samples(training.workers * training.steps * BATCH, training.seed)
+        self.began = 0.0
+        self._sleep = training.sleep * (training.slowdown if rank == training.workers - 1 else 1)
+        self._snapshot_every = training.steps // CURVE_POINTS if training.curve and rank == 0 else 0
+
+    def learn(self, batches: Iterable[torch.Tensor], forward: Callable[[torch.Tensor], torch.Tensor]) -> None:
+        """Snapshots are evaluated afterwards, which costs the training no time."""
+        self.began = time.monotonic()
+        snapshots = []
+        for step, batch in enumerate(batches, start=1):
+            self.optimizer.zero_grad()
+            loss = forward(batch)
+            time.sleep(self._sleep)
+            loss.backward()
+            torch.nn.utils.clip_grad_norm_(self.model.parameters(), 1.0, foreach=True)
+            self.optimizer.step()
+            self.schedule.step()
+            if self._snapshot_every and step % self._snapshot_every == 0:
+                snapshots.append((time.monotonic() - self.began,
+                                  {name: value.clone() for name, value in self.model.state_dict().items()}))
+        if self._snapshot_every:
+            torch.save(snapshots, "snapshots.pt")
+
+    def write_result(self) -> None:
+        seconds = time.monotonic() - self.began
+        pathlib.Path("result.json").write_text(json.dumps({"seconds": seconds, "loss": held_out_loss(self.model)}))
+
+
+def read_curve(folder: pathlib.Path) -> Curve:
+    """Of the first worker's own model."""
+    model, curve = Gpt(), []
+    for seconds, weights in torch.load(folder / "snapshots.pt"):
+        model.load_state_dict(weights)
+        curve.append((seconds, held_out_loss(model)))
+    return curve
+
+
+def loss_in_one_process(training: Training) -> float:
+    """With the batches of all workers at once, which is what DistributedDataParallel computes."""
+    learner = Learner(training, training.steps)
+    learner.learn(learner.samples.split(training.workers * BATCH), learner.model)
+    return held_out_loss(learner.model)
+
+
+def train_by_ddp(training: Training) -> None:
+    torch.distributed.init_process_group("gloo")
+    rank = torch.distributed.get_rank()
+    learner = Learner(training, training.steps, rank)
+    wrapped = torch.nn.parallel.DistributedDataParallel(learner.model)
+    torch.distributed.barrier()
+    learner.learn(learner.samples.split(BATCH)[rank::training.workers], wrapped)
+    if rank == 0:
+        learner.write_result()
+    torch.distributed.barrier()
+    torch.distributed.destroy_process_group()
+
+
+def train_by_gossip(training: Training) -> None:
+    slot = int(os.environ["GRAPEVINE_POD"].split("-")[-2])
+    learner = Learner(training, training.workers * training.steps, slot)
+    loader = grapevine.loader(learner.samples, batch_size=BATCH)
+    grapevine.join(learner.model, learner.optimizer, learner.schedule,
+                   outer=grapevine.Nesterov() if training.outer else None)
+    for _ in grapevine.epochs(1):
+        while grapevine.status().members < training.workers:  # as the ranks of torchrun begin together
+            time.sleep(0.02)
+        learner.learn(loader, learner.model)
+    grapevine.finish()
+    learner.write_result()
+
+
+if __name__ == "__main__":
+    torch.set_num_threads(1)
+    (train_by_gossip if "GRAPEVINE_POD" in os.environ else train_by_ddp)(Training(**json.loads(sys.argv[1])))
