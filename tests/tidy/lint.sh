@@ -2,20 +2,17 @@
 # Part of ./dev: runs the formatters and linters.
 
 lint() {
-  local before
   case ${1:-} in
     '')
       lint_texts
-      lint_sources 86400 < <(find operator worker tests -name '*.cc' | sort)
+      lint_sources < <(find operator worker tests -name '*.cc' | sort)
       ;;
     quick) lint_texts ;;
-    recent)
-      [[ ${2:-} =~ ^[0-9]+$ ]] || die "usage: ./dev lint recent SECONDS"
-      before=$(git rev-list --max-count=51 HEAD | tail -1)
-      lint_sources "$2" "$(lines_since "$before")" \
-        < <(git log --name-only --format= "$before.." -- '*.cc' | awk '!seen[$0]++')
+    since)
+      git rev-parse --quiet --verify "${2:-}^{commit}" >/dev/null || die "usage: ./dev lint since COMMIT"
+      lint_sources "$(lines_since "$2")" < <(git diff --diff-filter=d --name-only "$2" -- '*.cc')
       ;;
-    *) die "usage: ./dev lint [quick | recent SECONDS]" ;;
+    *) die "usage: ./dev lint [quick | since COMMIT]" ;;
   esac
 }
 
@@ -24,7 +21,7 @@ lint_texts() {
   require_known_system
   mapfile -t missing < <(missing_packages clang-format-16 shellcheck)
   ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
-  tools python
+  tools frameworks
   say "checking the format, the scripts and the Python"
   mapfile -t sources < <(find operator worker tests -name '*.cc' -o -name '*.cu' -o -name '*.h')
   clang-format-16 --dry-run -Werror "${sources[@]}"
@@ -48,21 +45,20 @@ lines_since() {
     }'
 }
 
-# lint_sources SECONDS [LINES] <sources: runs clang-tidy on as many as that time allows.
+# lint_sources [LINES] <sources: runs clang-tidy on them; with LINES, it reports only findings in those.
 lint_sources() {
-  local sources left=build/tidy/unchecked until=$(($(date +%s) + $1))
+  local sources
+  mapfile -t sources # first: installing and building may read standard input
   dependencies tidy
   compile tidy operator_api_grpc operator_api_machine_grpc tests_main # generated headers
-  # Only those that this preset compiles: not what has been removed or needs CUDA.
+  # Only those that this preset compiles: not what needs CUDA.
   mapfile -t sources < <(
-    grep -Fxf <(sed -n "s|^  \"file\": \"$root/\(.*\)\"|\1|p" build/tidy/compile_commands.json)
+    printf '%s\n' "${sources[@]}" |
+      grep -Fxf <(sed -n "s|^  \"file\": \"$root/\(.*\)\",\?$|\1|p" build/tidy/compile_commands.json)
   )
-  ((${#sources[@]} > 0)) || return 0
   say "clang-tidy: ${#sources[@]} sources"
-  : >$left
-  printf '%s\0' "${sources[@]}" | xargs -0 -r -n 1 -P "$(nproc)" bash -c '
-    (($(date +%s) < $1)) || { printf "%s\n" "$4" >>"$2"; exit 0; }
-    clang-tidy-16 -p build/tidy --quiet --line-filter="$3" "$4" 2> >(grep -v "warnings generated" >&2)
-  ' clang-tidy $until $left "${2:-}" || die "clang-tidy found something"
-  [[ ! -s $left ]] || say "no time was left to check: $(sort $left | paste -sd ' ')"
+  ((${#sources[@]} > 0)) || return 0
+  printf '%s\0' "${sources[@]}" | xargs -0 -n 1 -P "$(nproc)" bash -c '
+    clang-tidy-16 -p build/tidy --quiet --line-filter="$1" "$2" 2> >(grep -v "warnings generated" >&2)
+  ' clang-tidy "${1:-}" || die "clang-tidy found something"
 }

@@ -32,8 +32,8 @@ tools() {
   local group program missing=()
   (($# > 0)) || set -- "${groups_of_tools[@]}"
   for group in "$@"; do
-    [[ " ${groups_of_tools[*]} pytorch oldest " == *" $group "* ]] ||
-      die "no group '$group' of tools; there are ${groups_of_tools[*]} pytorch oldest"
+    [[ " ${groups_of_tools[*]} pytorch frameworks oldest " == *" $group "* ]] ||
+      die "no group '$group' of tools; there are ${groups_of_tools[*]} pytorch frameworks oldest"
     if [[ ! -v groups[$group] ]]; then
       "${group}_tools" || return
       continue
@@ -141,11 +141,17 @@ from_archive() {
     kube-router | prometheus) return 1 ;; # in none
     helm-unittest)
       archive=$tools_archives/helm-unittest-1.1.2-linux-amd64.zst
-      [[ -e $archive ]] && zstd -dcq "$archive" >"$staging/bin/$1" && chmod 755 "$staging/bin/$1"
+      [[ -e $archive ]] && require_package zstd && zstd -dcq "$archive" >"$staging/bin/$1" &&
+        chmod 755 "$staging/bin/$1"
       ;;
-    *) [[ -e $archive ]] && zstd -dcq --long=27 "$archive" | tar -x -C "$staging/bin" "$1" ;;
+    *) [[ -e $archive ]] && require_package zstd && zstd -dcq --long=27 "$archive" | tar -x -C "$staging/bin" "$1" ;;
   esac
 }
+
+# In a subshell, since installing ends the shell where there is no root.
+require_package() (
+  [[ -z $(missing_packages "$1") ]] || install_packages "$1"
+)
 
 # build_tool PROGRAM
 build_tool() {
@@ -232,9 +238,14 @@ pytorch_tools() {
   environment "$python" "${pytorch_packages[@]}" || die "no PyTorch for the tests"
 }
 
-python_tools() {
+frameworks_tools() {
   pytorch_tools
   environment "$python" "${python_packages[@]}" || die "no frameworks for the tests"
+  require_package iproute2 || say "no tc: tests of slow links are left out"
+}
+
+python_tools() {
+  frameworks_tools
   upon=$python environment "$python-earlier" "${earlier_packages[@]}" || die "no earlier frameworks for the tests"
   command -v chromium >/dev/null || (install_chromium) || say "no Chromium: tests of the page are left out"
 }
