@@ -104,8 +104,9 @@ absl::Status Fit(const machine::v1::Description& run, const JoinOptions& options
   PodSetup& pods = joined.pods = {.worker = *worker,
                                   .other_worker = run.worker(),
                                   .scripted = job->spec.scripted,
-                                  .workers = options.workers.value_or(
-                                      std::max(1, WorkersForGpus(job->spec.workers.pod_template)))};
+                                  .gpus = OwnGpus(job->spec.scripted)};
+  pods.workers =
+      options.workers.value_or(std::max(1, WorkersForGpus(pods, job->spec.workers.pod_template)));
   if (absl::Status status = CheckFiles(job->spec, run, options, pods); !status.ok()) return status;
   const auto peers =
       PeerAddress(run.loopback() ? "127.0.0.1" : "0.0.0.0", options.ports, pods.workers);

@@ -27,18 +27,25 @@ void SetIfOpen(const std::string& name, const std::string& value, local::Command
   if (!set) command.environment.push_back(name + "=" + value);
 }
 
-std::vector<std::string> OwnGpus() { return local::Gpus(std::getenv("CUDA_VISIBLE_DEVICES")); }
-
 size_t OwnProcessors() {
   const auto slurm = SlurmTask();
   const size_t given = slurm ? static_cast<size_t>(slurm->processors) : 0;
   return given > 0 ? std::min(given, local::Processors()) : local::Processors();
 }
 
+// A script with several GPUs and no known launcher probably starts a process for each by itself.
+size_t RanksOf(const PodSetup& setup, const nlohmann::json& pod) {
+  const size_t gpus = setup.gpus.ids.size();
+  return std::max(local::ProcessesOf(pod, gpus, OwnProcessors()),
+                  local::GpusOf(pod, setup.scripted, gpus));
+}
+
+// Slurm sets a variable for the GPUs that it allocates.
+bool SlurmGivesNoGpu(const PodSetup& setup) { return SlurmTask() && setup.gpus.selection.empty(); }
+
 void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, local::Command& command) {
   SetIfOpen("GRAPEVINE_WORKER", setup.worker, command);
-  const size_t processes = local::ProcessesOf(pod, OwnGpus().size(), OwnProcessors());
-  const size_t threads = OwnProcessors() / std::max(1, setup.workers) / processes;
+  const size_t threads = OwnProcessors() / std::max(1, setup.workers) / RanksOf(setup, pod);
   SetIfOpen("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
   SetIfOpen("PYTHONUNBUFFERED", "1", command);  // so that what it prints is in its log at once
   if (!SlurmTask()) return;
@@ -54,7 +61,7 @@ void Prepare(const PodSetup& setup, const nlohmann::json& pod, local::Command& c
   for (const auto& [name, value] : setup.variables) {
     if (Unset(name, command) || name != "GRAPEVINE_TOKEN") SetIfOpen(name, value, command);
   }
-  local::GiveGpus(OwnGpus(), setup.groups, setup.scripted, pod, command);
+  local::GiveGpus(setup.gpus, setup.groups, setup.scripted, pod, command);
   if (setup.scripted) PrepareScript(setup, pod, command);
   if (setup.profile_folder.empty()) return;
   const std::string file =
@@ -87,10 +94,15 @@ absl::Status CheckProgramOf(const nlohmann::json& pod_template) {
                                                 std::string(status.message())));
 }
 
-int WorkersForGpus(const nlohmann::json& pod_template) {
-  if (SlurmTask() && std::getenv("CUDA_VISIBLE_DEVICES") == nullptr) return 0;  // it gives none
-  const size_t gpus = OwnGpus().size();
-  return static_cast<int>(gpus / local::ProcessesOf(pod_template, gpus, OwnProcessors()));
+local::VisibleGpus OwnGpus(bool scripted) {
+  local::VisibleGpus gpus = local::FindGpus([](const char* name) { return std::getenv(name); });
+  if (gpus.amd && !scripted) gpus.ids.clear();  // built-in models need CUDA
+  return gpus;
+}
+
+int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template) {
+  if (SlurmGivesNoGpu(setup)) return 0;
+  return static_cast<int>(setup.gpus.ids.size() / RanksOf(setup, pod_template));
 }
 
 absl::StatusOr<std::string> PeerAddress(const std::string& host, const std::string& ports,

@@ -9,6 +9,7 @@
 #include "nlohmann/json.hpp"
 #include "operator/api/worker_group.h"
 #include "operator/local/child_process.h"
+#include "operator/local/visible_gpus.h"
 #include "operator/machines/slurm.h"
 
 namespace grapevine::assembly {
@@ -18,6 +19,7 @@ struct PodSetup {
   std::string worker;        // the program grapevine-worker
   std::string other_worker;  // that of another machine, which pods may name; empty: none
   bool scripted = false;
+  local::VisibleGpus gpus;
   int workers = 1;                       // that share this machine's processors
   std::vector<api::WorkerGroup> groups;  // that take GPUs before spec.workers
   std::string profile_folder;            // empty: pods write no profiles
@@ -34,8 +36,11 @@ absl::StatusOr<std::string> FindWorker();
 // Checks a script's program before anything starts, rather than in each pod.
 absl::Status CheckProgramOf(const nlohmann::json& pod_template);
 
+// The GPUs of this process that a job's workers can train on. May take seconds.
+local::VisibleGpus OwnGpus(bool scripted);
+
 // How many such pods this machine has GPUs for; 0 without a GPU.
-int WorkersForGpus(const nlohmann::json& pod_template);
+int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template);
 
 // Where `workers` listen for peers, as GRAPEVINE_LISTEN says it. `ports` is the option --ports;
 // InvalidArgument if it has too few.

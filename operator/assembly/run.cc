@@ -50,17 +50,21 @@ struct Plan {
 };
 
 // A job has at least one replica, so one with --workers 0 is loaded with one. Under
-// Slurm, the first machine has as many workers as those that join it.
-absl::StatusOr<console::JobFile> LoadJob(const RunOptions& options, const std::string& worker) {
+// Slurm, the first machine has as many workers as those that join it. Sets `scripted` and `gpus`
+// of `pods`.
+absl::StatusOr<console::JobFile> LoadJob(const RunOptions& options, PodSetup& pods) {
   console::JobFileOptions job = options.job;
   if (job.workers == 0) job.workers = 1;
-  auto file = console::LoadJobFile(job, worker);
+  auto file = console::LoadJobFile(job, pods.worker);
+  if (!file.ok()) return file;
+  pods.scripted = file->job.spec.scripted;
+  pods.gpus = OwnGpus(pods.scripted);
   const auto slurm = SlurmTask();
-  if (!file.ok() || job.workers || !options.listen || !slurm) return file;
-  const int for_gpus = WorkersForGpus(file->job.spec.workers.pod_template);
+  if (job.workers || !options.listen || !slurm) return file;
+  const int for_gpus = WorkersForGpus(pods, file->job.spec.workers.pod_template);
   if (for_gpus == 0 && slurm->tasks == 1) return file;
   job.workers = std::max(1, for_gpus);
-  return console::LoadJobFile(job, worker);
+  return console::LoadJobFile(job, pods.worker);
 }
 
 absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
@@ -82,7 +86,8 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   }
   const auto worker = FindWorker();
   if (!worker.ok()) return worker.status();
-  auto file = LoadJob(options, *worker);
+  plan.pods.worker = *worker;
+  auto file = LoadJob(options, plan.pods);
   if (!file.ok()) return file.status();
   plan.file = *std::move(file);
   const api::TrainingJobSpec& spec = plan.file.job.spec;
@@ -92,8 +97,6 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
       if (absl::Status status = CheckProgramOf(group.pod_template); !status.ok()) return status;
     }
   }
-  plan.pods.worker = *worker;
-  plan.pods.scripted = spec.scripted;
   plan.pods.workers = api::AllReplicas(spec);
   plan.pods.groups = spec.worker_groups;
   const auto uid = console::ChooseUid(options.resume, spec.checkpoint.path);

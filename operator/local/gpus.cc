@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdlib>
 #include <sstream>
-#include <system_error>
 
 #include "operator/api/labels.h"
 #include "operator/api/object_fields.h"
@@ -12,8 +11,6 @@ namespace grapevine::local {
 namespace {
 
 using nlohmann::json;
-
-constexpr char kVisible[] = "CUDA_VISIBLE_DEVICES";
 
 json FirstContainer(const json& pod) {
   const json& containers = api::Child(api::Child(pod, "spec"), "containers");
@@ -55,21 +52,23 @@ size_t GpusWanted(const json& pod) {
                    CountIn(AskedOfLauncher(container))});
 }
 
-}  // namespace
-
-std::vector<std::string> Gpus(const char* visible, const std::filesystem::path& folder) {
-  std::vector<std::string> gpus;
-  if (visible != nullptr) {
-    std::istringstream names(visible);
-    for (std::string name; std::getline(names, name, ',');) gpus.push_back(name);
-    return gpus;
+// The variable by which a pod selects its GPUs itself; null if it sets none.
+const char* OwnSelection(const json& pod, bool amd) {
+  const json container = FirstContainer(pod);
+  for (const char* name : {kCudaVisibleDevices, kHipVisibleDevices, kRocrVisibleDevices}) {
+    if (!api::Entry(container, "env", "name", name).is_null()) return name;
+    if (!amd) break;
   }
-  std::error_code ignored;
-  for (const auto& each : std::filesystem::directory_iterator(folder, ignored)) {
-    if (each.exists()) gpus.push_back(std::to_string(gpus.size()));
-  }
-  return gpus;
+  return nullptr;
 }
+
+void ReplaceVariable(const std::string& name, const std::string& value, Command& command) {
+  std::erase_if(command.environment,
+                [&](const std::string& each) { return each.starts_with(name + "="); });
+  command.environment.push_back(name + "=" + value);
+}
+
+}  // namespace
 
 size_t ProcessesOf(const json& pod, size_t gpus, size_t cores) {
   const std::string asked = AskedOfLauncher(FirstContainer(pod));
@@ -82,29 +81,27 @@ size_t ProcessesOf(const json& pod, size_t gpus, size_t cores) {
   return std::max<size_t>(processes, 1);
 }
 
-void GiveGpus(const std::vector<std::string>& gpus, const std::vector<api::WorkerGroup>& groups,
-              bool scripted, const json& pod, Command& command) {
-  if (gpus.size() < 2) return;
-  if (!api::Entry(FirstContainer(pod), "env", "name", kVisible).is_null()) return;
+// The batch of a built-in model would have to divide by the number, which this machine may lower.
+size_t GpusOf(const json& pod, bool scripted, size_t gpus) {
+  return std::min(scripted ? GpusWanted(pod) : 1, gpus);
+}
+
+void GiveGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups, bool scripted,
+              const json& pod, Command& command) {
+  const size_t all = gpus.ids.size();
+  // With a single GPU of AMD, the inherited variables may still contradict each other.
+  if (all < (gpus.amd ? 1 : 2) || OwnSelection(pod, gpus.amd) != nullptr) return;
   const json& labels = api::Child(api::Child(pod, "metadata"), "labels");
-  // The batch of a built-in model would have to divide by the number, which this machine may lower.
-  const auto given = [&](const json& each) {
-    return scripted ? std::min(GpusWanted(each), gpus.size()) : 1;
-  };
-  const size_t count = given(pod);
+  const size_t count = GpusOf(pod, scripted, all);
   size_t first = CountIn(api::Text(labels, api::kSlotLabel)) * count;
   for (const api::WorkerGroup& group : groups) {
     if (group.name == api::Text(labels, api::kWorkerGroupLabel)) break;
-    first += static_cast<size_t>(group.replicas) * given(group.pod_template);
+    first += static_cast<size_t>(group.replicas) * GpusOf(group.pod_template, scripted, all);
   }
-  std::string variable = std::string(kVisible) + "=";
-  std::erase_if(command.environment,
-                [&](const std::string& each) { return each.starts_with(variable); });
-  for (size_t i = 0; i < count; ++i) {
-    if (i > 0) variable += ',';
-    variable += gpus[(first + i) % gpus.size()];
-  }
-  command.environment.push_back(variable);
+  std::string ids;
+  for (size_t i = 0; i < count; ++i) ids += (i > 0 ? "," : "") + gpus.ids[(first + i) % all];
+  ReplaceVariable(kCudaVisibleDevices, ids, command);
+  if (gpus.amd) ReplaceVariable(kHipVisibleDevices, ids, command);
 }
 
 }  // namespace grapevine::local

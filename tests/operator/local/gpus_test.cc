@@ -1,7 +1,5 @@
 #include "operator/local/gpus.h"
 
-#include <cstdlib>
-
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/api/labels.h"
@@ -11,20 +9,6 @@ namespace {
 
 using nlohmann::json;
 using ::testing::ElementsAre;
-using ::testing::IsEmpty;
-
-TEST(Gpus, AreThoseThatTheUserNamesElseThoseOfTheDriver) {
-  const std::filesystem::path folder =
-      std::filesystem::path(::testing::TempDir()) / "grapevine-gpus";
-  std::filesystem::remove_all(folder);
-  EXPECT_THAT(Gpus(nullptr, folder), IsEmpty());
-  std::filesystem::create_directories(folder / "0000:01:00.0");
-  std::filesystem::create_directories(folder / "0000:41:00.0");
-  EXPECT_THAT(Gpus(nullptr, folder), ElementsAre("0", "1"));
-  EXPECT_THAT(Gpus("3,GPU-5a", folder), ElementsAre("3", "GPU-5a"));
-  EXPECT_THAT(Gpus("", folder), IsEmpty());  // as CUDA takes it
-  std::filesystem::remove_all(folder);
-}
 
 json PodWith(const json& container, const char* slot = "0") {
   return {{"metadata", {{"labels", {{api::kSlotLabel, slot}}}}},
@@ -34,7 +18,7 @@ json PodWith(const json& container, const char* slot = "0") {
 std::vector<std::string> Given(const std::vector<std::string>& gpus, const char* slot,
                                const json& container = json::object()) {
   Command command{.environment = {"A=b", "CUDA_VISIBLE_DEVICES=3,5,7"}};
-  GiveGpus(gpus, {}, /*scripted=*/true, PodWith(container, slot), command);
+  GiveGpus({gpus}, {}, /*scripted=*/true, PodWith(container, slot), command);
   return command.environment;
 }
 
@@ -63,9 +47,24 @@ TEST(Gpus, APodSeesAsManyAsItHasProcessesOrItsLimitSays) {
             "CUDA_VISIBLE_DEVICES=0,1,2,3,4");
 }
 
+TEST(Gpus, AmdGpusAreGivenByBothVariablesOfHip) {
+  const auto given = [](const std::vector<std::string>& ids, const json& container) {
+    Command command{.environment = {"ROCR_VISIBLE_DEVICES=4,5", "CUDA_VISIBLE_DEVICES=4,5"}};
+    GiveGpus({.ids = ids, .amd = true}, {}, /*scripted=*/true, PodWith(container, "1"), command);
+    return command.environment;
+  };
+  EXPECT_THAT(
+      given({"0", "1"}, {}),
+      ElementsAre("ROCR_VISIBLE_DEVICES=4,5", "CUDA_VISIBLE_DEVICES=1", "HIP_VISIBLE_DEVICES=1"));
+  EXPECT_EQ(given({"0"}, {}).back(), "HIP_VISIBLE_DEVICES=0");
+  const json own = R"({"env": [{"name": "HIP_VISIBLE_DEVICES", "value": "0"}]})"_json;
+  EXPECT_EQ(given({"0", "1"}, own).back(), "CUDA_VISIBLE_DEVICES=4,5");
+  EXPECT_EQ(Given({"3", "5"}, "1", own).back(), "CUDA_VISIBLE_DEVICES=5") << "CUDA ignores it";
+}
+
 TEST(Gpus, ABuiltInModelSeesOneWhateverItsLimit) {
   Command command;
-  GiveGpus({"0", "1", "2"}, {}, /*scripted=*/false,
+  GiveGpus({.ids = {"0", "1", "2"}}, {}, /*scripted=*/false,
            PodWith(R"({"resources": {"limits": {"nvidia.com/gpu": 4}}})"_json, "1"), command);
   EXPECT_THAT(command.environment, ElementsAre("CUDA_VISIBLE_DEVICES=1"));
 }
@@ -76,7 +75,8 @@ TEST(Gpus, WorkerGroupsTakeTheirsBeforeTheOtherWorkers) {
   const auto given = [&](const char* group, json pod) {
     if (*group != '\0') pod["metadata"]["labels"][api::kWorkerGroupLabel] = group;
     Command command;
-    GiveGpus({"0", "1", "2", "3", "4", "5", "6", "7"}, groups, /*scripted=*/true, pod, command);
+    GiveGpus({.ids = {"0", "1", "2", "3", "4", "5", "6", "7"}}, groups, /*scripted=*/true, pod,
+             command);
     return command.environment.at(0);
   };
   EXPECT_EQ(given("large", PodWith(three, "0")), "CUDA_VISIBLE_DEVICES=0,1,2");
