@@ -35,6 +35,10 @@ CLI::App* AddRun(CLI::App& app, assembly::RunOptions& options) {
   run->add_option("--workers", options.job.workers,
                   "number of workers; widens the job's minimum and maximum to include it")
       ->check(CLI::Range(0, 1000));
+  run->add_option(
+         "--gpus-per-worker", options.gpus_per_worker,
+         "GPUs of each worker of a script; default: one for each process that the command names")
+      ->check(CLI::Range(1, 1000));
   run->add_option("--set", options.job.set, "set a field of the job's spec: training.epochs=3")
       ->take_all()
       ->allow_extra_args(false);
@@ -75,7 +79,11 @@ CLI::App* AddJoin(CLI::App& app, assembly::JoinOptions& options) {
   join->add_option("--token", options.invitation.token,
                    "as the run shows it; goes with the address");
   join->footer("The workers' command comes from the run. Start this in the folder of its script.");
-  join->add_option("--workers", options.workers, "default: one for each GPU, or else one")
+  join->add_option("--workers", options.workers,
+                   "default: as many as there are GPUs for, or else one")
+      ->check(CLI::Range(1, 1000));
+  join->add_option("--gpus-per-worker", options.gpus_per_worker,
+                   "GPUs of each worker of a script on this machine; default: as in the run")
       ->check(CLI::Range(1, 1000));
   join->add_option("--dataset-path", options.dataset_path,
                    "folder of the data set on this machine");

@@ -14,6 +14,7 @@ struct JoinOptions {
   machines::Invitation invitation;  // empty: read from ~/.grapevine
   std::string key;                  // names that file: a step of Slurm; empty: the working folder
   std::optional<int> workers;
+  std::optional<int> gpus_per_worker;  // nullopt: as the run's job says
   std::string dataset_path;
   std::string ports;
 };

@@ -11,6 +11,7 @@
 #include "operator/authority/authority_record.h"
 #include "operator/base/tcp_address.h"
 #include "operator/console/run_folder.h"
+#include "operator/local/gpus.h"
 #include "operator/local/this_machine.h"
 #include "operator/machines/fingerprints.h"
 
@@ -104,9 +105,16 @@ absl::Status Fit(const machine::v1::Description& run, const JoinOptions& options
   PodSetup& pods = joined.pods = {.worker = *worker,
                                   .other_worker = run.worker(),
                                   .scripted = job->spec.scripted,
-                                  .gpus = OwnGpus(job->spec.scripted)};
-  pods.workers =
-      options.workers.value_or(std::max(1, WorkersForGpus(pods, job->spec.workers.pod_template)));
+                                  .gpus = OwnGpus(job->spec.scripted),
+                                  .gpu_limit = options.gpus_per_worker};
+  nlohmann::json pod_template = job->spec.workers.pod_template;
+  if (pods.gpu_limit) {
+    absl::Status status =
+        CheckGpusPerWorker(*pods.gpu_limit, pods, pod_template, /*has_workers=*/true);
+    if (!status.ok()) return status;
+    local::SetGpuLimit(*pods.gpu_limit, pod_template);
+  }
+  pods.workers = options.workers.value_or(std::max(1, WorkersForGpus(pods, pod_template)));
   if (absl::Status status = CheckFiles(job->spec, run, options, pods); !status.ok()) return status;
   const auto peers =
       PeerAddress(run.loopback() ? "127.0.0.1" : "0.0.0.0", options.ports, pods.workers);

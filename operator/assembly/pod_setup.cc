@@ -8,6 +8,7 @@
 #include "operator/api/object_fields.h"
 #include "operator/api/object_meta.h"
 #include "operator/base/tcp_address.h"
+#include "operator/base/text.h"
 #include "operator/local/gpus.h"
 #include "operator/local/this_machine.h"
 #include "operator/machines/invitation.h"
@@ -43,6 +44,18 @@ size_t RanksOf(const PodSetup& setup, const nlohmann::json& pod) {
 // Slurm sets a variable for the GPUs that it allocates.
 bool SlurmGivesNoGpu(const PodSetup& setup) { return SlurmTask() && setup.gpus.selection.empty(); }
 
+// Why a worker cannot have `count` GPUs here; empty if it can.
+std::string LackOfGpus(int count, const PodSetup& setup) {
+  if (SlurmGivesNoGpu(setup))
+    return "Slurm has allocated no GPU to this task; ask it for some with --gpus-per-node";
+  const auto found = std::ssize(setup.gpus.ids);
+  if (found >= count) return "";
+  if (setup.gpus.amd && !setup.scripted) return "built-in models do not train on AMD's GPUs";
+  const std::string gpus = found == 0 ? "no GPU" : "only " + Counted(found, "GPU");
+  return setup.gpus.selection.empty() ? fmt::format("{} can be opened on this machine", gpus)
+                                      : fmt::format("{} selects {}", setup.gpus.selection, gpus);
+}
+
 void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, local::Command& command) {
   SetIfOpen("GRAPEVINE_WORKER", setup.worker, command);
   const size_t threads = OwnProcessors() / std::max(1, setup.workers) / RanksOf(setup, pod);
@@ -56,7 +69,8 @@ void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, local::Comm
 
 }  // namespace
 
-void Prepare(const PodSetup& setup, const nlohmann::json& pod, local::Command& command) {
+void Prepare(const PodSetup& setup, nlohmann::json pod, local::Command& command) {
+  if (setup.gpu_limit) local::SetGpuLimit(*setup.gpu_limit, pod);
   if (command.arguments.front() == setup.other_worker) command.arguments.front() = setup.worker;
   for (const auto& [name, value] : setup.variables) {
     if (Unset(name, command) || name != "GRAPEVINE_TOKEN") SetIfOpen(name, value, command);
@@ -98,6 +112,15 @@ local::VisibleGpus OwnGpus(bool scripted) {
   local::VisibleGpus gpus = local::FindGpus([](const char* name) { return std::getenv(name); });
   if (gpus.amd && !scripted) gpus.ids.clear();  // built-in models need CUDA
   return gpus;
+}
+
+absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,
+                                const nlohmann::json& pod_template, bool has_workers) {
+  std::string cause(
+      local::CheckGpuLimit(count, pod_template, setup.scripted, setup.gpus.amd).message());
+  if (cause.empty() && has_workers) cause = LackOfGpus(count, setup);
+  if (cause.empty()) return absl::OkStatus();
+  return absl::InvalidArgumentError(fmt::format("--gpus-per-worker {}: {}", count, cause));
 }
 
 int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template) {

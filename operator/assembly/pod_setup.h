@@ -20,6 +20,7 @@ struct PodSetup {
   std::string other_worker;  // that of another machine, which pods may name; empty: none
   bool scripted = false;
   local::VisibleGpus gpus;
+  std::optional<int> gpu_limit;          // replaces that of each pod
   int workers = 1;                       // that share this machine's processors
   std::vector<api::WorkerGroup> groups;  // that take GPUs before spec.workers
   std::string profile_folder;            // empty: pods write no profiles
@@ -28,7 +29,7 @@ struct PodSetup {
 };
 
 // Adds to a pod's process what its template does not have.
-void Prepare(const PodSetup& setup, const nlohmann::json& pod, local::Command& command);
+void Prepare(const PodSetup& setup, nlohmann::json pod, local::Command& command);
 
 // The one beside this program.
 absl::StatusOr<std::string> FindWorker();
@@ -38,6 +39,11 @@ absl::Status CheckProgramOf(const nlohmann::json& pod_template);
 
 // The GPUs of this process that a job's workers can train on. May take seconds.
 local::VisibleGpus OwnGpus(bool scripted);
+
+// Checks the option --gpus-per-worker against the job and, if this machine `has_workers`, against
+// its GPUs. InvalidArgument names the option and the cause.
+absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,
+                                const nlohmann::json& pod_template, bool has_workers);
 
 // How many such pods this machine has GPUs for; 0 without a GPU.
 int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template);

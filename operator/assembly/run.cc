@@ -20,6 +20,7 @@
 #include "operator/console/run_folder.h"
 #include "operator/console/run_session.h"
 #include "operator/console/script.h"
+#include "operator/local/gpus.h"
 
 namespace grapevine::assembly {
 namespace {
@@ -49,13 +50,25 @@ struct Plan {
   bool own_workers = true;  // false: --workers 0
 };
 
+// --gpus-per-worker becomes part of the job, so that it holds on machines that join too.
+absl::StatusOr<console::JobFile> LoadWithGpuLimit(const console::JobFileOptions& job,
+                                                  const std::string& worker,
+                                                  std::optional<int> limit) {
+  auto file = console::LoadJobFile(job, worker);
+  if (!file.ok() || !limit) return file;
+  nlohmann::json& pod_template = file->job.spec.workers.pod_template;
+  local::SetGpuLimit(*limit, pod_template);
+  file->object["spec"]["workers"]["template"] = pod_template;
+  return file;
+}
+
 // A job has at least one replica, so one with --workers 0 is loaded with one. Under
 // Slurm, the first machine has as many workers as those that join it. Sets `scripted` and `gpus`
 // of `pods`.
 absl::StatusOr<console::JobFile> LoadJob(const RunOptions& options, PodSetup& pods) {
   console::JobFileOptions job = options.job;
   if (job.workers == 0) job.workers = 1;
-  auto file = console::LoadJobFile(job, pods.worker);
+  auto file = LoadWithGpuLimit(job, pods.worker, options.gpus_per_worker);
   if (!file.ok()) return file;
   pods.scripted = file->job.spec.scripted;
   pods.gpus = OwnGpus(pods.scripted);
@@ -64,7 +77,7 @@ absl::StatusOr<console::JobFile> LoadJob(const RunOptions& options, PodSetup& po
   const int for_gpus = WorkersForGpus(pods, file->job.spec.workers.pod_template);
   if (for_gpus == 0 && slurm->tasks == 1) return file;
   job.workers = std::max(1, for_gpus);
-  return console::LoadJobFile(job, pods.worker);
+  return LoadWithGpuLimit(job, pods.worker, options.gpus_per_worker);
 }
 
 absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
@@ -92,6 +105,11 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   plan.file = *std::move(file);
   const api::TrainingJobSpec& spec = plan.file.job.spec;
   if (absl::Status status = CheckScript(plan.script, spec.workers); !status.ok()) return status;
+  if (options.gpus_per_worker) {
+    const absl::Status status = CheckGpusPerWorker(*options.gpus_per_worker, plan.pods,
+                                                   spec.workers.pod_template, plan.own_workers);
+    if (!status.ok()) return status;
+  }
   if (spec.scripted && plan.own_workers) {
     for (const api::WorkerGroup& group : api::GroupsOf(spec)) {
       if (absl::Status status = CheckProgramOf(group.pod_template); !status.ok()) return status;
@@ -177,6 +195,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   if (const auto slurm = SlurmTask(); options.listen && slurm && slurm->rank > 0) {
     return Join({.key = slurm->step,
                  .workers = options.job.workers == 0 ? std::nullopt : options.job.workers,
+                 .gpus_per_worker = options.gpus_per_worker,
                  .dataset_path = options.job.dataset_path,
                  .ports = options.ports},
                 signals);

@@ -12,6 +12,7 @@ namespace grapevine::assembly {
 // The command line of `grapevine run`; docs/run.md says what each means.
 struct RunOptions {
   console::JobFileOptions job;
+  std::optional<int> gpus_per_worker;
   std::string events;
   std::string report;  // empty: none
   std::string resume;  // uid; empty: a new job

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "fmt/format.h"
 #include "operator/api/labels.h"
 #include "operator/api/object_fields.h"
 
@@ -11,6 +12,8 @@ namespace grapevine::local {
 namespace {
 
 using nlohmann::json;
+
+constexpr char kGpuResource[] = "nvidia.com/gpu";
 
 json FirstContainer(const json& pod) {
   const json& containers = api::Child(api::Child(pod, "spec"), "containers");
@@ -47,7 +50,7 @@ std::string AskedOfLauncher(const json& container) {
 size_t GpusWanted(const json& pod) {
   const json container = FirstContainer(pod);
   const json& limit =
-      api::Child(api::Child(api::Child(container, "resources"), "limits"), "nvidia.com/gpu");
+      api::Child(api::Child(api::Child(container, "resources"), "limits"), kGpuResource);
   return std::max({size_t{1}, CountIn(limit.is_string() ? limit.get<std::string>() : limit.dump()),
                    CountIn(AskedOfLauncher(container))});
 }
@@ -84,6 +87,26 @@ size_t ProcessesOf(const json& pod, size_t gpus, size_t cores) {
 // The batch of a built-in model would have to divide by the number, which this machine may lower.
 size_t GpusOf(const json& pod, bool scripted, size_t gpus) {
   return std::min(scripted ? GpusWanted(pod) : 1, gpus);
+}
+
+void SetGpuLimit(int count, json& pod) {
+  if (!FirstContainer(pod).is_object()) return;
+  pod["spec"]["containers"][0].merge_patch({{"resources", {{"limits", {{kGpuResource, count}}}}}});
+}
+
+absl::Status CheckGpuLimit(int count, const json& pod, bool scripted, bool amd) {
+  if (!scripted && count > 1) {
+    return absl::InvalidArgumentError(
+        "a worker with a built-in model uses one GPU; use more workers instead");
+  }
+  if (const char* variable = OwnSelection(pod, amd)) {
+    return absl::InvalidArgumentError(
+        fmt::format("the job's template selects GPUs by {}; leave out one of them", variable));
+  }
+  const size_t processes = CountIn(AskedOfLauncher(FirstContainer(pod)));
+  if (processes <= static_cast<size_t>(count)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("the command starts {} processes, and each needs a GPU", processes));
 }
 
 void GiveGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups, bool scripted,

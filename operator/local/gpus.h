@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "absl/status/status.h"
 #include "nlohmann/json.hpp"
 #include "operator/api/worker_group.h"
 #include "operator/local/child_process.h"
@@ -16,6 +17,13 @@ size_t ProcessesOf(const nlohmann::json& pod, size_t gpus, size_t cores);
 // How many of a machine's `gpus` a pod gets: one, or if it is `scripted`, as many as its limit of
 // nvidia.com/gpu or the number of processes in its command. Never more than there are.
 size_t GpusOf(const nlohmann::json& pod, bool scripted, size_t gpus);
+
+// Replaces the limit of nvidia.com/gpu in a pod or a template. It stands for AMD's GPUs too.
+void SetGpuLimit(int count, nlohmann::json& pod);
+
+// InvalidArgument, with the cause, if such a pod would not use exactly `count` GPUs with that
+// limit.
+absl::Status CheckGpuLimit(int count, const nlohmann::json& pod, bool scripted, bool amd);
 
 // Lets a pod see only its own of `gpus`, as a device plugin does in a cluster. Pods take them in
 // the order of their slots, and start again with the first GPU when all are taken. The job's

@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <fstream>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <stdexcept>
@@ -23,6 +24,7 @@
 #include "tests/process_state.h"
 #include "tests/read_file.h"
 #include "tests/short_tests.h"
+#include "tests/temporary_folder.h"
 #include "tests/worker/dataset/png_file.h"
 #include "tests/worker/dataset/test_folder.h"
 
@@ -194,6 +196,61 @@ spec:
   EXPECT_THAT(LogOf(run, "mixed-large-0-0"), HasSubstr("DEVICES=4,5\nargument torchrun\n"));
   EXPECT_THAT(LogOf(run, "mixed-0-0"), HasSubstr("DEVICES=6\nargument small\n"));
   EXPECT_THAT(LogOf(run, "mixed-1-0"), HasSubstr("DEVICES=7\nargument small\n"));
+}
+
+// Starts a run with these variables added to the environment.
+std::unique_ptr<RunProcess> StartWith(const std::map<std::string, std::string>& variables,
+                                      std::vector<std::string> arguments) {
+  for (const auto& [name, value] : variables) setenv(name.c_str(), value.c_str(), 1);
+  auto run = std::make_unique<RunProcess>(std::move(arguments));
+  for (const auto& [name, value] : variables) unsetenv(name.c_str());
+  return run;
+}
+
+// The names in `folder`, once it has `count` files or a minute has passed.
+std::set<std::string> AwaitFiles(const std::string& folder, size_t count) {
+  std::set<std::string> names;
+  for (int i = 0; i < 3000 && names.size() < count; ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    for (const auto& file : std::filesystem::directory_iterator(folder)) {
+      names.insert(file.path().filename());
+    }
+  }
+  return names;
+}
+
+// All tasks but the first are a `grapevine join`.
+TEST(Run, TasksOfSlurmStartAsManyWorkersAsTheyHaveGpusFor) {
+  const TemporaryFolder home;
+  const TemporaryFolder seen;
+  const auto task = [&](const char* rank, const char* gpus, std::vector<std::string> options) {
+    options.insert(options.end(),
+                   {"--listen", "127.0.0.1:0", "--", "sh", "-c",
+                    "touch " + seen.path() + "/$CUDA_VISIBLE_DEVICES; exec sleep 600"});
+    return StartWith({{"HOME", home.path()},
+                      {"SLURM_JOB_ID", "7"},
+                      {"SLURM_STEP_NUM_TASKS", "4"},
+                      {"SLURM_PROCID", rank},
+                      {"CUDA_VISIBLE_DEVICES", gpus}},
+                     options);
+  };
+  const auto first = task("0", "0,1,2,3,4", {"--gpus-per-worker", "2"});
+  const auto as_the_first = task("1", "10,11,12,13", {});
+  const auto with_another_number = task("2", "20,21,22", {"--gpus-per-worker", "3"});
+  const auto with_too_few = task("3", "30", {"--gpus-per-worker", "2"});
+  EXPECT_THAT(AwaitFiles(seen.path(), 5),
+              testing::ElementsAre("0,1", "10,11", "12,13", "2,3", "20,21,22"))
+      << first->Output();
+  EXPECT_THAT(with_another_number->Output(), HasSubstr("with 1 worker\n"));
+  EXPECT_EQ(with_too_few->Wait(), 2);
+  EXPECT_THAT(with_too_few->Output(),
+              HasSubstr("--gpus-per-worker 2: CUDA_VISIBLE_DEVICES=30 selects only 1 GPU"));
+}
+
+TEST(Run, GpusPerWorkerNeedsGpusFromSlurm) {
+  const auto run = StartWith({{"SLURM_JOB_ID", "7"}}, {"--gpus-per-worker", "1", "--", "true"});
+  EXPECT_EQ(run->Wait(), 2);
+  EXPECT_THAT(run->Output(), HasSubstr("--gpus-per-worker 1: Slurm has allocated no GPU"));
 }
 
 TEST(Run, OneWorkerAloneTrainsToo) {
@@ -485,6 +542,14 @@ INSTANTIATE_TEST_SUITE_P(
         BadInput{"ProfilesInNoFolder",
                  Digits(1, 1) + std::vector<std::string>{"--profile", "/proc/none"},
                  {"--profile /proc/none", "No such file or directory"}},
+        BadInput{
+            "NoGpusPerWorker", {"--gpus-per-worker", "0", "--", "true"}, {"--gpus-per-worker"}},
+        BadInput{"SeveralGpusForAModel",
+                 Digits(1, 1) + std::vector<std::string>{"--gpus-per-worker", "2"},
+                 {"--gpus-per-worker 2", "built-in model"}},
+        BadInput{"MoreGpusThanThereAre",
+                 {"--gpus-per-worker", "999", "--", "true"},
+                 {"--gpus-per-worker 999: ", " GPU"}},
         BadInput{"NothingToRun", {}, {"name a job file", "-- python train.py"}},
         BadInput{"NoSuchProgram", {"--", "no-such-python", "train.py"}, {"no-such-python"}},
         BadInput{"ScriptBesideAModel",

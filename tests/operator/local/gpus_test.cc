@@ -9,6 +9,7 @@ namespace {
 
 using nlohmann::json;
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 
 json PodWith(const json& container, const char* slot = "0") {
   return {{"metadata", {{"labels", {{api::kSlotLabel, slot}}}}},
@@ -60,6 +61,29 @@ TEST(Gpus, AmdGpusAreGivenByBothVariablesOfHip) {
   const json own = R"({"env": [{"name": "HIP_VISIBLE_DEVICES", "value": "0"}]})"_json;
   EXPECT_EQ(given({"0", "1"}, own).back(), "CUDA_VISIBLE_DEVICES=4,5");
   EXPECT_EQ(Given({"3", "5"}, "1", own).back(), "CUDA_VISIBLE_DEVICES=5") << "CUDA ignores it";
+}
+
+TEST(Gpus, ANewLimitReplacesTheOldOneAndKeepsTheOtherResources) {
+  json pod = PodWith(R"({"resources": {"limits": {"nvidia.com/gpu": 4, "cpu": 3}}})"_json);
+  SetGpuLimit(2, pod);
+  EXPECT_EQ(pod, PodWith(R"({"resources": {"limits": {"nvidia.com/gpu": 2, "cpu": 3}}})"_json));
+  pod = PodWith(R"({"resources": "many"})"_json);
+  SetGpuLimit(2, pod);
+  EXPECT_EQ(GpusOf(pod, /*scripted=*/true, 8), 2);
+}
+
+TEST(Gpus, ALimitThatWouldHaveNoEffectIsRefused) {
+  const auto cause = [](int count, const char* container, bool scripted = true) {
+    return std::string(
+        CheckGpuLimit(count, PodWith(json::parse(container)), scripted, /*amd=*/false).message());
+  };
+  const char* three = R"({"command": ["torchrun", "--nproc-per-node=3", "a.py"]})";
+  EXPECT_EQ(cause(3, three), "");
+  EXPECT_THAT(cause(2, three), HasSubstr("starts 3 processes"));
+  EXPECT_EQ(cause(1, "{}", /*scripted=*/false), "");
+  EXPECT_THAT(cause(2, "{}", /*scripted=*/false), HasSubstr("built-in model"));
+  EXPECT_THAT(cause(2, R"({"env": [{"name": "CUDA_VISIBLE_DEVICES", "value": "3"}]})"),
+              HasSubstr("CUDA_VISIBLE_DEVICES"));
 }
 
 TEST(Gpus, ABuiltInModelSeesOneWhateverItsLimit) {
