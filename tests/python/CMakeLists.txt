@@ -16,7 +16,7 @@ function(python_test name)
     set(package kubernetes)
   endif()
   set(labels python)
-  if(NOT name MATCHES "^(arguments|box|examples|import|order|submit_folder|submit_start|wheel)_test$")
+  if(NOT name MATCHES "^(arguments|box|examples|import|order|submit_folder|submit_start|weights|wheel)_test$")
     list(APPEND labels slow)
   endif()
   add_test(NAME python_${name}

@@ -1,0 +1,115 @@
+"""Tests when a script hands over its weights and adds changes, with a sidecar and a GPU that the test plays."""
+
+import unittest
+
+from grapevine._options import Options
+from grapevine._weights import ExchangePlan, Weights
+
+
+class Surroundings:
+    """The shared buffer and the group of one worker. `calls` lists what was done with them."""
+
+    places = ()
+
+    def __init__(self):
+        self.calls = []
+        self.written = True  # the GPU has copied the weights to the host
+        self.answers = True  # the sidecar hands the buffer back as soon as the script looks
+        self._away = False
+        self.weights = Weights(self, Options(), self, self._hand_over)
+        self.weights.receive(add=False)
+
+    def _hand_over(self, message):
+        self._away = True
+        self.calls.append("post" if message["due"] else "fetch")
+
+    def _answer(self):
+        if self._away:
+            self._away = False
+            self.weights.receive(add=True)
+
+    def poll(self):
+        if self.answers:
+            self._answer()
+
+    def wait_briefly_for(self, kind, seconds):
+        self.calls.append(f"wait {seconds}")
+        self.poll()
+
+    def ask(self, message):
+        self.calls.append(f"ask for {message['kind']}")
+        self._answer()
+
+    def add(self, also):
+        self.calls.append("add")
+
+    def put(self):
+        self.calls.append("put")
+
+    def ready(self):
+        return self.written
+
+    def stopped_seconds(self):
+        return 0.0
+
+    take = load = wait = stopped_seconds
+
+    def after(self, call):
+        self.calls = []
+        call()
+        return self.calls
+
+    def step(self):
+        return self.after(self.weights.note_step)
+
+
+class WeightsTest(unittest.TestCase):
+    def setUp(self):
+        self.worker = Surroundings()
+        self.weights = self.worker.weights
+
+    def test_a_short_exchange_is_in_the_model_before_the_next_forward_pass(self):
+        self.weights.follow(ExchangePlan(wait=0.01))
+        for _ in range(3):
+            self.assertEqual(self.worker.step(), ["put", "post", "wait 0.01", "add"])
+
+    def test_a_late_answer_is_waited_for_once_and_added_after_a_later_step(self):
+        self.weights.follow(ExchangePlan(wait=0.01))
+        self.worker.answers = False
+        self.assertEqual(self.worker.step(), ["put", "post", "wait 0.01"])
+        self.assertEqual(self.worker.step(), [])
+        self.worker.answers = True
+        self.assertEqual(self.worker.step(), ["add", "put", "post", "wait 0.01", "add"])
+
+    def test_a_long_exchange_is_added_when_it_ends_and_not_when_the_next_is_due(self):
+        self.weights.follow(ExchangePlan(every=3))
+        self.assertEqual([self.worker.step() for _ in range(6)],
+                         [[], [], ["put", "post"], ["add"], [], ["put", "post"]])
+
+    def test_weights_that_a_gpu_has_written_leave_with_the_next_batch(self):
+        self.worker.written = False
+        self.assertEqual(self.worker.step(), ["put"])
+        self.assertEqual(self.worker.after(self.weights.note_batch), [])
+        self.worker.written = True
+        self.assertEqual(self.worker.after(self.weights.note_batch), ["post"])
+        self.assertEqual(self.worker.step(), ["add", "put", "post"])
+
+    def test_fetches_are_limited_and_never_waited_for(self):
+        self.weights.follow(ExchangePlan(every=5, fetches=1, wait=0.01))
+        for _ in range(5):
+            self.worker.step()
+        self.weights.note_mixed()
+        self.assertEqual(self.worker.step(), ["put", "fetch"])
+        self.assertEqual(self.worker.step(), ["add"])
+        self.weights.note_mixed()
+        self.assertEqual(self.worker.step(), [])
+
+    def test_a_script_that_leaves_does_not_wait_for_a_long_exchange(self):
+        self.worker.answers = False
+        self.worker.step()
+        self.worker.step()
+        self.assertEqual(self.worker.after(self.weights.bring_in), ["ask for box", "add", "put", "fetch"])
+
+
+if __name__ == "__main__":
+    unittest.main()
