@@ -2,10 +2,11 @@
 
 import unittest
 import unittest.mock
+import warnings
 
 import torch
 
-from grapevine import Unsupported, _box
+from grapevine import Unsupported, _box, _stage
 from single import Single
 
 
@@ -19,6 +20,10 @@ def box_of(model, **options):
 
 def weights(box):
     return box._flat.tolist()
+
+
+def flat(tensors):
+    return [value for tensor in tensors for value in tensor.flatten().tolist()]
 
 
 class PlacesTest(unittest.TestCase):
@@ -99,9 +104,33 @@ class BoxTest(unittest.TestCase):
         with unittest.mock.patch.object(_box, "needs_stage", lambda device: True):
             self.check_exchange(torch.nn.Linear(2, 1, bias=False))
 
+    def check_pieces(self, device):
+        """Tensors of several types and layouts, of which some are larger than the staging buffer."""
+        for elements in (1, 5, 16, 1000):
+            with self.subTest(elements=elements), unittest.mock.patch.object(_stage, "PIECE_ELEMENTS", elements):
+                model = torch.nn.ParameterList([
+                    torch.ones(()), torch.ones(3, 7).bfloat16(), torch.ones(1, 2, 9), torch.ones(4).double(),
+                    torch.ones(2, 3, 2, 2).to(memory_format=torch.channels_last)]).to(device)
+                box, anchors = box_of(model), [torch.zeros_like(each) for each in list(model)[:3]]
+                values = torch.arange(len(box._flat), dtype=torch.float32)
+                box._flat.copy_(values)
+                box.take()
+                box.load()
+                box.add(anchors)
+                box.put()
+                box.wait()
+                self.assertEqual(weights(box), (2 * values).tolist())
+                self.assertEqual(flat(model), (2 * values).tolist())
+                self.assertEqual(flat(anchors), values[:40].tolist())
+
+    def test_in_pieces_by_way_of_a_device(self):
+        with unittest.mock.patch.object(_box, "needs_stage", lambda device: True):
+            self.check_pieces("cpu")
+
     @unittest.skipUnless(torch.cuda.is_available(), "no GPU")
     def test_on_a_gpu(self):
         self.check_exchange(torch.nn.Linear(2, 1, bias=False).cuda())
+        self.check_pieces("cuda")
 
     def test_another_type_after_the_start_is_fine_and_another_shape_is_not(self):
         model = torch.nn.Linear(2, 1, bias=False)
@@ -113,16 +142,17 @@ class BoxTest(unittest.TestCase):
         with self.assertRaisesRegex(Unsupported, r"weight has become \[1, 3\]; it was \[1, 2\]"):
             box.put()
 
-    def test_small_floats_are_warned_of(self):
-        with self.assertWarnsRegex(UserWarning, "16 bits"):
+    def test_weights_of_16_bits_cause_no_warning(self):
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
             box_of(torch.nn.Linear(2, 1).bfloat16())
 
     def test_a_model_that_members_cannot_average_is_refused(self):
         complex_model = torch.nn.Linear(2, 1, dtype=torch.complex64)
-        two_devices = torch.nn.Sequential(torch.nn.Linear(2, 1), torch.nn.Linear(1, 1, device="meta"))
+        offloaded = torch.nn.Sequential(torch.nn.Linear(2, 1), torch.nn.Linear(1, 1, device="meta"))
         for words, model in {"no parameter": torch.nn.Linear(2, 1).requires_grad_(False),
                              "weight is of type torch.complex64": complex_model,
-                             "the model lies on cpu, meta": two_devices}.items():
+                             "1.weight is on the meta device": offloaded}.items():
             with self.subTest(words), self.assertRaisesRegex(Unsupported, words):
                 box_of(model)
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import time
-import warnings
 import zlib
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -15,6 +15,7 @@ from . import _shards
 from ._errors import Unsupported
 from ._group import Group
 from ._ranks import has_process_group
+from ._stage import BlockingStage, CudaStage, Part, Stage, pin, views
 
 MOST_DRAWS = 16  # batches whose samples fit into the order; as in worker/guest/script_model.h
 
@@ -90,75 +91,6 @@ def needs_stage(device: torch.device) -> bool:
     return device.type != "cpu"
 
 
-def _views(flat: torch.Tensor, shapes: list[torch.Size]) -> list[torch.Tensor]:
-    return [part.view(shape) for part, shape in
-            zip(torch.split(flat, [shape.numel() for shape in shapes]), shapes, strict=True)]
-
-
-class Stage:
-    """A copy in a GPU's memory of this process's parts of the box. They are stored while the script computes."""
-
-    def __init__(self, box: torch.Tensor, parts: list[torch.Tensor], written: list[int], device: torch.device) -> None:
-        """`parts`: views of `box`. `written`: the numbers of those that `store` copies."""
-        flat = torch.empty(sum(part.numel() for part in parts), dtype=box.dtype, device=device)
-        self.parts = _views(flat, [part.shape for part in parts])
-        pairs = list(zip(parts, self.parts, strict=True))
-        self._loads = [(box, flat)] if flat.numel() == box.numel() else pairs
-        self._stores = self._loads if len(written) == len(parts) else [pairs[number] for number in written]
-        self._stream = torch.cuda.Stream(device) if device.type == "cuda" else None
-        self._loaded: torch.cuda.Event | None = None
-        self._stored: torch.cuda.Event | None = None
-        if self._stream is not None:  # memory that stays in its place is copied without the processor
-            torch.cuda.check_error(int(torch.cuda.cudart().cudaHostRegister(
-                box.data_ptr(), box.numel() * box.element_size(), 0)))
-
-    def load(self) -> None:
-        for host, near in self._loads:
-            near.copy_(host, non_blocking=True)
-        if self._stream is not None:
-            self._loaded = torch.cuda.current_stream(self._stream.device).record_event()
-
-    def wait_until_loaded(self) -> None:
-        if self._loaded is not None:
-            self._loaded.synchronize()
-
-    def store(self) -> None:
-        if self._stream is None:
-            for host, near in self._stores:
-                host.copy_(near)
-            return
-        self._stream.wait_stream(torch.cuda.current_stream(self._stream.device))
-        with torch.cuda.stream(self._stream):
-            for host, near in self._stores:
-                host.copy_(near, non_blocking=True)
-            self._stored = self._stream.record_event()
-
-    def done(self) -> bool:
-        return self._stored is None or self._stored.query()
-
-    def wait(self) -> None:
-        if self._stored is not None:
-            self._stored.synchronize()
-
-
-def _copy(into: list[torch.Tensor], values: list[torch.Tensor]) -> None:
-    together = getattr(torch, "_foreach_copy_", None)  # private, and many times as fast for small tensors
-    if together is not None:
-        together(into, values)
-        return
-    for one, value in zip(into, values, strict=True):
-        one.copy_(value)
-
-
-def _add(into: list[torch.Tensor], values: list[torch.Tensor]) -> None:
-    together = getattr(torch, "_foreach_add_", None)
-    if together is not None:
-        together(into, values)
-        return
-    for one, value in zip(into, values, strict=True):
-        one.add_(value)
-
-
 class Box:
     """As worker/guest/guest_trainer.h tells. Its methods touch it only while this member's script owns it.
 
@@ -178,9 +110,6 @@ class Box:
         frozen = list(places(models, frozen=True))
         self.places = frozen + own if with_frozen else own
         self._frozen = [] if with_frozen else frozen
-        if any(place.tensor().dtype in (torch.bfloat16, torch.float16) for place in self.places):
-            warnings.warn("the model's weights have 16 bits, in which small steps towards other members are lost; keep "
-                          "them in float32 and compute under torch.autocast", stacklevel=2)
         wholes = [place.whole() for place in self.places]
         shapes = [whole.shape for whole in wholes]
         if not shapes:
@@ -191,20 +120,32 @@ class Box:
             raise Unsupported("the ranks of this member have different models, as with pipeline parallelism")
         self.memory = group.share(4 * (elements + MOST_DRAWS * step_samples))
         self._flat = torch.frombuffer(self.memory.map, dtype=torch.float32, count=elements)
-        devices = {place.tensor().device for place in self.places}
-        if len(devices) > 1:
-            raise Unsupported(f"the model lies on {', '.join(sorted(map(str, devices)))}: members average what lies on "
-                              "one device")
-        device = devices.pop()
-        parts = [_shards.part_of(view, whole) for view, whole in zip(_views(self._flat, shapes), wholes, strict=True)]
-        self._written = [number for number, whole in enumerate(wholes) if _shards.writes(whole, group.ranks.rank)]
-        self._stage = Stage(self._flat, parts, self._written, device) if needs_stage(device) else None
         self._shapes = shapes
-        # Where the model is computed: the box itself, or a copy of it there.
-        self._near = parts if self._stage is None else self._stage.parts
+        self._own_shapes = [place.tensor().shape for place in self.places]
+        self._stages = self._make_stages()
+        on_gpu = any(isinstance(stage, CudaStage) for stage in self._stages)
+        self._may_lag = not group.meet(not on_gpu)  # on some rank, `put` returns before it has finished
         self._order = memoryview(self.memory.map)[4 * elements:].cast("i")
         self._step_samples = step_samples
-        self._stopped = 0.0
+        self._stopped = 0.0  # seconds of this thread
+        self.uses = 0  # calls of `put`, `take` and `add`
+
+    def _make_stages(self) -> list[Stage]:
+        """One for each device that the model is on."""
+        by_device = defaultdict(list)
+        for number, (place, view) in enumerate(zip(self.places, views(self._flat, self._shapes), strict=True)):
+            whole, own = place.whole(), place.tensor()
+            if own.is_meta:
+                raise Unsupported(f"{place.name} is on the meta device, so it has no values that workers could "
+                                  "average: load it before training begins, and do not offload it")
+            if own.numel():
+                by_device[own.device].append(Part(number, _shards.part_of(view, whole),
+                                                  _shards.writes(whole, self._group.ranks.rank)))
+        gpus = [device for device in by_device if device.type == "cuda"]
+        pinned = bool(gpus) and pin(self._flat, gpus[0], self)
+        return [CudaStage(parts, device, pinned) if device in gpus
+                else BlockingStage(parts, device) if needs_stage(device) else Stage(parts)
+                for device, parts in by_device.items()]
 
     def describe(self) -> list[tuple[str, list[int], bool]]:
         return [(place.name, list(shape), place.trained)
@@ -217,52 +158,77 @@ class Box:
 
     @torch.no_grad()
     def put(self) -> None:
-        """Copies the model's weights into the box."""
-        tensors = self._tensors()
+        """Starts to copy the model's weights into the box. See `ready` and `wait`."""
+        self.uses += 1
         if self._group.ranks.size > 1:  # another rank may still be reading the box
-            if self._stage is not None:
-                self._stage.wait_until_loaded()
+            for stage in self._stages:
+                stage.wait_until_loaded()
             self._group.meet()
         with self._stop():
-            if self._written:
-                _copy([self._near[number] for number in self._written], [tensors[number] for number in self._written])
-            if self._stage is not None:
-                self._stage.store()
+            tensors = self._tensors()
+            for stage in self._stages:
+                stage.put(tensors)
 
     def load(self) -> None:
         """The box has arrived with changes: starts their copy to the GPU. Call it once before `add`, at any time."""
-        if self._stage is not None:
-            self._stage.load()
+        with self._stop():
+            for stage in self._stages:
+                stage.load()
 
     @torch.no_grad()
     def take(self) -> None:
         """Copies the box's weights into the model."""
-        self.load()
-        _copy(self._tensors(), self._near)
+        self.uses += 1
+        tensors = self._tensors()
+        for stage in self._stages:
+            stage.load()
+            stage.apply("copy_", tensors)
 
     @torch.no_grad()
     def add(self, also: Sequence[torch.Tensor] = ()) -> None:
         """Adds the changes by other members to the model, and to `also`, which match the model's first tensors."""
+        self.uses += 1
         with self._stop():
-            _add(self._tensors(), self._near)
-            if also:
-                _add(list(also), self._near[:len(also)])
+            tensors = self._tensors()
+            for stage in self._stages:
+                stage.apply("add_", tensors, also)
 
     def ready(self) -> bool:
-        """Whether `put` has finished writing, so that the box can be handed over."""
-        return self._stage is None or self._group.meet(self._stage.done())
+        """Whether `put` has finished writing on all ranks, so that the box can be handed over."""
+        with self._stop():
+            done = all([stage.done() for stage in self._stages])
+        return self._group.meet(done) if self._may_lag else done
 
     def wait(self) -> None:
-        if self._stage is not None:
-            self._stage.wait()
+        """Returns when `put` has finished writing on this rank."""
+        with self._stop():
+            for stage in self._stages:
+                stage.wait()
 
     def stopped_seconds(self) -> float:
-        """For how long `put`, `add` and `wait` have stopped training since the last call. Never blocks."""
+        """For how long the box has stopped training since the last call. Never blocks: a GPU's part comes a call late.
+
+        Waits for other ranks do not count, nor does the time in which a GPU still computes the step.
+        """
         seconds, self._stopped = self._stopped, 0.0
-        return seconds
+        return seconds + max((stage.stopped_seconds() for stage in self._stages), default=0.0)
+
+    def enlarge(self) -> None:
+        """The script has made its first steps. The memory that they have left free on a GPU may be used for staging."""
+        for stage in self._stages:
+            stage.enlarge()
+
+    @contextlib.contextmanager
+    def keep_weights(self) -> Iterator[None]:
+        """Undoes what is taken or added within. The copy is in host memory, since a GPU may have no room for it."""
+        kept = [tensor.to("cpu", copy=True) for tensor in self._tensors()]
+        yield
+        for tensor, value in zip(self._tensors(), kept, strict=True):
+            tensor.copy_(value)
 
     @contextlib.contextmanager
     def _stop(self) -> Iterator[None]:
+        """Counts processor time, which neither a busy machine nor a wait for a GPU inflates."""
         began = time.thread_time()
         yield
         self._stopped += time.thread_time() - began
@@ -274,8 +240,8 @@ class Box:
                 raise Unsupported(f"{place.name} was frozen when training began, and is not any more: "
                                   "call join(..., exchange_frozen=True)")
         tensors = [place.tensor() for place in self.places]
-        for place, tensor, near, shape in zip(self.places, tensors, self._near, self._shapes, strict=True):
-            if tensor.shape != near.shape:
+        for place, tensor, own, shape in zip(self.places, tensors, self._own_shapes, self._shapes, strict=True):
+            if tensor.shape != own:
                 raise Unsupported(f"{place.name} has become {list(place.whole().shape)}; it was {list(shape)} when "
                                   "training began, and members can only average tensors of one shape")
         return tensors

@@ -1,0 +1,349 @@
+"""Pretends two CUDA GPUs, so that tests run the package's code for them without a GPU, a driver or a compiler.
+
+usage: pretended_gpu.py SCRIPT [ARGUMENT...]    runs a script, for which torch.cuda.is_available() is then true
+
+The tensors of a pretended GPU say `cuda` to Python, are of a PrivateUse1 device to C++, and lie in host memory.
+
+- An operation that changes a tensor in place waits in its stream until somebody waits for that stream. So a missing
+  wait gives wrong numbers in every run. Other operations run at once, after all that is before them in their stream.
+- Time is simulated. Only copies between host and GPU, and `compute`, take any.
+- `machine` counts bytes, waits and memory, and has the limits that a test may set.
+- Collectives of gloo work. NCCL, FSDP, autocast and printing a tensor do not.
+"""
+
+import collections
+import contextlib
+import functools
+import os
+import runpy
+import sys
+import types
+import weakref
+
+import torch
+from torch.utils._python_dispatch import TorchDispatchMode
+from torch.utils._pytree import tree_leaves, tree_map_only
+
+AVAILABLE = hasattr(torch.utils.backend_registration, "_setup_privateuseone_for_python_backend")
+GPUS = 2
+BACKEND = "pretended"
+HOST_KERNELS = torch.DispatchKeySet(torch.DispatchKey.CPU)
+aten = torch.ops.aten
+COPIES = (aten.copy_, aten._foreach_copy_, aten._to_copy)
+MAY_MIX_DEVICES = (*COPIES, aten.index, aten.index_put_)
+real_device = torch._C.TensorBase.device.__get__
+
+
+class Event:
+    def __init__(self, enable_timing=False, blocking=False):
+        self._timed, self._blocking = enable_timing, blocking
+        self._stream, self._asked = None, False
+        self.time = None  # at which its stream has reached it
+
+    def record(self, stream=None):
+        self._stream = stream or current_stream()
+        self._stream.enqueue(lambda: setattr(self, "time", self._stream.time))
+
+    def reach(self):
+        while self.time is None:
+            self._stream.run_next()
+
+    def query(self):
+        """Not reached when first asked, as a GPU is behind its script."""
+        if self._asked:
+            self.reach()
+            machine.time = max(machine.time, self.time)
+        self._asked = True
+        return self.time is not None
+
+    def synchronize(self):
+        if self.time is None:
+            machine.waits["sleeping" if self._blocking else "spinning"] += 1
+        self.reach()
+        machine.time = max(machine.time, self.time)
+
+    def elapsed_time(self, end):
+        if not (self._timed and end._timed) or None in (self.time, end.time):
+            raise RuntimeError("both events must have enable_timing, and be completed")
+        return 1000 * (end.time - self.time)
+
+
+class Stream:
+    def __init__(self, device=None):
+        self.device = torch.device("cuda", index_of(device))
+        self.time = 0.0  # at which the work that it has run has ended
+        self.host_bytes = 0  # of all copies between host and GPU
+        self._work = collections.deque()
+
+    def enqueue(self, work, seconds=0.0):
+        self._work.append((work, machine.time, seconds))
+
+    def run_next(self):
+        work, enqueued, seconds = self._work.popleft()
+        self.time = max(self.time, enqueued) + seconds
+        with torch._C._DisableTorchDispatch(), torch.no_grad():
+            work()
+
+    def record_event(self):
+        event = Event()
+        event.record(self)
+        return event
+
+    def wait_event(self, event):
+        def wait():
+            event.reach()
+            self.time = max(self.time, event.time)
+
+        self.enqueue(wait)
+
+    def wait_stream(self, other):
+        self.wait_event(other.record_event())
+
+    def synchronize(self):
+        if self._work:
+            machine.waits["spinning"] += 1
+        while self._work:
+            self.run_next()
+        machine.time = max(machine.time, self.time)
+
+    def is_capturing(self):
+        return machine.graph is not None
+
+
+class Graph:
+    """Captures only operations that change a tensor in place. Others run once, during the capture."""
+
+    def __init__(self):
+        self.work = []
+
+    def replay(self):
+        for work in self.work:
+            current_stream().enqueue(work)
+
+
+class Machine:
+    """The state of the pretended driver."""
+
+    def __init__(self):
+        self.time = 0.0  # of the host
+        self.device = 0
+        self.streams = {}  # the current one of each GPU
+        self.graph = None  # that is being captured
+        self.bytes_per_second = 25e9  # between host and GPU
+        self.waits = collections.Counter()  # of the host for a GPU: "sleeping" or "spinning"
+        self.capacity = 16 << 30  # bytes of each GPU
+        self.allocated, self.peak = collections.Counter(), collections.Counter()  # bytes, by GPU
+        self.can_pin = True
+        self.pinned = {}  # by address: the size, and the GPU that was current
+        self.error = None  # that the next kernel raises
+
+    def allocate(self, index, storage):
+        size = storage.nbytes()
+        if self.allocated[index] + size > self.capacity:
+            raise torch.cuda.OutOfMemoryError(f"CUDA out of memory. Tried to allocate {size} bytes")
+        self.allocated[index] += size
+        self.peak[index] = max(self.peak[index], self.allocated[index])
+        weakref.finalize(storage, self.allocated.subtract, {index: size})
+
+    def is_pinned(self, tensor):
+        return tensor.is_contiguous() and any(0 <= tensor.data_ptr() - first <= size - tensor.nbytes
+                                              for first, (size, _) in self.pinned.items())
+
+    # The calls of torch.cuda.cudart().
+
+    def cudaHostRegister(self, address, size, flags):
+        if not self.can_pin or address in self.pinned:
+            self.error = "CUDA error: out of memory"
+            return 2
+        self.pinned[address] = size, self.device
+        return 0
+
+    def cudaHostUnregister(self, address):
+        del self.pinned[address]
+
+    def cudaGetErrorString(self, error):
+        return "out of memory"
+
+
+machine = Machine()
+
+
+def index_of(device):
+    index = device if device is None or isinstance(device, int) else torch.device(device).index
+    return machine.device if index is None else index
+
+
+def current_stream(device=None):
+    index = index_of(device)
+    if index not in machine.streams:
+        machine.streams[index] = Stream(index)
+    return machine.streams[index]
+
+
+def compute(seconds):
+    """Enqueues a kernel that takes so long."""
+    current_stream().enqueue(lambda: None, seconds)
+
+
+@contextlib.contextmanager
+def on_stream(stream):
+    index = stream.device.index
+    before, machine.streams[index] = current_stream(index), stream
+    try:
+        yield
+    finally:
+        machine.streams[index] = before
+
+
+class OnDevice:
+    def __init__(self, device):
+        self._index = index_of(device)
+
+    def __enter__(self):
+        self._before, machine.device = machine.device, self._index
+
+    def __exit__(self, *_):
+        machine.device = self._before
+
+
+@contextlib.contextmanager
+def capture(graph):
+    machine.graph = graph
+    try:
+        yield
+    finally:
+        machine.graph = None
+
+
+def on_host(tensor):
+    """A CPU tensor in the same memory."""
+    if not tensor.is_cuda:
+        return tensor
+    return torch.empty(0, dtype=tensor.dtype).set_(tensor.untyped_storage().host, tensor.storage_offset(), tensor.shape,
+                                                   tensor.stride())
+
+
+def on_gpu(index, tensor):
+    """A tensor of this GPU in the same memory."""
+    host = tensor.untyped_storage()
+    storage = torch._C._construct_storage_from_data_pointer(host.data_ptr(), torch.device(BACKEND, 0), host.nbytes())
+    storage.host, storage.gpu = host, index
+    machine.allocate(index, storage)
+    made = torch._C._acc.create_empty_tensor((0,), tensor.dtype)
+    aten.set_.source_Storage_storage_offset.redispatch(HOST_KERNELS, made, storage, tensor.storage_offset(),
+                                                       tensor.shape, tensor.stride())
+    return made
+
+
+def device_of(tensor):
+    return torch.device("cuda", tensor.untyped_storage().gpu) if tensor.is_cuda else real_device(tensor)
+
+
+def check(op, args, tensors):
+    """Raises what CUDA would, or what would go wrong there in silence."""
+    if machine.error is not None and op.overloadpacket is not aten.empty:
+        error, machine.error = machine.error, None
+        raise RuntimeError(error)
+    devices = {each.device for each in tensors if each.is_cuda or each.dim()}
+    if len(devices) > 1 and op.overloadpacket not in MAY_MIX_DEVICES:
+        raise RuntimeError(f"{op} expected all tensors to be on the same device, but found {sorted(map(str, devices))}")
+    if op.overloadpacket is aten._foreach_copy_:
+        targets, sources = ({each.dtype for each in some} for some in args[:2])
+        if len(targets) > 1 and len(sources) == 1:
+            raise RuntimeError("up to PyTorch 2.10, _foreach_copy_ writes all targets in the type of the first one")
+
+
+def host_bytes(op, args, to_gpu):
+    """How many an operation copies between host and GPU."""
+    if op.overloadpacket is aten._to_copy:
+        return args[0].nbytes if args[0].is_cuda != to_gpu else 0
+    if op.overloadpacket not in COPIES:
+        return 0
+    pairs = zip(tree_leaves(args[0]), tree_leaves(args[1]), strict=True)
+    return sum(target.nbytes for target, source in pairs if target.is_cuda != source.is_cuda)
+
+
+class Dispatch(TorchDispatchMode):
+    """Runs the operations of the pretended GPUs with the kernels of the CPU."""
+
+    def __torch_dispatch__(self, op, kinds, args=(), kwargs=None):
+        kwargs = kwargs or {}
+        tensors = [each for each in tree_leaves((args, kwargs)) if isinstance(each, torch.Tensor)]
+        given, asked = [each.device for each in tensors if each.is_cuda], kwargs.get("device")
+        to_gpu = asked.type in ("cuda", BACKEND) if asked else bool(given)
+        if not (to_gpu or given):
+            return op(*args, **kwargs)
+        if op.is_view or torch.Tag.inplace_view in op.tags:
+            return op.redispatch(HOST_KERNELS, *args, **kwargs)
+        check(op, args, tensors)
+        index = index_of(asked if asked and asked.type == "cuda" else given[0] if given else None)
+        stream, copied = current_stream(index), host_bytes(op, args, to_gpu)
+        stream.host_bytes += copied
+        host_args, host_kwargs = tree_map_only(torch.Tensor, on_host, (args, kwargs | {"device": "cpu"} if asked
+                                                                       else kwargs))
+        run = functools.partial(op, *host_args, **host_kwargs)
+        if op.namespace == "c10d":
+            return self._collective(stream, run, args)
+        if not op._schema.is_mutable:
+            if op.overloadpacket is not aten.empty:
+                stream.synchronize()
+            result = run()
+            return tree_map_only(torch.Tensor, functools.partial(on_gpu, index), result) if to_gpu else result
+        if machine.graph is not None:
+            machine.graph.work.append(run)
+        else:
+            stream.enqueue(run, copied / machine.bytes_per_second)
+            hosts = [each for each in tensors if not each.is_cuda]
+            non_blocking = op.overloadpacket is aten.copy_ and args[2:] == (True,)
+            if hosts and not (non_blocking and machine.is_pinned(hosts[0])):
+                stream.synchronize()
+        return kwargs.get("out", args[0]) if op._schema.returns else None
+
+    @staticmethod
+    def _collective(stream, run, args):
+        """Has finished when it returns. An operator of c10d returns its work, or its first argument and its work."""
+        stream.synchronize()
+        result = run()
+        work = result[-1] if isinstance(result, tuple) else result
+        torch.distributed.Work.unbox(work).wait()
+        return (args[0], work) if isinstance(result, tuple) else work
+
+
+def constant(value):
+    return lambda *_, **__: value
+
+
+def install():
+    """From now on this process has the GPUs. That cannot be undone."""
+    torch.utils.backend_registration._setup_privateuseone_for_python_backend(BACKEND)
+    torch._C._ensureCUDADeviceGuardSet()
+    torch._C._set_only_lift_cpu_tensors(True)
+    torch._C._accelerator_isAllocatorInitialized = constant(False)
+    torch.autograd.set_multithreading_enabled(False)  # a dispatch mode belongs to one thread
+    torch.Tensor.is_cuda = property(lambda tensor: real_device(tensor).type == BACKEND)
+    torch.Tensor.device = property(device_of)
+    torch.Tensor.tolist = lambda tensor: torch._C.TensorBase.tolist(tensor.cpu())
+    torch.accelerator.current_stream = current_stream
+    vars(torch.cuda).update(
+        Event=Event, Stream=Stream, CUDAGraph=Graph, graph=capture, stream=on_stream, device=OnDevice,
+        current_stream=current_stream, synchronize=lambda device=None: current_stream(device).synchronize(),
+        current_device=lambda: machine.device, set_device=lambda device: setattr(machine, "device", index_of(device)),
+        is_current_stream_capturing=lambda: machine.graph is not None,
+        mem_get_info=lambda device=None: (machine.capacity - machine.allocated[index_of(device)], machine.capacity),
+        memory_reserved=lambda device=None: machine.allocated[index_of(device)],
+        max_memory_reserved=lambda device=None: machine.peak[index_of(device)],
+        cudart=lambda: machine, device_count=constant(GPUS), is_available=constant(True),
+        is_initialized=constant(True), get_device_capability=constant((7, 0)), get_rng_state_all=constant([]),
+        get_device_properties=constant(types.SimpleNamespace(name="pretended", major=7, minor=0)),
+        _lazy_init=constant(None), empty_cache=constant(None), manual_seed_all=constant(None))
+    for op in (aten.as_strided.default, aten.view.default, aten._reshape_alias.default):  # which other views call
+        torch.library.impl(op.name(), "PrivateUse1", functools.partial(op.redispatch, HOST_KERNELS))
+    Dispatch().__enter__()
+
+
+if __name__ == "__main__":
+    sys.modules["pretended_gpu"] = sys.modules[__name__]  # for a script that reads `machine`
+    install()
+    del sys.argv[0]
+    sys.path.insert(0, os.path.dirname(sys.argv[0]))
+    runpy.run_path(sys.argv[0], run_name="__main__")

@@ -1,0 +1,205 @@
+"""Tests on pretended GPUs how weights go to and from the shared buffer, and for how long that stops training."""
+
+import gc
+import unittest
+import unittest.mock
+
+import torch
+
+import box_test
+import pretended_gpu
+from box_test import box_of, flat, weights
+from grapevine import _stage
+from pretended_gpu import compute
+
+ELEMENTS = 1000
+BYTES = 4 * ELEMENTS
+COPY = 1000.0  # simulated seconds for all weights, beside which the real time of Python is nothing
+STEP = 10 * COPY
+
+
+def network(*devices):
+    return torch.nn.ParameterList(torch.ones(ELEMENTS // len(devices), device=device) for device in devices)
+
+
+def exchange(box):
+    """The sidecar answers with a change of 1, and gets the weights back."""
+    box._flat.fill_(1)
+    box.load()
+    box.add()
+    box.put()
+    while not box.ready():
+        pass
+
+
+def stopped(box):
+    """In copies of all weights. Asks until the GPU has caught up."""
+    return round(sum(box.stopped_seconds() for _ in range(20)) / COPY, 2)
+
+
+def in_pieces():
+    return unittest.mock.patch.object(_stage, "PIECE_ELEMENTS", ELEMENTS // 10)
+
+
+@unittest.skipUnless(pretended_gpu.AVAILABLE, "this PyTorch cannot pretend a GPU")
+class Test(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        pretended_gpu.install()
+
+    def setUp(self):
+        gc.collect()
+        self.machine = pretended_gpu.machine = pretended_gpu.Machine()
+        self.machine.bytes_per_second = BYTES / COPY
+        self.training = torch.cuda.current_stream()
+
+    def host_bytes_of_an_exchange(self, box):
+        before = self.training.host_bytes
+        exchange(box)
+        return self.training.host_bytes - before
+
+    def test_tensors_of_several_types_and_layouts(self):
+        box_test.BoxTest().check_pieces("cuda")
+
+    def test_the_training_stream_copies_nothing_to_or_from_the_host(self):
+        box = box_of(network("cuda", "cuda"))
+        self.assertEqual(self.host_bytes_of_an_exchange(box), 0)
+        self.assertEqual(weights(box), ELEMENTS * [2])
+
+    def test_the_script_never_waits_for_the_gpu(self):
+        whole = box_of(network("cuda"))
+        with in_pieces():
+            cut = box_of(network("cuda"))
+        self.machine.waits.clear()
+        for box in (whole, cut):
+            compute(STEP)
+            exchange(box)
+            box.stopped_seconds()
+        self.assertEqual(self.machine.waits, {})
+
+    def test_the_weights_are_those_at_the_time_of_put(self):
+        model = network("cuda")
+        box = box_of(model)
+        model[0].data.fill_(2)
+        box.put()
+        model[0].data.fill_(3)
+        self.training.synchronize()
+        self.assertFalse(box.ready())
+        box.wait()
+        self.assertEqual(weights(box), ELEMENTS * [2])
+
+    def test_a_load_that_is_never_added_leaves_no_trace(self):
+        model = network("cuda")
+        box = box_of(model)
+        box.load()
+        box.put()
+        self.training.synchronize()
+        box.wait()
+        self.assertEqual(weights(box), ELEMENTS * [1])
+        box.load()
+        box._stages[0].wait_until_loaded()
+        box._flat.fill_(7)
+        box.take()
+        self.assertEqual(flat(model), ELEMENTS * [7])
+
+    def test_a_load_during_the_step_stops_nothing(self):
+        box = box_of(network("cuda"))
+        compute(STEP)
+        exchange(box)
+        self.assertEqual(stopped(box), 0)
+
+    def test_the_wait_for_an_unfinished_load_counts(self):
+        box = box_of(network("cuda"))
+        compute(COPY / 4)
+        exchange(box)
+        self.assertEqual(stopped(box), 0.75)
+
+    def test_wait_counts_the_copy_but_not_the_step(self):
+        box = box_of(network("cuda"))
+        for after_put, expected in ((0, 1), (COPY / 4, 0.75), (STEP, 0)):
+            compute(STEP)
+            box.put()
+            compute(after_put)
+            box.wait()
+            self.assertEqual(stopped(box), expected)
+        self.assertEqual(self.machine.waits["spinning"], 0)
+
+    def test_copies_in_pieces_count_once(self):
+        with in_pieces():
+            box = box_of(network("cuda"))
+        compute(STEP)
+        box.load()
+        box.add()
+        box.put()
+        box.wait()
+        self.assertEqual(stopped(box), 2)
+
+    def test_a_large_model_leaves_the_memory_to_the_first_steps(self):
+        model = network("cuda")
+        with in_pieces():
+            box = box_of(model)
+        self.assertEqual(self.host_bytes_of_an_exchange(box), 2 * BYTES)
+        self.assertEqual(self.machine.peak[0], 1.1 * BYTES)
+        box.enlarge()
+        exchange(box)
+        self.assertEqual(self.host_bytes_of_an_exchange(box), 0)
+        self.assertEqual(weights(box), ELEMENTS * [4])
+
+    def test_it_stays_in_pieces_if_the_steps_need_the_memory(self):
+        self.machine.capacity = 5 * BYTES
+        with in_pieces():
+            box = box_of(network("cuda"))
+        torch.empty(3 * ELEMENTS, device="cuda")  # activations, which are freed again
+        box.enlarge()
+        exchange(box)
+        self.assertEqual(self.host_bytes_of_an_exchange(box), 2 * BYTES)
+
+    def test_it_stays_in_pieces_if_the_allocation_fails(self):
+        self.machine.capacity = 2 * BYTES
+        with in_pieces():
+            box = box_of(network("cuda"))
+        box.enlarge()
+        with unittest.mock.patch.object(torch.cuda, "mem_get_info", return_value=(100 * BYTES, 100 * BYTES)):
+            exchange(box)
+        self.assertEqual(self.host_bytes_of_an_exchange(box), 2 * BYTES)
+        self.assertEqual(weights(box), ELEMENTS * [3])
+
+    def test_a_model_on_two_gpus_and_the_cpu(self):
+        model = network("cuda:1", "cpu", "cuda:0", "cuda:1")
+        box, anchors = box_of(model), [torch.zeros_like(each) for each in model]
+        box._flat.copy_(torch.arange(ELEMENTS))
+        box.load()
+        box.add(anchors)
+        box.put()
+        box.wait()
+        self.assertEqual(flat(anchors), list(range(ELEMENTS)))
+        self.assertEqual(weights(box), list(range(1, ELEMENTS + 1)))
+
+    def test_memory_is_pinned_for_the_gpu_of_the_model_while_it_is_needed(self):
+        box = box_of(network("cuda:1"))
+        self.assertEqual(list(self.machine.pinned.values()), [(BYTES, 1)])
+        del box
+        self.assertEqual(self.machine.pinned, {})
+
+    def test_memory_that_cannot_be_pinned_is_only_slower(self):
+        self.machine.can_pin = False
+        with self.assertWarnsRegex(UserWarning, r"cannot be pinned \(out of memory\)"):
+            box = box_of(network("cuda"))
+        exchange(box)
+        self.assertEqual(weights(box), ELEMENTS * [2])
+
+    def test_the_columns_of_tensor_parallelism_do_not_block(self):
+        whole, tensors = torch.arange(8.0).view(2, 4), [torch.ones(2, 2, device="cuda")]
+        stage = _stage.CudaStage([_stage.Part(0, whole[:, 2:], True)], tensors[0].device, pinned=True)
+        self.machine.waits.clear()
+        stage.load()
+        stage.apply("add_", tensors)
+        stage.put(tensors)
+        while not stage.done():
+            pass
+        self.assertEqual(self.machine.waits, {})
+        self.assertEqual(whole.tolist(), [[0, 1, 3, 4], [4, 5, 7, 8]])
+
+
+if __name__ == "__main__":
+    unittest.main()
