@@ -104,6 +104,67 @@ class StateTest(unittest.TestCase):
             for one, other in zip(donor.parameters(), joiner.parameters(), strict=True):
                 self.assertTrue(torch.equal(one, other))
 
+    def pair(self):
+        """A donor that has made a step in its first epoch, and a worker that is to load its state."""
+        self.addCleanup(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
+        (donor, scheduler), (joiner, _) = member(iter([0])), member(iter([0]))
+        next(donor.epochs(10))
+        step(*donor.member.models, *donor.member.optimizers, scheduler, 0)
+        return donor, joiner
+
+    def test_an_enabled_scaler_takes_nothing_from_a_disabled_one(self):
+        donor, joiner = self.pair()
+        donor._carry = [torch.amp.GradScaler("cpu", enabled=False)]
+        joiner._carry = [torch.amp.GradScaler("cpu", init_scale=8)]
+        joiner._load(donor._save(False).map)
+        self.assertEqual(joiner._carry[0].get_scale(), 8)
+
+    def test_a_joiner_keeps_its_choice_of_kernels(self):
+        donor, joiner = self.pair()
+        (optimizer,) = joiner.member.optimizers
+        optimizer.param_groups[0].update(fused=True, foreach=False)
+        joiner._load(donor._save(False).map)
+        next(joiner.epochs(10))  # which takes back the step of the donor's schedule
+        self.assertEqual([optimizer.param_groups[0][name] for name in ("fused", "foreach")], [True, False])
+
+    def test_an_optimizer_keeps_the_tensors_that_a_graph_may_have_captured(self):
+        rate = torch.tensor(0.5)
+        plain, captured = (torch.optim.Adam(network().parameters(), lr=lr) for lr in (0.25, rate))
+        for optimizer, gradient in ((plain, 1), (captured, 2)):
+            for parameter in optimizer.param_groups[0]["params"]:
+                parameter.grad = torch.full_like(parameter, gradient)
+            optimizer.step()
+        captured.param_groups[0]["capturable"] = True
+        before = [tensor for kept in captured.state.values() for tensor in kept.values()]
+        _state.load_optimizer(captured, copied({"state": plain.state_dict()})[0]["state"])
+        self.assert_same(before, [tensor for kept in plain.state.values() for tensor in kept.values()])
+        self.assertEqual([id(tensor) for kept in captured.state.values() for tensor in kept.values()],
+                         [id(tensor) for tensor in before])
+        self.assertIs(captured.param_groups[0]["lr"], rate)
+        self.assertEqual((rate.item(), captured.param_groups[0]["capturable"]), (0.25, True))
+        _state.load_optimizer(plain, copied({"state": captured.state_dict()})[0]["state"])
+        self.assert_same([plain.param_groups[0][name] for name in ("lr", "capturable")], [0.25, False])
+
+    def test_a_tensor_that_state_dict_makes_may_have_another_length(self):
+        """As the text in which bitsandbytes describes a quantised layer. A buffer may not."""
+        donor, joiner = self.pair()
+        for job, length in ((donor, 5), (joiner, 6)):
+            job.member.models[0]._register_state_dict_hook(lambda _, state, *__, length=length: state.update(
+                quant_state=torch.zeros(length, dtype=torch.uint8)))
+        joiner._load(donor._save(True).map)
+        self.assert_same(*(list(job.member.models[0].parameters()) for job in (joiner, donor)))
+        for job, length in ((donor, 5), (joiner, 6)):
+            job.member.models[0].register_buffer("table", torch.zeros(length))
+        with self.assertRaisesRegex(RuntimeError, "must match the size"):
+            joiner._load(donor._save(True).map)
+
+    def test_a_loss_is_kept_when_its_memory_is_reused(self):
+        job, _ = self.pair()
+        loss = torch.ones((), requires_grad=True) * 2
+        job.log({"loss": loss})
+        loss.data.zero_()
+        self.assertEqual((job.member.loss.item(), job.member.loss.requires_grad), (2, False))
+
     def test_a_joiner_of_another_size_keeps_its_own_schedule(self):
         self.addCleanup(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
         donor, scheduler = member(iter(()), batches=5, steps=50)

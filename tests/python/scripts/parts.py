@@ -75,8 +75,7 @@ def check_state(kind, other):
                           models[0].state_dict(), group)
     group.meet()
     objects, tensors = _state.read(memory.map)
-    for name, tensor in models[1].state_dict().items():
-        _shards.local(tensor).copy_(_shards.part_of(tensors[name], tensor))
+    _state.load_models([models[1]], tensors)
     _state.load_optimizer(optimizers[1], objects["optimizer"])
     outers[1].load_state_dict(objects["outer"])
     outers[1].restart()
@@ -86,6 +85,15 @@ def check_state(kind, other):
     torch.testing.assert_close(*map(flat, models), atol=1e-4, rtol=0)
 
 
+def check_offloaded():
+    """With FSDP's CPU offload, the optimiser's state is to stay off the device of the mesh."""
+    parameter = next(network("fsdp").parameters())
+    with unittest.mock.patch.object(type(parameter.device_mesh), "device_type", "meta"):
+        copies = [_shards.copy_for(parameter, torch.ones(shape)) for shape in (parameter.shape, (3,))]
+    assert [(each.device.type, _shards.local(each).device.type) for each in copies] == 2 * [("cpu", "cpu")]
+
+
+check_offloaded()
 KINDS = ["plain", "fsdp", "hybrid fsdp", "tp", "fsdp tp"]
 for kind, staged in itertools.product(KINDS, (False, True)):
     check_box(network(kind), staged)

@@ -87,9 +87,7 @@ class Gossip:
         objects, tensors = _state.read(data)
         member = self.member
         assert member.plan is not None
-        for name, tensor in model_tensors(member.models):
-            if name in tensors:
-                _shards.local(tensor).copy_(_shards.part_of(tensors[name], tensor))
+        _state.load_models(member.models, tensors)
         alike = objects.get("pace", self._pace()) == self._pace()
         # The schedules of a member of another size count other steps. This one's own then follow the job.
         kept = [] if alike else [each for each in self._carry if is_scheduler(each)]
@@ -103,7 +101,7 @@ class Gossip:
         for own, state in zip(self._carry, objects["carry"], strict=True):
             if any(own is each for each in kept):
                 follow(own, min(state["last_epoch"], objects["data_epoch"]))  # right for one that counts epochs
-            else:
+            elif state != {}:  # that of a GradScaler which is disabled, as on a CPU
                 own.load_state_dict(copy.deepcopy(state))  # which may keep tensors of it
         if member.weights is not None and member.weights.outer is not None:
             member.weights.outer.load_state_dict(objects.get("outer"))
@@ -190,7 +188,7 @@ class Gossip:
             if state is not None and scheduler.last_epoch == state[0]["last_epoch"] + 1:
                 scheduler.load_state_dict(state[0])
                 for group, values in zip(scheduler.optimizer.param_groups, state[1], strict=True):
-                    group.update(values)
+                    group.update(_state.settings_for(group, values))
 
     def _catch_up(self, due: int) -> None:
         """Steps schedulers that the script steps once an epoch for the epochs that passed without this member."""
@@ -207,7 +205,10 @@ class Gossip:
         return self.member.has_turn()
 
     def log(self, numbers: dict[str, Any]) -> None:
-        self.member.loss = numbers.get("loss", self.member.loss)
+        if "loss" in numbers:
+            loss = numbers["loss"]
+            # It is read later, when a CUDA graph may have reused the memory of its output.
+            self.member.loss = _shards.local(loss).clone() if isinstance(loss, torch.Tensor) else loss
 
     def leave(self) -> None:
         self.member.leave()

@@ -50,9 +50,15 @@ def as_part(part: torch.Tensor, like: Any) -> torch.Tensor:
     """A tensor that is sharded as `like` is, and of which this process has `part`."""
     if not is_sharded(like):
         return part
+    return _distributed(part, like.device_mesh, like.placements, shape=like.shape, stride=like.stride())
+
+
+def _distributed(part: torch.Tensor, *layout: Any, **options: Any) -> torch.Tensor:
+    """As DTensor.from_local, which would move a part that FSDP has offloaded to the CPU onto the mesh's GPU."""
     from torch.distributed.tensor import DTensor
 
-    return DTensor.from_local(part, like.device_mesh, like.placements, shape=like.shape, stride=like.stride())
+    described = DTensor.from_local(torch.empty_like(part, device="meta"), *layout, **options)
+    return DTensor(part, described._spec, requires_grad=False)
 
 
 def copy_for(parameter: Any, whole: torch.Tensor) -> torch.Tensor:
@@ -62,11 +68,12 @@ def copy_for(parameter: Any, whole: torch.Tensor) -> torch.Tensor:
     if whole.shape == parameter.shape:
         return as_part(part_of(whole, parameter).to(parameter.device, copy=True), parameter)
     copy = whole.to(parameter.device, copy=True)
-    if not is_sharded(parameter):
-        return copy
-    from torch.distributed.tensor import DTensor
+    return _distributed(copy, parameter.device_mesh) if is_sharded(parameter) else copy
 
-    return DTensor.from_local(copy, parameter.device_mesh)
+
+def copy_into(own: torch.Tensor, whole: torch.Tensor) -> None:
+    """Overwrites this process's part of `own`."""
+    local(own).copy_(part_of(whole, own))
 
 
 def fsdp_modules(models: Iterable[torch.nn.Module]) -> list[Any]:

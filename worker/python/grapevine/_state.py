@@ -18,13 +18,14 @@ from typing import Any
 import torch
 
 from . import _shards
-from ._box import TYPES
+from ._box import TYPES, model_tensors
 from ._errors import Error
 from ._group import Group
 from ._memory import Memory
 
 _NAMED = {name: dtype for dtype, name in TYPES.items()}
 _TREE = "script"  # of the metadata
+_KERNELS = ("fused", "foreach", "capturable")  # settings of an optimiser that depend on its device
 
 
 class _Tensors:
@@ -139,17 +140,69 @@ def read(data: mmap.mmap) -> tuple[dict[str, Any], dict[str, torch.Tensor]]:
         raise Error(f"the state of another member, or of a checkpoint, cannot be read: {error!r}") from error
 
 
+def load_models(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor]) -> None:
+    """Overwrites the tensors that the state has."""
+    for name, own in model_tensors(models):
+        if name in tensors and (tensors[name].shape == own.shape or _is_registered(own, models)):
+            _shards.copy_into(own, tensors[name])
+
+
+def _is_registered(tensor: torch.Tensor, models: list[torch.nn.Module]) -> bool:
+    """False for a tensor that `state_dict` has made, so that writing to it changes nothing.
+
+    bitsandbytes makes one of a text with numbers in it, whose length may differ between kinds of GPUs.
+    """
+    address = _shards.local(tensor).data_ptr()
+    return any(_shards.local(each).data_ptr() == address
+               for model in models for each in (*model.parameters(), *model.buffers()))
+
+
 def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any]) -> None:
-    """Copies each tensor once, and only the part that this process needs."""
+    """Copies each tensor once, and only the part that this process needs.
+
+    Tensors that the optimiser has are overwritten: a CUDA graph may refer to them, and a GPU may have no room for more.
+    """
     numbers = (number for group in state["param_groups"] for number in group["params"])
     tensors = (each for group in optimizer.param_groups for each in group["params"])
     parameters = dict(zip(numbers, tensors, strict=False))
 
-    def own(number: Any, kept: Any) -> Any:
+    def own_tensor(parameter: torch.Tensor, name: str, value: torch.Tensor) -> torch.Tensor:
+        own = optimizer.state.get(parameter, {}).get(name)
+        if not isinstance(own, torch.Tensor) or (own.shape, own.dtype) != (value.shape, value.dtype):
+            return _shards.copy_for(parameter, value)
+        _shards.copy_into(own, value)
+        return own
+
+    def own_state(number: Any, kept: Any) -> Any:
         if number not in parameters or not isinstance(kept, dict):
             return copy.deepcopy(kept)
-        return {name: _shards.copy_for(parameters[number], value) if isinstance(value, torch.Tensor)
+        return {name: own_tensor(parameters[number], name, value) if isinstance(value, torch.Tensor)
                 else copy.deepcopy(value) for name, value in kept.items()}
 
-    optimizer.load_state_dict({name: {number: own(number, kept) for number, kept in value.items()} if name == "state"
-                               else copy.deepcopy(value) for name, value in state.items()})
+    loaded = {name: {number: own_state(number, kept) for number, kept in value.items()} if name == "state"
+              else copy.deepcopy(value) for name, value in state.items()}
+    groups = list(zip(optimizer.param_groups, loaded["param_groups"], strict=False))
+    for own, group in groups:
+        group.update(settings_for(own, group))
+    optimizer.load_state_dict(loaded)
+    for now, (_, group) in zip(optimizer.param_groups, groups, strict=True):  # which has cloned a rate's tensor
+        now.update({name: value for name, value in group.items() if isinstance(value, torch.Tensor)})
+
+
+def settings_for(own: dict[str, Any], other: dict[str, Any]) -> dict[str, Any]:
+    """The settings of another worker's parameter group, in the form that this worker's device needs.
+
+    This group keeps its choice of kernels. A number that it has in a tensor is written there, and one that it has as a
+    float stays a float.
+    """
+    settings = {}
+    for name, value in other.items():
+        mine = own.get(name)
+        if name in _KERNELS and name in own:
+            value = mine
+        elif isinstance(mine, torch.Tensor) and mine.numel() == 1 and value is not None:
+            value = mine.fill_(float(value))
+        elif isinstance(mine, float) and isinstance(value, torch.Tensor):
+            value = float(value)
+        settings[name] = value
+    return settings
