@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import Any, NamedTuple
 
 import torch
@@ -142,6 +143,11 @@ class Loop:
     def gather(self) -> None:
         """Ends training. Returns on one member, which then has the mean of all models and speaks for the job."""
         self._member.gather()
+
+    def keep_weights(self) -> AbstractContextManager[None]:
+        """Around `gather`: the model keeps the weights that it has, in place of the mean."""
+        assert self._member.weights is not None
+        return self._member.weights.box.keep_weights()
 
     def restore(self) -> None:
         """Sets the model back to the mean of all models."""

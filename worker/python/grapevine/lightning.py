@@ -306,7 +306,17 @@ class _Job:
             self.voice.converse(alone=True)
 
     def hand_in(self, evaluate: Callable[[], Any] | None) -> None:
+        """After Lightning's teardown, so that `evaluate` may call the Trainer, and all callbacks have set the weights.
+
+        The teardown has moved the module to the CPU, but `evaluate` expects it where it was trained.
+        """
+        device, left_on = self._trainer.strategy.root_device, self._module.device
+        moves = evaluate is not None and device != left_on
+        if moves:
+            self._module.to(device)
         self._loop.hand_in(evaluate or (lambda: _named(self._trainer.callback_metrics)))
+        if moves:
+            self._module.to(left_on)
 
 
 class _Schedule:

@@ -305,11 +305,8 @@ class _Job:
 
     def end(self, evaluate: Callable[[], Any] | None) -> None:
         if not self.gathered:  # its last evaluation has stopped the Trainer, which may have loaded the best model
-            model = self._objects["model"].state_dict().values()
-            best = [tensor.clone() for tensor in model] if self._args.load_best_model_at_end else None
-            self._gather()
-            for tensor, value in zip(model, best or (), strict=False):
-                tensor.copy_(value)
+            with self._loop.keep_weights() if self._args.load_best_model_at_end else contextlib.nullcontext():
+                self._gather()
         elif self._stopped:  # whoever goes on later needs the last model, not the best one so far
             self._loop.restore()
         if is_scheduler(self._scheduler):
