@@ -35,14 +35,13 @@ from collections.abc import Iterator
 from typing import Any
 
 import faults
+import gpu_scripts
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CONFORMANCE = "tests/conformance/conformance_backend_cuda_test"
 LEARNER = "tests/bench/learner_bench"
 PROGRAMS = ("grapevine", "grapevine-worker", LEARNER, "tests/bench/exchange_bench", CONFORMANCE)
-FILES = ("tests/bench/gpu.py", "tests/bench/faults.py", "tests/bench/torch_learner.py", "tests/bench/pytorch.py",
-         "tests/bench/pytorch_workload.py", "tests/python/box_test.py", "tests/python/scripts/digits.py",
-         "worker/python/grapevine", "worker/dataset/digits_samples.inc", "examples")
+FILES = ("tests/bench/gpu.py", "tests/bench/faults.py", "tests/bench/torch_learner.py", "examples", *gpu_scripts.FILES)
 NOT_PACKED = re.compile(r"lib(cuda|cudnn|cublas|nccl|nvrtc)|lib(c|m|dl|rt|pthread|resolv|gcc_s|stdc\+\+)\.so|ld-linux")
 CIFAR10 = "examples/cifar10-resnet20.yaml"
 SYNTHETIC = """\
@@ -66,17 +65,6 @@ PROCESSES = 8  # for the conformance tests, most of whose time is the CPU's
 SPEEDS = (("resnet50", 256, "BFloat16", {"best": 1.15}),
           ("resnet20", 128, "BFloat16", {"eager": 3, "best": 1.3}),
           ("resnet20", 128, "TensorFloat32", {"eager": 3, "best": 1.3}))
-
-# Starts one of our programs with its own libraries. A script's Python, which it may start, is to find other ones.
-STARTER = """\
-#!/bin/sh
-for word; do
-  shift
-  set -- "$@" "$word"
-  [ "$word" != -- ] || set -- "$@" env -u LD_LIBRARY_PATH
-done
-LD_LIBRARY_PATH='{libraries}' exec '{program}' "$@"
-"""
 
 HOLDER = """\
 import time
@@ -521,37 +509,13 @@ class Bench:
                 self.say(f"  exit status {status}: {said.strip()[-2000:]}")
 
     def scripts(self) -> None:
-        """PyTorch scripts whose model is on the GPU."""
-        with tempfile.TemporaryDirectory() as folder:
-            for name in "grapevine", "grapevine-worker":
-                starter = pathlib.Path(folder, name)
-                starter.write_text(STARTER.format(libraries=self.libraries, program=self.options.programs / name))
-                starter.chmod(0o755)
-            self.run_scripts(DEVICE="cuda", GRAPEVINE_PROGRAMS=folder, GRAPEVINE_WORKER=f"{folder}/grapevine-worker",
-                             PYTHONPATH=str(ROOT / "worker/python"))
-
-    def run_scripts(self, **environment: str) -> None:
-        status, said = self.run(0.2, sys.executable, ROOT / "tests/python/box_test.py", **environment)
-        self.note("weights to and from the GPU", f"exit status {status}", "0, none skipped",
-                  status == 0 and "skipped" not in said)
-        if status != 0:
-            self.say(said.strip()[-2000:])
-        report = self.grapevine(0.3, "--workers", 2, "--", "env", "-u", "LD_LIBRARY_PATH", sys.executable,
-                                ROOT / "tests/python/scripts/digits.py", **environment)
-        if report:
-            self.note("digits, 2 scripts on one GPU", f"{report['accuracy']:.4f}", ">= 0.9", report["accuracy"] >= 0.9)
-        status, said = self.run(1, sys.executable, ROOT / "tests/bench/pytorch.py", "speed", **environment)
-        for workload, share in re.findall(r"^(.*): ([\d.]+) of the plain script's", said, re.MULTILINE):
-            self.note(f"{workload}: with gossip, of the plain script's samples/s", share, ">= 0.97",
-                      float(share) >= 0.97)
-        if status != 0:
-            self.say(f"  exit status {status}: {said.strip()[-2000:]}")
+        gpu_scripts.run(self)
 
 
 # In the order of their worth, with the seconds that they have.
 SECTIONS = {"basics": 10, "speeds": 50, "conformance": 45, "kernels": 40, "kill": 40, "gossip": 80, "exchange": 50,
             "accuracy": 100, "memory": 20, "pytorch": 100, "sanitizer": 30}
-NAMED = {"accuracy100": 540, "scripts": 180}  # not by default
+NAMED = {"accuracy100": 540, "scripts": 540}  # not by default
 
 
 def tree_bytes() -> int:

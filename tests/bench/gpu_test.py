@@ -16,7 +16,7 @@ import unittest.mock
 import gpu
 
 REPORT = {"samples_per_second": 100, "training_seconds": 1, "seconds": 2, "accuracy": 0.95, "members": {"lost": 0},
-          "exchanges": {"completed": 1, "seconds_p50": 0.1}}
+          "samples": 8, "exchanges": {"completed": 1, "seconds_p50": 0.1}}
 PROGRAMS = {
     gpu.LEARNER: """
 case "$*" in
@@ -52,6 +52,10 @@ case "$*" in
 *mem_get_info*) echo held; exec sleep 1000;;
 *flop_rate*) echo '{"flop_rate": 1, "byte_rate": 1, "flop": 1, "bytes": 1, "least_seconds": 1}';;
 *torch_learner.py*) echo '{"way": "eager", "samples_per_second": 100}';;
+*"import lightning") exit 1;;
+*cuda_loop.py) echo "sanitizer: $TORCH_CUDA_SANITIZER" >>"$FOLDER/runs"
+  [ -z "$(ls "$TRAINED")" ] && touch "$TRAINED/here";;
+*"gpu_large_model.py stop") echo '{"way": "side stream", "step_ms": 80, "stop_ms": 2, "longer_ms": 3}';;
 *pytorch.py*) exec "$GRAPEVINE_PROGRAMS/grapevine" run "two words" -- "$0" workload;;
 *workload) echo "mlp: 0.99 of the plain script's samples/s";;
 esac""",
@@ -147,6 +151,20 @@ done""")
         self.assertEqual(self.run_main("scripts"), 0)
         self.assertIn("mlp: with gossip, of the plain script's samples/s: 0.99", self.printed)
         self.assertIn("8: run two words -- env", (self.folder / "runs").read_text())
+
+    def test_scripts_train_in_each_loop_that_is_installed(self) -> None:
+        self.assertEqual(self.run_main("scripts"), 0)
+        for line in ("a plain loop, 2 workers: accuracy 0.95", "the Trainer, 2 workers: accuracy 0.95",
+                     "Lightning is left out", "a hand-over stops training, ms: 2 (bar <= 10: holds)",
+                     "steps between exchanges: 4.0, with steps of 250 ms"):
+            self.assertIn(line, self.printed)
+        self.assertEqual((self.folder / "runs").read_text().count("sanitizer: 1"), 1)
+
+    def test_a_script_that_fails_misses_a_bar_and_hides_no_other(self) -> None:
+        self.make("tools/python", 'case "$*" in *cuda_trainer.py|*stop) exit 3;; esac')
+        self.assertEqual(self.run_main("scripts"), 1)
+        for line in ("exit status 3", "Lightning, 2 workers: accuracy", "a hand-over stops training: none"):
+            self.assertIn(line, self.printed)
 
     def test_each_part_of_an_archive_fits_beside_the_working_tree(self) -> None:
         for name in gpu.PROGRAMS:
