@@ -9,14 +9,14 @@ function(python_test name)
     set(ARG_ENVIRONMENT ${GRAPEVINE_PYTHON})
   endif()
   set(package torch)
-  if(name MATCHES "finetune|frameworks|lightning|loops|trainer")
+  if(name MATCHES "cuda|finetune|frameworks|lightning|loops|trainer")
     set(package transformers)
   endif()
   if(name MATCHES "^submit_(cluster|follow|job)_test$")
     set(package kubernetes)
   endif()
   set(labels python)
-  if(NOT name MATCHES "^(arguments|box|examples|import|order|submit_folder|submit_start|weights|wheel)_test$")
+  if(NOT name MATCHES "^(arguments|box|examples|import|order|stage|submit_folder|submit_start|weights|wheel)_test$")
     list(APPEND labels slow)
   endif()
   add_test(NAME python_${name}
@@ -30,7 +30,8 @@ endfunction()
 # Each *_test.py is a test of its own: with the package from the source, and the programs just built. Those that
 # keep several cores busy are named here. Some run again with earlier frameworks, or the oldest PyTorch
 # (`./dev tools oldest`).
-foreach(name churn effective_workers ending examples finetune frameworks group learning lightning loops run thin_links trainer wheel)
+foreach(name churn cuda effective_workers ending examples finetune frameworks group learning lightning loops
+    run thin_links trainer wheel)
   set(processors_${name}_test 2)
 endforeach()
 file(GLOB files CONFIGURE_DEPENDS *_test.py)

@@ -1,4 +1,4 @@
-"""Pretends two CUDA GPUs, so that tests run the package's code for them without a GPU, a driver or a compiler.
+"""Pretends CUDA GPUs, so that tests run the package's code for them without a GPU, a driver or a compiler.
 
 usage: pretended_gpu.py SCRIPT [ARGUMENT...]    runs a script, for which torch.cuda.is_available() is then true
 
@@ -8,6 +8,7 @@ The tensors of a pretended GPU say `cuda` to Python, are of a PrivateUse1 device
   wait gives wrong numbers in every run. Other operations run at once, after all that is before them in their stream.
 - Time is simulated. Only copies between host and GPU, and `compute`, take any.
 - `machine` counts bytes, waits and memory, and has the limits that a test may set.
+- Libraries are told of one GPU, but a test may put tensors on `cuda:1` too.
 - Collectives of gloo work. NCCL, FSDP, autocast and printing a tensor do not.
 """
 
@@ -22,10 +23,8 @@ import weakref
 
 import torch
 from torch.utils._python_dispatch import TorchDispatchMode
-from torch.utils._pytree import tree_leaves, tree_map_only
 
 AVAILABLE = hasattr(torch.utils.backend_registration, "_setup_privateuseone_for_python_backend")
-GPUS = 2
 BACKEND = "pretended"
 HOST_KERNELS = torch.DispatchKeySet(torch.DispatchKey.CPU)
 aten = torch.ops.aten
@@ -239,12 +238,23 @@ def device_of(tensor):
     return torch.device("cuda", tensor.untyped_storage().gpu) if tensor.is_cuda else real_device(tensor)
 
 
-def check(op, args, tensors):
+def tensors_in(values):
+    """Arguments and results of operators are nested no deeper than this. PyTorch's pytree would take twice as long."""
+    return [each for value in values for each in (value if isinstance(value, (list, tuple)) else (value,))
+            if isinstance(each, torch.Tensor)]
+
+
+def convert(value, function):
+    if isinstance(value, (list, tuple)):
+        return type(value)([convert(each, function) for each in value])
+    return function(value) if isinstance(value, torch.Tensor) else value
+
+
+def check(op, args, devices):
     """Raises what CUDA would, or what would go wrong there in silence."""
     if machine.error is not None and op.overloadpacket is not aten.empty:
         error, machine.error = machine.error, None
         raise RuntimeError(error)
-    devices = {each.device for each in tensors if each.is_cuda or each.dim()}
     if len(devices) > 1 and op.overloadpacket not in MAY_MIX_DEVICES:
         raise RuntimeError(f"{op} expected all tensors to be on the same device, but found {sorted(map(str, devices))}")
     if op.overloadpacket is aten._foreach_copy_:
@@ -259,7 +269,7 @@ def host_bytes(op, args, to_gpu):
         return args[0].nbytes if args[0].is_cuda != to_gpu else 0
     if op.overloadpacket not in COPIES:
         return 0
-    pairs = zip(tree_leaves(args[0]), tree_leaves(args[1]), strict=True)
+    pairs = zip(tensors_in(args[:1]), tensors_in(args[1:2]), strict=True)
     return sum(target.nbytes for target, source in pairs if target.is_cuda != source.is_cuda)
 
 
@@ -268,32 +278,31 @@ class Dispatch(TorchDispatchMode):
 
     def __torch_dispatch__(self, op, kinds, args=(), kwargs=None):
         kwargs = kwargs or {}
-        tensors = [each for each in tree_leaves((args, kwargs)) if isinstance(each, torch.Tensor)]
+        tensors = tensors_in((*args, *kwargs.values()))
+        hosts = [each for each in tensors if not each.is_cuda]
         given, asked = [each.device for each in tensors if each.is_cuda], kwargs.get("device")
         to_gpu = asked.type in ("cuda", BACKEND) if asked else bool(given)
         if not (to_gpu or given):
             return op(*args, **kwargs)
         if op.is_view or torch.Tag.inplace_view in op.tags:
             return op.redispatch(HOST_KERNELS, *args, **kwargs)
-        check(op, args, tensors)
+        check(op, args, {*given, *(each.device for each in hosts if each.dim())})
         index = index_of(asked if asked and asked.type == "cuda" else given[0] if given else None)
         stream, copied = current_stream(index), host_bytes(op, args, to_gpu)
         stream.host_bytes += copied
-        host_args, host_kwargs = tree_map_only(torch.Tensor, on_host, (args, kwargs | {"device": "cpu"} if asked
-                                                                       else kwargs))
-        run = functools.partial(op, *host_args, **host_kwargs)
+        named = {name: "cpu" if name == "device" else convert(value, on_host) for name, value in kwargs.items()}
+        run = functools.partial(op, *convert(args, on_host), **named)
         if op.namespace == "c10d":
             return self._collective(stream, run, args)
         if not op._schema.is_mutable:
             if op.overloadpacket is not aten.empty:
                 stream.synchronize()
             result = run()
-            return tree_map_only(torch.Tensor, functools.partial(on_gpu, index), result) if to_gpu else result
+            return convert(result, functools.partial(on_gpu, index)) if to_gpu else result
         if machine.graph is not None:
             machine.graph.work.append(run)
         else:
             stream.enqueue(run, copied / machine.bytes_per_second)
-            hosts = [each for each in tensors if not each.is_cuda]
             non_blocking = op.overloadpacket is aten.copy_ and args[2:] == (True,)
             if hosts and not (non_blocking and machine.is_pinned(hosts[0])):
                 stream.synchronize()
@@ -322,6 +331,7 @@ def install():
     torch.autograd.set_multithreading_enabled(False)  # a dispatch mode belongs to one thread
     torch.Tensor.is_cuda = property(lambda tensor: real_device(tensor).type == BACKEND)
     torch.Tensor.device = property(device_of)
+    torch.Tensor.pin_memory = lambda tensor: tensor
     torch.Tensor.tolist = lambda tensor: torch._C.TensorBase.tolist(tensor.cpu())
     torch.accelerator.current_stream = current_stream
     vars(torch.cuda).update(
@@ -332,7 +342,7 @@ def install():
         mem_get_info=lambda device=None: (machine.capacity - machine.allocated[index_of(device)], machine.capacity),
         memory_reserved=lambda device=None: machine.allocated[index_of(device)],
         max_memory_reserved=lambda device=None: machine.peak[index_of(device)],
-        cudart=lambda: machine, device_count=constant(GPUS), is_available=constant(True),
+        cudart=lambda: machine, device_count=constant(1), is_available=constant(True),
         is_initialized=constant(True), get_device_capability=constant((7, 0)), get_rng_state_all=constant([]),
         get_device_properties=constant(types.SimpleNamespace(name="pretended", major=7, minor=0)),
         _lazy_init=constant(None), empty_cache=constant(None), manual_seed_all=constant(None))

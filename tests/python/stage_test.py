@@ -1,6 +1,12 @@
 """Tests on pretended GPUs how weights go to and from the shared buffer, and for how long that stops training."""
 
+import contextlib
 import gc
+import io
+import json
+import pathlib
+import runpy
+import sys
 import unittest
 import unittest.mock
 
@@ -10,8 +16,13 @@ import box_test
 import pretended_gpu
 from box_test import box_of, flat, weights
 from grapevine import _stage
+from grapevine._box import Box
+from grapevine._memory import Memory
+from grapevine._ranks import Ranks
 from pretended_gpu import compute
+from single import Single
 
+BENCHMARK = pathlib.Path(__file__).parents[1] / "bench/gpu_large_model.py"
 ELEMENTS = 1000
 BYTES = 4 * ELEMENTS
 COPY = 1000.0  # simulated seconds for all weights, beside which the real time of Python is nothing
@@ -187,6 +198,34 @@ class Test(unittest.TestCase):
             box = box_of(network("cuda"))
         exchange(box)
         self.assertEqual(weights(box), ELEMENTS * [2])
+
+    def test_a_rank_writes_only_when_the_others_have_read_and_they_do_not_spin(self):
+        for elements in (ELEMENTS, ELEMENTS // 10):
+            with self.subTest(elements=elements), unittest.mock.patch.object(_stage, "PIECE_ELEMENTS", elements):
+                models, groups = [network("cuda:0"), network("cuda:1")], [Single(), Single()]
+                groups[0].ranks, groups[1].ranks = Ranks(0, 2), Ranks(1, 2)
+                first = Box(models[:1], 0, False, groups[0])
+                groups[1].share = lambda _, file=first.memory.file: Memory(file)
+                second = Box(models[1:], 0, False, groups[1])
+                first._flat.fill_(1)
+                self.machine.waits.clear()
+                for box in (second, first):
+                    compute(STEP)
+                    box.load()
+                    box.add()
+                    box.put()
+                first.wait()
+                self.assertEqual(list(self.machine.waits), ["sleeping"])
+                self.assertEqual(flat(models[1]), ELEMENTS * [2])
+                self.assertLess(stopped(first), STEP / COPY)
+
+    def test_the_benchmark_of_a_hand_over_runs(self):
+        arguments = ["", "stop", "--layers", "1", "--width", "20", "--tokens", "2", "--steps", "1"]
+        with in_pieces(), unittest.mock.patch.object(sys, "argv", arguments), \
+                contextlib.redirect_stdout(io.StringIO()) as printed:
+            runpy.run_path(str(BENCHMARK))
+        pieces, side = map(json.loads, printed.getvalue().splitlines())
+        self.assertEqual((pieces["way"], side["way"]), ("in pieces", "side stream"))
 
     def test_the_columns_of_tensor_parallelism_do_not_block(self):
         whole, tensors = torch.arange(8.0).view(2, 4), [torch.ones(2, 2, device="cuda")]
