@@ -6,7 +6,7 @@ import warnings
 
 import torch
 
-from grapevine import Unsupported, _box, _stage
+from grapevine import Unsupported, _box, _graphs, _stage
 from single import Single
 
 
@@ -155,6 +155,33 @@ class BoxTest(unittest.TestCase):
                              "1.weight is on the meta device": offloaded}.items():
             with self.subTest(words), self.assertRaisesRegex(Unsupported, words):
                 box_of(model)
+
+
+class UnreportedStepsTest(unittest.TestCase):
+    def train(self, change, uses=lambda batch: 0, step_every=1000):
+        """Returns the warnings. Without a CUDA graph there is no error."""
+        tensors = [torch.nn.Parameter(torch.ones(100, dtype=torch.bfloat16)) for _ in range(3)]
+        watch = _graphs.UnreportedSteps([torch.optim.SGD(tensors, lr=1)])
+        with warnings.catch_warnings(record=True) as warned:
+            warnings.simplefilter("always")
+            for batch in range(1, 500):
+                watch.note_batch(uses(batch))
+                for tensor in tensors[:change(batch)]:
+                    tensor.data[batch % 100] += 0.25
+                if batch % step_every == 0:
+                    watch.note_step()
+        return [str(each.message) for each in warned]
+
+    def test_updates_without_a_step_are_named_once(self):
+        (warning,) = self.train(lambda batch: 3)
+        self.assertIn("grapevine.stepped()", warning)
+
+    def test_other_changes_are_not(self):
+        self.assertEqual(self.train(lambda batch: 0), [])  # accumulated gradients, or skipped steps
+        self.assertEqual(self.train(lambda batch: 1), [])  # an embedding with max_norm
+        self.assertEqual(self.train(lambda batch: 3 * (batch == 60)), [])  # weights are loaded
+        self.assertEqual(self.train(lambda batch: 3, uses=lambda batch: batch), [])  # other workers' changes
+        self.assertEqual(self.train(lambda batch: 3 * (batch % 30 == 0), step_every=30), [])
 
 
 if __name__ == "__main__":

@@ -29,6 +29,12 @@ class Test(RunTest):
         self.check(self.run_sizes(["ddp:2:10", "plain:1:10"], "--set", "failurePolicy.maxRestarts=0",
                                   script="cuda_loop.py", through=ON_GPU))
 
+    def test_steps_in_a_graph_are_exchanged_if_reported_and_refused_if_not(self):
+        report = self.run_script("cuda_graph.py", "--workers", "1", "--set", "failurePolicy.maxRestarts=0", status=1,
+                                 through=ON_GPU)
+        self.assertIn("call grapevine.stepped() after each replay", report["message"])
+        self.assertEqual(self.saved(), ["reported steps work"])
+
     def test_hugging_face(self):
         self.train("cuda_trainer.py")
 

@@ -2,6 +2,7 @@
 
 import random
 import unittest
+import unittest.mock
 
 import torch
 
@@ -150,6 +151,22 @@ class AloneTest(unittest.TestCase):
                     optimizer.step()
             job.finish(None)
             self.assertAlmostEqual(model.weight.item(), steps * (0.5 * 1.5 + 0.5 * (1 + 0.5 * 1.5)), places=4)
+
+    def test_a_replayed_step_counts_and_its_capture_does_not(self):
+        model = torch.nn.Linear(1, 1, bias=False)
+        torch.nn.init.zeros_(model.weight)
+        optimizer = torch.optim.SGD(model.parameters(), lr=1)
+        with unittest.mock.patch.object(grapevine, "_job", Alone()):
+            grapevine.join(model, optimizer, every=2, outer=grapevine.Nesterov(lr=0.5, momentum=0))
+            grapevine.loader([0])
+            for _ in grapevine.epochs(1):
+                with unittest.mock.patch("grapevine._alone.is_capturing", return_value=True):
+                    optimizer.step()
+                for _ in range(2):
+                    model.weight.data += 1
+                    grapevine.stepped()
+            grapevine.finish()
+        self.assertEqual(model.weight.item(), 1)
 
 
 class JobTest(RunTest):

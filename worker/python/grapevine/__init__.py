@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from ._status import Status
 
 __all__ = ["Error", "Nesterov", "Refused", "Status", "Unsupported", "advance", "epochs", "finish", "join", "leave",
-           "loader", "log", "share", "status", "turn"]
+           "loader", "log", "share", "status", "stepped", "turn"]
 
 _job: Alone | Gossip | None = None
 _not_shown: set[str] = set()  # names that log() has warned of
@@ -129,6 +129,14 @@ def advance(scheduler: torch.optim.lr_scheduler.LRScheduler) -> None:
     `scheduler.step()` does the same in the loop over the batches. After that loop it steps a schedule by epoch.
     """
     _here().advance(scheduler)
+
+
+def stepped() -> None:
+    """Reports an optimiser step that was made without a call of `optimizer.step()`, as by replaying a CUDA graph.
+
+    Call it after each such step, outside of the graph. Weights are exchanged only after steps that Grapevine knows of.
+    """
+    _here().stepped()
 
 
 def turn() -> bool:

@@ -17,6 +17,7 @@ from . import _shards
 from ._accepted import check_advance, check_first_set, check_loader, length_of
 from ._box import places
 from ._errors import Unsupported
+from ._graphs import is_capturing
 from ._options import Options, check, check_finish, check_first_epoch, check_first_join, unwrap
 from ._outer import OuterStep
 from ._ranks import ranks
@@ -49,8 +50,11 @@ class Alone:
                 optimizer.register_step_post_hook(self._on_step)
 
     def _on_step(self, *_: object) -> None:
-        if self._outer is not None:
+        if self._outer is not None and not is_capturing():
             self._outer.note_step()
+
+    def stepped(self) -> None:
+        self._on_step()
 
     def loader(self, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
         check_first_set("loader", self._has_batches)

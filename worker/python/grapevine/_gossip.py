@@ -201,6 +201,9 @@ class Gossip:
         if self._schedules is not None:  # else no batch is made yet
             self._schedules.advance(scheduler)
 
+    def stepped(self) -> None:
+        self.member.note_step()
+
     def turn(self) -> bool:
         return self.member.has_turn()
 

@@ -22,6 +22,7 @@ from torch.optim.optimizer import register_optimizer_step_post_hook
 from . import _shards
 from ._box import MOST_DRAWS, Box
 from ._errors import Error, Unsupported
+from ._graphs import UnreportedSteps, is_capturing
 from ._group import open_group
 from ._memory import Memory, text
 from ._options import Options, check, check_finish, check_first_epoch, check_first_join
@@ -37,6 +38,7 @@ from ._weights import ExchangePlan, Weights
 # PyTorch keeps all cores busy.
 _ASK_SECONDS = 0.04
 _LOSS_SECONDS = 1.0  # between two reports of the loss
+_FIRST_STEPS = 3  # of each optimiser, after which its state and the activations have had their memory together
 
 
 def normalisations(model: torch.nn.Module) -> list[_BatchNorm]:
@@ -61,7 +63,7 @@ class Member:
         self.weights: Weights | None = None  # once it has begun
         self.loss: Any = None  # a number or a tensor
         self._loss_told_at = -math.inf
-        self._told_steps = 0
+        self._told_steps = self._steps = 0
         self._save, self._load = save, load
         self.group = open_group(self._receive)
         self._thread = 0
@@ -108,6 +110,7 @@ class Member:
         _shards.reshard(_shards.fsdp_modules(models))
         self.models, self.optimizers, self.options = models, optimizers, options
         self._trained = {id(each) for model in models for each in model.parameters()}
+        self._unreported = UnreportedSteps(optimizers)
         register_optimizer_step_post_hook(self._on_any_step)
         for optimizer in optimizers:
             ScaledRates(optimizer, lambda: rate_factor(self._job_lr_scale or options.lr_scale, self.members))
@@ -261,11 +264,20 @@ class Member:
         self.group.send_at_once({"kind": "say", "text": words})
 
     def _on_step(self, *_: object) -> None:
+        if not is_capturing():
+            self.note_step()
+
+    def note_step(self) -> None:
+        """An optimiser has changed the weights."""
         if self.weights is None or not self.began:
             raise Error("the optimiser steps before the first epoch: take the loop's epochs from grapevine.epochs(n)")
         if sum(len(each.param_groups) for each in self.optimizers) != self._groups:
             raise Unsupported("a parameter group was added after the first epoch began, and a process that joins later "
                               "would not have it: make all groups before join(); frozen parameters take no step")
+        self._unreported.note_step()
+        self._steps += 1
+        if self._steps == _FIRST_STEPS * len(self.optimizers):
+            self.weights.box.enlarge()
         self._told_steps += 1
         self._done += self._delivered
         self._since_told += self._delivered
@@ -332,6 +344,7 @@ class Member:
         draw = self._prepared.popleft()
         if not self._may_start.popleft():
             return False
+        self._unreported.note_batch(self._the_weights().box.uses)
         self._delivered += 1
         self.taken += 1
         if draw.leased and draw.position == 0:

@@ -1,0 +1,66 @@
+"""Optimiser steps that are replayed as a CUDA graph. A replay runs no Python, so no hook tells of it."""
+
+from __future__ import annotations
+
+import gc
+import warnings
+
+import torch
+
+from . import _shards
+from ._errors import Unsupported
+
+_BATCHES = 25  # without a step, between two looks at the weights
+_LOOKS = 2  # in a row that find a change; a single one may come from a script that loads weights
+
+
+def is_capturing() -> bool:
+    """Whether a step is only being recorded, so that it changes no weight now."""
+    return torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing()
+
+
+class UnreportedSteps:
+    """Notices weights that keep changing while no step is reported.
+
+    The number of batches alone says nothing, since a script may accumulate the gradients of any number, and a
+    GradScaler skips steps. Nor can the capture be relied on: it may come before `join`.
+    """
+
+    def __init__(self, optimizers: list[torch.optim.Optimizer]) -> None:
+        self._optimizers = optimizers
+        self._batches = 0  # since the last step
+        self._norms: list[float] = []  # of the trained tensors, at the last look
+        self._uses = 0  # of the box, at the last look
+        self._changes = 0  # looks in a row that have found one
+        self._warned = False
+
+    def note_step(self) -> None:
+        self._batches, self._norms = 0, []
+
+    def note_batch(self, uses: int) -> None:
+        """`uses`: see `Box.uses`. Changes that the box has made do not count."""
+        self._batches += 1
+        if self._batches % _BATCHES or self._warned:
+            return
+        before, self._norms = self._norms, self._measure()
+        changed = sum(old != new for old, new in zip(before, self._norms, strict=False))
+        # A forward pass may change a few tensors, as an embedding with max_norm does.
+        self._changes = self._changes + 1 if uses == self._uses and 2 * changed > len(self._norms) else 0
+        self._uses = uses
+        if self._changes == _LOOKS:
+            self._report()
+
+    def _measure(self) -> list[float]:
+        parts = [_shards.local(each) for optimizer in self._optimizers for group in optimizer.param_groups
+                 for each in group["params"] if each.requires_grad]
+        # In 16 bits a norm would hide small changes.
+        return [part.norm(dtype=torch.promote_types(part.dtype, torch.float32)).nan_to_num().item()
+                for part in parts if part.numel()]
+
+    def _report(self) -> None:
+        found = (f"the weights keep changing, but optimizer.step() has not run for {self._batches} batches, so this "
+                 "worker does not exchange them")
+        if any(issubclass(type(each), torch.cuda.CUDAGraph) for each in gc.get_objects()):
+            raise Unsupported(f"{found}: call grapevine.stepped() after each replay of a CUDA graph with a step in it")
+        self._warned = True
+        warnings.warn(f"{found}: call grapevine.stepped() after each update of the weights", stacklevel=2)
