@@ -83,20 +83,12 @@ class Stream:
         with torch._C._DisableTorchDispatch(), torch.no_grad():
             work()
 
-    def record_event(self):
-        event = Event()
-        event.record(self)
-        return event
-
     def wait_event(self, event):
         def wait():
             event.reach()
             self.time = max(self.time, event.time)
 
         self.enqueue(wait)
-
-    def wait_stream(self, other):
-        self.wait_event(other.record_event())
 
     def synchronize(self):
         if self._work:
