@@ -87,7 +87,7 @@ class Scripts:
         if report := self.two_workers(0.5, LARGE_MODEL, "train"):
             steps = report["samples"] / 2  # of each worker, which takes part in every exchange
             self.bench.note("124 M parameters, 2 workers: steps between exchanges",
-                            f"{steps / max(report['exchanges']['completed'], 1):.1f}, with steps of "
+                            f"{steps / max(report['exchanges']['completed'], 1):.2f}, with steps of "
                             f"{1e3 * report['training_seconds'] / steps:.0f} ms")
 
     def speed(self) -> None:

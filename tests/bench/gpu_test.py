@@ -156,7 +156,7 @@ done""")
         self.assertEqual(self.run_main("scripts"), 0)
         for line in ("a plain loop, 2 workers: accuracy 0.95", "the Trainer, 2 workers: accuracy 0.95",
                      "Lightning is left out", "a hand-over stops training, ms: 2 (bar <= 10: holds)",
-                     "steps between exchanges: 4.0, with steps of 250 ms"):
+                     "steps between exchanges: 4.00, with steps of 250 ms"):
             self.assertIn(line, self.printed)
         self.assertEqual((self.folder / "runs").read_text().count("sanitizer: 1"), 1)
 
