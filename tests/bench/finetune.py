@@ -16,19 +16,13 @@ import argparse
 import json
 import os
 import pathlib
-import pydoc_data.topics
 import subprocess
 import sys
 import tempfile
 
+from finetune_task import BATCH, BATCHES, BLOCK, MODEL, text
+
 ROOT = pathlib.Path(__file__).parents[2]
-SAMPLE = 9 / 10 / 3.5  # tokens to train on for each character of that text
-MODEL, BATCH, BLOCK, BATCHES = "distilbert/distilgpt2", 8, 16, 158
-
-
-def text(tokens: int) -> str:
-    """With about so many tokens to train on."""
-    return "\n".join(pydoc_data.topics.topics.values())[:int(tokens / SAMPLE)]
 
 
 def arguments():

@@ -32,7 +32,7 @@ from typing import Any, NamedTuple
 
 import torch
 
-import finetune
+import finetune_task as task
 import learning_gpt
 import thin
 from learning_gpt import Curve, Training
@@ -183,9 +183,9 @@ def measure_links(options: argparse.Namespace) -> None:
 def finetune_loss(launcher: Sequence[object], batch: int, epochs: float, seed: int) -> float:
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
-        (folder / "text").write_text(finetune.text(finetune.BATCHES * finetune.BATCH * finetune.BLOCK))
-        output = run([*launcher, ROOT / "examples/pytorch/finetune.py", "--model", finetune.MODEL, "--text", "text",
-                      "--block", finetune.BLOCK, "--per_device_train_batch_size", batch, "--num_train_epochs", epochs,
+        (folder / "text").write_text(task.text(task.BATCHES * task.BATCH * task.BLOCK))
+        output = run([*launcher, ROOT / "examples/pytorch/finetune.py", "--model", task.MODEL, "--text", "text",
+                      "--block", task.BLOCK, "--per_device_train_batch_size", batch, "--num_train_epochs", epochs,
                       "--seed", seed, "--eval_strategy", "no", "--save_strategy", "no", "--disable_tqdm", "1"], folder)
     return math.log(float(re.findall(r"perplexity on the held-out text: (\S+)", output)[-1]))
 
@@ -196,12 +196,12 @@ def measure_finetune(options: argparse.Namespace) -> None:
 
     @functools.cache
     def ddp_loss(workers: int) -> float:
-        return finetune_loss([sys.executable], workers * finetune.BATCH, workers / 4, seed)
+        return finetune_loss([sys.executable], workers * task.BATCH, workers / 4, seed)
 
     for workers in options.workers:
         for settings in ([], ["script.learningRateScaling=Linear"]) if workers == 4 else ([],):
             launcher = [*grapevine_run(workers, [*settings, *options.set]), sys.executable, "-m", "grapevine"]
-            loss = finetune_loss(launcher, finetune.BATCH, workers / 4, seed)
+            loss = finetune_loss(launcher, task.BATCH, workers / 4, seed)
             print(f"LoRA, {workers} workers, {' '.join(settings) or 'nothing set'}: loss {loss:.4f}, DDP "
                   f"{ddp_loss(workers):.4f}; {effective_workers(loss, ddp_loss, workers):.1f} effective workers")
 
