@@ -80,10 +80,10 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
 
     Returns at once; the first epoch waits for the job's weights. `carry` are other objects with `state_dict` and
     `load_state_dict`, such as a scheduler, that a process which joins later must get too. `every` is the number of
-    optimiser steps from one exchange of weights to the next; by default it is chosen so that exchanges cost little.
-    `lr_scale` is how the learning rate grows with the number of members, since each of them makes so many times fewer
-    steps than one process would. Frozen parameters are copied to processes that join, but not averaged. Set
-    `exchange_frozen` if they will be trained later.
+    optimiser steps from one exchange of weights to the next; by default exchanges are as frequent as 15 % of the time
+    allows. `lr_scale` is how the learning rate grows with the number of members, since each of them makes so many times
+    fewer steps than one process would. The job can override both. Frozen parameters are copied to processes that join,
+    but not averaged. Set `exchange_frozen` if they will be trained later.
 
     `outer` is for rare exchanges: `outer=grapevine.Nesterov()` takes what each member has learned in
     `every` steps, by default 50, further with momentum, and then makes one exchange.
