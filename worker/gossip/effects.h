@@ -62,6 +62,9 @@ struct Effect {
   MixResult sums;
   wire::Range range;
   wire::Part part;
+  // For kSendChunk and kMix: how many chunks, from this one on, are due very soon. They may be
+  // encoded or mixed together. All must be mixed by the time that it is 1, or by kLetGo.
+  uint32_t batch = 1;
 };
 
 struct Effects {

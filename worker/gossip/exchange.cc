@@ -12,6 +12,8 @@ namespace {
 // In parts, the window holds what the link carries in this time and in a round trip.
 constexpr Duration kQueueTime = 200ms;
 constexpr uint32_t kMostInPartWindow = 64;  // chunks
+// A batch holds what the link carries in this time, so it delays no chunk by much more.
+constexpr Duration kBatchTime = 10ms;
 
 Kind OfferOf(Exchange::Way way) {
   switch (way) {
@@ -174,7 +176,8 @@ bool Exchange::OnChunk(Time now, const Header& header, Effects& effects) {
                           .peer = terms_.peer,
                           .header = header,
                           .address = {},
-                          .range = RangeOf(mixed_)});
+                          .range = RangeOf(mixed_),
+                          .batch = BatchFrom(mixed_)});
   return true;
 }
 
@@ -194,11 +197,13 @@ bool Exchange::Agree(uint32_t answer) {
 }
 
 uint32_t Exchange::BytesOf(uint32_t chunk) const {
-  const wire::Range range = RangeOf(chunk);
-  const size_t coded =
-      wire::IsDelta(terms_.encoding) ? wire::CodedIn(range, terms_.trained) : range.elements;
-  return static_cast<uint32_t>(wire::PayloadBytes(terms_.encoding, coded) +
-                               (range.elements - coded) * sizeof(float));
+  return static_cast<uint32_t>(wire::RangeBytes(terms_.encoding, RangeOf(chunk), terms_.trained));
+}
+
+uint32_t Exchange::BatchFrom(uint32_t chunk) const {
+  const int64_t carried = (mixed_ - first_) * kBatchTime / (flowed_ + 1ns);
+  const uint32_t end = chunk < grid_.chunks() ? std::min(end_, grid_.chunks()) : end_;
+  return std::clamp<int64_t>(carried, 1, end - chunk);
 }
 
 wire::Range Exchange::RangeOf(uint32_t chunk) const {
@@ -295,7 +300,8 @@ void Exchange::SendChunk(Effects& effects) {
                           .peer = terms_.peer,
                           .header = header,
                           .address = {},
-                          .range = RangeOf(sent_)});
+                          .range = RangeOf(sent_),
+                          .batch = BatchFrom(sent_)});
   ++sent_;
 }
 

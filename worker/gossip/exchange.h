@@ -158,6 +158,7 @@ class Exchange {
   void Flow(Time now, Effects& effects);
   Effect ScalesEffect(Effect::Kind kind) const;
   uint32_t BytesOf(uint32_t chunk) const;
+  uint32_t BatchFrom(uint32_t chunk) const;  // see Effect::batch
   uint32_t Chunks() const { return grid_.chunks() * (terms_.momentum ? 2 : 1); }
   wire::Range RangeOf(uint32_t chunk) const;
   uint32_t Window() const;

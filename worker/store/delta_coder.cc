@@ -8,6 +8,17 @@ namespace grapevine::store {
 
 using wire::Encoding;
 
+namespace {
+
+// Memory of the calling thread, valid until its next call.
+std::span<float> Scratch(size_t elements) {
+  thread_local std::vector<float> values;
+  if (values.size() < elements) values.resize(elements);
+  return std::span(values).first(elements);
+}
+
+}  // namespace
+
 DeltaCoder::DeltaCoder(ParameterStore& store, size_t trained, size_t chunk_elements)
     : store_(store),
       trained_(trained),
@@ -17,7 +28,6 @@ DeltaCoder::DeltaCoder(ParameterStore& store, size_t trained, size_t chunk_eleme
 void DeltaCoder::Allocate() {
   if (!scales_.empty()) return;
   scales_.assign(2 * chunk_scales_ * grid_.chunks(), wire::kFirstScale);
-  values_.resize(grid_.chunk_elements);
   zeros_.resize(grid_.chunk_elements);
 }
 
@@ -28,10 +38,10 @@ std::span<const uint8_t> DeltaCoder::ScalesOf(const wire::Part& part) {
 }
 
 void DeltaCoder::Agree(const wire::Part& part, wire::Pieces peer) {
-  gathered_.resize(ScalesOf(part).size());
-  wire::Gather(peer, gathered_);
+  std::vector<std::byte> gathered(ScalesOf(part).size());
+  wire::Gather(peer, gathered);
   uint8_t* own = &scales_[part.first * chunk_scales_];
-  for (const std::byte scale : gathered_) {
+  for (const std::byte scale : gathered) {
     *own = std::max(*own, std::to_integer<uint8_t>(scale));
     ++own;
   }
@@ -48,7 +58,7 @@ std::span<uint8_t> DeltaCoder::Scales(const wire::Range& range) {
 double DeltaCoder::Encode(const wire::Range& range, const wire::Header& header,
                           std::span<std::byte> out) {
   const std::span<uint8_t> scales = Scales(range);
-  const auto values = std::span(values_).first(range.elements);
+  const auto values = Scratch(range.elements);
   store_.Encode(range, Encoding::kFloat32, std::as_writable_bytes(values));
   const size_t coded = wire::CodedIn(range, trained_);
   const size_t code_bytes = wire::DeltaBytes(header.encoding, coded);
@@ -64,10 +74,7 @@ double DeltaCoder::Encode(const wire::Range& range, const wire::Header& header,
 }
 
 double DeltaCoder::Mix(const wire::Range& range, Encoding encoding, std::span<const std::byte> own,
-                       wire::Pieces peer) {
-  gathered_.resize(own.size());
-  wire::Gather(peer, gathered_);
-  const std::span<const std::byte> theirs = gathered_;
+                       std::span<const std::byte> peer) {
   const size_t coded = wire::CodedIn(range, trained_);
   const size_t code_bytes = wire::DeltaBytes(encoding, coded);
   const auto mix = [&](size_t first, std::span<const std::byte> from,
@@ -77,10 +84,10 @@ double DeltaCoder::Mix(const wire::Range& range, Encoding encoding, std::span<co
     return store_.Mix(part, Encoding::kFloat32, from, {&to, 1}).distance_sq;
   };
   const std::span<uint8_t> scales = Scales(range);
-  const auto difference = std::span(values_).first(coded);
-  wire::DecodeDelta(encoding, own.first(code_bytes), theirs.first(code_bytes), scales, difference);
+  const auto difference = Scratch(coded);
+  wire::DecodeDelta(encoding, own.first(code_bytes), peer.first(code_bytes), scales, difference);
   return mix(0, std::as_bytes(std::span(zeros_).first(coded)), std::as_bytes(difference)) +
-         mix(coded, own.subspan(code_bytes), theirs.subspan(code_bytes));
+         mix(coded, own.subspan(code_bytes), peer.subspan(code_bytes));
 }
 
 }  // namespace grapevine::store

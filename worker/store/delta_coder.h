@@ -13,10 +13,11 @@ namespace grapevine::store {
 // Encodes and mixes the chunks of a store as Delta4 or Delta3 (worker/wire/delta.h), and remembers
 // the scale of each block. It keeps nothing for each neighbour, and no error.
 //
-// The codes are computed on the host, also for a store on a GPU: a link that needs them is far
-// slower than the bus. Its memory is allocated at the first use.
+// The codes are computed on the host, also for a store on a GPU. Its memory is allocated at the
+// first use.
 //
-// Thread-compatible. Borrows the store, which must outlive it.
+// Thread-compatible, but after the first Agree, Encode and Mix may run at the same time for
+// different chunks. Borrows the store, which must outlive it.
 class DeltaCoder {
  public:
   // `trained`: see wire::CodedIn. `chunk_elements`: of the exchanges that use it.
@@ -28,12 +29,12 @@ class DeltaCoder {
   // Takes the larger of the own and the peer's. REQUIRES: as many as ScalesOf(part).
   void Agree(const wire::Part& part, wire::Pieces peer);
 
-  // Like ParameterStore::Encode, for the chunk that `header` names. Returns the square of the norm
-  // of its weights; nothing may be sent unless that is finite.
+  // Like ParameterStore::Encode, in the encoding and for the exchange that `header` names. Returns
+  // the square of the norm of its weights; nothing may be sent unless that is finite.
   double Encode(const wire::Range& range, const wire::Header& header, std::span<std::byte> out);
   // Like ParameterStore::Mix, but returns only distance_sq.
   double Mix(const wire::Range& range, wire::Encoding encoding, std::span<const std::byte> own,
-             wire::Pieces peer);
+             std::span<const std::byte> peer);
 
  private:
   std::span<uint8_t> Scales(const wire::Range& range);
@@ -44,8 +45,7 @@ class DeltaCoder {
   const wire::ChunkGrid grid_;
   const size_t chunk_scales_;
   std::vector<uint8_t> scales_;
-  std::vector<float> values_, zeros_;  // of one chunk
-  std::vector<std::byte> gathered_;
+  std::vector<float> zeros_;  // of one chunk
 };
 
 }  // namespace grapevine::store

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "operator/base/check.h"
+#include "worker/wire/average.h"
 #include "worker/wire/kernel.h"
 
 namespace grapevine::wire {
@@ -134,6 +135,11 @@ GRAPEVINE_CLONED Spread DecodeBlock(const std::byte* own, const std::byte* peer,
 
 size_t DeltaBytes(Encoding encoding, size_t elements) {
   return DeltaBlocks(elements) * static_cast<size_t>(BitsOf(encoding)) * sizeof(Words);
+}
+
+size_t RangeBytes(Encoding encoding, const Range& range, size_t trained) {
+  const size_t coded = IsDelta(encoding) ? CodedIn(range, trained) : range.elements;
+  return PayloadBytes(encoding, coded) + (range.elements - coded) * sizeof(float);
 }
 
 double EncodeDelta(Encoding encoding, std::span<const float> values,

@@ -42,6 +42,9 @@ inline size_t CodedIn(const Range& range, size_t trained) {
   return range.offset < trained ? std::min(range.elements, trained - range.offset) : 0;
 }
 
+// The size of the payload of `range`, in any encoding.
+size_t RangeBytes(Encoding encoding, const Range& range, size_t trained);
+
 // `seed` chooses the shifts, and must be the same at both ends. Returns ||values||^2.
 // REQUIRES: a scale for each block, and DeltaBytes in `out`.
 double EncodeDelta(Encoding encoding, std::span<const float> values,
