@@ -1,11 +1,12 @@
 #include <cstring>
+#include <memory>
 #include <vector>
 
 #include "benchmark/benchmark.h"
-#include "worker/store/delta_coder.h"
+#include "worker/driver/chunk_mixer.h"
+#include "worker/gossip/exchange.h"
 #include "worker/store/host_store.h"
 #include "worker/wire/average.h"
-#include "worker/wire/delta.h"
 
 namespace grapevine::wire {
 namespace {
@@ -87,25 +88,59 @@ void BM_MixInto(benchmark::State& state) {
 }
 BENCHMARK(BM_MixInto)->DenseRange(0, 2)->ArgName("encoding");
 
-// All that one end of an exchange computes: from the store to codes, and from two codes into the
-// store. The peer's codes are those of the chunk before, so the differences are random.
-void BM_DeltaEncodeAndMix(benchmark::State& state) {
-  const Header header{.encoding = static_cast<Encoding>(state.range(0))};
-  const ChunkGrid grid{.elements = kChunks * kChunkElements, .chunk_elements = 1 << 16};
-  store::HostStore store(grid.elements, kChunkElements);
-  store.Load(Model(Encoding::kFloat32).x);
-  store::DeltaCoder coder(store, grid.elements, grid.chunk_elements);
-  std::vector<std::byte> own(DeltaBytes(header.encoding, grid.chunk_elements)), peer = own;
+std::unique_ptr<store::HostStore> MakeStore(int64_t threads) {
+  auto store = std::make_unique<store::HostStore>(kChunks * kChunkElements, kChunkElements);
+  store->Load(Model(Encoding::kFloat32).x);
+  store->SetThreads(static_cast<int>(threads));
+  return store;
+}
+
+void ReportPerParameter(benchmark::State& state) {
+  using benchmark::Counter;
+  state.SetBytesProcessed(state.iterations() * kModelBytes);
+  state.counters["per_parameter"] =
+      Counter(kChunks * kChunkElements, Counter::kIsIterationInvariantRate | Counter::kInvert);
+}
+
+// All that one end of an exchange computes, without the transport: from the store to a payload,
+// and from two payloads into the store. The peer's payload is the own one of a neighbouring chunk.
+void BM_EncodeAndMix(benchmark::State& state) {
+  constexpr uint32_t kWindow = 2;
+  const auto encoding = static_cast<Encoding>(state.range(0));
+  const auto store = MakeStore(state.range(1));
+  const ChunkGrid grid = gossip::Exchange::PartGrid(store->grid());
+  gossip::ChunkMixer mixer(*store, grid.elements);
+  const auto bytes = static_cast<uint32_t>(PayloadBytes(encoding, grid.chunk_elements));
+  const auto effect = [&](gossip::Effect::Kind kind, uint32_t chunk, uint32_t crc32c) {
+    return gossip::Effect{
+        .kind = kind,
+        .header = {.encoding = encoding, .payload_bytes = bytes, .crc32c = crc32c},
+        .range = grid.RangeOf(chunk),
+        .batch = grid.chunks() - chunk};
+  };
+  mixer.FrameOf({.header = {.kind = Kind::kScales}});  // allocates the scales
   for (auto _ : state) {
-    for (uint32_t c = 0; c < grid.chunks(); ++c, own.swap(peer)) {
-      coder.Encode(grid.RangeOf(c), header, own);
-      const std::span<const std::byte> piece = peer;
-      benchmark::DoNotOptimize(coder.Mix(grid.RangeOf(c), header.encoding, own, {&piece, 1}));
+    for (uint32_t first = 0; first < grid.chunks(); first += kWindow) {
+      transport::Frame frames[kWindow];
+      for (uint32_t i = 0; i < kWindow; ++i) {
+        frames[i] = mixer.Snapshot(effect(gossip::Effect::Kind::kSendChunk, first + i, 0)).value();
+      }
+      for (uint32_t i = 0; i < kWindow; ++i) {
+        const transport::Frame& peer = frames[kWindow - 1 - i];
+        mixer
+            .Mix(effect(gossip::Effect::Kind::kMix, first + i, peer.header.crc32c),
+                 peer.payload.pieces)
+            .value();
+      }
     }
   }
-  state.SetBytesProcessed(state.iterations() * kModelBytes);
+  ReportPerParameter(state);
 }
-BENCHMARK(BM_DeltaEncodeAndMix)->DenseRange(3, 4)->ArgName("encoding");
+BENCHMARK(BM_EncodeAndMix)
+    ->ArgsProduct({{0}, {1}})
+    ->ArgsProduct({{3, 4}, {1, 2}})
+    ->ArgNames({"encoding", "threads"})
+    ->UseRealTime();
 
 }  // namespace
 }  // namespace grapevine::wire

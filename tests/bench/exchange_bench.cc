@@ -170,6 +170,7 @@ struct Choices {
   int rounds = 12;
   std::string device = "CPU";
   std::string transport = "TCP";
+  std::string encoding = "Float32";
   std::string model = "all";  // or one of kCases
   bool paced = false;
 };
@@ -178,6 +179,10 @@ wire::TransportChoice TransportOf(const Choices& choices) {
   if (choices.transport == "GRPC") return wire::TransportChoice::kGrpc;
   if (choices.transport == "NCCL") return wire::TransportChoice::kNccl;
   return wire::TransportChoice::kAuto;
+}
+
+wire::Encoding EncodingOf(const Choices& choices) {
+  return choices.encoding == "Delta4" ? wire::Encoding::kDelta4 : wire::Encoding::kFloat32;
 }
 
 // One end of the exchange: the production store, engine, driver and transport.
@@ -193,8 +198,8 @@ class Member {
                                              : apart_),
         store_(MakeStore(gpu, elements)),
         link_maker_(MakeLinkMaker(gpu, *store_)),
-        driver_({.policy = {.transport = TransportOf(choices)}}, watched_, *store_, *link_maker_,
-                clock_) {
+        driver_({.policy = {.encoding = EncodingOf(choices), .transport = TransportOf(choices)}},
+                watched_, *store_, *link_maker_, clock_) {
     Address mine, theirs;
     transport_->address().copy(mine.text, sizeof mine.text - 1);
     other.Tell(mine);
@@ -338,8 +343,10 @@ void RunCase(const Case& c, const Choices& choices, bool first, train::Compute* 
              [&] { return member.Exchange(); });
     Together(first, other, round < 0 ? nullptr : &tls, /*told=*/false,
              [&] { return encrypted.Exchange(); });
-    member.Check(round);
-    encrypted.Check(round);
+    if (EncodingOf(choices) == wire::Encoding::kFloat32) {  // the only exact one
+      member.Check(round);
+      encrypted.Check(round);
+    }
     if (first && choices.paced && round >= 0) {
       fmt::print("{} {} {}\n", exchange.ms.back(), tcp.ms.back(), tls.ms.back());
       std::fflush(stdout);
@@ -383,9 +390,10 @@ int StartOther(const Choices& choices, int& socket) {
   socket = ends[0];
   std::string self = "/proc/self/exe", rounds = fmt::format("--rounds={}", choices.rounds),
               device = "--device=" + choices.device, transport = "--transport=" + choices.transport,
-              model = "--model=" + choices.model, second = fmt::format("--second={}", ends[1]);
-  char* arguments[] = {self.data(),  rounds.data(), device.data(), transport.data(),
-                       model.data(), second.data(), nullptr};
+              model = "--model=" + choices.model, encoding = "--encoding=" + choices.encoding,
+              second = fmt::format("--second={}", ends[1]);
+  char* arguments[] = {self.data(),  rounds.data(),   device.data(), transport.data(),
+                       model.data(), encoding.data(), second.data(), nullptr};
   pid_t child = 0;
   GRAPEVINE_CHECK(posix_spawn(&child, self.c_str(), nullptr, nullptr, arguments, environ) == 0);
   close(ends[1]);
@@ -404,6 +412,8 @@ int Main(int argc, char** argv) {
   app.add_option("--transport", choices.transport,
                  "As in a job's exchange.transport, or TCP: Auto between two hosts")
       ->check(CLI::IsMember({"TCP", "Auto", "GRPC", "NCCL"}));
+  app.add_option("--encoding", choices.encoding, "As in a job's exchange.encoding")
+      ->check(CLI::IsMember({"Float32", "Delta4"}));
   app.add_option("--second", second, "Set by the first process: the socket to it")->group("");
   app.add_option("--model", choices.model, "Of this size alone")
       ->check(CLI::IsMember({"all", kCases[0].name, kCases[1].name}));

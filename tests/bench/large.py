@@ -1,0 +1,166 @@
+#!/usr/bin/env python3
+"""Measures how often two workers exchange a large model, and what that costs them in samples/s.
+
+usage: tests/bench/large.py [OPTIONS] [-- OPTIONS OF grapevine run]    with PyTorch; needs unshare, ip and tc
+
+The steps of the script sleep, as if a GPU computed them. Nothing is set in the script or the job. The workers run on
+one machine, and then on two nodes: network namespaces that are connected by a link of limited speed, with TLS.
+"""
+
+import argparse
+import json
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+
+BATCH = 8
+WARM_UP_STEPS = 40
+MOST_STEPS_BETWEEN_EXCHANGES, LEAST_SAMPLES_RATIO = 4, 0.8
+TLS_RECORD = b"\x17\x03\x03"  # begins each record of application data, which has at most 16 KiB
+
+
+def arguments():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", type=pathlib.Path, help="the folder with the programs; default: build/release")
+    parser.add_argument("--nodes", type=int, nargs="+", choices=[1, 2], default=[1, 2], help="a run for each")
+    parser.add_argument("--parameters", type=float, default=20e6)
+    parser.add_argument("--step-seconds", type=float, default=0.1)
+    parser.add_argument("--steps", type=int, default=200, help=f"of each worker, after {WARM_UP_STEPS} to warm up")
+    parser.add_argument("--megabits", type=float, default=1000, help="between two nodes, each way")
+    parser.add_argument("--role", choices=["plain", "worker", "nodes"], help=argparse.SUPPRESS)
+    parser.add_argument("run", nargs="*", help=argparse.SUPPRESS)
+    return parser.parse_args()
+
+
+def train(options):
+    """The script, with Grapevine or without. It writes what it has measured into the working folder."""
+    import torch
+
+    torch.manual_seed(1)
+    model = torch.nn.ParameterDict({"used": torch.zeros(1), "rest": 0.02 * torch.randn(int(options.parameters))})
+    optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
+    samples = torch.randn((WARM_UP_STEPS + options.steps) * BATCH * 2)
+    steps = []  # the time and the number of exchanges after each
+
+    def step(batch, exchanges):
+        optimizer.zero_grad()
+        (model["used"] - batch).square().mean().backward()
+        time.sleep(options.step_seconds)
+        optimizer.step()
+        steps.append((time.monotonic(), exchanges()))
+
+    def write(measured):
+        times, exchanges = zip(*measured, strict=True)
+        pathlib.Path(f"measured-{os.getpid()}.json").write_text(json.dumps({
+            "samples_per_second": BATCH * (len(times) - 1) / (times[-1] - times[0]),
+            "steps": len(times) - 1,
+            "steps_with_exchange": len(set(exchanges)) - 1}))
+
+    if options.role == "plain":
+        for batch in torch.utils.data.DataLoader(samples[:WARM_UP_STEPS * BATCH], batch_size=BATCH):
+            step(batch, lambda: 0)
+        return write(steps[WARM_UP_STEPS // 4:])
+
+    import grapevine
+
+    loader = grapevine.loader(samples, batch_size=BATCH)
+    grapevine.join(model, optimizer)
+    for _ in grapevine.epochs(1):
+        while grapevine.status().members < 2:
+            time.sleep(0.05)
+        for batch in loader:
+            step(batch, lambda: grapevine.status().exchanges)
+    write(steps[WARM_UP_STEPS:])
+    grapevine.finish()
+
+
+def script(options, role):
+    return [sys.executable, "train.py", f"--role={role}", f"--parameters={options.parameters}",
+            f"--step-seconds={options.step_seconds}", f"--steps={options.steps}"]
+
+
+def job(options, *placement):
+    return ["grapevine", "run", "--report", "report.json", "--set", "checkpoint.everySeconds=3600", *placement,
+            *options.run, "--", *script(options, "worker")]
+
+
+def require_tls(port):
+    """Reads the next 4 MB of large packets on a port of the bridge, and fails unless they are mostly TLS records."""
+    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
+        packets.bind((port, 3))  # ETH_P_ALL
+        packets.settimeout(60)
+        size = records = 0
+        while size < 4e6:
+            if len(packet := packets.recv(1 << 17)) > 1400:
+                size += len(packet)
+                records += packet.count(TLS_RECORD)
+    if records * 16384 < size / 2:
+        sys.exit(f"the workers do not use TLS: {size} bytes have {records} records")
+
+
+def run_on_two_nodes(options):
+    """Runs in namespaces of its own, so nothing has to be undone."""
+    sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "machines"))
+    import lab
+
+    lab.sh("mount -t tmpfs none /run")
+    network = lab.LabTest()
+    network.setUp()
+    head, other = (network.machine(name, pathlib.Path(name).resolve()) for name in ("head", "other"))
+    for node in (head, other):
+        lab.sh(f"tc -n {node.name} qdisc add dev eth0 root tbf rate {options.megabits}mbit burst 256kb latency 100ms")
+    run = head.start(*job(options, "--listen", "0.0.0.0:7070", "--workers", "1"))
+    run.says("to add a machine")
+    joined = other.start("grapevine", "join", *head.invitation(), "--workers", "1")
+    run.says(r"\d+ \S+ joined", times=2)
+    require_tls(f"port{head.number}")
+    for program in (run, joined):
+        program.process.wait()
+        program.ends_with(0)
+    print(run.said(), file=sys.stderr)
+
+
+def measure(options, nodes):
+    """Returns what each process has measured, and the job's report. No nodes: the script without Grapevine."""
+    this = pathlib.Path(__file__).resolve()
+    build = (options.build or this.parents[2] / "build/release").resolve()
+    environment = {"PYTHONPATH": str(this.parents[2] / "worker/python"), **os.environ,
+                   "PATH": f"{build}:{os.environ['PATH']}:/usr/sbin",
+                   "GRAPEVINE_WORKER": str(build / "grapevine-worker")}
+    commands = [script(options, "plain"), job(options, "--workers", "2"),
+                ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, "-B",
+                 this, "--role=nodes", *sys.argv[1:]]]
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        for node in ("head", "other"):
+            (folder / node).mkdir()
+            shutil.copy(this, folder / node / "train.py")
+        subprocess.run(commands[nodes], cwd=folder if nodes == 2 else folder / "head", env=environment,
+                       stdin=subprocess.DEVNULL, stdout=sys.stderr, check=True)
+        report = json.loads((folder / "head/report.json").read_text()) if nodes else None
+        return [json.loads(file.read_text()) for file in folder.glob("*/measured-*.json")], report
+
+
+def main():
+    options = arguments()
+    if options.role:
+        return run_on_two_nodes(options) if options.role == "nodes" else train(options)
+    [plain], _ = measure(options, 0)
+    for nodes in options.nodes:
+        workers, report = measure(options, nodes)
+        ratio = sum(each["samples_per_second"] for each in workers) / (2 * plain["samples_per_second"])
+        # Several exchanges between the same two steps count as one.
+        between = max(each["steps"] / max(1, each["steps_with_exchange"]) for each in workers)
+        print(json.dumps({"nodes": nodes, "steps_between_exchanges": round(between, 2),
+                          "samples_per_second_ratio": round(ratio, 3), "exchange": report["exchange"],
+                          "meets_the_bar": between <= MOST_STEPS_BETWEEN_EXCHANGES and ratio >= LEAST_SAMPLES_RATIO}),
+              flush=True)
+
+
+if __name__ == "__main__":
+    main()
