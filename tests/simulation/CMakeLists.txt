@@ -2,6 +2,7 @@ add_library(simulation_gossip_world STATIC gossip_world.cc)
 target_link_libraries(simulation_gossip_world PUBLIC worker_driver PRIVATE fmt::fmt)
 grapevine_test(simulation_gossip_test SINGLE_THREADED SOURCES gossip_world_test.cc hand_overs_test.cc thin_links_test.cc
   DEPS simulation_gossip_world)
+grapevine_test(simulation_mixing_threads_test SOURCES mixing_threads_test.cc DEPS simulation_gossip_world)
 
 add_library(simulation_job_world STATIC job_world.cc)
 target_link_libraries(simulation_job_world PUBLIC operator_graph worker_driver worker_store worker_transport)

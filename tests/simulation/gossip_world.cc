@@ -21,6 +21,7 @@ GossipWorld::GossipWorld(const Options& options)
                                                               options.grid.chunk_elements),
                   .mixer = nullptr,
                   .waiting = {}};
+    member.store->SetThreads(options.threads);
     member.mixer = std::make_unique<ChunkMixer>(*member.store, options.trained);
     AddAtRandom(member, options.spread);
     members_.emplace(id, std::move(member));

@@ -36,6 +36,7 @@ class GossipWorld {
     Duration most_delay = 2ms;
     size_t trained = SIZE_MAX;
     float spread = 1;  // of the initial weights
+    int threads = 1;   // of each store
   };
 
   explicit GossipWorld(const Options& options);

@@ -153,6 +153,26 @@ TEST(ThinLinks, DeltasKeepModelsTogetherWithATenthOfTheBytes) {
   EXPECT_EQ(WrongSums(world, 1e-6), 0u);
 }
 
+TEST(ThinLinks, AFastLinkGetsDelta4WhereFloat32TakesMoreThanHalfAStep) {
+  // 8 MB, which take 64 ms at 1 Gbit/s.
+  constexpr wire::ChunkGrid kLarge{.elements = 1 << 21, .chunk_elements = wire::kChunkElements};
+  for (const auto& [step, encoding] :
+       {std::pair(100ms, Encoding::kDelta4), {200ms, Encoding::kFloat32}}) {
+    GossipWorld world({.seed = 1,
+                       .grid = kLarge,
+                       .policy = {.encoding = std::nullopt},
+                       .spread = 0.01f,
+                       .threads = 3});
+    world.SetSpeed(1, 2, 125e6);
+    world.SetBipartite({1}, {2});
+    StepFor(world, 30 * step, step);
+    EXPECT_EQ(ChoiceOf(world).encoding, encoding);
+    EXPECT_EQ(ChoiceOf(world).bytes_per_second, 0);
+    EXPECT_EQ(world.engine(1).counts().models, 30);
+    EXPECT_EQ(WrongSums(world, 1e-7), 0u);
+  }
+}
+
 // Any sizes, weights, speeds and encodings. A link that breaks loses frames: only a chunk that one
 // end has mixed and the other has not may then have another sum, as in any encoding.
 TEST(ThinLinks, TheSumOfEachWeightIsKept) {

@@ -2,28 +2,45 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 namespace grapevine::gossip {
+namespace {
 
-void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step,
-                     Exchange::Terms& terms) const {
+// An exchange in Float32 that is shorter is never late. Its time is mostly waiting for processors
+// and round trips, which no encoding shortens.
+constexpr Duration kNeverLate = 20ms;
+
+bool IsClearlyFaster(Duration delta, Duration floats) { return delta < floats * 3 / 4; }
+
+}  // namespace
+
+void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, Exchange::Terms& terms) {
+  reason_ = Reason::kOther;
   const auto found = peers_.find(terms.peer);
   const Peer peer = found == peers_.end() ? Peer() : found->second;
   const bool adapts = policy.pace == wire::Pace::kFree && !policy.star;
   const bool by_chunks = terms.way == Exchange::Way::kByChunks;
   const bool knows_parts = by_chunks && peer.knows_parts.value_or(false);
   const bool thin = adapts && knows_parts && peer.speed.thin();
+  const Duration period = FromSeconds(ToSeconds(step) / std::max(policy.per_step, 1e-3));
 
   Encoding encoding = policy.encoding.value_or(Encoding::kFloat32);
-  if (thin && !policy.encoding && !peer.gets_floats()) {
-    encoding = Choose(peer.speed, FromSeconds(ToSeconds(step) / std::max(policy.per_step, 1e-3)));
+  if (thin && !policy.encoding && !peer.measures()) {
+    encoding = ChooseOnThinLink(peer.speed, period);
   }
+  if (adapts && knows_parts && peer.speed.fast() && !policy.encoding) {
+    reason_ = ChooseOnFastLink(peer, std::max(step, period));
+    if (reason_ == Reason::kFloatsAreLate) encoding = Encoding::kDelta4;
+  }
+  const bool measures_part =
+      reason_ == Reason::kMeasuresFloats && PartToMeasure(peer).end < grid_.chunks();
   const bool wants_delta = wire::IsDelta(encoding);
   const uint32_t chunks = grid_.chunks() * (terms.momentum ? 2 : 1);
   const bool fits = adapts || chunks <= Exchange::MostDeltaChunks(store_grid_);
   terms.encoding = wants_delta && !(knows_parts && fits) ? Encoding::kBFloat16 : encoding;
   terms.in_parts = by_chunks && peer.knows_parts.value_or(true) &&
-                   ((wants_delta && fits) || (adapts && !peer.speed.fast()));
+                   ((wants_delta && fits) || measures_part || (adapts && !peer.speed.fast()));
   if (!terms.in_parts) return;
 
   terms.chunk_elements = grid_.chunk_elements;
@@ -31,10 +48,33 @@ void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step,
   if (thin || wire::IsDelta(terms.encoding)) {
     terms.part = adapts ? NextPart(peer.speed, terms.encoding) : wire::Part{0, chunks};
   }
-  if (adapts && !peer.speed.fast()) terms.longest = thin ? 2 * kPartTime : stall_ / 2;
+  if (measures_part) terms.part = PartToMeasure(peer);
+  if (measures_part || (adapts && !peer.speed.fast())) {
+    terms.longest = thin ? 2 * kPartTime : stall_ / 2;
+  }
 }
 
-Encoding LinkFitter::Choose(const LinkSpeed& speed, Duration period) const {
+LinkFitter::Reason LinkFitter::ChooseOnFastLink(const Peer& peer, Duration period) {
+  const Duration floats = peer.floats.get();
+  if (period == Duration() || floats <= std::max(period / 2, kNeverLate)) return Reason::kOther;
+  if (!peer.floats.measured_twice()) return Reason::kMeasuresFloats;
+  // The link may have become slower. A whole model in Float32 would then take very long.
+  if (peer.got_delta && !IsClearlyFaster(peer.deltas.latest(), floats)) {
+    return Reason::kMeasuresFloats;
+  }
+  if (!peer.deltas.measured_twice() || IsClearlyFaster(peer.deltas.get(), floats)) {
+    return peer.measures() ? Reason::kMeasuresFloats : Reason::kFloatsAreLate;
+  }
+  return peer.measures() ? Reason::kFloatsAreLate : Reason::kOther;
+}
+
+// What takes a moment in Float32.
+wire::Part LinkFitter::PartToMeasure(const Peer& peer) const {
+  const double share = std::min(1.0, ToSeconds(Moment()) / ToSeconds(peer.floats.get()));
+  return {0, static_cast<uint32_t>(std::ceil(share * grid_.chunks()))};
+}
+
+Encoding LinkFitter::ChooseOnThinLink(const LinkSpeed& speed, Duration period) const {
   const double most = speed.bytes_per_second() * ToSeconds(std::max(period / 4, Moment()));
   for (const Encoding encoding : {Encoding::kFloat32, Encoding::kDelta4}) {
     if (static_cast<double>(wire::PayloadBytes(encoding, grid_.elements)) <= most) return encoding;
@@ -56,19 +96,38 @@ wire::Part LinkFitter::NextPart(const LinkSpeed& speed, Encoding encoding) const
   return {first, first + static_cast<uint32_t>(std::ceil(left / std::ceil(left / most)))};
 }
 
-void LinkFitter::OnEnded(const Exchange& exchange) {
-  if (!exchange.accepted()) return;
+void LinkFitter::Measure(const Exchange& exchange, Reason reason, Peer& peer) const {
   const Exchange::Terms& terms = exchange.terms();
-  Peer& peer = peers_[terms.peer];
-  if (terms.in_parts) peer.knows_parts = exchange.in_parts();
   const bool completed = exchange.outcome() == Exchange::Outcome::kCompleted;
   const bool soon = exchange.flowed() < Moment();
   if (terms.way != Exchange::Way::kByChunks) {
     peer.speed = {};
-  } else if (exchange.bytes() > 0 && (completed || !soon)) {
+  } else if (exchange.bytes() > 0 && (completed || !soon) && reason != Reason::kFloatsAreLate) {
     peer.speed.Note(exchange.bytes(), exchange.flowed(), soon);
   }
-  if (completed && !(peer.gets_floats() && peer.speed.thin())) peer.encoding = terms.encoding;
+  peer.got_delta = wire::IsDelta(terms.encoding);
+  if (!peer.speed.fast()) {
+    peer.floats = peer.deltas = {};
+  } else if (exchange.MixedElements() > 0 && (completed || !soon)) {
+    const double share =
+        static_cast<double>(exchange.MixedElements()) / static_cast<double>(grid_.elements);
+    const Duration whole = FromSeconds(ToSeconds(exchange.flowed()) / share);
+    if (terms.encoding == Encoding::kFloat32) peer.floats.Note(whole);
+    if (terms.encoding == Encoding::kDelta4) peer.deltas.Note(whole);
+  }
+}
+
+void LinkFitter::OnEnded(const Exchange& exchange) {
+  const Reason reason = std::exchange(reason_, Reason::kOther);
+  if (!exchange.accepted()) return;
+  const Exchange::Terms& terms = exchange.terms();
+  Peer& peer = peers_[terms.peer];
+  if (terms.in_parts) peer.knows_parts = exchange.in_parts();
+  Measure(exchange, reason, peer);
+  const bool completed = exchange.outcome() == Exchange::Outcome::kCompleted;
+  const bool only_measured =
+      reason == Reason::kMeasuresFloats || (peer.measures() && peer.speed.thin());
+  if (completed && !only_measured) peer.encoding = terms.encoding;
   ++peer.exchanges;
   const bool all_fast = slowest_ && slowest_->bytes_per_second == 0 && !peer.speed.thin();
   if (!all_fast || peer.encoding != slowest_->encoding) FindSlowest();
@@ -86,7 +145,9 @@ void LinkFitter::FindSlowest() {
     if (!peer.encoding) continue;
     const double rate = peer.speed.thin() ? peer.speed.bytes_per_second() : 0;
     const double least = slowest_ ? slowest_->bytes_per_second : 0;
-    if (least == 0 || (rate > 0 && rate < least)) slowest_ = {*peer.encoding, rate};
+    const bool slower = rate > 0 ? least == 0 || rate < least
+                                 : least == 0 && (!slowest_ || wire::IsDelta(*peer.encoding));
+    if (slower) slowest_ = {*peer.encoding, rate};
   }
 }
 

@@ -18,15 +18,18 @@ namespace grapevine::gossip {
 //   the link is   the exchange covers                           unless the policy names an encoding
 //   ------------  --------------------------------------------  -----------------------------------
 //   not measured  the model from its beginning, for a moment    Float32
-//   fast          the whole model                               Float32
+//   fast          the whole model                               Delta4 if Float32 takes more than
+//                                                               half a step and Delta4 is clearly
+//                                                               faster, else Float32
 //   thin          what takes kPartTime, from where the last     the longest of Float32, Delta4 and
 //                 part has ended, with whichever neighbour      Delta3 that is not late
 //
-// An encoding is late if the whole model takes more than a quarter of the time between two owed
-// exchanges: a change that arrives late costs more loss than a short code does.
+// On a thin link an encoding is late if the whole model takes more than a quarter of the time
+// between two owed exchanges: a change that arrives late costs more loss than a short code does.
 //
-// Now and then a thin link gets a part in Float32 all the same. Codes cannot show that it has
-// become fast: there are too few of them, or computing them takes longer than sending them.
+// Now and then a link gets a part in Float32 all the same. Codes cannot show whether it is fast:
+// there are too few of them, or computing them takes longer than sending them. Delta4 is tried
+// again as often where it was no faster.
 //
 // Members that wait for others, and those of a star, exchange whole models and choose nothing. A
 // peer that does not know parts, or has not answered yet, gets BFloat16 in place of a Delta.
@@ -42,7 +45,7 @@ class LinkFitter {
 
   // Sets the encoding of an offer, and its part if it has one. `step`: the time of one; 0 if it is
   // not known. REQUIRES: not in place.
-  void Fit(const wire::ExchangePolicy& policy, Duration step, Exchange::Terms& terms) const;
+  void Fit(const wire::ExchangePolicy& policy, Duration step, Exchange::Terms& terms);
   // An exchange that this member began has ended.
   void OnEnded(const Exchange& exchange);
 
@@ -54,17 +57,31 @@ class LinkFitter {
   void Clear();
 
  private:
+  // Why an offer has its encoding.
+  enum class Reason {
+    kOther,
+    kMeasuresFloats,  // to measure a fast link again, with a part of the model
+    kFloatsAreLate,   // Delta4 on a fast link
+  };
+
   struct Peer {
     std::optional<bool> knows_parts;
     LinkSpeed speed;
     int64_t exchanges = 0;             // that it has accepted
     std::optional<Encoding> encoding;  // of the last completed exchange, unless that only measured
 
-    bool gets_floats() const { return exchanges % 64 == 0; }  // next, to measure the link
+    ExchangeTime floats, deltas;  // in Float32 and Delta4, while the link is fast
+    bool got_delta = false;       // in the last exchange
+
+    // Whether the next exchange measures the encoding that is not in use.
+    bool measures() const { return exchanges % 64 == 0; }
   };
 
   void FindSlowest();
-  Encoding Choose(const LinkSpeed& speed, Duration period) const;
+  static Reason ChooseOnFastLink(const Peer& peer, Duration period);
+  void Measure(const Exchange& exchange, Reason reason, Peer& peer) const;
+  wire::Part PartToMeasure(const Peer& peer) const;
+  Encoding ChooseOnThinLink(const LinkSpeed& speed, Duration period) const;
   wire::Part NextPart(const LinkSpeed& speed, Encoding encoding) const;
   // An exchange that is shorter is as good as immediate.
   Duration Moment() const { return stall_ / 10; }
@@ -73,6 +90,7 @@ class LinkFitter {
   const Duration stall_;
   std::map<MemberId, Peer> peers_;
   std::optional<LinkChoice> slowest_;
+  Reason reason_ = Reason::kOther;  // of the offer under way
   uint32_t next_chunk_ = 0;
   size_t covered_ = 0;  // elements, for the exchange that is owed
 };

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include "operator/base/clock.h"
@@ -28,6 +29,26 @@ class LinkSpeed {
  private:
   double rate_ = 0;
   double last_slow_ = 0;  // the rate of the last exchange that told one, unless that was fast
+};
+
+// How long an exchange of the whole model with one peer takes in one encoding, with coding and
+// encryption. It is the shorter of the last two measurements, so a single stall has no effect.
+//
+// Thread-compatible.
+class ExchangeTime {
+ public:
+  bool measured_twice() const { return previous_ > Duration(); }
+  // Both are 0 until it is measured.
+  Duration get() const { return measured_twice() ? std::min(latest_, previous_) : latest_; }
+  Duration latest() const { return latest_; }
+
+  void Note(Duration took) {
+    previous_ = latest_;
+    latest_ = took;
+  }
+
+ private:
+  Duration latest_{}, previous_{};
 };
 
 }  // namespace grapevine::gossip

@@ -1,6 +1,8 @@
 #include "worker/gossip/link_fitter.h"
 
 #include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "gtest/gtest.h"
@@ -146,6 +148,124 @@ TEST(Parts, AMemberThatLeavesHasPartedOnceEachChunkWasExchanged) {
     end.Arrive(Kind::kDone, 0);
   }
   EXPECT_TRUE(end.engine.counts().parted);
+}
+
+// An active member with 20 M weights, whose peer answers at the speed of a link and a processor.
+struct LargeModel {
+  static constexpr wire::ChunkGrid kGrid{.elements = 320 << 16, .chunk_elements = 1 << 18};
+
+  // Runs `count` exchanges. Returns a letter for each: F for the whole model in Float32, f for a
+  // part of it, 4 and 3 for the Deltas.
+  std::string Run(int count) {
+    std::string letters;
+    while (std::ssize(letters) < count) letters += RunOne();
+    return letters;
+  }
+
+  char RunOne() {
+    Exchange::Terms terms{.peer = kPeer, .begun_here = true};
+    fitter.Fit(policy, step, terms);
+    Effects effects;
+    Time now = kNow;
+    Exchange exchange(terms, kGrid, now, 60s, effects);
+    const auto arrive = [&](Kind kind, uint32_t chunk, size_t bytes) {
+      const Header header{.kind = kind,
+                          .encoding = terms.encoding,
+                          .chunk = chunk,
+                          .payload_bytes = static_cast<uint32_t>(bytes)};
+      EXPECT_TRUE(exchange.OnFrame(now, header, {}, effects));
+      if (bytes > 0) exchange.OnMixed({}, effects);
+    };
+    arrive(Kind::kAccept, effects.list.at(0).header.chunk, 0);
+    const bool delta = wire::IsDelta(terms.encoding);
+    if (delta) arrive(Kind::kScales, 0, effects.list.back().header.payload_bytes);
+    const size_t bytes = wire::PayloadBytes(terms.encoding, exchange.chunk_elements());
+    const double coding = delta ? ToSeconds(coding_time) / 320 : 0;
+    while (exchange.state() == Exchange::State::kStreaming) {
+      now += FromSeconds(std::max(static_cast<double>(bytes) * 8 / bits_per_second, coding));
+      arrive(Kind::kChunk, exchange.mixed().end, bytes);
+    }
+    now += std::exchange(stall, {});
+    arrive(Kind::kDone, 0, 0);
+    fitter.OnEnded(exchange);
+    longest = std::max(longest, now - kNow);
+    if (delta) return terms.encoding == Encoding::kDelta4 ? '4' : '3';
+    return exchange.MixedElements() == kGrid.elements ? 'F' : 'f';
+  }
+
+  double bits_per_second = 1e9;  // Float32 takes 671 ms, and Delta4 84 ms
+  Duration step = 100ms;
+  Duration coding_time = 20ms;  // of the whole model in a Delta
+  Duration stall{};             // in the next exchange
+  wire::ExchangePolicy policy{.encoding = std::nullopt};
+  LinkFitter fitter{kGrid, 1s};
+  Duration longest{};
+};
+
+std::string Times(size_t count, char letter) { return std::string(count, letter); }
+
+TEST(FastLinks, Delta4IsUsedWhereFloat32TakesMoreThanHalfAStep) {
+  LargeModel model;
+  EXPECT_EQ(model.Run(64), "ff" + Times(62, '4'));
+  model.longest = {};
+  EXPECT_EQ(model.Run(1), "f");
+  EXPECT_LT(model.longest, 110ms);
+  EXPECT_EQ(model.fitter.slowest()->encoding, Encoding::kDelta4);
+  EXPECT_EQ(model.fitter.slowest()->bytes_per_second, 0) << "the link is not thin";
+  EXPECT_EQ(model.Run(64), Times(63, '4') + "f");
+}
+
+TEST(FastLinks, Float32StaysWhereItIsShortOrNamed) {
+  const std::vector<LargeModel> models = {
+      {.step = 1400ms},
+      {.step = 0s},  // not known
+      {.bits_per_second = 40e9, .step = 1ms, .coding_time = 1ms},
+      {.policy = {.per_step = 1.0 / 16, .encoding = std::nullopt}},
+      {.policy = {.encoding = Encoding::kFloat32}},
+      {.policy = {.pace = wire::Pace::kNeighbours, .encoding = std::nullopt}}};
+  for (LargeModel model : models) {
+    model.Run(1);
+    EXPECT_EQ(model.Run(130), Times(130, 'F'));
+  }
+}
+
+TEST(FastLinks, Delta4IsKeptOnlyWhileItIsClearlyFaster) {
+  LargeModel model{.bits_per_second = 10e9, .coding_time = 60ms};  // Float32 takes 67 ms
+  EXPECT_EQ(model.Run(64), "FF4F4" + Times(59, 'F'));
+  EXPECT_EQ(model.Run(64), "4" + Times(63, 'F'));
+  model.coding_time = 20ms;  // cores have become free
+  EXPECT_EQ(model.Run(64), Times(64, '4'));
+}
+
+TEST(FastLinks, SlowCodingDoesNotMakeALinkThin) {
+  LargeModel model{.coding_time = 400ms};  // 200 Mbit/s of codes
+  EXPECT_EQ(model.Run(60), "ff" + Times(58, '4'));
+  EXPECT_EQ(model.fitter.slowest()->bytes_per_second, 0);
+}
+
+TEST(FastLinks, ASingleStallChangesNoEncoding) {
+  LargeModel floats{.bits_per_second = 25e9, .stall = 300ms};
+  EXPECT_EQ(floats.Run(10), "Ff" + Times(8, 'F'));
+  floats.stall = 300ms;
+  EXPECT_EQ(floats.Run(10), Times(10, 'F'));
+
+  LargeModel deltas;
+  deltas.Run(10);
+  deltas.stall = 900ms;
+  EXPECT_EQ(deltas.Run(10), "4f" + Times(8, '4'));
+}
+
+TEST(FastLinks, TheChoiceFollowsTheLink) {
+  LargeModel model;
+  model.Run(10);
+  model.bits_per_second = 25e9;
+  EXPECT_EQ(model.Run(60), Times(54, '4') + "f" + Times(5, 'F'));
+  model.bits_per_second = 1e9;
+  EXPECT_EQ(model.Run(10), "FF" + Times(8, '4'));
+  model.bits_per_second = 50e6;  // the whole model in Float32 would take 13 s
+  EXPECT_EQ(model.Run(10), "4ff" + Times(7, '3'));
+  EXPECT_LT(model.longest, 2s);
+  EXPECT_NEAR(model.fitter.slowest()->bytes_per_second, 50e6 / 8, 1e5);
 }
 
 }  // namespace
