@@ -1,5 +1,6 @@
 #include "worker/wire/delta.h"
 
+#include <bit>
 #include <cmath>
 #include <cstring>
 
@@ -33,7 +34,8 @@ int BitsOf(Encoding encoding) {
 // Exactly the same on all machines.
 float StepOf(uint8_t scale, int bits) {
   constexpr float kRoots[kScalesToDouble] = {1.0f, 1.18920712f, 1.41421356f, 1.68179283f};
-  return std::ldexp(kRoots[scale % kScalesToDouble], scale / kScalesToDouble - 24 - (bits - 1));
+  const int exponent = scale / kScalesToDouble - 24 - (bits - 1);
+  return kRoots[scale % kScalesToDouble] * std::bit_cast<float>((exponent + 127) << 23);
 }
 
 // What the differences of the codes of a block were like.
@@ -70,64 +72,95 @@ uint32_t Scrambled(uint64_t seed) {
   return static_cast<uint32_t>(seed >> 32);
 }
 
+// Converts between planes and packed codes, in both directions. Packed, the code of row r is nibble
+// r / 4 of vector r % 4.
+[[gnu::always_inline]] inline void Transpose(Words (&vectors)[kMostBits]) {
+  const auto swap_bits = [](Words& low, Words& high, int distance, uint32_t mask) {
+    const Words differing = (low >> distance ^ high) & mask;
+    high ^= differing;
+    low ^= differing << distance;
+  };
+  swap_bits(vectors[0], vectors[1], 1, 0x55555555);
+  swap_bits(vectors[2], vectors[3], 1, 0x55555555);
+  swap_bits(vectors[0], vectors[2], 2, 0x33333333);
+  swap_bits(vectors[1], vectors[3], 2, 0x33333333);
+}
+
+[[gnu::always_inline]] inline int CountOnes(const Words& words) {
+  uint64_t pairs[sizeof words / sizeof(uint64_t)];
+  std::memcpy(pairs, &words, sizeof words);
+  int count = 0;
+  for (const uint64_t bits : pairs) count += std::popcount(bits);
+  return count;
+}
+
 // Returns the sum of the squares.
 GRAPEVINE_CLONED float EncodeBlock(const float* values, float inverse_step, uint32_t first_shift,
                                    int bits, std::byte* out) {
   Words shifts = first_shift + kShiftStride * Words{0, 1, 2, 3, 4, 5, 6, 7};
-  Words planes[kMostBits] = {};
-  Floats squares = {};
-  for (uint32_t row = 0; row < kRows; ++row, shifts += kShiftStride * kColumns) {
-    Floats weights;
-    std::memcpy(&weights, values + row * kColumns, sizeof weights);
-    squares += weights * weights;
-    const Floats shift = __builtin_convertvector(reinterpret_cast<Integers>(shifts), Floats);
-    // A point beyond 2^22 has its own low bits. They differ where weights do, so the scale grows.
-    const auto point =
-        reinterpret_cast<Words>(weights * inverse_step + shift * 0x1p-32f + kRoundingMagic);
+  Words codes[kMostBits] = {};
+  Floats squares[2] = {};
+  for (uint32_t row = 0; row < kRows; row += kMostBits) {
 #pragma GCC unroll 4
-    for (int bit = 0; bit < kMostBits; ++bit) {
-      planes[bit] = planes[bit] >> 1 | point >> bit << (kRows - 1);
+    for (uint32_t i = 0; i < kMostBits; ++i, shifts += kShiftStride * kColumns) {
+      Floats weights;
+      std::memcpy(&weights, values + (row + i) * kColumns, sizeof weights);
+      squares[i % 2] += weights * weights;
+      const Floats shift = __builtin_convertvector(reinterpret_cast<Integers>(shifts), Floats);
+      // A point beyond 2^22 has its own low bits. They differ where weights do, so the scale grows.
+      const auto point =
+          reinterpret_cast<Words>(weights * inverse_step + shift * 0x1p-32f + kRoundingMagic);
+      codes[i] = codes[i] >> kMostBits | point << (kRows - kMostBits);
     }
   }
-  std::memcpy(out, planes, static_cast<size_t>(bits) * sizeof(Words));
+  Transpose(codes);
+#pragma GCC unroll 4
+  for (int bit = 0; bit < kMostBits; ++bit) {
+    if (bit < bits)
+      std::memcpy(out + static_cast<size_t>(bit) * sizeof(Words), &codes[bit], sizeof(Words));
+  }
+  const Floats sums = squares[0] + squares[1];
   float sum = 0;
-  for (uint32_t lane = 0; lane < kColumns; ++lane) sum += squares[lane];
+  for (uint32_t lane = 0; lane < kColumns; ++lane) sum += sums[lane];
   return sum;
 }
 
 GRAPEVINE_CLONED Spread DecodeBlock(const std::byte* own, const std::byte* peer, float step,
                                     int bits, float* out) {
   // Subtracts all codes at once, plane by plane.
-  Words planes[kMostBits] = {}, borrow = {};
-  for (int bit = 0; bit < bits; ++bit) {
+  Words codes[kMostBits] = {}, borrow = {};
+#pragma GCC unroll 4
+  for (int bit = 0; bit < kMostBits; ++bit) {
+    if (bit == bits) break;
     Words mine, theirs;
     std::memcpy(&mine, own + static_cast<size_t>(bit) * sizeof mine, sizeof mine);
     std::memcpy(&theirs, peer + static_cast<size_t>(bit) * sizeof theirs, sizeof theirs);
-    planes[bit] = theirs ^ mine ^ borrow;
+    codes[bit] = theirs ^ mine ^ borrow;
     borrow = (~theirs & mine) | (~(theirs ^ mine) & borrow);
   }
-  planes[kMostBits - 1] = planes[bits - 1];  // the sign
-  const int reach = 1 << (bits - 1);
-  Integers sums = {}, not_zero = {}, at_edge = {};
-  for (uint32_t row = 0; row < kRows; ++row) {
-    const auto low = (planes[0] & 1) | (planes[1] & 1) << 1 | (planes[2] & 1) << 2;
-    const auto code = reinterpret_cast<Integers>(low - ((planes[3] & 1) << 3));
+  // The bits of each difference, from the highest. A code of 3 bits counts as twice its value.
+  const bool has_four = bits == kMostBits;
+  const Words sign = has_four ? codes[3] : codes[2], high = has_four ? codes[2] : codes[1];
+  const Words middle = has_four ? codes[1] : codes[0], low = has_four ? codes[0] : Words{};
+  Spread spread{.not_zero = CountOnes(sign | high | middle | low),
+                // 6 and 7, or -6 to -8
+                .at_edge = CountOnes((~sign & high & middle) | (sign & ~high & ~(middle & low)))};
+  // -8 becomes 0, since that difference has the same code with both signs.
+  codes[3] = sign & (high | middle | low);
+  if (!has_four) codes[2] = codes[3];
+  Transpose(codes);
+  Integers sums = {};
+  for (uint32_t row = 0; row < kRows; row += kMostBits) {
 #pragma GCC unroll 4
-    for (Words& plane : planes) plane >>= 1;
-    const Integers size = code < 0 ? -code : code;
-    const Integers is_known = size != reach;  // that difference has the same code with both signs
-    sums += size & is_known;
-    not_zero -= size != 0;
-    at_edge -= size >= reach / 4 * 3;
-    const Floats difference = __builtin_convertvector(code & is_known, Floats) * step;
-    std::memcpy(out + row * kColumns, &difference, sizeof difference);
+    for (uint32_t i = 0; i < kMostBits; ++i) {
+      const Integers code =
+          reinterpret_cast<Integers>(codes[i] << (kRows - kMostBits - row)) >> (kRows - kMostBits);
+      sums += code < 0 ? -code : code;
+      const Floats difference = __builtin_convertvector(code, Floats) * step;
+      std::memcpy(out + (row + i) * kColumns, &difference, sizeof difference);
+    }
   }
-  Spread spread;
-  for (uint32_t lane = 0; lane < kColumns; ++lane) {
-    spread.sum += sums[lane];
-    spread.not_zero += not_zero[lane];
-    spread.at_edge += at_edge[lane];
-  }
+  for (uint32_t lane = 0; lane < kColumns; ++lane) spread.sum += sums[lane];
   return spread;
 }
 

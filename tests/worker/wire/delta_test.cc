@@ -10,6 +10,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "worker/wire/average.h"
 
 namespace grapevine::wire {
 namespace {
@@ -144,6 +145,31 @@ TEST(Delta, ABlockHasAPlaneForEachBit) {
   EncodeDelta(Encoding::kDelta3, weights, {&scale, 1}, 7, std::as_writable_bytes(std::span(words)));
   EXPECT_THAT((std::vector{words[1], words[9], words[17]}), ElementsAre(0b01, 0b11, 0b10));
   EXPECT_EQ(std::accumulate(words.begin(), words.end(), 0u), 6u);
+}
+
+// Members of two releases must get the same differences and scales, or the sum of their models
+// moves.
+TEST_P(DeltaTest, CodesDifferencesAndScalesAreThoseOfRelease03) {
+  std::mt19937 random(1);
+  uint32_t checksum = 0;
+  for (uint32_t round = 0; round < 400; ++round) {
+    // Multiples of the step, so that no machine rounds them in another way.
+    std::vector<float> x(1 + random() % 800), y(x.size());
+    const uint32_t width = 1 + round % 20, one_in = 1 + round / 20;
+    for (size_t i = 0; i < x.size(); ++i) {
+      x[i] = y[i] = static_cast<float>(random() % 64) / 4 - 8;
+      if (random() % one_in != 0) continue;
+      y[i] += static_cast<float>(random() % width) / (GetParam() == Encoding::kDelta4 ? 8 : 4);
+    }
+    End a(x, 96), b(y, 96);
+    Exchange(GetParam(), round, a, b);
+    checksum = Crc32c(a.codes, Crc32c(b.codes, checksum));
+    for (const End* end : {&a, &b}) {
+      checksum = Crc32c(std::as_bytes(std::span(end->difference)), checksum);
+      checksum = Crc32c(std::as_bytes(std::span(end->scales)), checksum);
+    }
+  }
+  EXPECT_EQ(checksum, GetParam() == Encoding::kDelta4 ? 335063384u : 4010333405u);
 }
 
 TEST(Delta, StatisticsAreNotCoded) {
