@@ -1,5 +1,6 @@
 add_executable(average_bench average_bench.cc)
-target_link_libraries(average_bench PRIVATE worker_driver worker_store worker_wire benchmark::benchmark_main)
+target_link_libraries(average_bench PRIVATE worker_driver worker_store worker_train worker_wire
+  benchmark::benchmark_main)
 
 add_executable(nn_bench nn_bench.cc)
 target_link_libraries(nn_bench PRIVATE worker_nn worker_optimizer worker_backend_onednn DNNL::dnnl

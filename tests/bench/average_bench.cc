@@ -6,6 +6,7 @@
 #include "worker/driver/chunk_mixer.h"
 #include "worker/gossip/exchange.h"
 #include "worker/store/host_store.h"
+#include "worker/train/host_learner.h"
 #include "worker/wire/average.h"
 
 namespace grapevine::wire {
@@ -137,10 +138,36 @@ void BM_EncodeAndMix(benchmark::State& state) {
   ReportPerParameter(state);
 }
 BENCHMARK(BM_EncodeAndMix)
-    ->ArgsProduct({{0}, {1}})
-    ->ArgsProduct({{3, 4}, {1, 2}})
+    ->Args({0, 1})
+    ->ArgsProduct({{3, 4}, {1, 2, 4, 8}})
     ->ArgNames({"encoding", "threads"})
     ->UseRealTime();
+
+// The sidecar's two passes for each hand-over of a script. The store's momentum holds the weights
+// that the script began with.
+void BM_HandOver(benchmark::State& state) {
+  const auto store = MakeStore(state.range(0));
+  std::vector<float> shared = Model(Encoding::kFloat32).x;
+  for (auto _ : state) {
+    store->ApplyInParallel([&](size_t offset, std::span<float> x, std::span<float> base) {
+      const float* __restrict const p = &shared[offset];
+      if (!train::AllFinite({p, x.size()})) return;
+      for (size_t i = 0; i < x.size(); ++i) x[i] += p[i] - base[i];
+    });
+    store->ApplyInParallel([&](size_t offset, std::span<float> x, std::span<float> base) {
+      float* __restrict const p = &shared[offset];
+      for (size_t i = 0; i < x.size(); ++i) {
+        p[i] = x[i] - p[i];
+        base[i] = x[i];
+      }
+    });
+    state.PauseTiming();
+    store->Read(shared);  // as the script does, so that no value grows
+    state.ResumeTiming();
+  }
+  ReportPerParameter(state);
+}
+BENCHMARK(BM_HandOver)->RangeMultiplier(2)->Range(1, 8)->ArgName("threads")->UseRealTime();
 
 }  // namespace
 }  // namespace grapevine::wire
