@@ -198,7 +198,9 @@ class Member {
                                              : apart_),
         store_(MakeStore(gpu, elements)),
         link_maker_(MakeLinkMaker(gpu, *store_)),
-        driver_({.policy = {.encoding = EncodingOf(choices), .transport = TransportOf(choices)}},
+        driver_({.policy = {.encoding = EncodingOf(choices), .transport = TransportOf(choices)},
+                 // Otherwise the first exchange ends after half a second, to measure the link.
+                 .least_patience = kPatience},
                 watched_, *store_, *link_maker_, clock_) {
     Address mine, theirs;
     transport_->address().copy(mine.text, sizeof mine.text - 1);
