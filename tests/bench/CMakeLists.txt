@@ -1,5 +1,5 @@
 add_executable(average_bench average_bench.cc)
-target_link_libraries(average_bench PRIVATE worker_driver worker_store worker_train worker_wire
+target_link_libraries(average_bench PRIVATE worker_driver worker_guest worker_store worker_wire
   benchmark::benchmark_main)
 
 add_executable(nn_bench nn_bench.cc)

@@ -5,8 +5,8 @@
 #include "benchmark/benchmark.h"
 #include "worker/driver/chunk_mixer.h"
 #include "worker/gossip/exchange.h"
+#include "worker/guest/merge.h"
 #include "worker/store/host_store.h"
-#include "worker/train/host_learner.h"
 #include "worker/wire/average.h"
 
 namespace grapevine::wire {
@@ -143,24 +143,13 @@ BENCHMARK(BM_EncodeAndMix)
     ->ArgNames({"encoding", "threads"})
     ->UseRealTime();
 
-// The sidecar's two passes for each hand-over of a script. The store's momentum holds the weights
-// that the script began with.
+// The sidecar's two passes for each hand-over of a script.
 void BM_HandOver(benchmark::State& state) {
   const auto store = MakeStore(state.range(0));
   std::vector<float> shared = Model(Encoding::kFloat32).x;
   for (auto _ : state) {
-    store->ApplyInParallel([&](size_t offset, std::span<float> x, std::span<float> base) {
-      const float* __restrict const p = &shared[offset];
-      if (!train::AllFinite({p, x.size()})) return;
-      for (size_t i = 0; i < x.size(); ++i) x[i] += p[i] - base[i];
-    });
-    store->ApplyInParallel([&](size_t offset, std::span<float> x, std::span<float> base) {
-      float* __restrict const p = &shared[offset];
-      for (size_t i = 0; i < x.size(); ++i) {
-        p[i] = x[i] - p[i];
-        base[i] = x[i];
-      }
-    });
+    guest::AddUpdate(*store, shared);
+    guest::WriteChanges(*store, shared, /*lookahead=*/0.4f, shared.size());
     state.PauseTiming();
     store->Read(shared);  // as the script does, so that no value grows
     state.ResumeTiming();
