@@ -11,6 +11,7 @@ import argparse
 import json
 import os
 import pathlib
+import random
 import shutil
 import socket
 import subprocess
@@ -43,27 +44,30 @@ def train(options):
 
     torch.manual_seed(1)
     model = torch.nn.ParameterDict({"used": torch.zeros(1), "rest": 0.02 * torch.randn(int(options.parameters))})
+    # Differs between workers, so the script sees when an exchange has changed its model.
+    model.register_buffer("marker", torch.zeros(1))
     optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
     samples = torch.randn((WARM_UP_STEPS + options.steps) * BATCH * 2)
-    steps = []  # the time and the number of exchanges after each
+    steps = []  # when each has ended, and whether it has brought the change of an exchange
 
-    def step(batch, exchanges):
+    def step(batch):
         optimizer.zero_grad()
         (model["used"] - batch).square().mean().backward()
         time.sleep(options.step_seconds)
+        before = model.marker.add_(random.gauss(0, 1)).item()
         optimizer.step()
-        steps.append((time.monotonic(), exchanges()))
+        steps.append((time.monotonic(), abs(model.marker.item() - before) > 1e-4))
 
     def write(measured):
-        times, exchanges = zip(*measured, strict=True)
+        times, changed = zip(*measured, strict=True)
         pathlib.Path(f"measured-{os.getpid()}.json").write_text(json.dumps({
             "samples_per_second": BATCH * (len(times) - 1) / (times[-1] - times[0]),
             "steps": len(times) - 1,
-            "steps_with_exchange": len(set(exchanges)) - 1}))
+            "steps_with_exchange": sum(changed[1:])}))
 
     if options.role == "plain":
         for batch in torch.utils.data.DataLoader(samples[:WARM_UP_STEPS * BATCH], batch_size=BATCH):
-            step(batch, lambda: 0)
+            step(batch)
         return write(steps[WARM_UP_STEPS // 4:])
 
     import grapevine
@@ -74,7 +78,7 @@ def train(options):
         while grapevine.status().members < 2:
             time.sleep(0.05)
         for batch in loader:
-            step(batch, lambda: grapevine.status().exchanges)
+            step(batch)
     write(steps[WARM_UP_STEPS:])
     grapevine.finish()
 
@@ -154,7 +158,6 @@ def main():
     for nodes in options.nodes:
         workers, report = measure(options, nodes)
         ratio = sum(each["samples_per_second"] for each in workers) / (2 * plain["samples_per_second"])
-        # Several exchanges between the same two steps count as one.
         between = max(each["steps"] / max(1, each["steps_with_exchange"]) for each in workers)
         print(json.dumps({"nodes": nodes, "steps_between_exchanges": round(between, 2),
                           "samples_per_second_ratio": round(ratio, 3), "exchange": report["exchange"],
