@@ -20,7 +20,7 @@ import tempfile
 import time
 
 BATCH = 8
-WARM_UP_STEPS = 40
+WARM_UP_STEPS = 100  # meanwhile the sidecar measures the link, the encodings and the free cores
 MOST_STEPS_BETWEEN_EXCHANGES, LEAST_SAMPLES_RATIO = 4, 0.8
 TLS_RECORD = b"\x17\x03\x03"  # begins each record of application data, which has at most 16 KiB
 
