@@ -15,6 +15,16 @@ constexpr double kMostThreads = 8;     // more do not get more out of the memory
 constexpr int kMostNotFinite = 20;     // times in a row
 constexpr Duration kStateLasts = 10s;  // reused for joiners: averaging evens out later changes
 
+// Runs `work`, and adds its wall time and this thread's processor time to the two sums.
+void AddTimeOf(const std::function<void()>& work, double& seconds, double& cpu_seconds) {
+  const RealClock clock;
+  const Time began = clock.Now();
+  const double cpu_before = ThreadCpuSeconds();
+  work();
+  seconds += ToSeconds(clock.Now() - began);
+  cpu_seconds += ThreadCpuSeconds() - cpu_before;
+}
+
 std::optional<double> NumberIn(const json& body, const char* name) {
   const auto found = body.find(name);
   if (found == body.end() || !found->is_number()) return std::nullopt;
@@ -36,6 +46,13 @@ GuestTrainer::GuestTrainer(GuestOptions options, ScriptLink& link,
       model_(std::move(model)),
       store_(store),
       leases_(leases),
+      pass_(store.elements(),
+            [this] {
+              link_.Post([this] {
+                pass_.Finish();
+                Serve();
+              });
+            }),
       batches_(options_.seed, *model_, leases) {
   SetOverrides({});
 }
@@ -52,16 +69,21 @@ void GuestTrainer::Stop() {
   link_.Do([this] {
     link_.SetReceiver(nullptr);
     paused_ = true;
+    pass_.Finish();
     request_.reset();
     const absl::Status stopped = absl::CancelledError("training was stopped");
     if (auto done = std::exchange(finalize_, nullptr)) done(stopped);
     if (auto done = std::exchange(restored_, nullptr)) done(stopped);
     for (const Saved& done : std::exchange(saves_asked_, {})) done(stopped);
   });
+  link_.Do([] {});  // after the task that the last pass has posted
 }
 
 void GuestTrainer::Pause() {
-  link_.Do([this] { paused_ = true; });
+  link_.Do([this] {
+    paused_ = true;
+    pass_.Finish();
+  });
   MutexLock lock(mutex_);
   books_.SetProgress(books_.members(), 0);
 }
@@ -83,7 +105,9 @@ void GuestTrainer::Finish() {
     paused_ = false;
     finished_ = true;
     if (at_end_ && box_here_) options_.on_last_step();
+    pass_.Finish();
     if (merged_ && !at_end_) HandBack();
+    pass_.Finish();
     // The script then hands over its steps at its next call, and not only in finish(), which may
     // come much later. One that waits for a batch has handed them over.
     const bool waits = request_ && request_->waits;
@@ -110,6 +134,8 @@ void GuestTrainer::NoteExchange(Duration took, double share) {
   if (!tells_mixed_.exchange(false)) return;
   // On the link's thread, so that it follows a box that is being handed back.
   link_.Post([this] {
+    pass_.Finish();
+    Serve();
     if (!box_here_ && !at_end_) link_.Send({{"kind", "mixed"}});
   });
 }
@@ -240,6 +266,7 @@ void GuestTrainer::Save(Saved done) {
 void GuestTrainer::Restore(std::shared_ptr<MappedFile> state,
                            std::function<void(absl::Status)> done) {
   link_.Post([this, state = std::move(state), done = std::move(done)]() mutable {
+    pass_.Finish();
     restored_ = std::move(done);
     box_here_ = false;
     merged_.reset();
@@ -292,6 +319,7 @@ void GuestTrainer::On(const Message& message) {
   const json& body = message.body;
   const json& kind = body["kind"];
   NoteWork(body);
+  if (kind != "next" && kind != "status") pass_.Finish();
   if (kind == "next") {
     request_ = {.start = CountIn(body, "start"),
                 .want = CountIn(body, "want"),
@@ -317,6 +345,7 @@ void GuestTrainer::On(const Message& message) {
     options_.on_news();
   } else if (kind == "finish") {
     if (merged_ && !paused_) HandBack();  // the script may have made steps since
+    pass_.Finish();
     at_end_ = true;
     box_here_ ? EndWork() : link_.Send({{"kind", "post"}});
   } else if (kind == "finalized") {
@@ -352,6 +381,7 @@ void GuestTrainer::OnLoaded() {
 // What the script has done since the last hand back counts too.
 void GuestTrainer::EndWork() {
   if (!new_weights_ && !merged_) Merge();
+  pass_.Finish();
   options_.on_last_step();
   AskToFinalize();
 }
@@ -395,21 +425,14 @@ void GuestTrainer::NoteSamples(const ScriptBatches::Work& work, double seconds) 
 void GuestTrainer::Serve() {
   if (paused_) return;
   if (box_here_ && !at_end_) {
-    if (!merged_ && !new_weights_) TakeUpdate();
-    if (new_weights_ || !merged_->awaits_exchanges) HandBack();
+    if (!merged_ && !new_weights_) Merge();
+    if (!pass_.running() && (new_weights_ || !merged_->awaits_exchanges)) HandBack();
   }
   // The script waits for a batch, so it hands over the box only if asked.
   if (new_weights_ && !box_here_ && request_ && !std::exchange(box_asked_, true)) {
     link_.Send({{"kind", "post"}});
   }
   if (request_ && !new_weights_) AnswerNext();
-}
-
-void GuestTrainer::TakeUpdate() {
-  cores_.Update(clock_.Now(), ProcessCpuSeconds());
-  store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, kMostThreads)));
-  Merge();
-  if (due_ && merged_->finite && !finished_) AwaitExchanges();
 }
 
 void GuestTrainer::AwaitExchanges() {
@@ -430,7 +453,7 @@ void GuestTrainer::AwaitExchanges() {
                                      .step = FromSeconds(plan.step)};
   options_.on_hand_over(hand_over, [this, number = ++hand_overs_] {
     link_.Post([this, number] {
-      if (number != hand_overs_ || !merged_) return;
+      if (number != hand_overs_ || !merged_ || pass_.running()) return;
       merged_->awaits_exchanges = false;
       Serve();
     });
@@ -438,41 +461,56 @@ void GuestTrainer::AwaitExchanges() {
 }
 
 void GuestTrainer::HandBack() {
-  const Time began = clock_.Now();
-  const double cpu_before = ThreadCpuSeconds();
   tells_mixed_ = listens_;  // before the pass, which may miss what is mixed meanwhile
-  const std::optional<Merged> merged = std::exchange(merged_, std::nullopt);
-  const bool adds = !new_weights_ && merged && merged->finite;
   const uint64_t mixes = store_.mixes();
   const bool mixed = std::exchange(mixes_, mixes) != mixes;
-  if (adds) {
-    const float lookahead = mixed && due_ && !finished_ ? Lookahead(Members(), merged->steps) : 0;
-    WriteChanges(store_, model_->weights(), lookahead, model_->layout.trained_size);
-    MutexLock lock(mutex_);
-    planner_.NoteMerge(merged->seconds + ToSeconds(clock_.Now() - began),
-                       merged->cpu_seconds + ThreadCpuSeconds() - cpu_before);
-  } else {
+  if (new_weights_ || !merged_->finite) {
     WriteWeights(store_, model_->weights());
+    new_weights_ = false;
+    return SendBox(/*adds=*/false);
   }
-  new_weights_ = false;
+  const float lookahead = mixed && due_ && !finished_ ? Lookahead(Members(), merged_->steps) : 0;
+  pass_.Start(
+      [this, lookahead] {
+        AddTimeOf(
+            [&] {
+              WriteChanges(store_, model_->weights(), lookahead, model_->layout.trained_size);
+            },
+            merged_->seconds, merged_->cpu_seconds);
+      },
+      [this] {
+        {
+          MutexLock lock(mutex_);
+          planner_.NoteMerge(merged_->seconds, merged_->cpu_seconds);
+        }
+        SendBox(/*adds=*/true);
+      });
+}
+
+// Unless it `adds`, the script takes the box as its weights.
+void GuestTrainer::SendBox(bool adds) {
+  merged_.reset();
   begun_ = true;
   box_here_ = false;
-  link_.Send({{"kind", "box"},
-              {"add", adds},  // else the script takes the box as its weights
-              {"members", Members()},
-              {"plan", Plan()}},
+  link_.Send({{"kind", "box"}, {"add", adds}, {"members", Members()}, {"plan", Plan()}},
              std::exchange(donated_, nullptr));
 }
 
 // Adds the script's update to the store.
 void GuestTrainer::Merge() {
-  const Time began = clock_.Now();
-  const double cpu_before = ThreadCpuSeconds();
-  const bool finite = AddUpdate(store_, model_->weights());
-  merged_ = Merged{.finite = finite,
-                   .steps = std::exchange(unmerged_steps_, 0),
-                   .seconds = ToSeconds(clock_.Now() - began),
-                   .cpu_seconds = ThreadCpuSeconds() - cpu_before};
+  cores_.Update(clock_.Now(), ProcessCpuSeconds());
+  store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, kMostThreads)));
+  merged_ = Merged{.steps = std::exchange(unmerged_steps_, 0)};
+  pass_.Start(
+      [this] {
+        AddTimeOf([this] { merged_->finite = AddUpdate(store_, model_->weights()); },
+                  merged_->seconds, merged_->cpu_seconds);
+      },
+      [this] { NoteMerged(); });
+}
+
+void GuestTrainer::NoteMerged() {
+  const bool finite = merged_->finite;
   const uint64_t staleness = store_.mixes() - mixes_;
   {
     MutexLock lock(mutex_);
@@ -481,6 +519,7 @@ void GuestTrainer::Merge() {
   }
   if (finite) {
     not_finite_ = 0;
+    if (due_ && !finished_ && !at_end_ && !paused_) AwaitExchanges();
   } else if (++not_finite_ == kMostNotFinite) {
     options_.on_failure(absl::InternalError(
         "the model's weights are no longer finite, although the script got valid ones again each "

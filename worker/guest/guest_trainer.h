@@ -13,6 +13,7 @@
 #include "operator/base/mutex.h"
 #include "worker/driver/script_state.h"
 #include "worker/gossip/hand_over.h"
+#include "worker/guest/background_pass.h"
 #include "worker/guest/exchange_planner.h"
 #include "worker/guest/idle_cores.h"
 #include "worker/guest/script_batches.h"
@@ -68,8 +69,8 @@ struct Voice {
 // A script that is set to hand over rarely is told when an exchange has changed x. It then hands
 // over at once to fetch the change; no exchange follows that.
 //
-// Thread-safe: everything happens on the link's thread. Borrows link, store and leases, which must
-// outlive it.
+// Thread-safe: everything but long passes happens on the link's thread. Borrows link, store and
+// leases, which must outlive it.
 class GuestTrainer final : public train::Trainer {
  public:
   GuestTrainer(GuestOptions options, ScriptLink& link, std::shared_ptr<const ScriptModel> model,
@@ -149,10 +150,11 @@ class GuestTrainer final : public train::Trainer {
   uint32_t Members() const;
   void AddVoice(nlohmann::json& message);
   void Serve();
-  void TakeUpdate();
   void AwaitExchanges();
   void HandBack();
+  void SendBox(bool adds);
   void Merge();
+  void NoteMerged();
   nlohmann::json Plan() const;
   void AnswerNext();
   void EndWork();
@@ -183,7 +185,8 @@ class GuestTrainer final : public train::Trainer {
   bool begun_ = false;      // the script has had the store's weights
   bool listens_ = false;    // the script wants to hear of exchanges
   bool new_weights_ = false;
-  // Set from when the script's update is added to the store until the box is handed back.
+  // Set from when the script's update is added to the store until the box is handed back. A pass
+  // that is running writes to it.
   struct Merged {
     bool finite = true;
     bool awaits_exchanges = false;
@@ -195,8 +198,9 @@ class GuestTrainer final : public train::Trainer {
   int64_t unmerged_steps_ = 0;
   uint64_t hand_overs_ = 0;
   IdleCores cores_;
-  int not_finite_ = 0;  // times in a row
-  uint64_t mixes_ = 0;  // of the store, at the last hand back
+  BackgroundPass pass_;  // whatever else uses the box or the store finishes it first
+  int not_finite_ = 0;   // times in a row
+  uint64_t mixes_ = 0;   // of the store, at the last hand back
   ScriptBatches batches_;
   std::optional<ScriptBatches::Request> request_;  // the script waits for the answer
   std::optional<Time> working_since_;

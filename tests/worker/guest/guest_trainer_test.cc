@@ -22,14 +22,15 @@ constexpr uint64_t kSeed = 5;
 // A script with three weights, and what is around its trainer.
 class GuestTrainerTest : public testing::Test {
  protected:
-  GuestTrainerTest() {
+  explicit GuestTrainerTest(size_t elements = 3) : store_(elements, elements - 1) {
     auto model = std::make_shared<ScriptModel>();
-    model->layout = store::MakeParameterLayout({{.name = "weight", .shape = {3}}});
+    model->layout =
+        store::MakeParameterLayout({{.name = "weight", .shape = {static_cast<int64_t>(elements)}}});
     model->samples = model->dataset_samples = kSamples;
     model->batch_size = kBatch;
     model->data_epochs = 2;
     model->shuffled = true;
-    model->box = MappedFile::Make(3 * sizeof(float) + kMostDraws * kBatch * sizeof(int32_t));
+    model->box = MappedFile::Make(elements * sizeof(float) + kMostDraws * kBatch * sizeof(int32_t));
     model_ = model;
     SetBox({1, 2, 3});
     trainer_ = std::make_unique<GuestTrainer>(
@@ -51,7 +52,7 @@ class GuestTrainerTest : public testing::Test {
   }
   std::vector<float> Box() const { return {model_->weights().begin(), model_->weights().end()}; }
   std::vector<float> Store() const {
-    std::vector<float> values(3);
+    std::vector<float> values(store_.elements());
     store_.Read(values);
     return values;
   }
@@ -80,7 +81,7 @@ class GuestTrainerTest : public testing::Test {
 
   ImitatedScript script_;
   std::shared_ptr<const ScriptModel> model_;
-  store::HostStore store_{3, 2};
+  store::HostStore store_;
   train::LeaseQueue leases_{{.batches_per_data_epoch = 3}};
   std::atomic<int> steps_ = 0;
   std::atomic<bool> holds_ = false;               // exchanges end only when the test says so
@@ -169,6 +170,41 @@ TEST_F(GuestTrainerTest, GivesTheScriptWeightsThatHaveReplacedItsOwnWhileExchang
   trainer_->Resume();
   EXPECT_EQ(script_.Receive()["add"], false);
   EXPECT_THAT(Box(), ElementsAre(7, 8, 9));
+}
+
+class LargeGuestTrainerTest : public GuestTrainerTest {
+ protected:
+  LargeGuestTrainerTest() : GuestTrainerTest(BackgroundPass::kLeastElements) {}
+};
+
+TEST_F(LargeGuestTrainerTest, AnswersRequestsForBatchesWhileItMerges) {
+  Begin();
+  SetBox({5});
+  store_.Apply([this](size_t offset, std::span<float>, std::span<float>) {
+    if (offset > 0) return;
+    // The merge cannot get past this chunk meanwhile.
+    script_.Send({{"kind", "post"}, {"due", true}});
+    EXPECT_EQ(Ask({{"kind", "next"}, {"want", 1}})["kind"], "next");
+  });
+  EXPECT_EQ(script_.Receive()["add"], true);
+  EXPECT_EQ(Store()[0], 5);
+  EXPECT_EQ(Box()[0], 0);
+}
+
+TEST_F(LargeGuestTrainerTest, LosesNoStepIfTheJobEndsDuringAMerge) {
+  Begin();
+  SetBox({5});
+  script_.Send({{"kind", "post"}, {"due", true}});
+  script_.Send({{"kind", "finish"}});
+  EXPECT_EQ(script_.Receive()["kind"], "box");
+  EXPECT_EQ(script_.Receive()["kind"], "post");
+  SetBox({6, 2, 3});
+  script_.Send({{"kind", "post"}});
+  Ask({{"kind", "status"}});
+  script_.link->Do([this] {
+    ASSERT_EQ(last_steps_.size(), 1u);
+    EXPECT_EQ(last_steps_[0][0], 6);
+  });
 }
 
 TEST_F(GuestTrainerTest, TellsTheScriptWhatTheJobOverrides) {
