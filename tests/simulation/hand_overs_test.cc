@@ -73,6 +73,13 @@ TEST_F(HandOversTest, WhereTheJobSetsANumberOnlyActiveMembersBeginThatMany) {
   EXPECT_TRUE(Partners(1, as_set).empty());
 }
 
+TEST_F(HandOversTest, APassiveMemberThatDoesNotAskAwaitsAnOffer) {
+  const HandedOver frugal{.exchanges = 1, .asks = false, .within = 75ms, .step = 100ms};
+  EXPECT_TRUE(Partners(5, frugal).empty());
+  EXPECT_EQ(HandOver(5, frugal), frugal.within);
+  EXPECT_EQ(Partners(1, frugal), (std::vector<int64_t>{1}));
+}
+
 TEST_F(HandOversTest, HandOversAtTheSameMomentKeepTheSumAndEnd) {
   for (int step = 0; step < 50; ++step) {
     for (MemberId id = 1; id <= 8; ++id) {

@@ -188,7 +188,7 @@ void Engine::On(Time now, const HandedOver& event, Effects& effects) {
   } else {
     hand_over_.Begin(now, event, active && useful > 0 ? static_cast<int>(policy_.per_step) : 0);
   }
-  if (!active && !exchange_ && hand_over_.wanted()) AskForOffer(now, effects);
+  if (!active && !exchange_ && hand_over_.asks()) AskForOffer(now, effects);
 }
 
 void Engine::On(Time, const Starved& event, Effects&) { starved_ = event.on; }
@@ -404,7 +404,7 @@ void Engine::Close(Time now, Cause cause, Effects& effects) {
     const View view = *std::exchange(next_view_, std::nullopt);
     ApplyView(now, view, effects);
   }
-  const bool wants = (leaves_since_ && !counts_.parted) || (hand_over_.wanted() && !stopped());
+  const bool wants = (leaves_since_ && !counts_.parted) || (hand_over_.asks() && !stopped());
   if (wants && view_.side == Side::kPassive) AskForOffer(now, effects);
 }
 

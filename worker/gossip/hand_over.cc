@@ -12,6 +12,7 @@ void HandOverExchanges::Begin(Time now, const HandedOver& event, int count) {
   since_ = now;
   until_ = now + event.within;
   script_waits_ = event.script_waits;
+  asks_ = event.asks;
   left_ = count;
   partners_.clear();
 }

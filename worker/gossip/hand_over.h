@@ -13,6 +13,7 @@ struct HandedOver {
   // The most exchanges that follow, on either side of the graph. nullopt: as many as the policy
   // says for a step, which only an active member begins.
   std::optional<int> exchanges;
+  bool asks = true;           // false: a passive member only awaits the exchanges that others offer
   Duration within{};          // for how long the script's weights are kept back for these exchanges
   bool script_waits = false;  // training stands still meanwhile
   Duration step{};            // of the script; all of them, if it exchanges once in several
@@ -32,6 +33,7 @@ class HandOverExchanges {
   void Begin(Time now, const HandedOver& event, int count);
 
   bool wanted() const { return left_ > 0; }  // also when they are no longer awaited
+  bool asks() const { return wanted() && asks_; }
   bool awaited() const { return wanted() && until_.has_value(); }
   Time wake_at() const { return awaited() ? *until_ : Time::max(); }
   // Whether more are wanted, and one of those so far was with this peer.
@@ -47,6 +49,7 @@ class HandOverExchanges {
   Time since_{};
   std::optional<Time> until_;
   bool script_waits_ = false;
+  bool asks_ = false;
   int left_ = 0;
   std::set<MemberId> partners_;
 };

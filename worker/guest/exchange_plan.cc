@@ -35,10 +35,7 @@ double HandOverCost(const ExchangeCosts& costs) {
   return costs.copy + Contention(costs) * costs.merge_cpu;
 }
 
-// For each exchange that a member begins or asks for, it takes part in about one more of others.
-double ExchangeCost(const ExchangeCosts& costs) {
-  return 2 * Contention(costs) * costs.exchange_cpu;
-}
+double ExchangeCost(const ExchangeCosts& costs) { return Contention(costs) * costs.exchange_cpu; }
 
 // The fewest steps between hand-overs that are affordable, if an exchange follows each.
 int64_t AffordablePeriod(const ExchangeCosts& costs) {
@@ -56,10 +53,12 @@ int64_t ChosenPeriod(const ExchangeCosts& costs) {
   return std::max(AffordablePeriod(costs), static_cast<int64_t>(std::min(useful, 1e6)));
 }
 
+// How many exchanges each member may begin or ask for in each step; perhaps none. For each of them,
+// it takes part in about one more that another member wants.
 int AffordableExchanges(const ExchangeCosts& costs) {
+  if (ExchangeCost(costs) == 0) return costs.exchange > 0 ? kMostExchanges : 1;
   const double left = kCostShare * costs.step - HandOverCost(costs);
-  const double each = std::max(ExchangeCost(costs), 1e-9);
-  return static_cast<int>(std::clamp<double>(left / each, 1, kMostExchanges));
+  return static_cast<int>(std::clamp<double>(left / (2 * ExchangeCost(costs)), 0, kMostExchanges));
 }
 
 std::string Seconds(double seconds) {
@@ -105,7 +104,12 @@ ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& s
     plan.fetches =
         std::max<int64_t>(2, plan.every / StepsFor(HandOverCost(costs), kCostShare, costs.step));
   }
-  if (!settings.every && !settings.per_step) plan.exchanges = AffordableExchanges(costs);
+  if (!settings.every && !settings.per_step) {
+    // A second exchange for the same hand-overs gains less than more frequent hand-overs do.
+    const int affordable = AffordableExchanges(costs);
+    plan.exchanges = std::max(1, affordable);
+    plan.asks = affordable > 0;
+  }
 
   const double wait = std::min(kWaitShare * costs.step, kCostShare * costs.step - costs.copy);
   if (costs.exchange > 0 && costs.merge + costs.exchange <= wait) plan.wait = wait;

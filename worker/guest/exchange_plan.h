@@ -34,6 +34,7 @@ struct ExchangePlan {
   double hold = 0;               // for how long this process awaits exchanges before it hands back
   double step = 0;               // see gossip::HandedOver
   std::optional<int> exchanges;  // the same
+  bool asks = true;              // the same
 };
 
 // `members`: of the job, with this one.

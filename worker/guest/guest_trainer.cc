@@ -448,6 +448,7 @@ void GuestTrainer::AwaitExchanges() {
   const bool outdated = waits_ && plan.wait == 0;
   merged_->awaits_exchanges = true;
   const gossip::HandedOver hand_over{.exchanges = plan.exchanges,
+                                     .asks = plan.asks,
                                      .within = FromSeconds(outdated ? 0 : plan.hold),
                                      .script_waits = waits_,
                                      .step = FromSeconds(plan.step)};

@@ -50,7 +50,11 @@ TEST(ExchangePlanTest, ProcessorTimeCountsOnlyWhereNoCoreIsIdle) {
   EXPECT_EQ(idle.every, 2);
   EXPECT_EQ(idle.wait, 0);
   EXPECT_GT(idle.hold, kLargeModel.exchange) << "the change comes back with the same hand-over";
-  EXPECT_EQ(PlanExchanges(kLargeModel, {}, 2).every, 10);
+  EXPECT_TRUE(idle.asks);
+  const ExchangePlan busy = PlanExchanges(kLargeModel, {}, 2);
+  EXPECT_EQ(busy.every, 7);
+  EXPECT_EQ(busy.exchanges, 1);
+  EXPECT_FALSE(busy.asks);
 }
 
 TEST(ExchangePlanTest, AScriptGoesOnHandingOverDuringALongExchange) {
