@@ -56,8 +56,9 @@ int64_t ChosenPeriod(const ExchangeCosts& costs) {
 // How many exchanges each member may begin or ask for in each step; perhaps none. For each of them,
 // it takes part in about one more that another member wants.
 int AffordableExchanges(const ExchangeCosts& costs) {
-  if (ExchangeCost(costs) == 0) return costs.exchange > 0 ? kMostExchanges : 1;
   const double left = kCostShare * costs.step - HandOverCost(costs);
+  if (left < 0) return 0;
+  if (ExchangeCost(costs) == 0) return costs.exchange > 0 ? kMostExchanges : 1;
   return static_cast<int>(std::clamp<double>(left / (2 * ExchangeCost(costs)), 0, kMostExchanges));
 }
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cmath>
 #include <fstream>
 #include <sstream>
 #include <string>
@@ -59,13 +60,14 @@ void IdleCores::Update(Time now, double own_seconds) {
   ReadLimit(sample);
   if (last_) {
     const double seconds = ToSeconds(now - last_->at);
-    own_ = (sample.own_seconds - last_->own_seconds) / seconds;
-    idle_ = (sample.idle_seconds - last_->idle_seconds) / seconds;
+    double idle = (sample.idle_seconds - last_->idle_seconds) / seconds;
     if (sample.limit) {
-      idle_ =
-          std::min(idle_, *sample.limit - (sample.used_seconds - last_->used_seconds) / seconds);
+      idle = std::min(idle, *sample.limit - (sample.used_seconds - last_->used_seconds) / seconds);
     }
-    idle_ = std::max(idle_, 0.0);
+    measured_seconds_ = std::min(measured_seconds_, ToSeconds(kMemory)) + seconds;
+    const double weight = seconds / measured_seconds_;
+    idle_ = std::lerp(idle_, std::max(idle, 0.0), weight);
+    own_ = std::lerp(own_, (sample.own_seconds - last_->own_seconds) / seconds, weight);
   }
   last_ = sample;
 }

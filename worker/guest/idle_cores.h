@@ -22,6 +22,8 @@ std::vector<int> AllowedCores();
 class IdleCores {
  public:
   static constexpr Duration kInterval = 500ms;  // the kernel counts in hundredths of a second
+  // Exchanges use the cores that they find idle. With a short memory, their number would oscillate.
+  static constexpr Duration kMemory = 8s;
 
   // `root` contains proc/ and sys/.
   explicit IdleCores(std::vector<int> cores = AllowedCores(), std::filesystem::path root = "/");
@@ -29,7 +31,7 @@ class IdleCores {
   // Measures again if kInterval has passed. `own_seconds`: see ProcessCpuSeconds.
   void Update(Time now, double own_seconds);
 
-  // Both are means over the last interval, and 0 where the kernel does not tell them.
+  // Both are moving averages over about kMemory, and 0 where the kernel does not tell them.
   double idle() const { return idle_; }
   double own() const { return own_; }  // the cores that this process has used
 
@@ -48,6 +50,7 @@ class IdleCores {
   const std::vector<int> cores_;
   const std::filesystem::path root_;
   std::optional<Sample> last_;
+  double measured_seconds_ = 0;
   double idle_ = 0;
   double own_ = 0;
 };

@@ -41,6 +41,7 @@ TEST(ExchangePlanTest, AScriptWaitsForSeveralShortExchanges) {
   const ExchangePlan plan = PlanExchanges(kSmallModel, {}, 8);
   EXPECT_EQ(plan.every, 1);
   EXPECT_EQ(plan.exchanges, 8);
+  EXPECT_TRUE(plan.asks);
   EXPECT_DOUBLE_EQ(plan.wait, 0.01);
   EXPECT_LT(plan.hold + kSmallModel.merge, plan.wait);
 }
@@ -50,7 +51,6 @@ TEST(ExchangePlanTest, ProcessorTimeCountsOnlyWhereNoCoreIsIdle) {
   EXPECT_EQ(idle.every, 2);
   EXPECT_EQ(idle.wait, 0);
   EXPECT_GT(idle.hold, kLargeModel.exchange) << "the change comes back with the same hand-over";
-  EXPECT_TRUE(idle.asks);
   const ExchangePlan busy = PlanExchanges(kLargeModel, {}, 2);
   EXPECT_EQ(busy.every, 7);
   EXPECT_EQ(busy.exchanges, 1);

@@ -37,6 +37,15 @@ TEST_F(IdleCoresTest, CountsTheIdleTimeOfTheAllowedCores) {
   EXPECT_DOUBLE_EQ(cores_.idle(), 1.5) << "the interval is too short to measure";
 }
 
+TEST_F(IdleCoresTest, FollowsAChangeSlowly) {
+  Begin();
+  End();
+  cores_.Update(Time{} + 3s, 8);  // no core has been idle since
+  EXPECT_DOUBLE_EQ(cores_.idle(), 1);
+  for (Duration at = 4s; at < 60s; at += 1s) cores_.Update(Time{} + at, 8);
+  EXPECT_LT(cores_.idle(), 0.01);
+}
+
 TEST_F(IdleCoresTest, StaysWithinTheLimitOfACgroupAbove) {
   root_.Write("proc/self/cgroup", "0::/pod/container\n");
   root_.Write("sys/fs/cgroup/pod/container/cpu.max", "max 100000\n");
