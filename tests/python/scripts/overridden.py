@@ -11,7 +11,7 @@ loader = grapevine.loader(torch.zeros(int(os.environ["STEPS"])), batch_size=1)
 model = torch.nn.Linear(1, 1, bias=False)
 torch.nn.init.zeros_(model.weight)
 optimizer = torch.optim.SGD(model.parameters(), lr=1)
-grapevine.join(model, optimizer, lr_scale="none", every=100_000)
+grapevine.join(model, optimizer, lr_scale="none", every=1e5)  # scripts compute it, so it need not be an int
 
 for _ in grapevine.epochs(1):
     while grapevine.status().members < 2:

@@ -165,7 +165,7 @@ class Member:
                       "processes": plan.parts, "dataset": plan.dataset, "shuffle": plan.shuffle,
                       "data_epochs": data_epochs, "batches": plan.of_all_parts(plan.total),
                       "batches_before": plan.of_all_parts(plan.before), "by_data_epoch": plan.by_data_epoch,
-                      "every": self.weights.own_every or 0})
+                      "every": math.ceil(min(self.weights.own_every or 0, 2**31))})
         self.group.send({"kind": "model"}, [model.file, box.memory.file])
         model.close()
         self.group.wait_for("box")
