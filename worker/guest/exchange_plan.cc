@@ -124,6 +124,11 @@ float Lookahead(uint32_t members, int64_t steps) {
   return kLookaheadSteps * (1 - 1 / static_cast<float>(members)) / static_cast<float>(steps);
 }
 
+double LeastStepsApart(const ExchangeCosts& costs) {
+  const double busy = costs.step > 0 ? std::max(costs.exchange, costs.merge) / costs.step : 0;
+  return std::max(static_cast<double>(AffordablePeriod(costs)), busy);
+}
+
 std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps) {
   return fmt::format(
       "exchanges are {:.0f} steps apart, so workers may learn less from their steps than with "

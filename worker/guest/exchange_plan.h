@@ -50,6 +50,9 @@ ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& s
 // are going, as with Nesterov momentum. The lookahead never enters the average.
 float Lookahead(uint32_t members, int64_t steps);
 
+// The fewest steps between exchanges that these costs allow.
+double LeastStepsApart(const ExchangeCosts& costs);
+
 // For a user whose exchanges are `steps` apart although nothing is set: the bottleneck, and what
 // would help.
 std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps);

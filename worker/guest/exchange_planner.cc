@@ -50,11 +50,12 @@ void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
     }
     const double apart = static_cast<double>(window_->steps) /
                          std::min(window_->models, static_cast<double>(window_->hand_overs));
-    const bool rare = apart > kRareSteps;
+    ExchangeCosts of_whole_model = costs_;
+    of_whole_model.exchange /= exchanged_share_;
+    of_whole_model.exchange_cpu /= exchanged_share_;
+    // If the costs would allow far more exchanges, this worker only has slower neighbours.
+    const bool rare = apart > kRareSteps && LeastStepsApart(of_whole_model) > kRareSteps / 2;
     if (std::exchange(were_rare_, rare) && rare) {
-      ExchangeCosts of_whole_model = costs_;
-      of_whole_model.exchange /= exchanged_share_;
-      of_whole_model.exchange_cpu /= exchanged_share_;
       warning_ = ExplainRareExchanges(of_whole_model, apart);
     }
   }

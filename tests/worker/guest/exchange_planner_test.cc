@@ -46,6 +46,15 @@ TEST_F(ExchangePlannerTest, DoesNotWarnOfAShortDisturbance) {
   EXPECT_EQ(planner_.warning(), "");
 }
 
+TEST_F(ExchangePlannerTest, DoesNotBlameItsCostsIfANeighbourIsSlow) {
+  for (int step = 0; step < 600; ++step, now_ += 100ms) {
+    planner_.NoteSteps(1, 0.1);
+    if (step % 10 == 0) planner_.NoteExchange(0.001, 0.001, 1);
+    planner_.NoteHandOver(now_, 2);
+  }
+  EXPECT_EQ(planner_.warning(), "");
+}
+
 TEST_F(ExchangePlannerTest, CountsPartsAsTheirShareOfTheModel) {
   Train(20s, 1, 0.125);
   EXPECT_THAT(planner_.warning(), testing::HasSubstr("8 steps apart"));
