@@ -14,7 +14,6 @@ from runs import RunTest
 ON_GPU = [pretended_gpu.__file__]
 
 
-@unittest.skipUnless(pretended_gpu.AVAILABLE, "this PyTorch cannot pretend a GPU")
 class Test(RunTest):
     def check(self, report):
         self.assertGreater(report["accuracy"], 0.9)

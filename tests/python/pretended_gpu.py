@@ -24,7 +24,6 @@ import weakref
 import torch
 from torch.utils._python_dispatch import TorchDispatchMode
 
-AVAILABLE = hasattr(torch.utils.backend_registration, "_setup_privateuseone_for_python_backend")
 BACKEND = "pretended"
 HOST_KERNELS = torch.DispatchKeySet(torch.DispatchKey.CPU)
 aten = torch.ops.aten

@@ -52,7 +52,6 @@ def in_pieces():
     return unittest.mock.patch.object(_stage, "PIECE_ELEMENTS", ELEMENTS // 10)
 
 
-@unittest.skipUnless(pretended_gpu.AVAILABLE, "this PyTorch cannot pretend a GPU")
 class Test(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
