@@ -13,7 +13,7 @@ SAMPLES = 6400
 model = torch.nn.Linear(1, 1)
 optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
 loader = grapevine.loader(torch.arange(SAMPLES), batch_size=2, num_workers=1)
-grapevine.join(model, optimizer)
+grapevine.join(model, optimizer, every=10)  # its steps are so short that it would be warned of rare exchanges
 with open(f"samples-{os.environ['GRAPEVINE_POD_UID']}", "w", buffering=1) as notes:
     for _ in grapevine.epochs(1):
         for numbers in loader:
