@@ -205,8 +205,7 @@ TEST_P(ComputeConformance, ADeltaWithAHostKeepsTheSumAndAveragesStatisticsExactl
     EXPECT_NEAR(coders[end].Encode(range, header, sent[end]), 500, 1);
   }
   for (const int end : {0, 1}) {
-    const std::span<const std::byte> peer = sent[1 - end];
-    EXPECT_NEAR(coders[end].Mix(range, header.encoding, sent[end], {&peer, 1}), 500 * 0x1p-20,
+    EXPECT_NEAR(coders[end].Mix(range, header.encoding, sent[end], sent[1 - end]), 500 * 0x1p-20,
                 1e-6);
   }
   std::vector<float> expected(kElements, 1);
