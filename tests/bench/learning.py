@@ -124,22 +124,23 @@ def measure_gpt(options: argparse.Namespace) -> None:
 
 
 def time_to(loss: float, training: Training, settings: Sequence[str]) -> tuple[float, Result]:
-    """The time of a whole training that ends at this loss, and the first one that has reached it.
+    """The time of a whole training that ends at this loss, and the result of `training` as it is.
 
     The time is interpolated between two trainings, each with the whole schedule of the learning rate.
     """
-    before = None
+    results = []
     for _ in range(MOST_RUNS):
-        result = by_gossip(training, *settings)
+        results.append(result := by_gossip(training, *settings))
         print(f"  Grapevine, {training.workers} x {training.steps} steps: loss {result.loss:.4f} after "
               f"{result.seconds:.0f} s")
         if result.loss <= loss:
-            if before is None:
+            if len(results) == 1:
                 return result.seconds, result
+            before = results[-2]
             share = (before.loss - loss) / (before.loss - result.loss)
-            return before.seconds * (result.seconds / before.seconds) ** share, result
-        before, training = result, dataclasses.replace(training, steps=round(training.steps * MORE_STEPS))
-    return math.inf, result
+            return before.seconds * (result.seconds / before.seconds) ** share, results[0]
+        training = dataclasses.replace(training, steps=round(training.steps * MORE_STEPS))
+    return math.inf, results[0]
 
 
 def measure_time(options: argparse.Namespace) -> None:
@@ -152,11 +153,11 @@ def measure_time(options: argparse.Namespace) -> None:
         seconds, gossip = time_to(ddp.loss, training, options.set)
         print(f"  that loss after {seconds:.0f} s: {seconds / ddp.seconds:.2f} times DDP's time, "
               f"{ddp.seconds / seconds:.2f} times as soon")
-        curves[title] = ddp.curve, gossip.curve
+        curves[slowdown] = title, ddp.curve, gossip.curve
     if options.plot:
         import learning_plot
 
-        learning_plot.draw(curves, options.plot)
+        learning_plot.draw([curves[slowdown] for slowdown in sorted(curves)], options.plot)
 
 
 def measure_links(options: argparse.Namespace) -> None:

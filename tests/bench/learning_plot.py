@@ -9,11 +9,11 @@ import matplotlib.figure
 from learning_gpt import Curve
 
 
-def draw(curves: dict[str, tuple[Curve, Curve]], file: pathlib.Path) -> None:
-    """`curves`: by title, those of DistributedDataParallel and of Grapevine."""
-    figure = matplotlib.figure.Figure(figsize=(3.6 * len(curves), 3.2), layout="constrained")
+def draw(curves: list[tuple[str, Curve, Curve]], file: pathlib.Path) -> None:
+    """`curves`: a title, the curve of DistributedDataParallel, and that of Grapevine with as many samples."""
+    figure = matplotlib.figure.Figure(figsize=(4 * len(curves), 3.2), layout="constrained")
     panels = figure.subplots(1, len(curves), sharey=True, squeeze=False)[0]
-    for panel, (title, (ddp, gossip)) in zip(panels, curves.items(), strict=True):
+    for panel, (title, ddp, gossip) in zip(panels, curves, strict=True):
         panel.axhline(ddp[-1][1], color="0.6", linestyle=":", label="DDP's final loss")
         panel.plot(*zip(*ddp, strict=True), color="0.3", label="DistributedDataParallel")
         panel.plot(*zip(*gossip, strict=True), color="#7b2d8e", linewidth=2.2, label="Grapevine")
