@@ -174,8 +174,7 @@ def measure_links(options: argparse.Namespace) -> None:
 
     for encoding in ("Float32", "Delta4", "Delta3"):
         measure(f"{encoding} in each step", *fixed(encoding, 1))
-    for megabits in (20, 2):
-        measure(f"nothing set behind {megabits} Mbit/s", megabits=megabits)
+    measure("nothing set behind 2 Mbit/s", megabits=2)
     for every in (10, 40):
         measure(f"Delta3 every {every} steps", *fixed("Delta3", every))
         measure(f"Delta3 every {every} steps with outer steps", *fixed("Delta3", every), outer=True)
