@@ -202,8 +202,11 @@ def measure_finetune(options: argparse.Namespace) -> None:
         for settings in ([], ["script.learningRateScaling=Linear"]) if workers == 4 else ([],):
             launcher = [*grapevine_run(workers, [*settings, *options.set]), sys.executable, "-m", "grapevine"]
             loss = finetune_loss(launcher, task.BATCH, workers / 4, seed)
+            # More processes hardly lower DDP's loss here, so an extrapolation would give any number.
+            effective = (f"more than {workers}" if loss < ddp_loss(workers)
+                         else f"{effective_workers(loss, ddp_loss, workers):.1f}")
             print(f"LoRA, {workers} workers, {' '.join(settings) or 'nothing set'}: loss {loss:.4f}, DDP "
-                  f"{ddp_loss(workers):.4f}; {effective_workers(loss, ddp_loss, workers):.1f} effective workers")
+                  f"{ddp_loss(workers):.4f}; {effective} effective workers")
 
 
 PARTS = {"gpt": measure_gpt, "time": measure_time, "links": measure_links, "finetune": measure_finetune}
