@@ -500,7 +500,9 @@ void GuestTrainer::SendBox(bool adds) {
 // Adds the script's update to the store.
 void GuestTrainer::Merge() {
   cores_.Update(clock_.Now(), ProcessCpuSeconds());
-  store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, kMostThreads)));
+  // A member that is alone gains nothing from a faster pass.
+  const double most_threads = Members() > 1 ? kMostThreads : 1;
+  store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, most_threads)));
   merged_ = Merged{.steps = std::exchange(unmerged_steps_, 0)};
   pass_.Start(
       [this] {
