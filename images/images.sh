@@ -24,7 +24,7 @@ wheel() {
 
 wheel_is_current() {
   local built=(build/wheel/*.whl)
-  [[ -e ${built[0]} && -z $(find build/release/grapevine{,-worker} images worker/python pyproject.toml \
+  [[ -e ${built[0]} && -z $(find build/release/grapevine{,-worker} images python pyproject.toml \
     -newer "${built[0]}" -type f) ]]
 }
 

@@ -89,7 +89,7 @@ def measure(options, folder):
                options.build.resolve() / "grapevine", "run", "--workers", str(options.members),
                "--report", "report.json", "--set", "checkpoint.everySeconds=3600", "--",
                "unshare", "--pid", "--kill-child", sys.executable, pathlib.Path(__file__).resolve(), *sys.argv[1:]]
-    environment = {**os.environ, "PYTHONPATH": str(ROOT / "worker/python"),
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "python"),
                    "GRAPEVINE_WORKER": str(options.build.resolve() / "grapevine-worker")}
     growth = Growth(folder)
     with subprocess.Popen(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,

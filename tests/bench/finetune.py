@@ -7,7 +7,7 @@
                                   batches of all together
   tests/bench/finetune.py speed   one member, beside the same script without Grapevine: samples/s >= 0.97
 
-usage: PYTHONPATH=worker/python GRAPEVINE_PROGRAMS=build/release tests/bench/finetune.py BAR... [OPTION...]
+usage: PYTHONPATH=python GRAPEVINE_PROGRAMS=build/release tests/bench/finetune.py BAR... [OPTION...]
 
 In an environment with transformers, accelerate and peft. The text is what Python's help() says.
 """

@@ -1,4 +1,4 @@
-"""A script with 124 M parameters on a GPU, for gpu.py. worker/python and tests/python must be in PYTHONPATH.
+"""A script with 124 M parameters on a GPU, for gpu.py. python/ and tests/python/ must be in PYTHONPATH.
 
 stop     prints for how long a hand-over stops training, as a line of JSON for each way of copying; needs no job
 train    trains under `grapevine run`, with one sample for each step

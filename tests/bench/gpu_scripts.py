@@ -16,7 +16,7 @@ FILES = ("tests/bench/gpu_scripts.py", "tests/bench/gpu_large_model.py", "tests/
          "tests/bench/pytorch_workload.py", "tests/python/box_test.py", "tests/python/single.py",
          *(f"tests/python/scripts/{name}.py"
            for name in ("digits", "cuda_task", "cuda_loop", "cuda_trainer", "cuda_lightning")),
-         "worker/python/grapevine", "worker/dataset/digits_samples.inc")
+         "python/grapevine", "worker/dataset/digits_samples.inc")
 # What each is called, its script, the libraries that it needs, and its environment.
 LOOPS: tuple[tuple[str, str, str, dict[str, str]], ...] = (
     ("digits", "digits.py", "torch", {}),
@@ -48,7 +48,7 @@ class Scripts:
             starter.chmod(0o755)
         self.environment = {"DEVICE": "cuda", "GRAPEVINE_PROGRAMS": folder,
                             "GRAPEVINE_WORKER": f"{folder}/grapevine-worker",
-                            "PYTHONPATH": f"{ROOT / 'worker/python'}:{ROOT / 'tests/python'}"}
+                            "PYTHONPATH": f"{ROOT / 'python'}:{ROOT / 'tests/python'}"}
 
     def python(self, share: float, *arguments: object) -> tuple[int | str, str]:
         return self.bench.run(share, sys.executable, *arguments, **self.environment)

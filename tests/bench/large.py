@@ -133,7 +133,7 @@ def measure(options, nodes):
     """Returns what each process has measured, and the job's report. No nodes: the script without Grapevine."""
     this = pathlib.Path(__file__).resolve()
     build = (options.build or this.parents[2] / "build/release").resolve()
-    environment = {"PYTHONPATH": str(this.parents[2] / "worker/python"), **os.environ,
+    environment = {"PYTHONPATH": str(this.parents[2] / "python"), **os.environ,
                    "PATH": f"{build}:{os.environ['PATH']}:/usr/sbin",
                    "GRAPEVINE_WORKER": str(build / "grapevine-worker")}
     commands = [script(options, "plain"), job(options, "--workers", "2"),

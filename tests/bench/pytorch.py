@@ -38,7 +38,7 @@ class Run:
         self.folder = tempfile.TemporaryDirectory()
         self.out = pathlib.Path(self.folder.name, "out")
         self.out.touch()
-        environment = {**os.environ, "PYTHONPATH": str(ROOT / "worker/python"), "OUT": str(self.out), "LOADERS": "0",
+        environment = {**os.environ, "PYTHONPATH": str(ROOT / "python"), "OUT": str(self.out), "LOADERS": "0",
                        "BEGAN": str(time.time()), **{name: str(value) for name, value in environment.items()}}
         with open(self.out.with_name("log"), "w") as log:
             self.process = subprocess.Popen([*map(str, command), sys.executable, WORKLOAD], cwd=self.folder.name,
@@ -105,7 +105,7 @@ def measure_import():
     for _ in range(11):
         for line, found in times.items():
             began = time.perf_counter()
-            subprocess.run([sys.executable, "-c", line], check=True, env={"PYTHONPATH": str(ROOT / "worker/python")})
+            subprocess.run([sys.executable, "-c", line], check=True, env={"PYTHONPATH": str(ROOT / "python")})
             found.append(1000 * (time.perf_counter() - began))
     bare, imported = (statistics.median(found) for found in times.values())
     print(f"import grapevine: {imported - bare:.0f} ms")

@@ -124,7 +124,7 @@ def measure(options, megabits, folder):
     command = [*IN_NETWORK, options.build.resolve() / "grapevine", "run", "--workers", str(options.members),
                "--report", "report.json", "--set", "checkpoint.everySeconds=3600", *options.run, "--",
                *IN_MEMBER, sys.executable, pathlib.Path(__file__).resolve(), *sys.argv[1:]]
-    environment = {"PYTHONPATH": str(ROOT / "worker/python"), **os.environ,
+    environment = {"PYTHONPATH": str(ROOT / "python"), **os.environ,
                    **network(options.members, megabits, options.mtu),
                    "GRAPEVINE_WORKER": str(options.build.resolve() / "grapevine-worker")}
     subprocess.run(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=True)

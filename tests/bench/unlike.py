@@ -42,7 +42,7 @@ class Run:
         self._folder = tempfile.TemporaryDirectory()
         self.folder = pathlib.Path(self._folder.name)
         self._ranks = sum(int(size.split(":")[1]) for size in sizes)
-        environment = {**os.environ, "PYTHONPATH": str(ROOT / "worker/python"), "OMP_NUM_THREADS": "1",
+        environment = {**os.environ, "PYTHONPATH": str(ROOT / "python"), "OMP_NUM_THREADS": "1",
                        "GRAPEVINE_POD": "alone-0-0", **{name: str(value) for name, value in variables.items()}}
         commands = [[sys.executable, SIZES, size, WORKLOAD] for size in ([",".join(sizes)] if job else sizes)]
         if job:

@@ -12,7 +12,7 @@ machines() {
   tools pytorch
   # The kernel removes all that the tests have made when their first process ends.
   as_root unshare --net --pid --mount-proc --kill-child \
-    env PATH="$root/build/release:$python/bin:/usr/sbin:$PATH" PYTHONPATH="$root/worker/python" \
+    env PATH="$root/build/release:$python/bin:/usr/sbin:$PATH" PYTHONPATH="$root/python" \
     PYTHONDONTWRITEBYTECODE=1 GRAPEVINE_MNIST="${GRAPEVINE_MNIST:-}" GRAPEVINE_CIFAR10="${GRAPEVINE_CIFAR10:-}" \
     sh -ec 'mount -t tmpfs none /run; python3 -m unittest discover -v -s tests/machines "$@"' \
     sh -p "*_$kind.py" "${@/#/-k}"

@@ -32,7 +32,7 @@ def told(build, program, test, name):
 
 def run(build, folder):
     """The job and the script in the folder, each to its end; their reports and checkpoints stay there."""
-    environment = {**os.environ, "PYTHONPATH": str(ROOT / "worker/python")}
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "python")}
     for report, job in {"job.json": ["job.yaml"], "script.json": ["--workers", "1", "--", sys.executable, "train.py",
                                                                   "4"]}.items():
         subprocess.run([build / "grapevine", "run", "--report", report, *job], cwd=folder, env=environment, check=True)

@@ -110,7 +110,7 @@ def messages(text):
 
 def names(tree):
     """Those that people and other programs rely on, which the sources have in quotes."""
-    sources = {path: path.read_text() for folder in ("operator", "worker") for path in (tree / folder).rglob("*")
+    sources = {path: path.read_text() for folder in ("operator", "worker", "python") for path in (tree / folder).rglob("*")
                if path.suffix in (".cc", ".h", ".py")}
     served = [text for text in sources.values() if '#include "operator/base/http_server.h"' in text]
     return {
@@ -123,7 +123,7 @@ def names(tree):
 
 
 def surface(tree, programs):
-    package = tree / "worker/python/grapevine"
+    package = tree / "python/grapevine"
     public = ("__init__", "_status", "_errors", "_nesterov")
     parts = {
         "grapevine": command(programs / "grapevine"),

@@ -27,7 +27,7 @@ lint_texts() {
   clang-format-16 --dry-run -Werror "${sources[@]}"
   shellcheck --severity=warning --external-sources --check-sourced --source-path=SCRIPTDIR \
     dev .ci/run tests/node/cluster.sh
-  "$python/bin/ruff" check --cache-dir build/ruff examples images tests worker
+  "$python/bin/ruff" check --cache-dir build/ruff examples images python tests
   "$python/bin/mypy" --cache-dir "$HOME/.cache/grapevine/mypy" # reading PyTorch takes minutes
 }
 
