@@ -24,9 +24,9 @@ if TYPE_CHECKING:
     import torch
     from torch.utils.data import DataLoader
 
-    from ._alone import Alone
-    from ._gossip import Gossip
+    from ._job.calls import Gossip
     from ._nesterov import Nesterov
+    from ._standalone import Alone
     from ._status import Status
 
 __all__ = ["Error", "Nesterov", "Refused", "Status", "Unsupported", "advance", "epochs", "finish", "join", "leave",
@@ -53,11 +53,11 @@ def _here() -> Alone | Gossip:
     global _job
     if _job is None:
         if os.environ.get("GRAPEVINE_HUB"):
-            from ._gossip import Gossip
+            from ._job.calls import Gossip
 
             _job = Gossip()
         else:
-            from ._alone import Alone
+            from ._standalone import Alone
 
             _job = Alone()
     return _job

@@ -23,11 +23,11 @@ from lightning_utilities.core.rank_zero import rank_zero_only
 import grapevine
 
 from ._accepted import is_scheduler, known_length
-from ._loop import Loop, Steps, connect, passed
+from ._job.schedules import follow
 from ._options import Options
-from ._ranks import ranks, several_hosts
-from ._schedules import follow
-from ._shards import fsdp1
+from ._sidecar.ranks import ranks, several_hosts
+from ._trainers.loop import Loop, Steps, connect, passed
+from ._weights.shards import fsdp1
 
 if TYPE_CHECKING or "pytorch_lightning" not in sys.modules or "lightning.pytorch" in sys.modules:
     import lightning.pytorch as pl

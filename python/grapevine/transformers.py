@@ -22,10 +22,10 @@ from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, has_length
 import grapevine
 
 from ._accepted import is_scheduler
-from ._batches import is_leased
-from ._loop import Loop, Steps, passed
+from ._data.loader import is_leased
+from ._job.schedules import follow, hold, release
 from ._options import Options, unwrap
-from ._schedules import follow, hold, release
+from ._trainers.loop import Loop, Steps, passed
 
 automatic = False  # each Trainer gets a callback
 

@@ -11,7 +11,7 @@ import time
 import torch
 
 import grapevine
-from grapevine._box import Box
+from grapevine._weights.buffer import Box
 from single import Single
 
 PASSES = 4  # whose gradients make a step

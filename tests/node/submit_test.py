@@ -16,7 +16,7 @@ from kube import HARDENED, PATIENCE, ROOT, SHELL, apply, claim, eventually, get,
 from script_test import PYTHON, WHEELS, ScriptTest, mount
 
 SMALL_WHEELS = sorted((ROOT / "build/wheel/small").glob("*.whl"))
-COMMAND = "from grapevine._programs import grapevine; grapevine()"  # as the wheel's command does
+COMMAND = "from grapevine._cli.programs import grapevine; grapevine()"  # as the wheel's command does
 TRAIN = """\
 print("the first line")
 import torch

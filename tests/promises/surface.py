@@ -127,7 +127,7 @@ def surface(tree, programs):
     public = ("__init__", "_status", "_errors", "_nesterov")
     parts = {
         "grapevine": command(programs / "grapevine"),
-        "grapevine submit": named(re.findall(r'"(--?\w[\w-]*)"', (package / "_submit/arguments.py").read_text())),
+        "grapevine submit": named(re.findall(r'"(--?\w[\w-]*)"', (package / "_cli/submit/arguments.py").read_text())),
         "grapevine-worker": command(programs / "grapevine-worker"),
         "import grapevine": module(*(package / f"{name}.py" for name in public)),
         "import grapevine.lightning": module(package / "lightning.py"),

@@ -11,8 +11,8 @@ import warnings
 import torch
 
 import grapevine
-from grapevine._gossip import Gossip
-from grapevine._member import Member
+from grapevine._job.calls import Gossip
+from grapevine._job.member import Member
 from grapevine._options import Options
 from runs import QUICK, SCRIPTS, RunTest
 
@@ -50,7 +50,7 @@ class ArgumentsTest(RunTest):
                 Gossip()
 
     def test_other_ways_to_shard_are_refused(self):
-        with unittest.mock.patch("grapevine._member.open_group"):
+        with unittest.mock.patch("grapevine._job.member.open_group"):
             member = Member(print, print)
         with self.assertRaisesRegex(grapevine.Unsupported, "ZeroRedundancyOptimizer shards.*use FSDP2"):
             member.join([self.model], [type("ZeroRedundancyOptimizer", (), {})()], Options())

@@ -8,7 +8,7 @@ import torch
 
 import pretended_gpu
 from box_test import box_of
-from grapevine._loop import Loop
+from grapevine._trainers.loop import Loop
 from runs import RunTest
 
 ON_GPU = [pretended_gpu.__file__]

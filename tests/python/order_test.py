@@ -19,10 +19,10 @@ from torch.utils.data import (
     WeightedRandomSampler,
 )
 
-from grapevine._batches import share
+from grapevine._data.loader import share
+from grapevine._data.order import Order
+from grapevine._data.plan import Draw
 from grapevine._errors import Unsupported
-from grapevine._order import Order
-from grapevine._plan import Draw
 
 
 class Dictated(Sampler):

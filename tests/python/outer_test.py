@@ -7,10 +7,11 @@ import unittest.mock
 import torch
 
 import grapevine
-from grapevine import _box, _state
-from grapevine._alone import Alone
 from grapevine._options import Options
-from grapevine._outer import OuterStep
+from grapevine._standalone import Alone
+from grapevine._weights import buffer as _box
+from grapevine._weights import state as _state
+from grapevine._weights.outer import OuterStep
 from runs import RunTest
 from single import Single
 
@@ -160,7 +161,7 @@ class AloneTest(unittest.TestCase):
             grapevine.join(model, optimizer, every=2, outer=grapevine.Nesterov(lr=0.5, momentum=0))
             grapevine.loader([0])
             for _ in grapevine.epochs(1):
-                with unittest.mock.patch("grapevine._alone.is_capturing", return_value=True):
+                with unittest.mock.patch("grapevine._standalone.is_capturing", return_value=True):
                     optimizer.step()
                 for _ in range(2):
                     model.weight.data += 1

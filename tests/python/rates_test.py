@@ -4,7 +4,7 @@ import unittest
 
 import torch
 
-from grapevine._rates import ScaledRates, rate_factor
+from grapevine._job.rates import ScaledRates, rate_factor
 
 
 class RatesTest(unittest.TestCase):

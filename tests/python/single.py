@@ -1,7 +1,7 @@
 """A member of one process without a worker, for tests of the package's parts."""
 
-from grapevine._memory import Memory
-from grapevine._ranks import Ranks
+from grapevine._sidecar.memory import Memory
+from grapevine._sidecar.ranks import Ranks
 
 
 class Single:

@@ -15,10 +15,10 @@ import torch
 import box_test
 import pretended_gpu
 from box_test import box_of, flat, weights
-from grapevine import _stage
-from grapevine._box import Box
-from grapevine._memory import Memory
-from grapevine._ranks import Ranks
+from grapevine._sidecar.memory import Memory
+from grapevine._sidecar.ranks import Ranks
+from grapevine._weights import stage as _stage
+from grapevine._weights.buffer import Box
 from pretended_gpu import compute
 from single import Single
 

@@ -16,7 +16,7 @@ import tempfile
 import time
 import unittest
 
-from grapevine._submit.creation import ROOM
+from grapevine._cli.submit.creation import ROOM
 from submitting import PATIENCE, SubmitTest, kubeconfig
 
 PROGRAMS = pathlib.Path(os.environ["GRAPEVINE_KUBERNETES"])

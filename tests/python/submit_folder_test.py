@@ -10,8 +10,8 @@ import tempfile
 import unittest
 from unittest import mock
 
-from grapevine._submit.folder import check_script, pack
-from grapevine._submit.terminal import Problem
+from grapevine._cli.submit.folder import check_script, pack
+from grapevine._cli.submit.terminal import Problem
 
 MIB = 2**20
 KEY = "-----BEGIN " + "OPENSSH PRIVATE KEY-----\nbm90IGEga2V5\n"  # in halves, so that this file can be packed

@@ -8,8 +8,8 @@ import threading
 import unittest
 import urllib.parse
 
-from grapevine._submit.follow import MOST_READERS
-from grapevine._submit.prints import Position
+from grapevine._cli.submit.follow import MOST_READERS
+from grapevine._cli.submit.prints import Position
 from submitting import PATIENCE, SubmitTest, kubeconfig
 
 

@@ -10,9 +10,9 @@ import sys
 import tempfile
 import unittest
 
-from grapevine._submit import job, storage
-from grapevine._submit.arguments import parse
-from grapevine._submit.terminal import Problem
+from grapevine._cli.submit import job, storage
+from grapevine._cli.submit.arguments import parse
+from grapevine._cli.submit.terminal import Problem
 
 EXAMPLES = pathlib.Path(__file__).parents[2] / "examples"
 
@@ -36,7 +36,7 @@ class JobTest(unittest.TestCase):
         return str(path)
 
     def test_submit_does_not_import_torch(self):
-        subprocess.run([sys.executable, "-c", "import grapevine._submit.main, grapevine._submit.submit, sys; "
+        subprocess.run([sys.executable, "-c", "import grapevine._cli.submit.main, grapevine._cli.submit.submit, sys; "
                                               "sys.exit('torch' in sys.modules)"], check=True)
 
     def test_a_line_becomes_a_job(self):

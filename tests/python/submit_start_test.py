@@ -9,8 +9,8 @@ import sys
 import tempfile
 import unittest
 
-from grapevine._submit import start
-from grapevine._submit.folder import pack
+from grapevine._cli.submit import start
+from grapevine._cli.submit.folder import pack
 
 
 class StartTest(unittest.TestCase):

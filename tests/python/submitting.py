@@ -12,7 +12,7 @@ import unittest
 PATIENCE = 60  # seconds
 # As the wheel's command does, in a terminal: tests that run in the background of a shell inherit an ignored SIGINT.
 COMMAND = ("import signal; signal.signal(signal.SIGINT, signal.default_int_handler); "
-           "from grapevine._programs import grapevine; grapevine()")
+           "from grapevine._cli.programs import grapevine; grapevine()")
 
 
 def kubeconfig(cluster, users, namespace):

@@ -3,7 +3,7 @@
 import unittest
 
 from grapevine._options import Options
-from grapevine._weights import ExchangePlan, Weights
+from grapevine._weights.sync import ExchangePlan, Weights
 
 
 class Surroundings:

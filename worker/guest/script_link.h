@@ -53,7 +53,7 @@ struct Message {
 };
 
 // The worker's end of the socket to its script, and the thread on which everything that concerns
-// the script happens. The script's end is python/grapevine/_worker.py.
+// the script happens. The script's end is python/grapevine/_sidecar/process.py.
 //
 // Thread-safe.
 class ScriptLink {

@@ -7,7 +7,7 @@ import torch
 
 import grapevine
 import pretended_gpu
-from grapevine import _stage
+from grapevine._weights import stage as _stage
 
 _stage.PIECE_ELEMENTS = 10  # so that this model is a large one
 

@@ -10,8 +10,11 @@ from torch.distributed.fsdp import fully_shard
 from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, parallelize_module
 
 import grapevine
-from grapevine import _box, _group, _shards, _state
-from grapevine._outer import OuterStep
+from grapevine._sidecar import group as _group
+from grapevine._weights import buffer as _box
+from grapevine._weights import shards as _shards
+from grapevine._weights import state as _state
+from grapevine._weights.outer import OuterStep
 
 torch.distributed.init_process_group("gloo")
 line = init_device_mesh("cpu", (4,))

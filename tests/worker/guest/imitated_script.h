@@ -18,7 +18,7 @@
 
 namespace grapevine::guest {
 
-// The script's end of a link, as python/grapevine/_worker.py has it.
+// The script's end of a link, as python/grapevine/_sidecar/process.py has it.
 class ImitatedScript {
  public:
   ImitatedScript() {

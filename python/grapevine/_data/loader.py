@@ -14,14 +14,15 @@ from typing import Any
 
 from torch.utils.data import DataLoader, IterableDataset
 
-from . import _slurm, _torchrun
-from ._accepted import check_loader, known_length, length_of
-from ._errors import Unsupported
-from ._member import Member
-from ._order import Order
-from ._plan import Draw, Plan
-from ._samplers import Whole, accelerate_runs, whole
-from ._stream import PREPARED, Stream, Wrapper, divert, exchange
+from .._accepted import check_loader, known_length, length_of
+from .._errors import Unsupported
+from .._job.member import Member
+from .._sidecar import torchrun as _torchrun
+from . import signals as _slurm
+from .order import Order
+from .plan import Draw, Plan
+from .samplers import Whole, accelerate_runs, whole
+from .stream import PREPARED, Stream, Wrapper, divert, exchange
 
 _MOST_SKIPPED = 1000  # batches of a stream, before the first one that a member trains on
 

@@ -9,7 +9,7 @@ import pathlib
 import time
 from collections.abc import Callable
 
-from ._worker import last_error
+from .process import last_error
 
 
 def has_started_this() -> bool:

@@ -8,7 +8,7 @@ from typing import Any
 
 from torch.utils.data import DataLoader
 
-from ._errors import Unsupported
+from .._errors import Unsupported
 
 PREPARED = "_is_accelerate_prepared"  # accelerate's prepare() sets it, and takes a loader that has it as it is
 

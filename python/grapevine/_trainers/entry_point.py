@@ -13,6 +13,6 @@ import grapevine
 def callbacks() -> list[Any]:
     if not grapevine._free():
         return []
-    from .lightning import GossipCallback
+    from ..lightning import GossipCallback
 
     return [GossipCallback()]

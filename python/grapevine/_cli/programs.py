@@ -5,7 +5,7 @@ import pathlib
 import sys
 from typing import NoReturn
 
-FOLDER = pathlib.Path(__file__).parent / "bin"  # an installed package only
+FOLDER = pathlib.Path(__file__).parents[1] / "bin"  # an installed package only
 _BAD_INPUT = 2
 
 
@@ -26,7 +26,7 @@ def _run(name: str) -> NoReturn:
 
 def grapevine() -> NoReturn:
     if sys.argv[1:2] == ["submit"]:
-        from ._submit.main import main
+        from .submit.main import main
 
         sys.exit(main(sys.argv[2:]))
     _run("grapevine")

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import torch.distributed
 
-from ._errors import Unsupported
+from .._errors import Unsupported
 
 
 class Ranks(NamedTuple):

@@ -14,9 +14,9 @@ import sys
 import traceback
 from collections.abc import Sequence
 
-from . import _socket
-from ._errors import Error
-from ._socket import Message
+from .._errors import Error
+from . import protocol as _socket
+from .protocol import Message
 
 _GOODBYE_SECONDS = 30.0  # more than the limits in worker/assembly/work.cc
 _MOST_ERROR = 200  # characters
@@ -29,7 +29,7 @@ def last_error() -> str:
 
 
 def _program() -> str:
-    own = pathlib.Path(__file__).parent / "bin" / "grapevine-worker"
+    own = pathlib.Path(__file__).parents[1] / "bin" / "grapevine-worker"
     found = os.environ.get("GRAPEVINE_WORKER") or (str(own) if own.exists() else shutil.which("grapevine-worker"))
     if not found:
         raise Error("there is no program grapevine-worker: install the package from its wheel, or name the program in "

@@ -13,18 +13,18 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader
 
-from . import _shards
 from ._accepted import check_advance, check_first_set, check_loader, length_of
-from ._box import places
+from ._data.samplers import accelerate_runs, distributed_loader, needs_equal_batches
+from ._data.stream import with_length
 from ._errors import Unsupported
-from ._graphs import is_capturing
+from ._job.cuda_graphs import is_capturing
 from ._options import Options, check, check_finish, check_first_epoch, check_first_join, unwrap
-from ._outer import OuterStep
-from ._ranks import ranks
 from ._result import as_result, show
-from ._samplers import accelerate_runs, distributed_loader, needs_equal_batches
+from ._sidecar.ranks import ranks
 from ._status import Status
-from ._stream import with_length
+from ._weights import shards as _shards
+from ._weights.buffer import places
+from ._weights.outer import OuterStep
 
 
 class Alone:

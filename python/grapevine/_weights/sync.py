@@ -8,11 +8,11 @@ from collections import deque
 from collections.abc import Callable
 from typing import NamedTuple
 
-from ._box import Box
-from ._group import Group
-from ._options import Options
-from ._outer import OuterStep
-from ._socket import Message
+from .._options import Options
+from .._sidecar.group import Group
+from .._sidecar.protocol import Message
+from .buffer import Box
+from .outer import OuterStep
 
 _TIMED_STEPS = 16
 

@@ -9,9 +9,9 @@ from typing import Any
 
 from torch.optim.lr_scheduler import LRScheduler
 
-from ._accepted import is_scheduler
-from ._member import Member
-from ._options import unwrap
+from .._accepted import is_scheduler
+from .._options import unwrap
+from .member import Member
 
 
 def follow(scheduler: Any, due: int, step: Callable[[], Any] | None = None) -> None:

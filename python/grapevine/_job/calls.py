@@ -14,16 +14,18 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader
 
-from . import _shards, _state, _torchrun
-from ._accepted import check_advance, check_first_set, is_scheduler
-from ._batches import make_loader, share
-from ._box import model_tensors
-from ._member import Member, batches_tracked, normalisations
-from ._memory import Memory
-from ._options import Options, unwrap
-from ._result import as_result, show
-from ._schedules import Schedules, follow
-from ._status import Status
+from .._accepted import check_advance, check_first_set, is_scheduler
+from .._data.loader import make_loader, share
+from .._options import Options, unwrap
+from .._result import as_result, show
+from .._sidecar import torchrun as _torchrun
+from .._sidecar.memory import Memory
+from .._status import Status
+from .._weights import shards as _shards
+from .._weights import state as _state
+from .._weights.buffer import model_tensors
+from .member import Member, batches_tracked, normalisations
+from .schedules import Schedules, follow
 
 _STATISTICS_BATCHES = 100  # that normalisation statistics are estimated from
 

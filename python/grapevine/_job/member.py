@@ -19,20 +19,20 @@ import torch
 from torch.nn.modules.batchnorm import _BatchNorm
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
-from . import _shards
-from ._box import MOST_DRAWS, Box
-from ._errors import Error, Unsupported
-from ._graphs import UnreportedSteps, is_capturing
-from ._group import open_group
-from ._memory import Memory, text
-from ._options import Options, check, check_finish, check_first_epoch, check_first_join
-from ._order import Order
-from ._plan import Draw, Plan
-from ._ranks import ranks
-from ._rates import ScaledRates, rate_factor
-from ._samplers import needs_equal_batches
-from ._socket import Message
-from ._weights import ExchangePlan, Weights
+from .._data.order import Order
+from .._data.plan import Draw, Plan
+from .._data.samplers import needs_equal_batches
+from .._errors import Error, Unsupported
+from .._options import Options, check, check_finish, check_first_epoch, check_first_join
+from .._sidecar.group import open_group
+from .._sidecar.memory import Memory, text
+from .._sidecar.protocol import Message
+from .._sidecar.ranks import ranks
+from .._weights import shards as _shards
+from .._weights.buffer import MOST_DRAWS, Box
+from .._weights.sync import ExchangePlan, Weights
+from .cuda_graphs import UnreportedSteps, is_capturing
+from .rates import ScaledRates, rate_factor
 
 # Asks for so many batches at once that they take about this long: an answer takes up to half a millisecond while
 # PyTorch keeps all cores busy.

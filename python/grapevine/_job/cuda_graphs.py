@@ -7,8 +7,8 @@ import warnings
 
 import torch
 
-from . import _shards
-from ._errors import Unsupported
+from .._errors import Unsupported
+from .._weights import shards as _shards
 
 _BATCHES = 25  # without a step, between two looks at the weights
 _LOOKS = 2  # in a row that find a change; a single one may come from a script that loads weights

@@ -23,12 +23,12 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from . import _socket
-from ._errors import Error, Refused
-from ._memory import Memory
-from ._ranks import Ranks, ranks_of_one_host
-from ._socket import Message
-from ._worker import Worker, last_error
+from .._errors import Error, Refused
+from . import protocol as _socket
+from .memory import Memory
+from .process import Worker, last_error
+from .protocol import Message
+from .ranks import Ranks, ranks_of_one_host
 
 _Value = TypeVar("_Value")
 _PATIENCE = 60.0  # seconds that a rank waits for another one before it says so

@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 
 from torch.utils.data import BatchSampler, DataLoader, DistributedSampler, RandomSampler, SequentialSampler
 
-from ._errors import Unsupported
-from ._ranks import Ranks, has_process_group
-from ._stream import divert
+from .._errors import Unsupported
+from .._sidecar.ranks import Ranks, has_process_group
+from .stream import divert
 
 
 class Whole(NamedTuple):

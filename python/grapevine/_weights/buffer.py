@@ -11,11 +11,11 @@ from typing import NamedTuple
 
 import torch
 
-from . import _shards
-from ._errors import Unsupported
-from ._group import Group
-from ._ranks import has_process_group
-from ._stage import BlockingStage, CudaStage, Part, Stage, pin, views
+from .._errors import Unsupported
+from .._sidecar.group import Group
+from .._sidecar.ranks import has_process_group
+from . import shards as _shards
+from .stage import BlockingStage, CudaStage, Part, Stage, pin, views
 
 MOST_DRAWS = 16  # batches whose samples fit into the order; as in worker/guest/script_model.h
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import torch
 
-from ._errors import Unsupported
+from .._errors import Unsupported
 
 _KEPT = 2  # data epochs: the next one opens while the last one ends
 _APART = 1_000_003  # more than the data epochs, which are added to a seed too

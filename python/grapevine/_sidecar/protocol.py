@@ -10,7 +10,7 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
-from ._errors import Error
+from .._errors import Error
 
 Message = dict[str, Any]
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import torch
 
-from ._errors import Unsupported
+from .._errors import Unsupported
 
 
 def is_sharded(tensor: torch.Tensor) -> bool:

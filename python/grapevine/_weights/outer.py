@@ -7,10 +7,10 @@ from typing import Any
 
 import torch
 
-from . import _shards
-from ._box import Place
-from ._nesterov import Nesterov
-from ._options import Options
+from .._nesterov import Nesterov
+from .._options import Options
+from . import shards as _shards
+from .buffer import Place
 
 _EVERY = 50  # steps, where the script names no number
 

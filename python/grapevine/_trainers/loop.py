@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 
 import torch
 
-from ._batches import lease_in_place, plan_of
-from ._gossip import Gossip
-from ._options import Options
+from .._data.loader import lease_in_place, plan_of
+from .._job.calls import Gossip
+from .._options import Options
 
 
 class Steps(NamedTuple):
@@ -44,7 +44,7 @@ def passed(before: int, now: int, every: int) -> int:
 
 def connect() -> Gossip:
     """Waits until the job has a place for this process."""
-    from . import _here
+    from .. import _here
 
     here = _here()
     assert isinstance(here, Gossip)

@@ -17,11 +17,11 @@ from typing import Any
 
 import torch
 
-from . import _shards
-from ._box import TYPES, model_tensors
-from ._errors import Error
-from ._group import Group
-from ._memory import Memory
+from .._errors import Error
+from .._sidecar.group import Group
+from .._sidecar.memory import Memory
+from . import shards as _shards
+from .buffer import TYPES, model_tensors
 
 _NAMED = {name: dtype for dtype, name in TYPES.items()}
 _TREE = "script"  # of the metadata

@@ -1,0 +1,1 @@
+"""The package's calls in a process that belongs to a job."""

@@ -1,0 +1,1 @@
+"""The sidecar process, its protocol, and the ranks of one worker."""

@@ -1,0 +1,1 @@
+"""What the callbacks for Hugging Face's Trainer and for Lightning share."""
