@@ -13,6 +13,8 @@ if(GRAPEVINE_CUDA)
   include(cmake/cuda.cmake)
 endif()
 
+add_subdirectory(base)
+add_subdirectory(api)
 add_subdirectory(operator)
 add_subdirectory(worker)
 if(GRAPEVINE_TESTS)

@@ -83,7 +83,7 @@ function(grapevine_join name sources)
   set(${sources} ${rest} PARENT_SCOPE)
 endfunction()
 
-# grapevine_library(operator_graph SOURCES a.cc b.cc DEPS operator_base PRIVATE_DEPS dnnl::dnnl)
+# grapevine_library(operator_graph SOURCES a.cc b.cc DEPS base PRIVATE_DEPS dnnl::dnnl)
 # A header-only folder leaves SOURCES out.
 function(grapevine_library name)
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "SOURCES;DEPS;PRIVATE_DEPS")

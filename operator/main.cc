@@ -10,14 +10,14 @@
 #include <vector>
 
 #include "CLI/CLI.hpp"
+#include "base/log.h"
+#include "base/open_files.h"
 #include "operator/assembly/demo.h"
 #include "operator/assembly/exit_status.h"
 #include "operator/assembly/join.h"
 #include "operator/assembly/operate.h"
 #include "operator/assembly/run.h"
 #include "operator/assembly/wait.h"
-#include "operator/base/log.h"
-#include "operator/base/open_files.h"
 
 namespace grapevine {
 namespace {

@@ -3,7 +3,7 @@
 #include <functional>
 #include <thread>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 
 namespace grapevine {
 

@@ -2,7 +2,7 @@
 
 #include <atomic>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 
 namespace grapevine {
 

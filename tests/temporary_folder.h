@@ -5,7 +5,7 @@
 #include <fstream>
 #include <string>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine {
 

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "CLI/CLI.hpp"
-#include "operator/base/log.h"
-#include "operator/base/open_files.h"
+#include "base/log.h"
+#include "base/open_files.h"
 #include "worker/assembly/work.h"
 
 int main(int argc, char** argv) {

@@ -12,5 +12,5 @@ grapevine_library(operator_assembly
           operate.cc pod_setup.cc run.cc wait.cc
   DEPS operator_authority operator_console operator_controller operator_grpc operator_health operator_kube operator_local
        operator_machines operator_metrics operator_page operator_topology
-       operator_training_job operator_api operator_base operator_base_tls_link
-  PRIVATE_DEPS operator_base_tls absl::strings fmt::fmt)
+       operator_training_job api base base_tls_link
+  PRIVATE_DEPS base_tls absl::strings fmt::fmt)

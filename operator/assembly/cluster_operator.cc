@@ -7,10 +7,10 @@
 #include <thread>
 #include <utility>
 
+#include "api/labels.h"
+#include "base/log.h"
+#include "base/tcp_address.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/base/log.h"
-#include "operator/base/tcp_address.h"
 #include "operator/training_job/apply.h"
 
 namespace grapevine::assembly {

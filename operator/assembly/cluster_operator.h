@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "base/clock.h"
+#include "base/supervisor.h"
 #include "operator/assembly/job_engine.h"
-#include "operator/base/clock.h"
-#include "operator/base/supervisor.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/event_recorder.h"
 #include "operator/controller/leader_elector.h"

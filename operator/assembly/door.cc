@@ -7,10 +7,10 @@
 #include <thread>
 #include <utility>
 
+#include "api/object_fields.h"
+#include "base/secret.h"
+#include "base/tcp_address.h"
 #include "fmt/format.h"
-#include "operator/api/object_fields.h"
-#include "operator/base/secret.h"
-#include "operator/base/tcp_address.h"
 #include "operator/console/run_folder.h"
 #include "operator/grpc/run_service.h"
 #include "operator/local/api_server.h"

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/inbox.h"
 #include "nlohmann/json.hpp"
 #include "operator/assembly/job_engine.h"
 #include "operator/assembly/pod_setup.h"
-#include "operator/base/inbox.h"
 #include "operator/console/job_file.h"
 #include "operator/local/this_machine.h"
 #include "operator/machines/fleet.h"

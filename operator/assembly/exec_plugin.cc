@@ -2,21 +2,21 @@
 
 #include <utility>
 
+#include "base/log.h"
+#include "base/run_to_end.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/base/log.h"
-#include "operator/base/text.h"
 #include "operator/kube/credentials.h"
 #include "operator/kube/https.h"
-#include "operator/local/run_to_end.h"
 
 namespace grapevine::assembly {
 namespace {
 
 constexpr size_t kMostSaid = 500;  // in an error, or in the log
 
-local::Command CommandOf(const kube::ExecPlugin& plugin, const std::string& info) {
+Command CommandOf(const kube::ExecPlugin& plugin, const std::string& info) {
   // A plugin may start an agent that keeps its keys.
-  local::Command command{.arguments = {plugin.command}, .may_leave_daemons = true};
+  Command command{.arguments = {plugin.command}, .may_leave_daemons = true};
   command.arguments.insert(command.arguments.end(), plugin.arguments.begin(),
                            plugin.arguments.end());
   std::map<std::string, std::string> variables = plugin.environment;
@@ -33,8 +33,7 @@ local::Command CommandOf(const kube::ExecPlugin& plugin, const std::string& info
 }  // namespace
 
 absl::StatusOr<std::string> RunExecPlugin(const kube::ExecPlugin& plugin, const std::string& info) {
-  const auto [status, output, errors] =
-      local::RunToEnd(CommandOf(plugin, info), kube::kPluginLimit);
+  const auto [status, output, errors] = RunToEnd(CommandOf(plugin, info), kube::kPluginLimit);
   std::string said = errors.empty() && !status.ok() ? output : errors;
   said.resize(Beginning(said, kMostSaid).size());
   said.resize(said.find_last_not_of(" \r\n") + 1);

@@ -4,10 +4,10 @@
 #include <array>
 #include <utility>
 
-#include "operator/api/labels.h"
-#include "operator/api/validation.h"
-#include "operator/base/log.h"
-#include "operator/base/tcp_address.h"
+#include "api/labels.h"
+#include "api/validation.h"
+#include "base/log.h"
+#include "base/tcp_address.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/learning.h"
 #include "operator/training_job/lost_nodes.h"

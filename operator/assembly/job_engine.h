@@ -8,11 +8,11 @@
 #include <thread>
 #include <vector>
 
+#include "base/clock.h"
+#include "base/mutex.h"
+#include "base/supervisor.h"
 #include "operator/authority/admission.h"
 #include "operator/authority/authority.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
-#include "operator/base/supervisor.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/controller.h"
 #include "operator/controller/informer.h"

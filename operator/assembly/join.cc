@@ -5,14 +5,14 @@
 #include <utility>
 #include <vector>
 
+#include "base/run_to_end.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "operator/assembly/exit_status.h"
 #include "operator/assembly/joined_run.h"
-#include "operator/base/text.h"
 #include "operator/kube/https.h"
 #include "operator/local/api_server.h"
 #include "operator/local/process_kubelet.h"
-#include "operator/local/run_to_end.h"
 #include "operator/local/this_machine.h"
 #include "operator/machines/fleet.h"
 #include "operator/machines/pod_mirror.h"
@@ -30,9 +30,9 @@ constexpr Duration kOwnEnd = 3s;  // for workers to end after the run has
 
 // True unless Slurm says otherwise.
 bool MayBePreempted(const machines::SlurmTask& task) {
-  const local::Ended shown = local::RunToEnd({.arguments = {"scontrol", "show", "job", task.job},
-                                              .environment = kube::InheritedEnvironment()},
-                                             kSyncPatience);
+  const Ended shown = RunToEnd({.arguments = {"scontrol", "show", "job", task.job},
+                                .environment = kube::InheritedEnvironment()},
+                               kSyncPatience);
   return shown.output.find("PreemptTime=None") == std::string::npos;
 }
 
@@ -89,7 +89,7 @@ Joiner::Stay::Stay(JoinedRun joined, const std::string& token, const Clock* cloc
       kubelet(&server, clock,
               {.node_name = run.welcome.name(),
                .log_directory = run.log_folder,
-               .mount = [this](const nlohmann::json& pod, local::Command& command) {
+               .mount = [this](const nlohmann::json& pod, Command& command) {
                  Prepare(run.pods, pod, command);
                  return absl::OkStatus();
                }}) {

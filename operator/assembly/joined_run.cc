@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "api/validation.h"
+#include "base/tcp_address.h"
 #include "fmt/format.h"
-#include "operator/api/validation.h"
 #include "operator/authority/authority_record.h"
-#include "operator/base/tcp_address.h"
 #include "operator/console/run_folder.h"
 #include "operator/local/gpus.h"
 #include "operator/local/this_machine.h"

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "operator/api/machine.pb.h"
+#include "api/machine.pb.h"
 #include "operator/assembly/join.h"
 #include "operator/assembly/pod_setup.h"
 #include "operator/grpc/run_client.h"

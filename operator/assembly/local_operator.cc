@@ -5,11 +5,11 @@
 #include <thread>
 #include <utility>
 
+#include "api/labels.h"
+#include "api/object_meta.h"
+#include "api/validation.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_meta.h"
-#include "operator/api/validation.h"
-#include "operator/base/text.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/apply.h"
 
@@ -90,7 +90,7 @@ std::vector<Part> LocalOperator::Parts() {
                          local::ProcessKubeletOptions{
                              .node_name = machines::kFirstMachine,
                              .log_directory = options_.log_folder,
-                             .mount = [this](const nlohmann::json& pod, local::Command& command) {
+                             .mount = [this](const nlohmann::json& pod, Command& command) {
                                Prepare(options_.pods, pod, command);
                                return absl::OkStatus();
                              }});

@@ -4,11 +4,11 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "api/object_fields.h"
+#include "api/object_meta.h"
+#include "base/tcp_address.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/object_fields.h"
-#include "operator/api/object_meta.h"
-#include "operator/base/tcp_address.h"
-#include "operator/base/text.h"
 #include "operator/local/gpus.h"
 #include "operator/local/this_machine.h"
 #include "operator/machines/invitation.h"
@@ -17,12 +17,12 @@ namespace grapevine::assembly {
 namespace {
 
 // False if it was not set.
-bool Unset(const std::string& name, local::Command& command) {
+bool Unset(const std::string& name, Command& command) {
   return std::erase_if(command.environment,
                        [&](const std::string& each) { return each.starts_with(name + "="); }) > 0;
 }
 
-void SetIfOpen(const std::string& name, const std::string& value, local::Command& command) {
+void SetIfOpen(const std::string& name, const std::string& value, Command& command) {
   const bool set = std::ranges::any_of(
       command.environment, [&](const std::string& each) { return each.starts_with(name + "="); });
   if (!set) command.environment.push_back(name + "=" + value);
@@ -56,7 +56,7 @@ std::string LackOfGpus(int count, const PodSetup& setup) {
                                       : fmt::format("{} selects {}", setup.gpus.selection, gpus);
 }
 
-void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, local::Command& command) {
+void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& command) {
   SetIfOpen("GRAPEVINE_WORKER", setup.worker, command);
   const size_t threads = OwnProcessors() / std::max(1, setup.workers) / RanksOf(setup, pod);
   SetIfOpen("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
@@ -69,7 +69,7 @@ void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, local::Comm
 
 }  // namespace
 
-void Prepare(const PodSetup& setup, nlohmann::json pod, local::Command& command) {
+void Prepare(const PodSetup& setup, nlohmann::json pod, Command& command) {
   if (setup.gpu_limit) local::SetGpuLimit(*setup.gpu_limit, pod);
   if (command.arguments.front() == setup.other_worker) command.arguments.front() = setup.worker;
   for (const auto& [name, value] : setup.variables) {
@@ -101,7 +101,7 @@ absl::Status CheckProgramOf(const nlohmann::json& pod_template) {
   const nlohmann::json& container = pod_template.at("/spec/containers/0"_json_pointer);
   const nlohmann::json& program = container.at("command").at(0);
   if (!program.is_string()) return absl::OkStatus();  // the pod reports it
-  absl::Status status = local::CheckProgram(
+  absl::Status status = CheckProgram(
       {.arguments = {program}, .working_directory = api::Text(container, "workingDir")});
   if (status.ok()) return status;
   return absl::InvalidArgumentError(fmt::format("the command of the training script cannot run: {}",

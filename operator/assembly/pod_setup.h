@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "api/worker_group.h"
+#include "base/child_process.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/worker_group.h"
-#include "operator/local/child_process.h"
 #include "operator/local/visible_gpus.h"
 #include "operator/machines/slurm.h"
 
@@ -29,7 +29,7 @@ struct PodSetup {
 };
 
 // Adds to a pod's process what its template does not have.
-void Prepare(const PodSetup& setup, nlohmann::json pod, local::Command& command);
+void Prepare(const PodSetup& setup, nlohmann::json pod, Command& command);
 
 // The one beside this program.
 absl::StatusOr<std::string> FindWorker();

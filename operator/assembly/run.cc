@@ -9,12 +9,12 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "api/training_job.h"
+#include "base/clock.h"
 #include "fmt/format.h"
-#include "operator/api/training_job.h"
 #include "operator/assembly/exit_status.h"
 #include "operator/assembly/join.h"
 #include "operator/assembly/local_operator.h"
-#include "operator/base/clock.h"
 #include "operator/console/display.h"
 #include "operator/console/report.h"
 #include "operator/console/run_folder.h"

@@ -2,11 +2,11 @@
 
 #include <cstdio>
 
+#include "api/training_job.h"
+#include "base/clock.h"
 #include "fmt/format.h"
-#include "operator/api/training_job.h"
 #include "operator/assembly/exec_plugin.h"
 #include "operator/assembly/exit_status.h"
-#include "operator/base/clock.h"
 #include "operator/kube/http_api_client.h"
 #include "operator/kube/kubeconfig.h"
 #include "operator/training_job/apply.h"

@@ -2,14 +2,14 @@
 
 #include <utility>
 
+#include "api/identity.h"
+#include "api/labels.h"
+#include "api/object_meta.h"
+#include "api/validation.h"
+#include "base/certificate.h"
+#include "base/log.h"
+#include "base/secret.h"
 #include "fmt/format.h"
-#include "operator/api/identity.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_meta.h"
-#include "operator/api/validation.h"
-#include "operator/base/certificate.h"
-#include "operator/base/log.h"
-#include "operator/base/secret.h"
 
 namespace grapevine::authority {
 namespace {

@@ -4,10 +4,10 @@
 #include <optional>
 #include <string>
 
+#include "base/clock.h"
 #include "operator/authority/authority.h"
 #include "operator/authority/doorkeeper.h"
 #include "operator/authority/verdict.h"
-#include "operator/base/clock.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
 

@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "api/identity.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/api/identity.h"
-#include "operator/base/log.h"
 
 namespace grapevine::authority {
 namespace {

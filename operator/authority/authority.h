@@ -8,10 +8,10 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/api/object_meta.h"
+#include "api/object_meta.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "operator/authority/authority_record.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
 #include "operator/controller/api_client.h"
 
 namespace grapevine::authority {

@@ -5,9 +5,9 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "api/object_meta.h"
+#include "base/certificate.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/object_meta.h"
-#include "operator/base/certificate.h"
 
 namespace grapevine::authority {
 

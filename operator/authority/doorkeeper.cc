@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/base/log.h"
 
 namespace grapevine::authority {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "api/object_fields.h"
 #include "fmt/format.h"
-#include "operator/api/object_fields.h"
 
 namespace grapevine::authority {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/api/member.h"
-#include "operator/api/topology.pb.h"
+#include "api/member.h"
+#include "api/topology.pb.h"
 
 namespace grapevine::authority {
 

@@ -8,8 +8,8 @@
 #include <cstdio>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/base/text.h"
 #include "operator/console/report.h"
 #include "operator/console/run_folder.h"
 #include "operator/console/run_view.h"

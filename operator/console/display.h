@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "operator/console/run_session.h"
 #include "operator/console/terminal.h"
 

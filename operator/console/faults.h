@@ -6,8 +6,8 @@
 #include <thread>
 
 #include "absl/status/status.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 
 namespace grapevine::console {
 

@@ -11,13 +11,13 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
+#include "api/decimal.h"
+#include "api/field_reader.h"
+#include "api/labels.h"
+#include "api/object_fields.h"
+#include "api/validation.h"
+#include "api/yaml.h"
 #include "fmt/format.h"
-#include "operator/api/decimal.h"
-#include "operator/api/field_reader.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_fields.h"
-#include "operator/api/validation.h"
-#include "operator/api/yaml.h"
 
 namespace grapevine::console {
 namespace {

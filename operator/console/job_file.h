@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "api/training_job.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/training_job.h"
 
 namespace grapevine::console {
 

@@ -9,8 +9,8 @@
 #include <iomanip>
 #include <system_error>
 
+#include "api/checkpoint_file.h"
 #include "fmt/format.h"
-#include "operator/api/checkpoint_file.h"
 
 namespace grapevine::console {
 namespace {

@@ -4,9 +4,9 @@
 #include <cmath>
 
 #include "absl/strings/str_join.h"
+#include "api/leave_reason.h"
+#include "api/meeting.h"
 #include "fmt/format.h"
-#include "operator/api/leave_reason.h"
-#include "operator/api/meeting.h"
 #include "operator/topology/last_evaluation.h"
 
 namespace grapevine::console {

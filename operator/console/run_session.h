@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "operator/api/training_job.h"
-#include "operator/base/clock.h"
+#include "api/training_job.h"
+#include "base/clock.h"
 #include "operator/console/report.h"
 #include "operator/console/run_view.h"
 #include "operator/console/script.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/api/member.h"
+#include "api/member.h"
 
 namespace grapevine::console {
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "operator/base/clock.h"
+#include "base/clock.h"
 
 namespace grapevine::console {
 

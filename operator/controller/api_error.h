@@ -4,8 +4,8 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "base/clock.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
 
 namespace grapevine::controller {
 

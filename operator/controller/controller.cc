@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "operator/base/check.h"
-#include "operator/base/log.h"
+#include "base/check.h"
+#include "base/log.h"
 
 namespace grapevine::controller {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "operator/controller/delaying_queue.h"
 #include "operator/controller/probe.h"
 #include "operator/controller/rate_limiter.h"

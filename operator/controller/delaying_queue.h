@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "operator/controller/rate_limiter.h"
 #include "operator/controller/reconciler.h"
 #include "operator/controller/workqueue.h"

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "operator/base/backoff.h"
-#include "operator/base/log.h"
+#include "base/backoff.h"
+#include "base/log.h"
 
 namespace grapevine::controller {
 namespace {

@@ -7,8 +7,8 @@
 #include <thread>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/event_series.h"
 

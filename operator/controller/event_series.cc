@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/object_meta.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/object_meta.h"
-#include "operator/base/text.h"
 
 namespace grapevine::controller {
 

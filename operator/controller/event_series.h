@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
 
 namespace grapevine::controller {
 

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
 

@@ -2,10 +2,10 @@
 
 #include <utility>
 
+#include "api/object_meta.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/api/object_meta.h"
-#include "operator/base/check.h"
-#include "operator/base/log.h"
 
 namespace grapevine::controller {
 namespace {

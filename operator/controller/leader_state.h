@@ -3,8 +3,8 @@
 #include <optional>
 #include <string>
 
+#include "base/clock.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
 
 namespace grapevine::controller {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "operator/base/backoff.h"
+#include "base/backoff.h"
 #include "operator/controller/api_error.h"
 
 namespace grapevine::controller {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "operator/controller/api_client.h"
 
 namespace grapevine::controller {

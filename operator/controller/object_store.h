@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/mutex.h"
 #include "operator/controller/reconciler.h"
 
 namespace grapevine::controller {

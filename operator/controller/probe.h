@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <string_view>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "operator/controller/reconciler.h"
 
 namespace grapevine::controller {

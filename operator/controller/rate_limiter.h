@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "operator/controller/reconciler.h"
 
 namespace grapevine::controller {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "operator/base/clock.h"
+#include "base/clock.h"
 
 namespace grapevine::controller {
 

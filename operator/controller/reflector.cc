@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
-#include "operator/base/check.h"
-#include "operator/base/log.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "operator/controller/object_store.h"
 
 namespace grapevine::controller {

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/list_watch_state.h"
 

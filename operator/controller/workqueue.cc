@@ -1,6 +1,6 @@
 #include "operator/controller/workqueue.h"
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::controller {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::graph {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "operator/api/member.h"
+#include "api/member.h"
 
 namespace grapevine::graph {
 

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <random>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::graph {
 

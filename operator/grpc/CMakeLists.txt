@@ -1,4 +1,4 @@
 grapevine_library(operator_grpc
   SOURCES run_client.cc run_service.cc topology_service.cc
-  DEPS operator_api_machine operator_authority operator_base operator_base_grpc_listener operator_base_tls_link operator_topology
-  PRIVATE_DEPS operator_api_grpc operator_api_machine_grpc operator_base_tls fmt::fmt)
+  DEPS api_machine operator_authority base base_grpc_listener base_tls_link operator_topology
+  PRIVATE_DEPS api_grpc api_machine_grpc base_tls fmt::fmt)

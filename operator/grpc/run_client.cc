@@ -4,10 +4,10 @@
 
 #include <utility>
 
-#include "operator/api/identity.h"
-#include "operator/api/machine.grpc.pb.h"
-#include "operator/base/deadlock_search.h"
-#include "operator/base/tls_link.h"
+#include "api/identity.h"
+#include "api/machine.grpc.pb.h"
+#include "base/deadlock_search.h"
+#include "base/tls_link.h"
 #include "operator/grpc/run_service.h"
 
 namespace grapevine::grpc_service {

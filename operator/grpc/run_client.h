@@ -4,8 +4,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "operator/api/machine.pb.h"
-#include "operator/base/clock.h"
+#include "api/machine.pb.h"
+#include "base/clock.h"
 
 namespace grapevine::grpc_service {
 

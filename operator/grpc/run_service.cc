@@ -4,9 +4,9 @@
 
 #include <utility>
 
-#include "operator/api/machine.grpc.pb.h"
-#include "operator/base/secret.h"
-#include "operator/base/tcp_address.h"
+#include "api/machine.grpc.pb.h"
+#include "base/secret.h"
+#include "base/tcp_address.h"
 
 namespace grapevine::grpc_service {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "operator/api/machine.pb.h"
+#include "api/machine.pb.h"
 
 namespace grpc {
 class Service;

@@ -9,12 +9,12 @@
 #include <map>
 #include <utility>
 
+#include "api/topology.grpc.pb.h"
+#include "base/deadlock_search.h"
+#include "base/grpc_listener.h"
+#include "base/log.h"
+#include "base/mutex.h"
 #include "fmt/format.h"
-#include "operator/api/topology.grpc.pb.h"
-#include "operator/base/deadlock_search.h"
-#include "operator/base/grpc_listener.h"
-#include "operator/base/log.h"
-#include "operator/base/mutex.h"
 
 namespace grapevine::grpc_service {
 namespace {

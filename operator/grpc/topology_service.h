@@ -5,9 +5,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/clock.h"
+#include "base/tls_link.h"
 #include "operator/authority/verdict.h"
-#include "operator/base/clock.h"
-#include "operator/base/tls_link.h"
 #include "operator/topology/hub.h"
 
 namespace grpc {

@@ -1,4 +1,4 @@
 grapevine_library(operator_health
   SOURCES health_server.cc
   DEPS absl::status absl::statusor
-  PRIVATE_DEPS operator_base fmt::fmt)
+  PRIVATE_DEPS base fmt::fmt)

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "base/http_server.h"
 #include "fmt/format.h"
-#include "operator/base/http_server.h"
 
 namespace grapevine::health {
 namespace {

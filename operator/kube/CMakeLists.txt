@@ -6,7 +6,7 @@ if(GRAPEVINE_SANITIZE MATCHES "undefined")
 endif()
 grapevine_library(operator_kube
   SOURCES credentials.cc http_api_client.cc https.cc json_text.cc kubeconfig.cc list_decoder.cc proxy.cc watch_decoder.cc
-  DEPS operator_api operator_base operator_controller absl::status absl::statusor nlohmann_json::nlohmann_json
+  DEPS api base operator_controller absl::status absl::statusor nlohmann_json::nlohmann_json
   PRIVATE_DEPS cpprestsdk::cpprest OpenSSL::SSL OpenSSL::Crypto Boost::system absl::strings fmt::fmt)
 # The library's macro U breaks headers of other libraries.
 target_compile_definitions(operator_kube PRIVATE _TURN_OFF_PLATFORM_STRING)

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "api/object_meta.h"
+#include "base/log.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/object_meta.h"
-#include "operator/base/log.h"
 #include "operator/kube/json_text.h"
 
 namespace grapevine::kube {

@@ -5,9 +5,9 @@
 #include <thread>
 #include <utility>
 
+#include "base/backoff.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/base/backoff.h"
-#include "operator/base/log.h"
 #include "operator/controller/object_store.h"
 #include "operator/kube/json_text.h"
 #include "operator/kube/list_decoder.h"

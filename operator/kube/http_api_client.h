@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/api_error.h"
 #include "operator/controller/probe.h"

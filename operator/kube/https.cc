@@ -12,9 +12,9 @@
 #include <optional>
 
 #include "absl/strings/ascii.h"
+#include "base/log.h"
 #include "cpprest/http_client.h"
 #include "fmt/format.h"
-#include "operator/base/log.h"
 #include "pplx/threadpool.h"
 
 namespace grapevine::kube {

@@ -10,7 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "operator/kube/credentials.h"
 #include "operator/kube/kubeconfig.h"
 

@@ -8,10 +8,10 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
+#include "api/field_reader.h"
+#include "api/yaml.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/api/field_reader.h"
-#include "operator/api/yaml.h"
-#include "operator/base/log.h"
 #include "operator/kube/https.h"
 #include "operator/kube/proxy.h"
 

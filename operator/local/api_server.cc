@@ -6,9 +6,9 @@
 #include <random>
 #include <system_error>
 
+#include "api/object_meta.h"
+#include "base/check.h"
 #include "fmt/format.h"
-#include "operator/api/object_meta.h"
-#include "operator/base/check.h"
 
 namespace grapevine::local {
 

@@ -4,9 +4,9 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "api/labels.h"
+#include "api/object_fields.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_fields.h"
 
 namespace grapevine::local {
 namespace {

@@ -3,9 +3,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "api/worker_group.h"
+#include "base/child_process.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/worker_group.h"
-#include "operator/local/child_process.h"
 #include "operator/local/visible_gpus.h"
 
 namespace grapevine::local {

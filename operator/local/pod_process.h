@@ -5,9 +5,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "api/object_meta.h"
+#include "base/child_process.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/object_meta.h"
-#include "operator/local/child_process.h"
 
 namespace grapevine::local {
 

@@ -15,9 +15,9 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/base/check.h"
-#include "operator/base/log.h"
 #include "operator/controller/object_store.h"
 #include "operator/local/pod_process.h"
 

@@ -13,13 +13,13 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
+#include "base/child_process.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/informer.h"
 #include "operator/controller/reconciler.h"
-#include "operator/local/child_process.h"
 #include "operator/local/output_lines.h"
 
 namespace grapevine::local {

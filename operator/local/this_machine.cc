@@ -15,9 +15,9 @@
 #include <sstream>
 #include <thread>
 
+#include "base/check.h"
+#include "base/tcp_address.h"
 #include "fmt/format.h"
-#include "operator/base/check.h"
-#include "operator/base/tcp_address.h"
 
 namespace grapevine::local {
 namespace {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <system_error>
 
-#include "operator/local/run_to_end.h"
+#include "base/run_to_end.h"
 
 namespace grapevine::local {
 namespace {

@@ -5,9 +5,9 @@
 #include <fstream>
 #include <sstream>
 
+#include "api/object_fields.h"
+#include "base/secret.h"
 #include "fmt/format.h"
-#include "operator/api/object_fields.h"
-#include "operator/base/secret.h"
 
 namespace grapevine::machines {
 namespace {

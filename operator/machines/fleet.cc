@@ -5,12 +5,12 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "api/labels.h"
+#include "api/object_fields.h"
+#include "base/secret.h"
+#include "base/tcp_address.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_fields.h"
-#include "operator/base/secret.h"
-#include "operator/base/tcp_address.h"
-#include "operator/base/text.h"
 #include "operator/controller/object_store.h"
 
 namespace grapevine::machines {

@@ -9,11 +9,11 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/statusor.h"
+#include "api/machine.pb.h"
+#include "api/training_job.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/machine.pb.h"
-#include "operator/api/training_job.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
 #include "operator/controller/api_client.h"
 
 namespace grapevine::machines {

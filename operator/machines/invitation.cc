@@ -9,9 +9,9 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/secret.h"
+#include "base/tcp_address.h"
 #include "fmt/format.h"
-#include "operator/base/secret.h"
-#include "operator/base/tcp_address.h"
 
 namespace grapevine::machines {
 namespace {

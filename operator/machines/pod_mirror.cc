@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/object_fields.h"
 #include "fmt/format.h"
-#include "operator/api/object_fields.h"
 #include "operator/controller/object_store.h"
 
 namespace grapevine::machines {

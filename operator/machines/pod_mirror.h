@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/api/machine.pb.h"
+#include "api/machine.pb.h"
 #include "operator/controller/api_client.h"
 
 namespace grapevine::machines {

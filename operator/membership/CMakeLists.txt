@@ -1,2 +1,2 @@
 grapevine_library(
-    operator_membership SOURCES roster.cc DEPS operator_base operator_api PRIVATE_DEPS fmt::fmt)
+    operator_membership SOURCES roster.cc DEPS base api PRIVATE_DEPS fmt::fmt)

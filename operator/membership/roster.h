@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "operator/api/member.h"
-#include "operator/base/clock.h"
+#include "api/member.h"
+#include "base/clock.h"
 
 namespace grapevine::membership {
 

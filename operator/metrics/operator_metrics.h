@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/api/training_job.h"
-#include "operator/base/metrics_exposer.h"
+#include "api/training_job.h"
+#include "base/metrics_exposer.h"
 #include "operator/controller/probe.h"
 #include "operator/topology/job_stats.h"
 

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "operator/controller/reconciler.h"
 #include "prometheus/collectable.h"
 #include "prometheus/labels.h"

@@ -12,5 +12,5 @@ set_source_files_properties(static_files.cc PROPERTIES
 
 grapevine_library(operator_page
   SOURCES chronicle.cc feed.cc figures.cc history.cc job_json.cc merge_patch.cc page.cc static_files.cc
-  DEPS operator_api operator_base operator_topology nlohmann_json::nlohmann_json
+  DEPS api base operator_topology nlohmann_json::nlohmann_json
   PRIVATE_DEPS fmt::fmt)

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <cmath>
 
-#include "operator/base/text.h"
+#include "base/text.h"
 
 namespace grapevine::page {
 namespace {

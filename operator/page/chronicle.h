@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "api/object_meta.h"
+#include "base/mutex.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/object_meta.h"
-#include "operator/base/mutex.h"
 #include "operator/page/history.h"
 #include "operator/topology/job_config.h"
 

@@ -4,8 +4,8 @@
 #include <functional>
 #include <string>
 
+#include "base/clock.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
 
 namespace grapevine::page {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/api/meeting.h"
+#include "api/meeting.h"
 #include "operator/page/figures.h"
 
 namespace grapevine::page {

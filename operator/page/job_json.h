@@ -4,9 +4,9 @@
 #include <set>
 #include <string>
 
+#include "api/training_job.h"
+#include "base/clock.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/training_job.h"
-#include "operator/base/clock.h"
 #include "operator/topology/job_stats.h"
 #include "operator/topology/snapshot.h"
 

@@ -9,8 +9,8 @@
 #include <thread>
 #include <vector>
 
-#include "operator/base/http_server.h"
-#include "operator/base/mutex.h"
+#include "base/http_server.h"
+#include "base/mutex.h"
 #include "operator/page/chronicle.h"
 #include "operator/page/feed.h"
 #include "operator/page/job_json.h"

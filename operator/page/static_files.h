@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "operator/base/http_server.h"
+#include "base/http_server.h"
 
 namespace grapevine::page {
 

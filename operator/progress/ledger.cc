@@ -5,9 +5,9 @@
 #include <limits>
 #include <utility>
 
+#include "base/check.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "operator/base/check.h"
 
 namespace grapevine::progress {
 namespace {

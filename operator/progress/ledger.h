@@ -10,9 +10,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/api/batch_range.h"
-#include "operator/api/member.h"
-#include "operator/base/clock.h"
+#include "api/batch_range.h"
+#include "api/member.h"
+#include "base/clock.h"
 #include "operator/progress/intervals.h"
 
 namespace grapevine::progress {

@@ -4,8 +4,8 @@
 #include <cmath>
 #include <limits>
 
-#include "operator/api/training_job.h"
-#include "operator/base/text.h"
+#include "api/training_job.h"
+#include "base/text.h"
 
 namespace grapevine::topology {
 namespace {

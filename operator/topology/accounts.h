@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "operator/api/topology.pb.h"
+#include "api/topology.pb.h"
 #include "operator/topology/job_stats.h"
 
 namespace grapevine::topology {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <set>
 
-#include "operator/api/member.h"
+#include "api/member.h"
 
 namespace grapevine::topology {
 

@@ -3,7 +3,7 @@
 #include <random>
 #include <utility>
 
-#include "operator/base/log.h"
+#include "base/log.h"
 #include "operator/topology/job.h"
 
 namespace grapevine::topology {

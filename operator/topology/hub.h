@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "operator/topology/directives.h"
 #include "operator/topology/job_config.h"
 #include "operator/topology/job_record.h"

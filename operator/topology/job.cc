@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "api/versions.h"
+#include "base/log.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/versions.h"
-#include "operator/base/log.h"
-#include "operator/base/text.h"
 #include "operator/graph/star.h"
 #include "operator/topology/plan.h"
 

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "operator/api/topology.pb.h"
-#include "operator/base/clock.h"
+#include "api/topology.pb.h"
+#include "base/clock.h"
 #include "operator/topology/accounts.h"
 #include "operator/topology/directives.h"
 #include "operator/topology/job_config.h"

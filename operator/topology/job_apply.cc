@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/log.h"
+#include "base/log.h"
 #include "operator/graph/star.h"
 #include "operator/topology/job.h"
 #include "operator/topology/plan.h"

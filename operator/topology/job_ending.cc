@@ -4,8 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/base/log.h"
 
 namespace grapevine::topology {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/api/member.h"
+#include "api/member.h"
 #include "operator/graph/graph.h"
 #include "operator/progress/ledger.h"
 

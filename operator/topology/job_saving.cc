@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/base/log.h"
 
 namespace grapevine::topology {
 namespace {

@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
-#include "operator/api/exchange_histogram.h"
-#include "operator/api/exchange_spec.h"
-#include "operator/api/meeting.h"
-#include "operator/api/member.h"
-#include "operator/base/clock.h"
+#include "api/exchange_histogram.h"
+#include "api/exchange_spec.h"
+#include "api/meeting.h"
+#include "api/member.h"
+#include "base/clock.h"
 #include "operator/graph/graph.h"
 #include "operator/topology/histogram.h"
 

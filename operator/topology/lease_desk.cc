@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/log.h"
+#include "base/log.h"
 #include "operator/topology/plan.h"
 
 namespace grapevine::topology {

@@ -8,8 +8,8 @@
 #include <set>
 #include <vector>
 
-#include "operator/api/topology.pb.h"
-#include "operator/base/clock.h"
+#include "api/topology.pb.h"
+#include "base/clock.h"
 #include "operator/progress/ledger.h"
 #include "operator/topology/sink.h"
 

@@ -3,7 +3,7 @@
 #include <map>
 #include <set>
 
-#include "operator/api/topology.pb.h"
+#include "api/topology.pb.h"
 #include "operator/graph/graph.h"
 #include "operator/graph/spanning_tree.h"
 #include "operator/topology/sink.h"

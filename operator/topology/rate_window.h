@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 
 namespace grapevine::topology {
 

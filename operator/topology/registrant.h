@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
-#include "operator/base/clock.h"
-#include "operator/base/log.h"
+#include "base/clock.h"
+#include "base/log.h"
 #include "operator/membership/roster.h"
 #include "operator/topology/sink.h"
 

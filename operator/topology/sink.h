@@ -1,6 +1,6 @@
 #pragma once
 
-#include "operator/api/topology.pb.h"
+#include "api/topology.pb.h"
 
 namespace grapevine::topology {
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/api/exchange_spec.h"
-#include "operator/api/meeting.h"
+#include "api/exchange_spec.h"
+#include "api/meeting.h"
 #include "operator/graph/graph.h"
 #include "operator/membership/roster.h"
 

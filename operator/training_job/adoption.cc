@@ -1,9 +1,9 @@
 #include "operator/training_job/adoption.h"
 
+#include "api/labels.h"
+#include "api/object_fields.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_fields.h"
-#include "operator/base/log.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/make_pod.h"
 #include "operator/training_job/pod_reader.h"

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "operator/api/training_job.h"
+#include "api/training_job.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/observed.h"

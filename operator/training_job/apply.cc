@@ -7,9 +7,9 @@
 #include <thread>
 
 #include "absl/base/thread_annotations.h"
+#include "api/labels.h"
+#include "base/mutex.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/base/mutex.h"
 #include "operator/training_job/make_pod.h"
 #include "operator/training_job/pod_reader.h"
 

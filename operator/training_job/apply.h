@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/api/communication_graph.h"
+#include "api/communication_graph.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/decide.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "operator/api/object_fields.h"
+#include "api/object_fields.h"
 
 namespace grapevine::training_job {
 namespace {

@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "api/training_job.h"
+#include "base/clock.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/training_job.h"
-#include "operator/base/clock.h"
 #include "operator/controller/api_client.h"
 
 namespace grapevine::training_job {

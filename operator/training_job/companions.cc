@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "api/labels.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/make_pod.h"
 

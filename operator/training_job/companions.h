@@ -3,8 +3,8 @@
 #include <optional>
 
 #include "absl/status/status.h"
+#include "api/training_job.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/training_job.h"
 #include "operator/controller/api_client.h"
 
 namespace grapevine::training_job {

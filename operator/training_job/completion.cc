@@ -4,9 +4,9 @@
 #include <chrono>
 #include <vector>
 
+#include "api/labels.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/base/text.h"
 #include "operator/training_job/saving.h"
 
 namespace grapevine::training_job {

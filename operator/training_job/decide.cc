@@ -7,8 +7,8 @@
 #include <set>
 #include <string_view>
 
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/base/text.h"
 #include "operator/graph/planner.h"
 #include "operator/membership/roster.h"
 #include "operator/training_job/completion.h"

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "operator/api/communication_graph.h"
-#include "operator/api/training_job.h"
+#include "api/communication_graph.h"
+#include "api/training_job.h"
 #include "operator/topology/directives.h"
 #include "operator/training_job/observed.h"
 

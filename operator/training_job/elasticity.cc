@@ -5,8 +5,8 @@
 #include <optional>
 #include <tuple>
 
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/base/text.h"
 #include "operator/training_job/hindrances.h"
 
 namespace grapevine::training_job {

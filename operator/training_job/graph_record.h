@@ -1,7 +1,7 @@
 #pragma once
 
 #include "absl/status/statusor.h"
-#include "operator/api/communication_graph.h"
+#include "api/communication_graph.h"
 #include "operator/topology/job_record.h"
 
 namespace grapevine::training_job {

@@ -3,9 +3,9 @@
 #include <map>
 #include <string_view>
 
+#include "api/object_fields.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/object_fields.h"
-#include "operator/base/text.h"
 
 namespace grapevine::training_job {
 namespace {

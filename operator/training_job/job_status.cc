@@ -5,11 +5,11 @@
 #include <map>
 #include <string_view>
 
+#include "api/labels.h"
+#include "api/meeting.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "operator/api/labels.h"
-#include "operator/api/meeting.h"
-#include "operator/base/text.h"
 #include "operator/training_job/giving_way.h"
 #include "operator/training_job/hindrances.h"
 #include "operator/training_job/learning.h"

@@ -5,7 +5,7 @@
 #include <map>
 #include <optional>
 
-#include "operator/api/object_fields.h"
+#include "api/object_fields.h"
 
 namespace grapevine::training_job {
 namespace {

@@ -4,12 +4,12 @@
 #include <cmath>
 #include <optional>
 
+#include "api/decimal.h"
+#include "api/identity.h"
+#include "api/labels.h"
+#include "api/object_fields.h"
+#include "base/check.h"
 #include "fmt/format.h"
-#include "operator/api/decimal.h"
-#include "operator/api/identity.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_fields.h"
-#include "operator/base/check.h"
 #include "operator/training_job/claims.h"
 #include "operator/training_job/elasticity.h"
 #include "operator/training_job/node_patience.h"

@@ -3,8 +3,8 @@
 #include <functional>
 #include <string>
 
+#include "api/training_job.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/training_job.h"
 #include "operator/training_job/decide.h"
 
 namespace grapevine::training_job {

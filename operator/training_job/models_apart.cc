@@ -1,7 +1,7 @@
 #include "operator/training_job/models_apart.h"
 
+#include "api/meeting.h"
 #include "fmt/format.h"
-#include "operator/api/meeting.h"
 #include "operator/training_job/news.h"
 
 namespace grapevine::training_job {

@@ -5,10 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "api/object_fields.h"
+#include "api/pod_template.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "operator/api/object_fields.h"
-#include "operator/api/pod_template.h"
 
 namespace grapevine::training_job {
 namespace {

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
-#include "operator/api/training_job.h"
-#include "operator/base/clock.h"
+#include "api/training_job.h"
+#include "base/clock.h"
 #include "operator/controller/api_client.h"
 
 namespace grapevine::training_job {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "operator/api/object_fields.h"
+#include "api/object_fields.h"
 
 namespace grapevine::training_job {
 namespace {

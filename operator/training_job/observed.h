@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "operator/api/member.h"
-#include "operator/api/training_job.h"
-#include "operator/base/clock.h"
+#include "api/member.h"
+#include "api/training_job.h"
+#include "base/clock.h"
 #include "operator/controller/reconciler.h"
 #include "operator/topology/snapshot.h"
 #include "operator/training_job/claims.h"

@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <set>
 
+#include "api/labels.h"
+#include "api/object_fields.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_fields.h"
-#include "operator/base/text.h"
 #include "operator/training_job/make_pod.h"
 
 namespace grapevine::training_job {

@@ -4,11 +4,11 @@
 #include <charconv>
 #include <string_view>
 
+#include "api/labels.h"
+#include "api/object_fields.h"
+#include "api/object_meta.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_fields.h"
-#include "operator/api/object_meta.h"
-#include "operator/base/text.h"
 #include "operator/training_job/hindrances.h"
 
 namespace grapevine::training_job {

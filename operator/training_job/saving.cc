@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "api/checkpoint_file.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/api/checkpoint_file.h"
-#include "operator/base/text.h"
 #include "operator/training_job/completion.h"
 
 namespace grapevine::training_job {

@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "api/validation.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/api/validation.h"
-#include "operator/base/log.h"
 #include "operator/training_job/adoption.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/graph_record.h"

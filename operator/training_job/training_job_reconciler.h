@@ -3,7 +3,7 @@
 #include <functional>
 #include <string>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
 #include "operator/controller/reconciler.h"

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "operator/controller/reconciler.h"
 
 namespace grapevine::training_job {

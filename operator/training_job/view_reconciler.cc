@@ -5,9 +5,9 @@
 #include <tuple>
 #include <utility>
 
-#include "operator/api/validation.h"
-#include "operator/base/check.h"
-#include "operator/base/log.h"
+#include "api/validation.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "operator/graph/invariants.h"
 #include "operator/graph/mixing.h"
 #include "operator/graph/planner.h"

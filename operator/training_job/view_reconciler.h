@@ -12,9 +12,9 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/statusor.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
 #include "operator/controller/object_store.h"
 #include "operator/controller/reconciler.h"
 #include "operator/topology/hub.h"

@@ -16,7 +16,7 @@ target_link_libraries(hub_bench PRIVATE operator_training_job grapevine_flags)
 if(GRAPEVINE_GRPC)
   add_executable(exchange_bench exchange_bench.cc raw_duplex.cc watched_transport.cc)
   target_link_libraries(exchange_bench PRIVATE
-    grapevine_flags operator_api operator_base_tls operator_base_tls_link worker_train_cuda_card worker_driver
+    grapevine_flags api base_tls base_tls_link worker_train_cuda_card worker_driver
     worker_links worker_store worker_train worker_transport_grpc CLI11::CLI11 fmt::fmt)
 
   add_executable(many_bench many_bench.cc)
@@ -31,7 +31,7 @@ if(GRAPEVINE_GRPC)
 
   add_executable(members_bench members_bench.cc bench_plane.cc ../e2e/operator_process.cc)
   target_link_libraries(members_bench PRIVATE
-    grapevine_flags tests_cluster simulation_imitated_worker operator_api_grpc operator_base_tls_link operator_kube operator_training_job
+    grapevine_flags tests_cluster simulation_imitated_worker api_grpc base_tls_link operator_kube operator_training_job
     absl::strings CLI11::CLI11 fmt::fmt GTest::gtest gRPC::grpc++)
   target_compile_definitions(members_bench PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>")
   add_dependencies(members_bench grapevine)

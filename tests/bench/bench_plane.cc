@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine {
 

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "CLI/CLI.hpp"
+#include "api/training_job.h"
+#include "base/check.h"
 #include "fmt/format.h"
-#include "operator/api/training_job.h"
-#include "operator/base/check.h"
 #include "operator/kube/http_api_client.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/make_pod.h"

@@ -26,7 +26,7 @@
 #include <type_traits>
 #include <vector>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "tests/bench/raw_duplex.h"
 #include "tests/bench/watched_transport.h"
 #include "tests/worker/transport/apart_transport.h"

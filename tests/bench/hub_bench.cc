@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "operator/base/check.h"
-#include "operator/base/log.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "operator/topology/hub.h"
 #include "operator/training_job/decide.h"
 

@@ -23,7 +23,7 @@
 #include <thread>
 #include <vector>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/driver/driver.h"
 #include "worker/links/host_link.h"
 #include "worker/store/host_store.h"

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/onednn/onednn_backend.h"
 #include "worker/nn/model.h"
 #include "worker/optimizer/sgd.h"

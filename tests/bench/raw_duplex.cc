@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "tests/loopback.h"
 
 namespace grapevine::bench {

@@ -3,8 +3,8 @@
 #include <atomic>
 #include <vector>
 
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "tests/worker/transport/forwarding_transport.h"
 
 namespace grapevine::bench {

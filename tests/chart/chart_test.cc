@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "api/yaml.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/yaml.h"
 #include "tests/chart/helm.h"
 #include "tests/cluster/places.h"
 #include "tests/cluster/program.h"

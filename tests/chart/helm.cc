@@ -3,7 +3,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "operator/api/yaml.h"
+#include "api/yaml.h"
 #include "tests/cluster/places.h"
 #include "tests/cluster/program.h"
 

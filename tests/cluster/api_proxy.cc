@@ -10,9 +10,9 @@
 #include <cctype>
 #include <utility>
 
+#include "base/check.h"
+#include "base/clock.h"
 #include "fmt/format.h"
-#include "operator/base/check.h"
-#include "operator/base/clock.h"
 #include "operator/kube/credentials.h"
 #include "tests/loopback.h"
 

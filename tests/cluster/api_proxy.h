@@ -11,7 +11,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/statusor.h"
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 #include "operator/kube/https.h"
 #include "operator/kube/kubeconfig.h"
 

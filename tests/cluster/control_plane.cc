@@ -16,9 +16,9 @@
 #include <optional>
 #include <utility>
 
+#include "api/labels.h"
+#include "base/clock.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/base/clock.h"
 #include "tests/cluster/places.h"
 #include "tests/cluster/program.h"
 #include "tests/loopback.h"
@@ -75,7 +75,7 @@ absl::Status MakeCertificate(const std::string& folder, const std::string& name,
   return RunProgram(command).status();
 }
 
-absl::Status WaitUntil(const std::function<bool()>& done, local::ChildProcess& child) {
+absl::Status WaitUntil(const std::function<bool()>& done, ChildProcess& child) {
   const RealClock clock;
   const Time deadline = clock.Now() + kStartLimit;
   while (!done()) {
@@ -199,13 +199,13 @@ absl::Status ControlPlane::StartProcess(const std::string& name,
   if (std::any_of(processes_.begin(), processes_.end(), runs)) return absl::OkStatus();
   const std::string program = programs_ + "/" + name;
   if (access(program.c_str(), X_OK) != 0) return absl::NotFoundError(kMissing);
-  local::Command command{
+  Command command{
       .arguments = {program}, .environment = EnvironmentWith({}), .working_directory = folder_};
   command.arguments.insert(command.arguments.end(), options.begin(), options.end());
   const std::string log = fmt::format("{}/{}.log", folder_, name);
   const int output = open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (output < 0) return absl::InternalError(fmt::format("cannot write {}", log));
-  absl::StatusOr<local::ChildProcess> child = local::ChildProcess::Start(command, output);
+  absl::StatusOr<ChildProcess> child = ChildProcess::Start(command, output);
   close(output);
   if (!child.ok()) return child.status();
   processes_.push_back({name, *std::move(child)});

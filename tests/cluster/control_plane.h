@@ -6,8 +6,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/child_process.h"
 #include "nlohmann/json.hpp"
-#include "operator/local/child_process.h"
 #include "tests/cluster/scratch_folder.h"
 
 namespace grapevine::cluster {
@@ -80,7 +80,7 @@ class ControlPlane {
 
   struct Process {
     std::string name;
-    local::ChildProcess child;
+    ChildProcess child;
   };
   std::vector<Process> processes_;  // in the order of their start
 };

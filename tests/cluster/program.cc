@@ -8,9 +8,9 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "base/child_process.h"
+#include "base/clock.h"
 #include "fmt/format.h"
-#include "operator/base/clock.h"
-#include "operator/local/child_process.h"
 
 namespace grapevine::cluster {
 namespace {
@@ -33,12 +33,12 @@ std::string_view NameOf(std::string_view variable) {
   return variable.substr(0, variable.find('='));
 }
 
-absl::StatusOr<std::string> RunInto(int output, const local::Command& command) {
-  absl::StatusOr<local::ChildProcess> child = local::ChildProcess::Start(command, output);
+absl::StatusOr<std::string> RunInto(int output, const Command& command) {
+  absl::StatusOr<ChildProcess> child = ChildProcess::Start(command, output);
   if (!child.ok()) return child.status();
   const RealClock clock;
   const Time deadline = clock.Now() + kLimit;
-  std::optional<local::ExitStatus> exit;
+  std::optional<ExitStatus> exit;
   while (!(exit = child->TryWait())) {
     if (clock.Now() > deadline) {
       return absl::DeadlineExceededError(

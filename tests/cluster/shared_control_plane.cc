@@ -2,8 +2,8 @@
 
 #include <memory>
 
+#include "base/check.h"
 #include "gtest/gtest.h"
-#include "operator/base/check.h"
 #include "tests/cluster/places.h"
 
 namespace grapevine::cluster {

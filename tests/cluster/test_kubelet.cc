@@ -4,11 +4,11 @@
 #include <chrono>
 #include <utility>
 
+#include "api/labels.h"
+#include "api/object_meta.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
-#include "operator/api/object_meta.h"
-#include "operator/base/check.h"
-#include "operator/base/log.h"
 #include "operator/controller/object_store.h"
 #include "operator/local/pod_process.h"
 

@@ -1,7 +1,7 @@
 grapevine_test(conformance_api_client_local_test
-  SOURCES api_client_suite.cc api_client_local_test.cc DEPS operator_api operator_local)
+  SOURCES api_client_suite.cc api_client_local_test.cc DEPS api operator_local)
 grapevine_cluster_test(conformance_api_client_kube_test
-  SOURCES api_client_suite.cc api_client_kube_test.cc DEPS operator_api operator_kube)
+  SOURCES api_client_suite.cc api_client_kube_test.cc DEPS api operator_kube)
 add_library(tests_link_conformance STATIC link_conformance.cc)
 target_link_libraries(tests_link_conformance PUBLIC grapevine_flags worker_links worker_store GTest::gtest)
 # The kernels for the CPU, where an imitated card runs them.
@@ -27,5 +27,5 @@ grapevine_test(conformance_transport_in_process_test
 if(GRAPEVINE_GRPC)
   grapevine_test(conformance_transport_grpc_test
     SOURCES transport_conformance.cc transport_grpc_test.cc
-    DEPS worker_transport_grpc operator_api operator_base_tls operator_base_tls_link)
+    DEPS worker_transport_grpc api base_tls base_tls_link)
 endif()

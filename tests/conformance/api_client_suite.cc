@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "api/labels.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
 #include "operator/controller/api_client.h"
 
 namespace grapevine::conformance {

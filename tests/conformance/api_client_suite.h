@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "api/labels.h"
+#include "base/mutex.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
-#include "operator/base/mutex.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
 

@@ -2,7 +2,7 @@
 #include <span>
 #include <vector>
 
-#include "operator/base/cpu.h"
+#include "base/cpu.h"
 #include "tests/conformance/backend_conformance.h"
 #include "tests/conformance/imitated_card.h"
 #include "worker/backend/cuda/cuda_backend.h"

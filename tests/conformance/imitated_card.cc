@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/check.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "worker/backend/element.h"
 
 namespace grapevine::backend::cuda {

@@ -5,7 +5,7 @@
 #include <map>
 #include <memory>
 
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 #include "worker/backend/cuda/device.h"
 #include "worker/backend/cuda/host_stream.h"
 

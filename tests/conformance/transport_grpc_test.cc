@@ -1,5 +1,5 @@
-#include "operator/base/check.h"
-#include "operator/base/mutex.h"
+#include "base/check.h"
+#include "base/mutex.h"
 #include "tests/conformance/transport_conformance.h"
 #include "tests/worker/transport/test_authority.h"
 #include "worker/transport/grpc/grpc_transport.h"

@@ -1,8 +1,8 @@
 #include <string>
 
+#include "api/communication_graph.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/communication_graph.h"
 #include "tests/cluster/shared_control_plane.h"
 
 namespace grapevine {

@@ -2,12 +2,12 @@
 #include <string>
 #include <vector>
 
+#include "api/labels.h"
+#include "api/yaml.h"
 #include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/labels.h"
-#include "operator/api/yaml.h"
 #include "tests/read_file.h"
 
 // What the texts in crds/ must be, whether or not a server is there to take them.

@@ -2,11 +2,11 @@
 #include <string>
 #include <vector>
 
+#include "api/pod_template.h"
+#include "api/training_job.h"
+#include "api/validation.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/pod_template.h"
-#include "operator/api/training_job.h"
-#include "operator/api/validation.h"
 #include "tests/cluster/places.h"
 #include "tests/cluster/shared_control_plane.h"
 

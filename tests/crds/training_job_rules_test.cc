@@ -1,12 +1,12 @@
 #include <string>
 #include <vector>
 
+#include "api/validation.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/validation.h"
 #include "tests/cluster/shared_control_plane.h"
 
-// The schema of crds/ and operator/api/validation are two texts of the same rules. Each job of one
+// The schema of crds/ and api/validation are two texts of the same rules. Each job of one
 // table goes through both.
 namespace grapevine {
 namespace {

@@ -11,7 +11,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 
 # Who names reasons of conditions and events. Those left out name only what is Kubernetes' own.
-SPEAKERS = ["operator/api/meeting.h", "operator/assembly/job_engine.cc", "operator/topology/*.cc",
+SPEAKERS = ["api/meeting.h", "operator/assembly/job_engine.cc", "operator/topology/*.cc",
             "operator/training_job/*.cc", "operator/training_job/giving_way.h", "worker/assembly/*.cc"]
 OTHERS = {"claims.cc", "companions.cc", "hindrances.cc", "lost_nodes.cc", "make_pod.cc", "node_patience.cc",
           "pod_group.cc", "pod_reader.cc"}
@@ -20,7 +20,7 @@ OTHERS = {"claims.cc", "companions.cc", "hindrances.cc", "lost_nodes.cc", "make_
 def reasons_in_sources():
     files = [file for pattern in SPEAKERS for file in ROOT.glob(pattern) if file.name not in OTHERS]
     named = {word for file in files for word in re.findall(r'"((?:[A-Z][a-z]+)+)"', file.read_text())}
-    types = re.findall(r'constexpr char k\w+\[\] = "(\w+)"', (ROOT / "operator/api/training_job.h").read_text())
+    types = re.findall(r'constexpr char k\w+\[\] = "(\w+)"', (ROOT / "api/training_job.h").read_text())
     return named.union(types) - {"True", "False"}
 
 

@@ -1,7 +1,7 @@
 grapevine_compile_quickly()
 
 add_executable(imitated-script imitated_script.cc streamed_worker.cc)
-target_link_libraries(imitated-script PRIVATE simulation_imitated_worker operator_api_grpc operator_base gRPC::grpc++)
+target_link_libraries(imitated-script PRIVATE simulation_imitated_worker api_grpc base gRPC::grpc++)
 
 grapevine_test(e2e_run_test SOURCES run_process.cc run_test.cc
   DEPS fmt::fmt nlohmann_json::nlohmann_json PNG::PNG
@@ -20,7 +20,7 @@ add_dependencies(e2e_worker_test grapevine-worker)
 if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take longer than one waits for them
   grapevine_cluster_test(e2e_cluster_test SOURCES cluster_fixture.cc cluster_life_test.cc cluster_test.cc operator_process.cc
       pod_token.cc records.cc takeover_test.cc
-    DEPS operator_api operator_kube operator_local operator_training_job fmt::fmt)
+    DEPS api operator_kube operator_local operator_training_job fmt::fmt)
   target_compile_definitions(e2e_cluster_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
   add_dependencies(e2e_cluster_test grapevine grapevine-worker)
@@ -32,7 +32,7 @@ if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take lo
   add_dependencies(e2e_chart_test grapevine grapevine-worker)
 
   grapevine_cluster_test(e2e_security_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc security_test.cc
-    DEPS operator_api operator_api_grpc operator_base_tls operator_base_tls_link operator_kube operator_local
+    DEPS api api_grpc base_tls base_tls_link operator_kube operator_local
       worker_transport_grpc absl::strings fmt::fmt gRPC::grpc++)
   target_compile_definitions(e2e_security_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
@@ -40,26 +40,26 @@ if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take lo
 
   # Alone: a scheduler would give nodes to the pods of others too.
   grapevine_cluster_test(e2e_mnist_test SOURCES cluster_fixture.cc mnist_cluster_test.cc operator_process.cc pod_token.cc
-    DEPS operator_api operator_kube operator_local operator_training_job fmt::fmt)
+    DEPS api operator_kube operator_local operator_training_job fmt::fmt)
   set_property(TEST e2e_mnist_test APPEND PROPERTY SKIP_REGULAR_EXPRESSION "no MNIST: ")
   target_compile_definitions(e2e_mnist_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
   add_dependencies(e2e_mnist_test grapevine grapevine-worker)
 
   grapevine_cluster_test(e2e_room_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc room_test.cc
-    DEPS operator_api operator_kube operator_local fmt::fmt)
+    DEPS api operator_kube operator_local fmt::fmt)
   target_compile_definitions(e2e_room_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
   add_dependencies(e2e_room_test grapevine grapevine-worker)
 
   grapevine_cluster_test(e2e_monitoring_test SOURCES cluster_fixture.cc monitoring_cluster_test.cc operator_process.cc
       pod_token.cc
-    DEPS operator_api operator_kube operator_local operator_training_job fmt::fmt)
+    DEPS api operator_kube operator_local operator_training_job fmt::fmt)
   set_property(TEST e2e_monitoring_test APPEND PROPERTY SKIP_REGULAR_EXPRESSION "no Prometheus: ")
   target_compile_definitions(e2e_monitoring_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>" GRAPEVINE_PROMETHEUS="${GRAPEVINE_PROMETHEUS}")
   add_dependencies(e2e_monitoring_test grapevine grapevine-worker)
 
   grapevine_cluster_test(e2e_api_faults_test SOURCES api_faults_test.cc job_life.cc records.cc streamed_worker.cc
-    DEPS tests_api_proxy simulation_imitated_worker operator_assembly operator_api_grpc operator_kube fmt::fmt gRPC::grpc++)
+    DEPS tests_api_proxy simulation_imitated_worker operator_assembly api_grpc operator_kube fmt::fmt gRPC::grpc++)
 endif()

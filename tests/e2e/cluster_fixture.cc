@@ -4,8 +4,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "api/yaml.h"
 #include "fmt/format.h"
-#include "operator/api/yaml.h"
 #include "operator/kube/kubeconfig.h"
 #include "tests/cluster/places.h"
 #include "tests/e2e/pod_token.h"

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "gtest/gtest.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
 #include "operator/kube/http_api_client.h"
 #include "operator/local/process_kubelet.h"
 #include "tests/cluster/shared_control_plane.h"

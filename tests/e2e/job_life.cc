@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/labels.h"
 #include "fmt/format.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/apply.h"
 

@@ -8,10 +8,10 @@
 #include <string>
 #include <thread>
 
+#include "api/training_job.h"
 #include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/training_job.h"
 #include "operator/training_job/apply.h"
 #include "tests/e2e/cluster_fixture.h"
 #include "tests/read_file.h"

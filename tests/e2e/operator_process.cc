@@ -6,8 +6,8 @@
 
 #include <csignal>
 
+#include "base/clock.h"
 #include "gtest/gtest.h"
-#include "operator/base/clock.h"
 #include "tests/cluster/program.h"
 #include "tests/read_file.h"
 
@@ -23,12 +23,12 @@ OperatorProcess::OperatorProcess(const std::string& kubeconfig, const std::strin
                                  const std::string& name, const std::vector<std::string>& options,
                                  const std::vector<std::string>& environment)
     : log_(folder + "/" + name + ".log") {
-  local::Command command{.arguments = {GRAPEVINE_BINARY, "operator", "--kubeconfig", kubeconfig,
-                                       "--metrics", "127.0.0.1:0", "--health", "127.0.0.1:0"},
-                         .environment = cluster::EnvironmentWith(environment)};
+  Command command{.arguments = {GRAPEVINE_BINARY, "operator", "--kubeconfig", kubeconfig,
+                                "--metrics", "127.0.0.1:0", "--health", "127.0.0.1:0"},
+                  .environment = cluster::EnvironmentWith(environment)};
   command.arguments.insert(command.arguments.end(), options.begin(), options.end());
   const int log = open(log_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-  auto child = local::ChildProcess::Start(command, log);
+  auto child = ChildProcess::Start(command, log);
   close(log);
   EXPECT_TRUE(child.ok()) << child.status();
   if (child.ok()) child_.emplace(*std::move(child));
@@ -59,7 +59,7 @@ int OperatorProcess::MetricsPort() const {
   return at == std::string::npos ? 0 : std::stoi(log.substr(at + before.size()));
 }
 
-local::ExitStatus OperatorProcess::Wait() {
+ExitStatus OperatorProcess::Wait() {
   while (!exit_) {
     exit_ = child_->TryWait();
     if (exit_) break;

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/local/child_process.h"
+#include "base/child_process.h"
 
 namespace grapevine::e2e {
 
@@ -27,12 +27,12 @@ class OperatorProcess {
   int pid() const { return child_->pid(); }
   void Signal(int signal) { child_->Signal(signal); }
   // Waits for its end.
-  local::ExitStatus Wait();
+  ExitStatus Wait();
 
  private:
   const std::string log_;
-  std::optional<local::ChildProcess> child_;
-  std::optional<local::ExitStatus> exit_;
+  std::optional<ChildProcess> child_;
+  std::optional<ExitStatus> exit_;
 };
 
 }  // namespace grapevine::e2e

@@ -30,9 +30,9 @@ absl::StatusOr<std::string> PodToken(controller::ApiClient& client, const json& 
   return made->at("status").at("token").get<std::string>();
 }
 
-std::function<absl::Status(const json&, local::Command&)> TokenMount(controller::ApiClient& client,
-                                                                     std::string folder) {
-  return [&client, folder = std::move(folder)](const json& pod, local::Command& command) {
+std::function<absl::Status(const json&, Command&)> TokenMount(controller::ApiClient& client,
+                                                              std::string folder) {
+  return [&client, folder = std::move(folder)](const json& pod, Command& command) {
     for (const json& volume : pod.at("spec").value("volumes", json::array())) {
       const json source =
           volume.value("/projected/sources/0/serviceAccountToken"_json_pointer, json());

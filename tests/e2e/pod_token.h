@@ -5,9 +5,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/child_process.h"
 #include "nlohmann/json.hpp"
 #include "operator/controller/api_client.h"
-#include "operator/local/child_process.h"
 
 namespace grapevine::e2e {
 
@@ -17,7 +17,7 @@ absl::StatusOr<std::string> PodToken(controller::ApiClient& client, const nlohma
 
 // For ProcessKubeletOptions::mount: a pod's process finds its token in a file in `folder`, instead
 // of in a volume. `client` must outlive it.
-std::function<absl::Status(const nlohmann::json&, local::Command&)> TokenMount(
+std::function<absl::Status(const nlohmann::json&, Command&)> TokenMount(
     controller::ApiClient& client, std::string folder);
 
 }  // namespace grapevine::e2e

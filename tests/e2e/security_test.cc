@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "api/identity.h"
+#include "api/topology.grpc.pb.h"
+#include "base/certificate.h"
+#include "base/tls_link.h"
 #include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/identity.h"
-#include "operator/api/topology.grpc.pb.h"
-#include "operator/base/certificate.h"
-#include "operator/base/tls_link.h"
 #include "tests/e2e/cluster_fixture.h"
 #include "tests/e2e/pod_token.h"
 #include "tests/operator/metrics/scrape.h"

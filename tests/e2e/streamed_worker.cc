@@ -4,8 +4,8 @@
 
 #include <utility>
 
-#include "operator/api/topology.grpc.pb.h"
-#include "operator/base/clock.h"
+#include "api/topology.grpc.pb.h"
+#include "base/clock.h"
 
 namespace grapevine::e2e {
 namespace {

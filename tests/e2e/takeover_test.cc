@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "api/labels.h"
+#include "api/training_job.h"
 #include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
-#include "operator/api/training_job.h"
 #include "operator/training_job/apply.h"
 #include "tests/e2e/cluster_fixture.h"
 #include "tests/e2e/records.h"

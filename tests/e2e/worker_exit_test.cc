@@ -11,11 +11,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/mutex.h"
 #include "fmt/format.h"
 #include "gtest/gtest.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/check.h"
-#include "operator/base/mutex.h"
 #include "operator/grpc/topology_service.h"
 
 namespace grapevine::e2e {

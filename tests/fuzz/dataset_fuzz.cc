@@ -6,7 +6,7 @@
 #include <fstream>
 #include <vector>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "tests/fuzz/error_text.h"
 #include "tests/fuzz/mutator.h"
 #include "tests/fuzz/require.h"

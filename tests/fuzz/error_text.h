@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <string>
 
-#include "operator/api/field_reader.h"
+#include "api/field_reader.h"
 #include "tests/fuzz/require.h"
 
 namespace grapevine::fuzz {

@@ -2,8 +2,8 @@
 #include <fstream>
 
 #include "absl/strings/escaping.h"
+#include "base/log.h"
 #include "gtest/gtest.h"
-#include "operator/base/log.h"
 #include "tests/fuzz/targets.h"
 #include "tests/short_tests.h"
 

@@ -1,7 +1,7 @@
 #include <iterator>
 #include <vector>
 
-#include "operator/api/yaml.h"
+#include "api/yaml.h"
 #include "operator/kube/kubeconfig.h"
 #include "tests/fuzz/error_text.h"
 #include "tests/fuzz/mutator.h"

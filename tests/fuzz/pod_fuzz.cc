@@ -1,7 +1,7 @@
 #include <iterator>
 #include <vector>
 
-#include "operator/api/object_fields.h"
+#include "api/object_fields.h"
 #include "operator/training_job/hindrances.h"
 #include "operator/training_job/lost_nodes.h"
 #include "operator/training_job/pod_reader.h"

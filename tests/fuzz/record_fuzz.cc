@@ -1,6 +1,6 @@
 #include <iterator>
 
-#include "operator/api/communication_graph.h"
+#include "api/communication_graph.h"
 #include "operator/topology/hub.h"
 #include "operator/training_job/graph_record.h"
 #include "tests/fuzz/mutator.h"

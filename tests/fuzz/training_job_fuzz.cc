@@ -1,8 +1,8 @@
 #include <iterator>
 
-#include "operator/api/field_reader.h"
-#include "operator/api/validation.h"
-#include "operator/api/yaml.h"
+#include "api/field_reader.h"
+#include "api/validation.h"
+#include "api/yaml.h"
 #include "operator/training_job/companions.h"
 #include "operator/training_job/elasticity.h"
 #include "operator/training_job/make_pod.h"

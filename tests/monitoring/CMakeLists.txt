@@ -3,7 +3,7 @@ set_source_files_properties(monitoring_files.cc PROPERTIES
   COMPILE_DEFINITIONS "GRAPEVINE_SOURCE_ROOT=\"${PROJECT_SOURCE_DIR}\"")
 grapevine_test(monitoring_test
   SOURCES alerts_test.cc dashboards_test.cc exported_names_test.cc monitoring_files.cc promql.cc promql_test.cc
-  DEPS operator_api operator_metrics worker_metrics fmt::fmt nlohmann_json::nlohmann_json)
+  DEPS api operator_metrics worker_metrics fmt::fmt nlohmann_json::nlohmann_json)
 
 # monitoring_script(NAME ARGS...): NAME.py as a test, skipped where the machine lacks what it needs.
 function(monitoring_script name)

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "api/yaml.h"
 #include "gtest/gtest.h"
-#include "operator/api/yaml.h"
 #include "tests/read_file.h"
 
 namespace grapevine::monitoring {

@@ -1,6 +1,4 @@
-add_subdirectory(api)
 add_subdirectory(authority)
-add_subdirectory(base)
 add_subdirectory(console)
 add_subdirectory(controller)
 add_subdirectory(graph)

@@ -12,9 +12,9 @@
 #include <thread>
 #include <vector>
 
+#include "base/http_server.h"
+#include "base/mutex.h"
 #include "fmt/format.h"
-#include "operator/base/http_server.h"
-#include "operator/base/mutex.h"
 #include "operator/graph/planner.h"
 #include "operator/page/page.h"
 

@@ -11,11 +11,11 @@
 #include <string>
 #include <vector>
 
+#include "api/training_job.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/training_job.h"
-#include "operator/base/check.h"
-#include "operator/base/log.h"
 #include "operator/topology/hub.h"
 #include "operator/training_job/decide.h"
 #include "tests/manual_clock.h"

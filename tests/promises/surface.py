@@ -112,12 +112,12 @@ def names(tree):
     """Those that people and other programs rely on, which the sources have in quotes."""
     sources = {path: path.read_text() for folder in ("operator", "worker", "python") for path in (tree / folder).rglob("*")
                if path.suffix in (".cc", ".h", ".py")}
-    served = [text for text in sources.values() if '#include "operator/base/http_server.h"' in text]
+    served = [text for text in sources.values() if '#include "base/http_server.h"' in text]
     return {
         "environment variables": named(VARIABLE.findall("\n".join(sources.values()))),
-        "names in a cluster": named(CONSTANT.findall(sources[tree / "operator/api/labels.h"])),
+        "names in a cluster": named(CONSTANT.findall(sources[tree / "api/labels.h"])),
         "conditions": named(CONSTANT.findall(
-            sources[tree / "operator/api/training_job.h"] + sources.get(tree / "operator/api/meeting.h", ""))),
+            sources[tree / "api/training_job.h"] + sources.get(tree / "api/meeting.h", ""))),
         "routes": named(ROUTE.findall("\n".join(served))),
     }
 
@@ -132,7 +132,7 @@ def surface(tree, programs):
         "import grapevine": module(*(package / f"{name}.py" for name in public)),
         "import grapevine.lightning": module(package / "lightning.py"),
         "import grapevine.transformers": module(package / "transformers.py"),
-        "messages of operator and workers": messages((tree / "operator/api/topology.proto").read_text()),
+        "messages of operator and workers": messages((tree / "api/topology.proto").read_text()),
         **names(tree),
     }
     return {"type": "object", "properties": parts}

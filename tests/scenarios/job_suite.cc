@@ -3,11 +3,11 @@
 #include <set>
 #include <stdexcept>
 
+#include "api/labels.h"
+#include "api/training_job.h"
+#include "api/validation.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "operator/api/labels.h"
-#include "operator/api/training_job.h"
-#include "operator/api/validation.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/claims.h"
 #include "operator/training_job/companions.h"

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "operator/api/member.h"
-#include "operator/base/clock.h"
+#include "api/member.h"
+#include "base/clock.h"
 
 namespace grapevine::scenarios {
 

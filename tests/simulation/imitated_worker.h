@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/api/topology.pb.h"
+#include "api/topology.pb.h"
 
 namespace grapevine::simulation {
 

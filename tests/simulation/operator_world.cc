@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/labels.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
 #include "operator/local/pod_process.h"
 #include "operator/training_job/apply.h"
 

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "api/training_job.h"
+#include "base/clock.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/training_job.h"
-#include "operator/base/clock.h"
 #include "operator/local/api_server.h"
 #include "tests/manual_clock.h"
 #include "tests/simulation/in_process_worker.h"

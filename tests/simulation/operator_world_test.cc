@@ -1,8 +1,8 @@
 #include "tests/simulation/operator_world.h"
 
+#include "api/training_job.h"
+#include "base/log.h"
 #include "gtest/gtest.h"
-#include "operator/api/training_job.h"
-#include "operator/base/log.h"
 #include "tests/short_tests.h"
 
 namespace grapevine::simulation {

@@ -6,8 +6,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include "api/labels.h"
 #include "fmt/format.h"
-#include "operator/api/labels.h"
 #include "operator/local/pod_process.h"
 #include "operator/training_job/apply.h"
 

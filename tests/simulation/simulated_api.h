@@ -6,9 +6,9 @@
 #include <string_view>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/api/object_meta.h"
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "api/object_meta.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "operator/local/api_server.h"
 #include "tests/operator/controller/forwarding_client.h"
 

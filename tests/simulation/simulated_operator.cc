@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "operator/api/labels.h"
+#include "api/labels.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/lost_nodes.h"
 #include "operator/training_job/pod_reader.h"

@@ -4,8 +4,8 @@
 #include <optional>
 #include <vector>
 
+#include "base/clock.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
 #include "operator/controller/delaying_queue.h"
 #include "operator/controller/object_store.h"
 #include "operator/topology/hub.h"

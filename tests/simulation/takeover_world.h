@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "operator/local/api_server.h"
 #include "operator/topology/hub.h"
 #include "operator/training_job/training_job_reconciler.h"

@@ -1,8 +1,8 @@
 #include "tests/simulation/takeover_world.h"
 
+#include "base/log.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/log.h"
 #include "operator/training_job/apply.h"
 #include "tests/short_tests.h"
 

@@ -25,7 +25,7 @@ TEST(FilesTest, ThisProjectLeavesNothingForLater) {
 }
 
 TEST(FilesTest, TheProjectIsThere) {
-  EXPECT_TRUE(ThisProject().contains("operator/base/clock.h"));
+  EXPECT_TRUE(ThisProject().contains("base/clock.h"));
   EXPECT_TRUE(ThisProject().contains("tests/tidy/CMakeLists.txt"));
   EXPECT_TRUE(ThisProject().contains("CMakeLists.txt"));
 }

@@ -20,8 +20,8 @@ struct Room {
 const std::vector<Room>& Rooms() {
   static const std::vector<Room> rooms{
       {"operator", 4, {"operator/assembly"}},
-      {"operator/base", 0, {}},
-      {"operator/api", 0, {"operator/base"}},
+      {"base", 0, {}},
+      {"api", 0, {"base"}},
       {"operator/graph", 1, {}},
       {"operator/membership", 1, {}},
       {"operator/progress", 1, {}},
@@ -94,7 +94,7 @@ bool IsOurs(std::string_view path) {
 std::string Objection(const Room& from, const Room& to) {
   const bool worker = from.path.starts_with("worker");
   if (worker && to.path.starts_with("operator") && to.floor != 0) {
-    return "the worker uses only operator/api and operator/base of the operator";
+    return "the worker uses only api and base of the operator";
   }
   if (!worker && to.path.starts_with("worker")) return "the operator uses nothing of the worker";
   if (from.path == to.path) return "";
@@ -112,7 +112,7 @@ std::string Objection(const Room& from, const Room& to) {
   return fmt::format("not granted on F{}", from.floor);
 }
 
-// operator_api_proto -> operator/api: the longest folder whose name the target begins with.
+// api_proto -> api: the longest folder whose name the target begins with.
 std::string FolderOfTarget(std::string_view target) {
   std::string longest;
   for (const Room& room : Rooms()) {
@@ -155,9 +155,9 @@ struct Outsider {
 const std::vector<Outsider>& Outsiders() {
   static const std::vector<Outsider> outsiders{
       {"grpc",
-       {"operator/base/grpc_listener", "operator/base/tls_link", "operator/grpc",
-        "worker/transport/grpc", "worker/control"}},
-      {"prometheus/", {"operator/base/metrics_exposer", "operator/metrics", "worker/metrics"}},
+       {"base/grpc_listener", "base/tls_link", "operator/grpc", "worker/transport/grpc",
+        "worker/control"}},
+      {"prometheus/", {"base/metrics_exposer", "operator/metrics", "worker/metrics"}},
       {"oneapi/", {"worker/backend/onednn"}},
       {"dnnl", {"worker/backend/onednn"}},
       {"cuda_runtime", {"worker/backend/cuda"}},
@@ -167,8 +167,8 @@ const std::vector<Outsider>& Outsiders() {
       {"cpprest/", {"operator/kube/https"}},
       {"pplx/", {"operator/kube/https"}},
       {"openssl/",
-       {"operator/base/certificate", "operator/base/pem", "operator/base/secret",
-        "operator/kube/https", "worker/transport/connection", "worker/transport/tls_session"}},
+       {"base/certificate", "base/pem", "base/secret", "operator/kube/https",
+        "worker/transport/connection", "worker/transport/tls_session"}},
       {"curses.h", {"operator/console"}},
       {"ncurses", {"operator/console"}},
       {"CLI/", {}},
@@ -177,15 +177,8 @@ const std::vector<Outsider>& Outsiders() {
 }
 
 constexpr std::string_view kImpure[] = {
-    "thread",
-    "fstream",
-    "iostream",
-    "filesystem",
-    "spdlog/",
-    "random_device",
-    "unistd.h",
-    "operator/base/mutex.h",
-    "operator/base/log.h",
+    "thread",        "fstream",  "iostream",     "filesystem", "spdlog/",
+    "random_device", "unistd.h", "base/mutex.h", "base/log.h",
 };
 
 }  // namespace

@@ -7,7 +7,7 @@ namespace grapevine::tidy {
 // The layer law. A file may include its own folder; from lower floors, only what comes before it in
 // the table of layers.cc; and from its own floor, only what that table grants. An adapter (F3) may
 // include another only if it extends it, and only the assembly (the files that lie directly in
-// operator/ and worker/) names adapters. The worker uses only operator/api and operator/base of the
+// operator/ and worker/) names adapters. The worker uses only api and base of the
 // operator; the operator uses nothing of the worker. Tests may include everything.
 Findings CheckIncludes(const SourceTree& tree);
 

@@ -64,9 +64,9 @@ TEST(LayersTest, OnlyTheAssemblyNamesAdapters) {
 }
 
 TEST(LayersTest, OperatorAndWorkerMeetInApiAndBaseAlone) {
-  EXPECT_THAT(IncludeOf("worker/control/client.h", "operator/api/member.h"), IsEmpty());
+  EXPECT_THAT(IncludeOf("worker/control/client.h", "api/member.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("worker/main.cc", "operator/graph/graph.h"),
-              ElementsAre(HasSubstr("only operator/api and operator/base")));
+              ElementsAre(HasSubstr("only api and base")));
   EXPECT_THAT(IncludeOf("operator/main.cc", "worker/nn/model.h"),
               ElementsAre(HasSubstr("nothing of the worker")));
 }
@@ -85,19 +85,18 @@ TEST(LayersTest, AFolderWithoutARoomIsFound) {
 
 TEST(LayersTest, AMissingAndANeedlessLinkAreFound) {
   const SourceTree tree{
-      {"operator/graph/graph.cc", "#include \"operator/base/check.h\"\n"},
+      {"operator/graph/graph.cc", "#include \"base/check.h\"\n"},
       {"operator/graph/CMakeLists.txt",
-       "# operator_base\ngrapevine_library(operator_graph\n  SOURCES graph.cc DEPS "
-       "operator_api_proto)\n"},
+       "# base\ngrapevine_library(operator_graph\n  SOURCES graph.cc DEPS "
+       "api_proto)\n"},
   };
-  EXPECT_THAT(
-      CheckLinks(tree),
-      ElementsAre("operator/graph/CMakeLists.txt:1: includes operator/base, links it not",
-                  "operator/graph/CMakeLists.txt:1: links operator/api, includes nothing of it"));
+  EXPECT_THAT(CheckLinks(tree),
+              ElementsAre("operator/graph/CMakeLists.txt:1: includes base, links it not",
+                          "operator/graph/CMakeLists.txt:1: links api, includes nothing of it"));
 }
 
 TEST(LayersTest, AFolderWithoutATargetIsFound) {
-  EXPECT_THAT(CheckLinks({{"operator/graph/a.cc", "#include \"operator/base/check.h\"\n"}}),
+  EXPECT_THAT(CheckLinks({{"operator/graph/a.cc", "#include \"base/check.h\"\n"}}),
               ElementsAre(HasSubstr("no CMakeLists.txt")));
 }
 
@@ -106,7 +105,7 @@ TEST(LayersTest, TheOutsideStaysInItsRooms) {
               ElementsAre("operator/topology/hub.cc:1: may not include grpcpp/grpcpp.h"));
   EXPECT_THAT(CheckOutside({{"operator/grpc/service.cc", "#include <grpcpp/grpcpp.h>\n"}}),
               IsEmpty());
-  EXPECT_THAT(CheckOutside({{"operator/base/log.h", "#include <grpcpp/grpcpp.h>\n"}}),
+  EXPECT_THAT(CheckOutside({{"base/log.h", "#include <grpcpp/grpcpp.h>\n"}}),
               ElementsAre(HasSubstr("may not include")));
 }
 

@@ -2,9 +2,9 @@
 
 #include <string>
 
+#include "api/validation.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/api/validation.h"
-#include "operator/base/log.h"
 #include "worker/backend/onednn/onednn_backend.h"
 #include "worker/train/cuda/cuda_compute.h"
 

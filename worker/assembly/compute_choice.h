@@ -4,7 +4,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "operator/api/training_job.h"
+#include "api/training_job.h"
 #include "worker/train/compute.h"
 
 namespace grapevine::assembly {

@@ -4,7 +4,7 @@
 #include <thread>
 #include <utility>
 
-#include "operator/base/inbox.h"
+#include "base/inbox.h"
 
 namespace grapevine::assembly {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
-#include "operator/base/text.h"
 #include "worker/assembly/compute_choice.h"
 #include "worker/assembly/spec_options.h"
 #include "worker/dataset/permutation.h"

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/api/topology.pb.h"
-#include "operator/api/training_job.h"
-#include "operator/base/clock.h"
+#include "api/topology.pb.h"
+#include "api/training_job.h"
+#include "base/clock.h"
 #include "worker/assembly/partners.h"
 #include "worker/dataset/dataset.h"
 #include "worker/driver/driver.h"

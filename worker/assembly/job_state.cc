@@ -4,8 +4,8 @@
 #include <span>
 #include <vector>
 
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/base/log.h"
 #include "worker/checkpoint/checkpoint.h"
 
 namespace grapevine::assembly {

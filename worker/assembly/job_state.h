@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/api/topology.pb.h"
+#include "api/topology.pb.h"
 #include "worker/assembly/job_parts.h"
 #include "worker/checkpoint/retention.h"
 

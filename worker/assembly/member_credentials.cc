@@ -4,8 +4,8 @@
 #include <fstream>
 #include <utility>
 
+#include "base/certificate.h"
 #include "fmt/format.h"
-#include "operator/base/certificate.h"
 
 namespace grapevine::assembly {
 namespace {

@@ -6,9 +6,9 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/api/topology.pb.h"
-#include "operator/base/mutex.h"
-#include "operator/base/tls_link.h"
+#include "api/topology.pb.h"
+#include "base/mutex.h"
+#include "base/tls_link.h"
 
 namespace grapevine::assembly {
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "operator/api/topology.pb.h"
+#include "api/topology.pb.h"
 #include "worker/gossip/gossip_counts.h"
 #include "worker/train/trainer.h"
 #include "worker/transport/transport.h"

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/api/topology.pb.h"
-#include "operator/base/mutex.h"
+#include "api/topology.pb.h"
+#include "base/mutex.h"
 #include "worker/gossip/exchange.h"
 
 namespace grapevine::assembly {

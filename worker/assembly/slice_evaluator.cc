@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "operator/base/log.h"
+#include "base/log.h"
 #include "worker/store/host_store.h"
 
 namespace grapevine::assembly {

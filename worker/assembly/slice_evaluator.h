@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "absl/status/status.h"
-#include "operator/api/topology.pb.h"
+#include "api/topology.pb.h"
 #include "worker/assembly/job_parts.h"
 #include "worker/control/session.h"
 

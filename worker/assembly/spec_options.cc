@@ -1,8 +1,8 @@
 #include "worker/assembly/spec_options.h"
 
 #include "absl/strings/ascii.h"
+#include "api/validation.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/validation.h"
 
 namespace grapevine::assembly {
 namespace {

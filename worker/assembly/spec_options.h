@@ -3,7 +3,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "operator/api/training_job.h"
+#include "api/training_job.h"
 #include "worker/dataset/dataset.h"
 #include "worker/guest/guest_trainer.h"
 #include "worker/train/learner.h"

@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "operator/base/last_message.h"
+#include "base/last_message.h"
 #include "worker/assembly/environment.h"
 #include "worker/assembly/member_credentials.h"
 #include "worker/assembly/worker.h"

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "operator/base/log.h"
+#include "base/log.h"
 
 namespace grapevine::assembly {
 

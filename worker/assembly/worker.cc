@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/text.h"
+#include "base/text.h"
 #include "worker/assembly/job_state.h"
 #include "worker/assembly/spec_options.h"
 

@@ -1,5 +1,5 @@
 grapevine_library(worker_backend SOURCES output_shapes.cc
-  DEPS operator_base absl::status absl::statusor fmt::fmt)
+  DEPS base absl::status absl::statusor fmt::fmt)
 add_subdirectory(reference)
 add_subdirectory(onednn)
 add_subdirectory(cuda)

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 // Holds gradients between the Backward that makes them and the one that reads them, for all
 // backends that have their own kind of memory. A Buffer can be moved, has a size() in elements, and

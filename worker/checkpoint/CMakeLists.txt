@@ -1,4 +1,4 @@
 grapevine_library(worker_checkpoint
   SOURCES checkpoint.cc retention.cc safetensors.cc
-  DEPS worker_store operator_api operator_base absl::status absl::statusor
+  DEPS worker_store api base absl::status absl::statusor
   PRIVATE_DEPS fmt::fmt nlohmann_json::nlohmann_json)

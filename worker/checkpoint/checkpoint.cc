@@ -18,8 +18,8 @@
 #include <span>
 #include <utility>
 
-#include "operator/base/check.h"
-#include "operator/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "worker/checkpoint/json_count.h"
 #include "worker/checkpoint/safetensors.h"
 

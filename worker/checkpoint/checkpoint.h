@@ -9,7 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/api/batch_range.h"
+#include "api/batch_range.h"
 #include "worker/store/parameter_layout.h"
 #include "worker/store/parameter_store.h"
 

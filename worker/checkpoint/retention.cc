@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "operator/api/checkpoint_file.h"
-#include "operator/base/log.h"
+#include "api/checkpoint_file.h"
+#include "base/log.h"
 
 namespace grapevine::checkpoint {
 namespace {

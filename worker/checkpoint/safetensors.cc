@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "operator/base/text.h"
+#include "base/text.h"
 #include "worker/checkpoint/json_count.h"
 
 namespace grapevine::checkpoint {

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "operator/api/topology.pb.h"
+#include "api/topology.pb.h"
 
 namespace grapevine::control {
 

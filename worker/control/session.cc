@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "operator/api/versions.h"
-#include "operator/base/log.h"
+#include "api/versions.h"
+#include "base/log.h"
 
 namespace grapevine::control {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/api/topology.pb.h"
-#include "operator/base/clock.h"
+#include "api/topology.pb.h"
+#include "base/clock.h"
 #include "worker/gossip/view.h"
 #include "worker/train/lease_queue.h"
 

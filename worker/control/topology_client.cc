@@ -10,14 +10,14 @@
 #include <utility>
 #include <vector>
 
+#include "api/identity.h"
+#include "api/topology.grpc.pb.h"
+#include "base/backoff.h"
+#include "base/inbox.h"
+#include "base/log.h"
+#include "base/mutex.h"
+#include "base/tls_link.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/identity.h"
-#include "operator/api/topology.grpc.pb.h"
-#include "operator/base/backoff.h"
-#include "operator/base/inbox.h"
-#include "operator/base/log.h"
-#include "operator/base/mutex.h"
-#include "operator/base/tls_link.h"
 #include "worker/control/hub_host.h"
 
 namespace grapevine::control {

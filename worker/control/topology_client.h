@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/control/session.h"
 
 namespace grapevine::control {

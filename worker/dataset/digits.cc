@@ -3,7 +3,7 @@
 #include <iterator>
 #include <string_view>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/dataset/image_table.h"
 #include "worker/dataset/permutation.h"
 

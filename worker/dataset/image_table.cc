@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "absl/container/fixed_array.h"
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/dataset/random_stream.h"
 
 namespace grapevine::dataset {

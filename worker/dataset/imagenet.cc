@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/base/check.h"
-#include "operator/base/log.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "worker/dataset/input_file.h"
 #include "worker/dataset/jpeg.h"
 #include "worker/dataset/picture_folders.h"

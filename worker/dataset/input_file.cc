@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::dataset {
 namespace {

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "operator/base/text.h"
+#include "base/text.h"
 #include "worker/dataset/file_set.h"
 #include "worker/dataset/input_file.h"
 

@@ -4,7 +4,7 @@
 #include <span>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/dataset/image_table.h"
 #include "worker/dataset/permutation.h"
 

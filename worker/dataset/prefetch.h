@@ -7,8 +7,8 @@
 #include <thread>
 #include <vector>
 
-#include "operator/base/mutex.h"
-#include "operator/base/thread_pool.h"
+#include "base/mutex.h"
+#include "base/thread_pool.h"
 #include "worker/dataset/dataset.h"
 #include "worker/dataset/draw.h"
 #include "worker/dataset/placement.h"

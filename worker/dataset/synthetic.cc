@@ -1,6 +1,6 @@
 #include "worker/dataset/synthetic.h"
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/dataset/random_stream.h"
 
 namespace grapevine::dataset {

@@ -5,8 +5,8 @@
 #include <bit>
 #include <string>
 
-#include "operator/base/log.h"
-#include "operator/base/text.h"
+#include "base/log.h"
+#include "base/text.h"
 
 namespace grapevine::dataset {
 

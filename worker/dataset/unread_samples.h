@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 #include "worker/dataset/dataset.h"
 
 namespace grapevine::dataset {

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/check.h"
-#include "operator/base/inbox.h"
-#include "operator/base/mutex.h"
+#include "base/check.h"
+#include "base/inbox.h"
+#include "base/mutex.h"
 #include "worker/driver/chunk_mixer.h"
 #include "worker/driver/pacer.h"
 #include "worker/driver/peer_log.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/driver/script_state.h"
 #include "worker/gossip/exchange.h"
 #include "worker/gossip/gossip_counts.h"

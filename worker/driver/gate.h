@@ -3,7 +3,7 @@
 #include <cstdint>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 
 namespace grapevine::gossip {
 

@@ -1,6 +1,6 @@
 #include "worker/driver/peer_log.h"
 
-#include "operator/base/log.h"
+#include "base/log.h"
 
 namespace grapevine::gossip {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/view.h"
 #include "worker/transport/transport.h"
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <vector>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/tree_average.h"
 #include "worker/gossip/view.h"
 #include "worker/store/chunk_pool.h"

@@ -4,7 +4,7 @@
 #include <map>
 #include <optional>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/effects.h"
 #include "worker/wire/chunk_grid.h"
 

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "absl/container/inlined_vector.h"
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/wire/average.h"
 #include "worker/wire/chunk_grid.h"
 #include "worker/wire/message.h"

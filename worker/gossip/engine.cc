@@ -4,7 +4,7 @@
 #include <cmath>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::gossip {
 namespace {

@@ -7,7 +7,7 @@
 #include <set>
 #include <variant>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/effects.h"
 #include "worker/gossip/exchange.h"
 #include "worker/gossip/gossip_counts.h"

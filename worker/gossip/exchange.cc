@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/wire/delta.h"
 
 namespace grapevine::gossip {

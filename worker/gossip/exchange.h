@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/effects.h"
 #include "worker/wire/average.h"
 #include "worker/wire/chunk_grid.h"

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "operator/api/exchange_histogram.h"
+#include "api/exchange_histogram.h"
 #include "worker/wire/encoding.h"
 
 namespace grapevine::gossip {

@@ -3,7 +3,7 @@
 #include <optional>
 #include <set>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/view.h"
 
 namespace grapevine::gossip {

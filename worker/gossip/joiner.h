@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/effects.h"
 #include "worker/gossip/view.h"
 #include "worker/wire/chunk_grid.h"

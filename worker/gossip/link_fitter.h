@@ -5,7 +5,7 @@
 #include <map>
 #include <optional>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/exchange.h"
 #include "worker/gossip/gossip_counts.h"
 #include "worker/gossip/link_speed.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 
 namespace grapevine::gossip {
 

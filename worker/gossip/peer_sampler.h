@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/patience.h"
 #include "worker/gossip/view.h"
 

@@ -4,7 +4,7 @@
 #include <map>
 #include <set>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/effects.h"
 #include "worker/gossip/patience.h"
 #include "worker/gossip/view.h"

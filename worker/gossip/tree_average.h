@@ -8,7 +8,7 @@
 #include <set>
 #include <vector>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/effects.h"
 #include "worker/gossip/patience.h"
 #include "worker/gossip/view.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/wire/message.h"
 
 namespace grapevine::gossip {

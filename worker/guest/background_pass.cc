@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::guest {
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/guest/exchange_plan.h"
 
 namespace grapevine::guest {

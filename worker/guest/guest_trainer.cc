@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "operator/base/log.h"
+#include "base/log.h"
 #include "worker/guest/merge.h"
 
 namespace grapevine::guest {

@@ -9,8 +9,8 @@
 #include <span>
 #include <string>
 
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "worker/driver/script_state.h"
 #include "worker/gossip/hand_over.h"
 #include "worker/guest/background_pass.h"

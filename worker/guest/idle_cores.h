@@ -4,7 +4,7 @@
 #include <optional>
 #include <vector>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 
 namespace grapevine::guest {
 

@@ -12,9 +12,9 @@
 #include <string>
 #include <utility>
 
-#include "operator/api/leave_reason.h"
-#include "operator/base/check.h"
-#include "operator/base/log.h"
+#include "api/leave_reason.h"
+#include "base/check.h"
+#include "base/log.h"
 
 namespace grapevine::guest {
 namespace {

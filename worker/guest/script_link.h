@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/inbox.h"
+#include "base/mutex.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/inbox.h"
-#include "operator/base/mutex.h"
 #include "worker/guest/mapped_file.h"
 
 namespace grapevine::guest {

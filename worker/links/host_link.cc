@@ -11,8 +11,8 @@
 #include <new>
 #include <system_error>
 
+#include "base/clock.h"
 #include "fmt/format.h"
-#include "operator/base/clock.h"
 #include "worker/links/shared_memory.h"
 
 namespace grapevine::links {

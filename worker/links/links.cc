@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
-#include "operator/base/check.h"
-#include "operator/base/log.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "worker/transport/text_frame.h"
 
 namespace grapevine::links {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/engine.h"
 #include "worker/links/link_maker.h"
 #include "worker/transport/transport.h"

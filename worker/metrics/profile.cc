@@ -9,9 +9,9 @@
 #include <cstring>
 #include <utility>
 
+#include "base/log.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/log.h"
 
 namespace grapevine::metrics {
 namespace {

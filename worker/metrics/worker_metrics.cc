@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/api/exchange_histogram.h"
+#include "api/exchange_histogram.h"
 
 namespace grapevine::metrics {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "operator/base/metrics_exposer.h"
+#include "base/metrics_exposer.h"
 #include "worker/gossip/gossip_counts.h"
 #include "worker/train/compute.h"
 #include "worker/train/trainer.h"

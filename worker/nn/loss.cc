@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::nn {
 

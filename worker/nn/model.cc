@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "fmt/core.h"
-#include "operator/base/check.h"
 #include "worker/nn/loss.h"
 #include "worker/nn/models.h"
 #include "worker/nn/network.h"

@@ -7,7 +7,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::nn {
 namespace {

@@ -1,1 +1,1 @@
-grapevine_library(worker_optimizer SOURCES clip.cc schedule.cc sgd.cc DEPS operator_base)
+grapevine_library(worker_optimizer SOURCES clip.cc schedule.cc sgd.cc DEPS base)

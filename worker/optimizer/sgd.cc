@@ -1,7 +1,7 @@
 #include "worker/optimizer/sgd.h"
 
-#include "operator/base/check.h"
-#include "operator/base/cpu.h"
+#include "base/check.h"
+#include "base/cpu.h"
 
 namespace grapevine::optimizer {
 namespace {

@@ -1,3 +1,3 @@
 grapevine_library(worker_store
   SOURCES chunk_pool.cc delta_coder.cc host_store.cc parameter_layout.cc
-  DEPS operator_base worker_wire)
+  DEPS base worker_wire)

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <new>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::store {
 namespace {

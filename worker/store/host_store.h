@@ -5,8 +5,8 @@
 #include <memory>
 #include <vector>
 
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "worker/store/parameter_store.h"
 
 namespace grapevine::store {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "operator/base/text.h"
+#include "base/text.h"
 
 namespace grapevine::store {
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <span>
 
-#include "operator/base/thread_pool.h"
+#include "base/thread_pool.h"
 #include "worker/wire/average.h"
 #include "worker/wire/chunk_grid.h"
 

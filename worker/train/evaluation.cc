@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/check.h"
+#include "base/thread_pool.h"
 #include "fmt/format.h"
-#include "operator/base/check.h"
-#include "operator/base/thread_pool.h"
 #include "worker/dataset/permutation.h"
 
 namespace grapevine::train {

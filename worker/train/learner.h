@@ -4,7 +4,7 @@
 #include <optional>
 #include <span>
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/dataset/dataset.h"
 #include "worker/dataset/placement.h"
 #include "worker/optimizer/sgd.h"

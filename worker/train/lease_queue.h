@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/api/batch_range.h"
-#include "operator/base/mutex.h"
+#include "api/batch_range.h"
+#include "base/mutex.h"
 #include "worker/dataset/draw.h"
 
 namespace grapevine::train {

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/check.h"
-#include "operator/base/mutex.h"
+#include "base/check.h"
+#include "base/mutex.h"
 #include "worker/dataset/prefetch.h"
 #include "worker/train/books.h"
 

@@ -10,8 +10,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/api/exchange_histogram.h"
-#include "operator/base/clock.h"
+#include "api/exchange_histogram.h"
+#include "base/clock.h"
 #include "worker/store/parameter_store.h"
 #include "worker/train/evaluation.h"
 

@@ -1,7 +1,7 @@
 grapevine_library(worker_transport
   SOURCES connection.cc frame_stream.cc in_process.cc text_frame.cc tls_session.cc
-  DEPS operator_base worker_wire
-  PRIVATE_DEPS operator_base_tls absl::strings fmt::fmt OpenSSL::SSL OpenSSL::Crypto)
+  DEPS base worker_wire
+  PRIVATE_DEPS base_tls absl::strings fmt::fmt OpenSSL::SSL OpenSSL::Crypto)
 if(GRAPEVINE_GRPC)
   add_subdirectory(grpc)
 endif()

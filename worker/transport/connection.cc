@@ -14,8 +14,8 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
+#include "base/tcp_address.h"
 #include "fmt/format.h"
-#include "operator/base/tcp_address.h"
 #include "worker/transport/tls_session.h"
 
 namespace grapevine::transport {

@@ -10,8 +10,8 @@
 #include <string>
 #include <string_view>
 
-#include "operator/base/clock.h"
-#include "operator/base/tls_identity.h"
+#include "base/clock.h"
+#include "base/tls_identity.h"
 
 namespace grapevine::transport {
 

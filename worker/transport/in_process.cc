@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::transport {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 #include "worker/transport/transport.h"
 
 namespace grapevine::transport {

@@ -10,7 +10,7 @@
 #include <cerrno>
 #include <limits>
 
-#include "operator/base/pem.h"
+#include "base/pem.h"
 
 namespace grapevine::transport {
 namespace {

@@ -8,7 +8,7 @@
 #include <span>
 #include <string>
 
-#include "operator/base/tls_identity.h"
+#include "base/tls_identity.h"
 
 namespace grapevine::transport {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/wire/message.h"
 
 namespace grapevine::transport {

@@ -8,7 +8,7 @@
 #include <cstring>
 #include <limits>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/wire/delta.h"
 #include "worker/wire/kernel.h"
 

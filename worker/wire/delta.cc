@@ -4,7 +4,7 @@
 #include <cmath>
 #include <cstring>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/wire/average.h"
 #include "worker/wire/kernel.h"
 

@@ -5,7 +5,7 @@
 #include <span>
 
 #include "absl/status/statusor.h"
-#include "operator/api/member.h"
+#include "api/member.h"
 #include "worker/wire/encoding.h"
 
 namespace grapevine::wire {

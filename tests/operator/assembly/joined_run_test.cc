@@ -4,11 +4,11 @@
 
 #include <atomic>
 
+#include "api/identity.h"
+#include "base/certificate.h"
 #include "fmt/format.h"
 #include "gmock/gmock.h"
-#include "operator/api/identity.h"
 #include "operator/assembly/local_operator.h"
-#include "operator/base/certificate.h"
 #include "operator/grpc/run_service.h"
 #include "tests/short_tests.h"
 #include "tests/temporary_folder.h"

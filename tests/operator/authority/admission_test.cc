@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
+#include "api/labels.h"
+#include "base/certificate.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
-#include "operator/base/certificate.h"
 #include "operator/local/api_server.h"
 #include "tests/operator/authority/reviewed_pod.h"
 

@@ -3,9 +3,9 @@
 #include <filesystem>
 #include <fstream>
 
+#include "api/validation.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/validation.h"
 
 namespace grapevine::console {
 namespace {

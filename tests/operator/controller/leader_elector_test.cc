@@ -4,9 +4,9 @@
 #include <memory>
 #include <thread>
 
+#include "base/log.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/log.h"
 #include "operator/local/api_server.h"
 #include "tests/operator/controller/forwarding_client.h"
 

@@ -9,13 +9,13 @@
 #include <thread>
 #include <vector>
 
+#include "api/identity.h"
+#include "api/topology.grpc.pb.h"
+#include "base/certificate.h"
+#include "base/check.h"
 #include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/identity.h"
-#include "operator/api/topology.grpc.pb.h"
-#include "operator/base/certificate.h"
-#include "operator/base/check.h"
 #include "operator/graph/planner.h"
 #include "tests/loopback.h"
 

@@ -7,9 +7,9 @@
 #include <thread>
 #include <vector>
 
+#include "base/mutex.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/mutex.h"
 #include "operator/kube/http_api_client.h"
 #include "tests/operator/kube/scripted_server.h"
 #include "tests/operator/kube/served_pods.h"

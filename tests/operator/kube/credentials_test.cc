@@ -5,11 +5,11 @@
 #include <random>
 #include <string>
 
+#include "api/object_meta.h"
 #include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "nlohmann/json.hpp"
-#include "operator/api/object_meta.h"
 #include "tests/manual_clock.h"
 
 namespace grapevine::kube {

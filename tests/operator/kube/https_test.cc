@@ -9,11 +9,11 @@
 #include <string>
 #include <thread>
 
+#include "base/certificate.h"
+#include "base/pem.h"
 #include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/certificate.h"
-#include "operator/base/pem.h"
 #include "tests/operator/kube/scripted_server.h"
 
 namespace grapevine::kube {

@@ -1,8 +1,8 @@
 #include "operator/local/gpus.h"
 
+#include "api/labels.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
 
 namespace grapevine::local {
 namespace {

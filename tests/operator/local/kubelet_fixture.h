@@ -4,9 +4,9 @@
 #include <string>
 #include <thread>
 
+#include "base/clock.h"
 #include "gtest/gtest.h"
 #include "nlohmann/json.hpp"
-#include "operator/base/clock.h"
 
 namespace grapevine::local {
 

@@ -3,8 +3,8 @@
 #include <set>
 #include <string>
 
+#include "api/labels.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
 #include "operator/local/api_server.h"
 #include "operator/local/pod_process.h"
 #include "operator/machines/fleet.h"

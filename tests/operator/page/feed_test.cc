@@ -1,8 +1,8 @@
 #include "operator/page/feed.h"
 
+#include "base/http_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/http_server.h"
 
 namespace grapevine::page {
 namespace {

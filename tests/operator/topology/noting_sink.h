@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 #include "operator/topology/sink.h"
 
 namespace grapevine::topology {

@@ -1,8 +1,8 @@
 #include "operator/training_job/adoption.h"
 
+#include "api/labels.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
 #include "operator/local/api_server.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/make_pod.h"

@@ -1,8 +1,8 @@
 #include "operator/training_job/hindrances.h"
 
+#include "api/labels.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
 #include "operator/training_job/decide.h"
 #include "operator/training_job/pod_reader.h"
 #include "tests/operator/training_job/observed_job.h"

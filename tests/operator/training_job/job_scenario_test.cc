@@ -1,9 +1,9 @@
 // A whole job over the production hub and decisions, with workers that follow the protocol: one
 // test for each rule of leases, first members and the end that exists for a special case.
 
+#include "api/labels.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
 #include "operator/training_job/completion.h"
 #include "operator/training_job/decide.h"
 #include "tests/operator/training_job/job_rig.h"

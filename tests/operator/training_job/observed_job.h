@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/api/labels.h"
+#include "api/labels.h"
 #include "operator/training_job/observed.h"
 
 namespace grapevine::training_job {

@@ -2,8 +2,8 @@
 
 #include <string>
 
+#include "api/labels.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
 #include "operator/training_job/decide.h"
 #include "operator/training_job/failure_policy.h"
 #include "operator/training_job/make_pod.h"

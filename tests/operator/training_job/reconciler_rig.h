@@ -6,9 +6,9 @@
 #include <string_view>
 #include <vector>
 
+#include "api/labels.h"
+#include "api/yaml.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
-#include "operator/api/yaml.h"
 #include "operator/local/api_server.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/training_job_reconciler.h"

@@ -7,10 +7,10 @@
 #include <thread>
 #include <utility>
 
+#include "api/labels.h"
+#include "api/validation.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/api/labels.h"
-#include "operator/api/validation.h"
 #include "operator/local/api_server.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/view_reconciler.h"

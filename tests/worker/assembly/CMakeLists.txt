@@ -2,10 +2,10 @@ if(GRAPEVINE_GRPC)
   grapevine_test(worker_assembly_test
     SOURCES compute_choice_test.cc environment_test.cc errands_test.cc member_credentials_test.cc member_report_test.cc
       partners_test.cc slice_evaluator_test.cc spec_options_test.cc
-    DEPS worker_assembly operator_base_tls)
+    DEPS worker_assembly base_tls)
   grapevine_test(worker_assembly_card_test SOURCES job_parts_test.cc
     DEPS worker_assembly worker_train_cuda worker_transport tests_imitated_card fmt::fmt)
 else()
   # The rest links gRPC; what has a thread of its own is what ThreadSanitizer is to see.
-  grapevine_test(worker_assembly_test SOURCES errands_test.cc DEPS operator_base)
+  grapevine_test(worker_assembly_test SOURCES errands_test.cc DEPS base)
 endif()

@@ -5,9 +5,9 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/certificate.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/certificate.h"
 
 namespace grapevine::assembly {
 namespace {

@@ -9,8 +9,8 @@
 #include <random>
 #include <vector>
 
+#include "base/cpu.h"
 #include "fmt/format.h"
-#include "operator/base/cpu.h"
 #include "worker/backend/onednn/packed_gradient.h"
 #include "worker/backend/onednn/winograd.h"
 

@@ -5,7 +5,7 @@
 #include <chrono>
 #include <set>
 
-#include "operator/api/checkpoint_file.h"
+#include "api/checkpoint_file.h"
 #include "tests/worker/checkpoint/checkpoint_fixture.h"
 
 namespace grapevine::checkpoint {

@@ -17,7 +17,7 @@
 #include <cstdio>
 #include <functional>
 
-#include "operator/api/checkpoint_file.h"
+#include "api/checkpoint_file.h"
 #include "tests/worker/checkpoint/checkpoint_fixture.h"
 #include "worker/checkpoint/retention.h"
 

@@ -7,8 +7,8 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "fmt/format.h"
-#include "operator/base/check.h"
 #include "tests/loopback.h"
 
 namespace grapevine::control {

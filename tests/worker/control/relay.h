@@ -5,8 +5,8 @@
 #include <thread>
 #include <vector>
 
-#include "operator/base/clock.h"
-#include "operator/base/mutex.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 
 namespace grapevine::control {
 

@@ -4,9 +4,9 @@
 #include <atomic>
 #include <future>
 
+#include "base/log.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/log.h"
 #include "operator/graph/planner.h"
 #include "operator/grpc/topology_service.h"
 #include "operator/topology/hub.h"

@@ -7,9 +7,9 @@
 #include <numeric>
 #include <random>
 
+#include "base/log.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/log.h"
 #include "tests/short_tests.h"
 #include "tests/worker/driver/member_threads.h"
 

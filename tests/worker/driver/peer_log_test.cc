@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <string>
 
+#include "base/log.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/log.h"
 
 namespace grapevine::gossip {
 namespace {

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/gossip/view.h"
 
 namespace grapevine::gossip {

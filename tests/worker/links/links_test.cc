@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/log.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/base/log.h"
 #include "worker/transport/in_process.h"
 
 namespace grapevine::links {

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "operator/api/identity.h"
+#include "api/identity.h"
 #include "tests/worker/transport/test_authority.h"
 #include "worker/transport/connection.h"
 

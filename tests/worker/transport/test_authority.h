@@ -4,10 +4,10 @@
 #include <memory>
 #include <string>
 
-#include "operator/api/identity.h"
-#include "operator/base/certificate.h"
-#include "operator/base/check.h"
-#include "operator/base/tls_identity.h"
+#include "api/identity.h"
+#include "base/certificate.h"
+#include "base/check.h"
+#include "base/tls_identity.h"
 
 namespace grapevine::transport {
 

@@ -1,7 +1,7 @@
 # These sources need neither a GPU nor the vendor's headers. Every preset builds them: the tests run them on the CPU.
 grapevine_library(worker_backend_cuda
   SOURCES batch_norm.cc conv2d.cc cuda_backend.cc device_links.cc device_store.cc linear.cc memory.cc pool2d.cc shortcut.cc
-  DEPS operator_base worker_backend worker_links worker_store worker_wire)
+  DEPS base worker_backend worker_links worker_store worker_wire)
 
 if(GRAPEVINE_CUDA)
   add_library(worker_backend_cuda_kernels STATIC exchange_kernels.cu kernels.cu)
@@ -10,6 +10,6 @@ if(GRAPEVINE_CUDA)
 
   grapevine_library(worker_backend_cuda_card
     SOURCES cublaslt_linear.cc cuda_device.cc cudnn_convolution.cc nccl_group.cc nccl_link.cc thread_stacks.cc
-    DEPS operator_base worker_backend worker_backend_cuda worker_links
+    DEPS base worker_backend worker_backend_cuda worker_links
     PRIVATE_DEPS worker_backend_cuda_kernels grapevine_cuda fmt::fmt)
 endif()

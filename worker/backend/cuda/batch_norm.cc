@@ -1,7 +1,7 @@
 #include <array>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/cuda/kernels.h"
 #include "worker/backend/cuda/operations.h"
 #include "worker/backend/element.h"

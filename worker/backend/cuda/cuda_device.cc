@@ -4,8 +4,8 @@
 #include <cstdlib>
 
 #include "absl/strings/escaping.h"
+#include "base/log.h"
 #include "fmt/format.h"
-#include "operator/base/log.h"
 #include "worker/backend/cuda/libraries.h"
 #include "worker/backend/cuda/operations.h"
 #include "worker/links/host_link.h"

@@ -11,9 +11,9 @@
 #include <tuple>
 #include <utility>
 
+#include "base/log.h"
+#include "base/mutex.h"
 #include "fmt/format.h"
-#include "operator/base/log.h"
-#include "operator/base/mutex.h"
 #include "worker/backend/cuda/cuda_device.h"
 #include "worker/backend/cuda/kernels.h"
 #include "worker/backend/cuda/libraries.h"

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/cuda/operations.h"
 
 namespace grapevine::backend::cuda {

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 #include "worker/backend/cuda/exchange_kernels.h"
 #include "worker/backend/cuda/memory.h"
 #include "worker/store/parameter_store.h"

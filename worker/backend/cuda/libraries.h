@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 #include "worker/backend/cuda/device.h"
 
 // Access to the vendor's libraries. Only for sources of this folder.

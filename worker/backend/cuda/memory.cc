@@ -1,6 +1,6 @@
 #include "worker/backend/cuda/memory.h"
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/cuda/kernels.h"
 #include "worker/backend/element.h"
 

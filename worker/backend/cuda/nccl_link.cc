@@ -1,7 +1,7 @@
 #include <nccl.h>
 
 #include "absl/strings/escaping.h"
-#include "operator/base/log.h"
+#include "base/log.h"
 #include "worker/backend/cuda/libraries.h"
 
 namespace grapevine::backend::cuda {

@@ -5,7 +5,7 @@
 #include <span>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/cuda/kernels.h"
 #include "worker/backend/cuda/memory.h"
 

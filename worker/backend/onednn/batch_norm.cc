@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/element.h"
 #include "worker/backend/onednn/kernels.h"
 #include "worker/backend/onednn/operations.h"

@@ -6,7 +6,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/onednn/registers.h"
 
 namespace grapevine::backend::onednn {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <cstring>
 
-#include "operator/base/cpu.h"
+#include "base/cpu.h"
 #include "worker/backend/element.h"
 #include "worker/backend/onednn/lanes.h"
 

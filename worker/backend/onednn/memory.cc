@@ -7,7 +7,7 @@
 #include <new>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/element.h"
 #include "worker/backend/onednn/kernels.h"
 

@@ -2,8 +2,8 @@
 
 #include <functional>
 
+#include "base/cpu.h"
 #include "fmt/core.h"
-#include "operator/base/cpu.h"
 #include "worker/backend/element.h"
 #include "worker/backend/onednn/operations.h"
 #include "worker/backend/onednn/primitive.h"

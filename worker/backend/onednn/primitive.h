@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/element.h"
 #include "worker/backend/onednn/memory.h"
 #include "worker/backend/onednn/onednn_backend.h"

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/reference/operations.h"
 
 namespace grapevine::backend::reference {

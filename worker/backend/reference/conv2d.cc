@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/backend/reference/operations.h"
 
 namespace grapevine::backend::reference {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::backend::reference {
 

@@ -1,7 +1,7 @@
 # Needs no GPU, like worker_backend_cuda: the tests run it on the CPU.
 grapevine_library(worker_train_cuda
   SOURCES cuda_compute.cc cuda_learner.cc
-  DEPS operator_base worker_backend worker_backend_cuda worker_dataset worker_nn worker_optimizer
+  DEPS base worker_backend worker_backend_cuda worker_dataset worker_nn worker_optimizer
     worker_train)
 
 if(GRAPEVINE_CUDA)

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "operator/base/check.h"
-#include "operator/base/thread_pool.h"
+#include "base/check.h"
+#include "base/thread_pool.h"
 #include "worker/backend/cuda/operations.h"
 #include "worker/backend/element.h"
 #include "worker/dataset/image_table.h"

@@ -1,6 +1,6 @@
 #include <utility>
 
-#include "operator/base/log.h"
+#include "base/log.h"
 #include "worker/backend/cuda/operations.h"
 #include "worker/train/cuda/cuda_compute.h"
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 
 namespace grapevine::transport {
 

@@ -5,7 +5,7 @@
 
 #include <charconv>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/transport/grpc/frame_bytes.h"
 #include "worker/transport/grpc/hello.h"
 #include "worker/transport/grpc/stream_settings.h"

@@ -9,8 +9,8 @@
 #include <string>
 #include <utility>
 
-#include "operator/base/clock.h"
-#include "operator/base/tls_link.h"
+#include "base/clock.h"
+#include "base/tls_link.h"
 #include "worker/transport/grpc/peer_stream.h"
 #include "worker/transport/transport.h"
 

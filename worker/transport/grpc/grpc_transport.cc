@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "operator/api/identity.h"
-#include "operator/base/deadlock_search.h"
-#include "operator/base/log.h"
-#include "operator/base/tcp_address.h"
+#include "api/identity.h"
+#include "base/deadlock_search.h"
+#include "base/log.h"
+#include "base/tcp_address.h"
 #include "worker/transport/grpc/frame_bytes.h"
 #include "worker/transport/grpc/stream_settings.h"
 

@@ -11,8 +11,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/base/grpc_listener.h"
-#include "operator/base/tls_link.h"
+#include "base/grpc_listener.h"
+#include "base/tls_link.h"
 #include "worker/transport/grpc/completions.h"
 #include "worker/transport/grpc/grpc_link.h"
 #include "worker/transport/grpc/hello.h"
@@ -33,7 +33,7 @@ struct GrpcOptions {
   // Limit for a dial until its Hello is answered, and for the first message on an accepted stream.
   Duration greeting_timeout = 2s;
   // The certificate to show to peers, and whom to trust; empty: in clear. If set, a Hello is
-  // accepted only if the URI of the peer's certificate (operator/api/identity.h) names the same
+  // accepted only if the URI of the peer's certificate (api/identity.h) names the same
   // member, in this namespace.
   TlsIdentitySource identity;
   std::string name_space;

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 
 namespace grapevine::transport {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/api/versions.h"
+#include "api/versions.h"
 #include "worker/transport/transport.h"
 
 namespace grapevine::transport {

@@ -9,7 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "operator/base/clock.h"
+#include "base/clock.h"
 #include "worker/transport/frame_stream.h"
 #include "worker/transport/transport.h"
 

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "operator/base/certificate.h"
+#include "base/certificate.h"
 
 namespace grapevine::transport {
 namespace {

@@ -1,5 +1,5 @@
 # A neural network to be trained by gossip. The text of this schema says what `kubectl explain` shows; its rules are
-# those of operator/api/validation, which says in its tests where the two have to differ.
+# those of api/validation, which says in its tests where the two have to differ.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

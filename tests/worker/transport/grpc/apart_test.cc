@@ -5,8 +5,8 @@
 
 #include <atomic>
 
-#include "operator/base/check.h"
-#include "operator/base/tcp_address.h"
+#include "base/check.h"
+#include "base/tcp_address.h"
 #include "tests/worker/driver/member_threads.h"
 #include "tests/worker/store/mix.h"
 #include "tests/worker/transport/apart_transport.h"

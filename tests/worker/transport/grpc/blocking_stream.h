@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "operator/base/certificate.h"
+#include "base/certificate.h"
 #include "worker/transport/grpc/grpc_link.h"
 #include "worker/transport/grpc/hello.h"
 

@@ -17,7 +17,7 @@
 #include <functional>
 #include <thread>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "tests/eventually.h"
 #include "tests/loopback.h"
 #include "tests/worker/transport/grpc/blocking_stream.h"

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "operator/base/check.h"
+#include "base/check.h"
 #include "worker/transport/grpc/grpc_transport.h"
 
 namespace grapevine::transport {

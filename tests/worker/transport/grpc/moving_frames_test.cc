@@ -6,7 +6,7 @@
 #include <ctime>
 #include <thread>
 
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 #include "tests/worker/transport/grpc/blocking_stream.h"
 #include "tests/worker/transport/grpc/job_member.h"
 #include "worker/transport/frame_stream.h"

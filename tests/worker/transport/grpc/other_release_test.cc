@@ -10,8 +10,8 @@
 #include <thread>
 #include <utility>
 
-#include "operator/base/tcp_address.h"
-#include "operator/base/tls_link.h"
+#include "base/tcp_address.h"
+#include "base/tls_link.h"
 #include "tests/worker/transport/grpc/blocking_stream.h"
 #include "tests/worker/transport/grpc/job_member.h"
 #include "tests/worker/transport/test_authority.h"

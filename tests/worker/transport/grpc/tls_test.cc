@@ -7,7 +7,7 @@
 
 #include <thread>
 
-#include "operator/base/mutex.h"
+#include "base/mutex.h"
 #include "tests/loopback.h"
 #include "tests/worker/transport/grpc/blocking_stream.h"
 #include "tests/worker/transport/grpc/job_member.h"

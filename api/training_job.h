@@ -1,0 +1,247 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "api/exchange_spec.h"
+#include "api/object_meta.h"
+#include "api/worker_group.h"
+#include "nlohmann/json.hpp"
+
+namespace grapevine::api {
+
+// The TrainingJob resource. The initial values below are the defaults, which the schema in crds/
+// repeats. To read what a user wrote, use ParseTrainingJob (validation.h), which checks it.
+
+enum class Algorithm { kAdPsgd, kDPsgd, kApSgd, kAllReduce };
+enum class Model { kMlp, kLeNet5, kResNet20, kResNet56, kVgg16, kResNet18, kResNet50 };
+enum class DatasetName { kDigits, kMnist, kCifar10, kImageNet, kSynthetic };
+enum class Device { kAuto, kCpu, kGpu };
+enum class Precision { kFloat32, kTensorFloat32, kBFloat16, kFloat16 };
+enum class LearningRateScaling { kLinear, kSqrt, kNone };
+enum class GraphPolicy { kAuto, kComplete, kRandomRegular, kRing, kExponential };
+
+// As in the resource: "ADPSGD", "lenet5", "Float32".
+const char* ToString(Algorithm value);
+const char* ToString(Model value);
+const char* ToString(DatasetName value);
+const char* ToString(Device value);
+const char* ToString(Precision value);
+const char* ToString(LearningRateScaling value);
+const char* ToString(Encoding value);
+const char* ToString(Transport value);
+const char* ToString(Encryption value);
+const char* ToString(GraphPolicy value);
+
+// Channels, height, width of one sample.
+using SampleShape = std::array<int32_t, 3>;
+
+struct Dataset {
+  DatasetName name = DatasetName::kDigits;
+  std::string path;  // folder with the files; empty for digits and synthetic
+
+  // Only for `synthetic`.
+  SampleShape shape = {1, 8, 8};
+  int32_t classes = 10;
+  int32_t samples = 10'000;  // in the training set
+
+  bool operator==(const Dataset&) const = default;
+};
+
+// The shape of one sample.
+SampleShape ShapeOf(const Dataset& dataset);
+int32_t ClassesOf(const Dataset& dataset);  // 0: only known from the files
+// The sample shape that a model requires; nullopt if it takes any.
+std::optional<SampleShape> ShapeNeededBy(Model model);
+
+// Positions are data epochs and may have a fraction. The rate rises linearly over the first
+// `warmup_epochs` and is multiplied by `factor` at each milestone.
+struct LearningRateSchedule {
+  double warmup_epochs = 0;
+  std::vector<double> milestones;  // ascending
+  double factor = 0.1;
+
+  bool operator==(const LearningRateSchedule&) const = default;
+};
+
+struct Training {
+  Model model = Model::kMlp;
+  Dataset dataset;
+  int32_t epochs = 1;            // passes over the data, by all members together
+  int32_t batch_size = 32;       // of one member
+  double learning_rate = 0.025;  // for the batch of one member
+  // How the learning rate grows with the roster.
+  LearningRateScaling learning_rate_scaling = LearningRateScaling::kLinear;
+  LearningRateSchedule learning_rate_schedule;
+  double momentum = 0.9;
+  bool nesterov = true;
+  double weight_decay = 0.0001;
+  std::optional<double> max_gradient_norm;  // a gradient with a larger norm is scaled down to it
+  bool relative_gradient_limit = true;      // instead, relative to the member's own recent norms
+  Device device = Device::kAuto;            // Auto: a GPU if the worker sees one
+  Precision precision = Precision::kFloat32;
+  int64_t seed = 1;
+
+  bool operator==(const Training&) const = default;
+};
+
+struct GraphSpec {
+  GraphPolicy policy = GraphPolicy::kAuto;
+  int32_t degree = 8;  // of RandomRegular
+
+  bool operator==(const GraphSpec&) const = default;
+};
+
+struct Workers {
+  int32_t replicas = 1;
+  int32_t min_replicas = 1;                                // below it the job waits, Degraded
+  int32_t max_replicas = 1;                                // if left out: replicas
+  std::vector<std::string> remove_first;                   // pod names to prefer when scaling in
+  nlohmann::json pod_template = nlohmann::json::object();  // an ordinary pod template
+  std::string template_from;  // the PodTemplate that it is laid over; empty: none
+
+  bool operator==(const Workers&) const = default;
+};
+
+struct CheckpointSpec {
+  std::string path;  // empty: no checkpoints
+  int32_t every_seconds = 300;
+  int32_t keep = 3;
+
+  bool operator==(const CheckpointSpec&) const = default;
+};
+
+struct FailurePolicy {
+  int32_t max_restarts = 10;  // only failures count, not disruptions or scale-in
+
+  bool operator==(const FailurePolicy&) const = default;
+};
+
+// Overrides of the options that a training script passes to `grapevine.join`.
+struct ScriptSpec {
+  std::optional<LearningRateScaling> learning_rate_scaling;
+
+  bool operator==(const ScriptSpec&) const = default;
+};
+
+struct TrainingJobSpec {
+  Algorithm algorithm = Algorithm::kAdPsgd;
+  // The resource has no `training`: the template's command is a script that trains its own model,
+  // and `training` below is not used.
+  bool scripted = false;
+  Training training;
+  ScriptSpec script;
+  ExchangeSpec exchange;
+  GraphSpec graph;
+  Workers workers;
+  std::vector<WorkerGroup> worker_groups;  // more workers, with other templates
+  BaseTemplates base_templates;  // not in the resource: the operator reads them for GroupsOf
+  bool resumes = false;          // not in the resource: a checkpoint is known to exist
+  CheckpointSpec checkpoint;
+  FailurePolicy failure_policy;
+  bool suspend = false;
+  std::optional<int64_t> active_deadline_seconds;
+  std::optional<int64_t> ttl_seconds_after_finished;
+  std::string managed_by;  // empty: this operator
+
+  bool operator==(const TrainingJobSpec&) const = default;
+};
+
+// Types of the job's conditions. All are present from the first write on, in this order, since
+// `kubectl get` shows the first one that is true.
+inline constexpr char kFailed[] = "Failed";        // final
+inline constexpr char kSucceeded[] = "Succeeded";  // final
+inline constexpr char kSuspended[] = "Suspended";
+inline constexpr char kDegraded[] = "Degraded";
+inline constexpr char kRunning[] = "Running";
+inline constexpr char kWaiting[] = "Waiting";          // has not begun: its pods do not start
+inline constexpr char kInitialized[] = "Initialized";  // has had pods; never false again
+// The last checkpoint could not be written; training goes on.
+inline constexpr char kCheckpointFailing[] = "CheckpointFailing";
+inline constexpr char kWorkerWarning[] = "WorkerWarning";  // absent until there is a warning
+
+// Reason of Running, Succeeded and an event: the loss is no better than that of guessing.
+inline constexpr char kNotLearning[] = "NotLearning";
+// Reason of Succeeded and Suspended: no checkpoint has the latest training.
+inline constexpr char kNotSaved[] = "NotSaved";
+
+// `desired`, `active` and `selector` leave out spec.workerGroups: an autoscaler reads them.
+struct WorkersStatus {
+  int32_t desired = 0;
+  int32_t active = 0;  // pods neither finished nor being deleted
+  int32_t members = 0;
+  int32_t disrupted = 0;  // pods lost to disruptions so far
+  int32_t restarts = 0;   // pods that failed and were replaced so far
+  std::string selector;   // for the scale subresource
+
+  bool operator==(const WorkersStatus&) const = default;
+};
+
+struct ProgressStatus {
+  int64_t samples = 0;
+  int64_t data_epoch = 0;
+  int32_t percent = 0;
+  double samples_per_second = 0;
+  int64_t remaining_seconds = 0;
+
+  bool operator==(const ProgressStatus&) const = default;
+};
+
+struct GraphStatus {
+  uint64_t epoch = 0;
+  int32_t members = 0;
+  int32_t edges = 0;
+  double spectral_gap = 0;
+
+  bool operator==(const GraphStatus&) const = default;
+};
+
+struct ResultStatus {
+  std::optional<double> loss;      // nullopt: not a finite number
+  std::optional<double> accuracy;  // a fraction
+  int64_t samples = 0;             // test samples that both were measured on; 0: unknown
+  std::string checkpoint;          // path of the final one; empty for none
+  // Only for a script. The result counts once this pod has ended with exit status 0.
+  std::string pod;
+  std::map<std::string, double> metrics;  // any others, by name
+
+  bool operator==(const ResultStatus&) const = default;
+};
+
+struct TrainingJobStatus {
+  int64_t observed_generation = 0;
+  std::string start_time;  // RFC 3339; empty until then
+  std::string completion_time;
+  std::vector<Condition> conditions;
+  WorkersStatus workers;
+  std::vector<WorkerGroupStatus> worker_groups;
+  ProgressStatus progress;
+  std::optional<ExchangeStatus> exchange;
+  GraphStatus graph;
+  std::optional<ResultStatus> result;
+
+  bool operator==(const TrainingJobStatus&) const = default;
+};
+
+struct TrainingJob {
+  ObjectMeta metadata;
+  TrainingJobSpec spec;
+  TrainingJobStatus status;
+
+  bool operator==(const TrainingJob&) const = default;
+};
+
+// Every field is written, defaults too. Numbers with a fraction become decimal strings, which read
+// back as the same number.
+nlohmann::json ToJson(const TrainingJobSpec& spec);
+nlohmann::json ToJson(const TrainingJobStatus& status);
+nlohmann::json ToJson(const TrainingJob& job);
+
+// The operator wrote the status, not a user: a field of the wrong type keeps its default.
+TrainingJobStatus StatusFromJson(const nlohmann::json& status);
+
+}  // namespace grapevine::api
