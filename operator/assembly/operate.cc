@@ -3,9 +3,9 @@
 #include <cstdlib>
 #include <functional>
 
+#include "base/program_exit.h"
 #include "operator/assembly/cluster_operator.h"
 #include "operator/assembly/exec_plugin.h"
-#include "operator/assembly/exit_status.h"
 #include "operator/kube/http_api_client.h"
 #include "operator/kube/kubeconfig.h"
 

@@ -61,7 +61,7 @@ struct DeleteOptions {
 };
 
 // The verbs of the Kubernetes API on JSON objects, which carry apiVersion, kind and metadata.
-// Implemented by operator/local (in memory, for `grapevine run` and tests) and by operator/kube.
+// Implemented by cli/local (in memory, for `grapevine run` and tests) and by operator/kube.
 //
 // Errors. The code decides what to do: NotFound; AlreadyExists (Create); Aborted (conflict: read
 // again); InvalidArgument (422: never try again); OutOfRange (410: list again); Unavailable and

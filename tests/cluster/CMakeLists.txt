@@ -3,7 +3,7 @@ grapevine_compile_quickly()
 # A Kubernetes control plane for tests, and nodes without machines.
 add_library(tests_cluster STATIC control_plane.cc places.cc program.cc scratch_folder.cc shared_control_plane.cc
   test_kubelet.cc)
-target_link_libraries(tests_cluster PUBLIC grapevine_flags operator_controller operator_local GTest::gtest)
+target_link_libraries(tests_cluster PUBLIC grapevine_flags operator_controller cli_local GTest::gtest)
 # In one file alone: an absolute path is nothing that a compiler cache can share.
 set_source_files_properties(places.cc PROPERTIES COMPILE_DEFINITIONS
   "GRAPEVINE_SOURCE_ROOT=\"${PROJECT_SOURCE_DIR}\";GRAPEVINE_KUBERNETES=\"${GRAPEVINE_KUBERNETES}\"")

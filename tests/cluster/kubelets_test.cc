@@ -3,14 +3,14 @@
 #include <string>
 #include <thread>
 
+#include "cli/local/process_kubelet.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/kube/http_api_client.h"
 #include "operator/kube/kubeconfig.h"
-#include "operator/local/process_kubelet.h"
+#include "tests/cli/local/kubelet_fixture.h"
 #include "tests/cluster/shared_control_plane.h"
 #include "tests/cluster/test_kubelet.h"
-#include "tests/operator/local/kubelet_fixture.h"
 #include "tests/read_file.h"
 
 // Both kubelets against a real API server, which is particular about what may be written.

@@ -8,9 +8,9 @@
 #include "api/object_meta.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "cli/local/pod_process.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
-#include "operator/local/pod_process.h"
 
 namespace grapevine::cluster {
 

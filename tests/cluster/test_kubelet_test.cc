@@ -3,10 +3,10 @@
 #include <set>
 #include <string>
 
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
-#include "tests/operator/local/kubelet_fixture.h"
+#include "tests/cli/local/kubelet_fixture.h"
 
 namespace grapevine::cluster {
 namespace {

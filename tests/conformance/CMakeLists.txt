@@ -1,5 +1,5 @@
 grapevine_test(conformance_api_client_local_test
-  SOURCES api_client_suite.cc api_client_local_test.cc DEPS api operator_local)
+  SOURCES api_client_suite.cc api_client_local_test.cc DEPS api cli_local)
 grapevine_cluster_test(conformance_api_client_kube_test
   SOURCES api_client_suite.cc api_client_kube_test.cc DEPS api operator_kube)
 add_library(tests_link_conformance STATIC link_conformance.cc)

@@ -1,6 +1,6 @@
 #include <memory>
 
-#include "operator/local/api_server.h"
+#include "cli/local/api_server.h"
 #include "tests/conformance/api_client_suite.h"
 
 namespace grapevine::conformance {

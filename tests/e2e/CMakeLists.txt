@@ -20,19 +20,19 @@ add_dependencies(e2e_worker_test grapevine-worker)
 if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take longer than one waits for them
   grapevine_cluster_test(e2e_cluster_test SOURCES cluster_fixture.cc cluster_life_test.cc cluster_test.cc operator_process.cc
       pod_token.cc records.cc takeover_test.cc
-    DEPS api operator_kube operator_local operator_training_job fmt::fmt)
+    DEPS api operator_kube cli_local operator_training_job fmt::fmt)
   target_compile_definitions(e2e_cluster_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
   add_dependencies(e2e_cluster_test grapevine grapevine-worker)
 
   grapevine_cluster_test(e2e_chart_test SOURCES chart_install_test.cc operator_process.cc pod_token.cc
-    DEPS tests_chart operator_kube operator_local fmt::fmt)
+    DEPS tests_chart operator_kube cli_local fmt::fmt)
   target_compile_definitions(e2e_chart_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
   add_dependencies(e2e_chart_test grapevine grapevine-worker)
 
   grapevine_cluster_test(e2e_security_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc security_test.cc
-    DEPS api api_grpc base_tls base_tls_link operator_kube operator_local
+    DEPS api api_grpc base_tls base_tls_link operator_kube cli_local
       worker_transport_grpc absl::strings fmt::fmt gRPC::grpc++)
   target_compile_definitions(e2e_security_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
@@ -40,21 +40,21 @@ if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take lo
 
   # Alone: a scheduler would give nodes to the pods of others too.
   grapevine_cluster_test(e2e_mnist_test SOURCES cluster_fixture.cc mnist_cluster_test.cc operator_process.cc pod_token.cc
-    DEPS api operator_kube operator_local operator_training_job fmt::fmt)
+    DEPS api operator_kube cli_local operator_training_job fmt::fmt)
   set_property(TEST e2e_mnist_test APPEND PROPERTY SKIP_REGULAR_EXPRESSION "no MNIST: ")
   target_compile_definitions(e2e_mnist_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
   add_dependencies(e2e_mnist_test grapevine grapevine-worker)
 
   grapevine_cluster_test(e2e_room_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc room_test.cc
-    DEPS api operator_kube operator_local fmt::fmt)
+    DEPS api operator_kube cli_local fmt::fmt)
   target_compile_definitions(e2e_room_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
   add_dependencies(e2e_room_test grapevine grapevine-worker)
 
   grapevine_cluster_test(e2e_monitoring_test SOURCES cluster_fixture.cc monitoring_cluster_test.cc operator_process.cc
       pod_token.cc
-    DEPS api operator_kube operator_local operator_training_job fmt::fmt)
+    DEPS api operator_kube cli_local operator_training_job fmt::fmt)
   set_property(TEST e2e_monitoring_test APPEND PROPERTY SKIP_REGULAR_EXPRESSION "no Prometheus: ")
   target_compile_definitions(e2e_monitoring_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>" GRAPEVINE_PROMETHEUS="${GRAPEVINE_PROMETHEUS}")

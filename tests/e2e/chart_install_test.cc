@@ -9,12 +9,12 @@
 #include <string>
 #include <vector>
 
+#include "cli/local/process_kubelet.h"
 #include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/kube/http_api_client.h"
 #include "operator/kube/kubeconfig.h"
-#include "operator/local/process_kubelet.h"
 #include "tests/chart/helm.h"
 #include "tests/cluster/places.h"
 #include "tests/cluster/program.h"

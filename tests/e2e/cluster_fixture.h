@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "cli/local/process_kubelet.h"
 #include "gtest/gtest.h"
 #include "nlohmann/json.hpp"
 #include "operator/kube/http_api_client.h"
-#include "operator/local/process_kubelet.h"
 #include "tests/cluster/shared_control_plane.h"
 #include "tests/e2e/operator_process.h"
 

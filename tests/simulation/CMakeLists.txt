@@ -10,7 +10,7 @@ grapevine_test(simulation_job_test SINGLE_THREADED SOURCES job_world_test.cc DEP
 
 if(GRAPEVINE_GRPC)  # the worker's session is in the folder that links it
   grapevine_test(simulation_takeover_test SOURCES takeover_world.cc takeover_world_test.cc
-    DEPS operator_local operator_training_job worker_control fmt::fmt)
+    DEPS cli_local operator_training_job worker_control fmt::fmt)
 endif()
 
 add_library(simulation_imitated_worker STATIC imitated_worker.cc in_process_worker.cc)
@@ -18,6 +18,6 @@ target_link_libraries(simulation_imitated_worker PUBLIC grapevine_flags operator
 
 add_library(simulation_operator_world STATIC operator_world.cc scripted_cluster.cc simulated_api.cc
   simulated_operator.cc)
-target_link_libraries(simulation_operator_world PUBLIC simulation_imitated_worker operator_local operator_training_job
+target_link_libraries(simulation_operator_world PUBLIC simulation_imitated_worker cli_local operator_training_job
   PRIVATE fmt::fmt)
 grapevine_test(simulation_operator_test SOURCES operator_world_test.cc DEPS simulation_operator_world TIMEOUT 300)

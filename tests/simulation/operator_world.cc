@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "api/labels.h"
+#include "cli/local/pod_process.h"
 #include "fmt/format.h"
-#include "operator/local/pod_process.h"
 #include "operator/training_job/apply.h"
 
 namespace grapevine::simulation {

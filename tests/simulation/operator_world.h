@@ -10,8 +10,8 @@
 
 #include "api/training_job.h"
 #include "base/clock.h"
+#include "cli/local/api_server.h"
 #include "nlohmann/json.hpp"
-#include "operator/local/api_server.h"
 #include "tests/manual_clock.h"
 #include "tests/simulation/in_process_worker.h"
 #include "tests/simulation/simulated_api.h"

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cli/local/api_server.h"
 #include "nlohmann/json.hpp"
-#include "operator/local/api_server.h"
 #include "tests/manual_clock.h"
 #include "tests/simulation/in_process_worker.h"
 #include "tests/simulation/simulated_api.h"

@@ -9,7 +9,7 @@
 #include "api/object_meta.h"
 #include "base/clock.h"
 #include "base/mutex.h"
-#include "operator/local/api_server.h"
+#include "cli/local/api_server.h"
 #include "tests/operator/controller/forwarding_client.h"
 
 namespace grapevine::simulation {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "operator/local/api_server.h"
+#include "cli/local/api_server.h"
 #include "operator/topology/hub.h"
 #include "operator/training_job/training_job_reconciler.h"
 #include "tests/manual_clock.h"

@@ -72,7 +72,7 @@ TEST(FilesTest, ATestHeaderNeedsATestThatIncludesIt) {
 }
 
 TEST(FilesTest, ASourceWithoutItsMirrorIsFound) {
-  SourceTree tree{{"operator/graph/planner.cc", ""}, {"operator/local/adapter.cc", ""}};
+  SourceTree tree{{"operator/graph/planner.cc", ""}, {"cli/local/adapter.cc", ""}};
   EXPECT_THAT(CheckMirrors(tree), ElementsAre("operator/graph/planner.cc:1: "
                                               "tests/operator/graph/planner_test.cc is missing"));
   tree["tests/operator/graph/planner_test.cc"] = "";

@@ -50,7 +50,7 @@ lint_sources() {
   local sources
   mapfile -t sources # first: installing and building may read standard input
   dependencies tidy
-  compile tidy api_grpc api_machine_grpc tests_main # generated headers
+  compile tidy api_grpc cli_nodes_grpc_service tests_main # generated headers
   # Only those that this preset compiles: not what needs CUDA.
   mapfile -t sources < <(
     printf '%s\n' "${sources[@]}" |

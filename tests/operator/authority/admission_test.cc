@@ -8,9 +8,9 @@
 
 #include "api/labels.h"
 #include "base/certificate.h"
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "tests/operator/authority/reviewed_pod.h"
 
 namespace grapevine::authority {

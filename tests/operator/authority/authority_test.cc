@@ -2,9 +2,9 @@
 
 #include <vector>
 
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "tests/operator/controller/forwarding_client.h"
 
 namespace grapevine::authority {

@@ -3,9 +3,9 @@
 #include <future>
 #include <memory>
 
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "tests/manual_clock.h"
 #include "tests/operator/authority/reviewed_pod.h"
 

@@ -4,8 +4,8 @@
 #include <atomic>
 #include <memory>
 
+#include "cli/local/api_server.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "tests/operator/controller/forwarding_client.h"
 #include "tests/operator/controller/join_event.h"
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "tests/operator/controller/scripted_client.h"
 
 namespace grapevine::controller {

@@ -5,9 +5,9 @@
 #include <thread>
 
 #include "base/log.h"
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "tests/operator/controller/forwarding_client.h"
 
 namespace grapevine::controller {

@@ -1,9 +1,9 @@
 #include "operator/training_job/adoption.h"
 
 #include "api/labels.h"
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/make_pod.h"
 #include "operator/training_job/pod_reader.h"

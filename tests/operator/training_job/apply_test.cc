@@ -4,9 +4,9 @@
 #include <atomic>
 #include <thread>
 
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "tests/operator/controller/forwarding_client.h"
 
 namespace grapevine::training_job {

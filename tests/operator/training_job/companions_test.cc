@@ -1,8 +1,8 @@
 #include "operator/training_job/companions.h"
 
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/make_pod.h"
 #include "tests/operator/controller/forwarding_client.h"

@@ -8,8 +8,8 @@
 
 #include "api/labels.h"
 #include "api/yaml.h"
+#include "cli/local/api_server.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/training_job_reconciler.h"
 #include "tests/manual_clock.h"

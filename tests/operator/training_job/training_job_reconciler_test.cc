@@ -9,9 +9,9 @@
 
 #include "api/labels.h"
 #include "api/validation.h"
+#include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/local/api_server.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/view_reconciler.h"
 #include "tests/manual_clock.h"

@@ -1,0 +1,121 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <random>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "api/training_job.h"
+#include "base/clock.h"
+#include "cli/console/run_view.h"
+#include "cli/faults/fault_plan.h"
+#include "cli/files/report.h"
+#include "operator/topology/job_stats.h"
+
+namespace grapevine::console {
+
+// What a run can do to its job and its workers. All return soon.
+struct Verbs {
+  std::function<absl::Status(int replicas)> scale;
+  std::function<absl::Status(const std::string& pod)> kill;
+  std::function<absl::Status(const std::string& pod, double factor)> slow;
+  std::function<absl::Status(const std::string& pod, double seconds)> pause;
+  std::function<absl::Status()> stop;                        // after last consensus and checkpoint
+  std::function<std::string(const std::string& pod)> state;  // "slowed", "paused" or ""
+  // Workers on other machines cannot be hit or scaled.
+  std::function<bool(const std::string& pod)> is_elsewhere = [](const std::string&) {
+    return false;
+  };
+  std::function<int()> workers_elsewhere = [] { return 0; };
+};
+
+// The user's side of one `grapevine run`: fires the scripted events when they are due, does what
+// keys ask for, records the effects, and keeps the text for the screen, the plain lines and the
+// report. It reads no clock and controls no process itself: the caller passes in both.
+// Thread-compatible.
+class RunSession {
+ public:
+  RunSession(api::TrainingJob job, std::vector<faults::Fault> script, Verbs verbs, Time started);
+
+  // Call this about ten times a second: it takes the job's current state, then fires the events
+  // that are due.
+  void Turn(Time now, topology::JobStats stats, api::TrainingJobStatus status);
+
+  // + - k s q; others are ignored. k and s hit `pod`, or any one if it is empty.
+  void OnKey(char key, Time now, const std::string& pod = "");
+  void RequestStop(Time now);
+
+  // Shows `text` on the screen and as news.
+  void Say(Time now, const std::string& text);
+
+  // The job has Succeeded, Failed or was stopped.
+  bool over() const;
+  // 0 Succeeded with every event fired; 1 otherwise; 2 bad input that a worker found; 130 Stopped.
+  int ExitStatus() const;
+
+  RunView View(Time now) const;
+  files::Outcome MakeOutcome(Time now) const;
+  // What happened since the last call, a line each.
+  std::vector<std::string> TakeNews();
+
+ private:
+  struct Fired {
+    size_t record;  // of records_
+    faults::Action::Kind kind;
+    Time at;
+    std::set<std::string> pods;  // those that were hit
+    bool grows = false;          // a scale to more workers
+    Time until = Time::max();    // later changes are not caused by it
+  };
+
+  std::string Stamped(Time now, const std::string& text) const;
+  void FireDue(Time now);
+  // Returns false if it had no effect: there is no worker to hit, or a scale is refused.
+  bool Fire(const faults::Action& action, size_t record, Time now);
+  bool Hit(const faults::Action& action, Fired& fired, Time now);
+  void Scale(int replicas, Time now);
+  std::vector<std::string> PickVictims(const faults::Action& action);
+  void Notice(const topology::RosterChange& change);
+  void TellChanges(Time now);
+  void TellDoubt(Time now);
+  void TellThinLink(Time now);
+  double Elapsed(Time now) const { return ToSeconds(now - started_); }
+  std::string State() const;
+  const api::Condition* FindTrue(const char* type) const;
+
+  const api::TrainingJob job_;
+  const std::vector<faults::Fault> script_;
+  const Verbs verbs_;
+  const Time started_;
+  std::mt19937_64 rng_;
+
+  int desired_;
+  topology::JobStats stats_;
+  api::TrainingJobStatus status_;
+  std::vector<bool> fired_script_;
+  std::vector<files::EventRecord> records_;  // the script's first, then the keys'
+  std::vector<Fired> awaiting_;              // fired, not yet noticed
+  int64_t changes_told_ = 0;
+  size_t evaluations_told_ = 0;
+  double best_accuracy_ = 0;  // the best one reported
+  Time next_accuracy_;        // when to report one that is no better
+  bool doubt_told_ = false;
+  bool unsaved_told_ = false;
+  bool meeting_told_ = false;
+  std::map<std::string, std::string> warnings_told_;  // by condition
+  std::set<std::string> encodings_told_;              // of thin links
+  std::string failed_script_;                         // the last one
+  topology::Stage stage_told_ = topology::Stage::kWaiting;
+  std::optional<Time> first_member_;
+  std::optional<Time> training_end_;
+  bool stop_requested_ = false;
+  std::vector<std::string> events_;  // for the screen, the last kMaxEvents
+  std::vector<std::string> news_;
+
+  static constexpr size_t kMaxEvents = 100;
+};
+
+}  // namespace grapevine::console

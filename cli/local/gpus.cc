@@ -1,0 +1,130 @@
+#include "cli/local/gpus.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <sstream>
+
+#include "api/labels.h"
+#include "api/object_fields.h"
+#include "fmt/format.h"
+
+namespace grapevine::local {
+namespace {
+
+using nlohmann::json;
+
+constexpr char kGpuResource[] = "nvidia.com/gpu";
+
+json FirstContainer(const json& pod) {
+  const json& containers = api::Child(api::Child(pod, "spec"), "containers");
+  return containers.is_array() && !containers.empty() ? containers[0] : json();
+}
+
+// 0 for a word.
+size_t CountIn(const std::string& text) {
+  return static_cast<size_t>(std::max(0L, std::strtol(text.c_str(), nullptr, 10)));
+}
+
+// The value of a launcher's option for the number of processes: "2", "gpu". Empty if there is none.
+std::string AskedOfLauncher(const json& container) {
+  std::string line;  // as one text, since `sh -c` has the launcher in a single argument
+  for (const char* part : {"command", "args"}) {
+    for (const json& each : api::Child(container, part)) {
+      if (each.is_string()) line += each.get<std::string>() + " ";
+    }
+  }
+  std::ranges::replace(line, '=', ' ');
+  std::ranges::replace(line, '_', '-');
+  std::istringstream words(line);
+  std::string option;  // of the launcher, from its name up to the script's
+  for (std::string word; words >> word;) {
+    if (word == option) return words >> word ? word : "";
+    const std::string name = word.substr(word.rfind('/') + 1);
+    if (name == "torchrun" || name == "torch.distributed.run") option = "--nproc-per-node";
+    if (name == "accelerate") option = "--num-processes";
+    if (name.ends_with(".py")) option.clear();
+  }
+  return "";
+}
+
+size_t GpusWanted(const json& pod) {
+  const json container = FirstContainer(pod);
+  const json& limit =
+      api::Child(api::Child(api::Child(container, "resources"), "limits"), kGpuResource);
+  return std::max({size_t{1}, CountIn(limit.is_string() ? limit.get<std::string>() : limit.dump()),
+                   CountIn(AskedOfLauncher(container))});
+}
+
+// The variable by which a pod selects its GPUs itself; null if it sets none.
+const char* OwnSelection(const json& pod, bool amd) {
+  const json container = FirstContainer(pod);
+  for (const char* name : {kCudaVisibleDevices, kHipVisibleDevices, kRocrVisibleDevices}) {
+    if (!api::Entry(container, "env", "name", name).is_null()) return name;
+    if (!amd) break;
+  }
+  return nullptr;
+}
+
+void ReplaceVariable(const std::string& name, const std::string& value, Command& command) {
+  std::erase_if(command.environment,
+                [&](const std::string& each) { return each.starts_with(name + "="); });
+  command.environment.push_back(name + "=" + value);
+}
+
+}  // namespace
+
+size_t ProcessesOf(const json& pod, size_t gpus, size_t cores) {
+  const std::string asked = AskedOfLauncher(FirstContainer(pod));
+  size_t processes = CountIn(asked);
+  if (asked == "cpu" || (asked == "auto" && gpus == 0)) {
+    processes = cores;
+  } else if (asked == "gpu" || asked == "auto") {
+    processes = std::min(GpusWanted(pod), gpus);
+  }
+  return std::max<size_t>(processes, 1);
+}
+
+// The batch of a built-in model would have to divide by the number, which this machine may lower.
+size_t GpusOf(const json& pod, bool scripted, size_t gpus) {
+  return std::min(scripted ? GpusWanted(pod) : 1, gpus);
+}
+
+void SetGpuLimit(int count, json& pod) {
+  if (!FirstContainer(pod).is_object()) return;
+  pod["spec"]["containers"][0].merge_patch({{"resources", {{"limits", {{kGpuResource, count}}}}}});
+}
+
+absl::Status CheckGpuLimit(int count, const json& pod, bool scripted, bool amd) {
+  if (!scripted && count > 1) {
+    return absl::InvalidArgumentError(
+        "a worker with a built-in model uses one GPU; use more workers instead");
+  }
+  if (const char* variable = OwnSelection(pod, amd)) {
+    return absl::InvalidArgumentError(
+        fmt::format("the job's template selects GPUs by {}; leave out one of them", variable));
+  }
+  const size_t processes = CountIn(AskedOfLauncher(FirstContainer(pod)));
+  if (processes <= static_cast<size_t>(count)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("the command starts {} processes, and each needs a GPU", processes));
+}
+
+void GiveGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups, bool scripted,
+              const json& pod, Command& command) {
+  const size_t all = gpus.ids.size();
+  // With a single GPU of AMD, the inherited variables may still contradict each other.
+  if (all < (gpus.amd ? 1 : 2) || OwnSelection(pod, gpus.amd) != nullptr) return;
+  const json& labels = api::Child(api::Child(pod, "metadata"), "labels");
+  const size_t count = GpusOf(pod, scripted, all);
+  size_t first = CountIn(api::Text(labels, api::kSlotLabel)) * count;
+  for (const api::WorkerGroup& group : groups) {
+    if (group.name == api::Text(labels, api::kWorkerGroupLabel)) break;
+    first += static_cast<size_t>(group.replicas) * GpusOf(group.pod_template, scripted, all);
+  }
+  std::string ids;
+  for (size_t i = 0; i < count; ++i) ids += (i > 0 ? "," : "") + gpus.ids[(first + i) % all];
+  ReplaceVariable(kCudaVisibleDevices, ids, command);
+  if (gpus.amd) ReplaceVariable(kHipVisibleDevices, ids, command);
+}
+
+}  // namespace grapevine::local

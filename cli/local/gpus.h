@@ -1,0 +1,35 @@
+#pragma once
+
+#include <vector>
+
+#include "absl/status/status.h"
+#include "api/worker_group.h"
+#include "base/child_process.h"
+#include "cli/local/visible_gpus.h"
+#include "nlohmann/json.hpp"
+
+namespace grapevine::local {
+
+// How many processes train in a pod, on a machine with so many GPUs and cores: as many as its
+// command tells torchrun or accelerate to start, or else one.
+size_t ProcessesOf(const nlohmann::json& pod, size_t gpus, size_t cores);
+
+// How many of a machine's `gpus` a pod gets: one, or if it is `scripted`, as many as its limit of
+// nvidia.com/gpu or the number of processes in its command. Never more than there are.
+size_t GpusOf(const nlohmann::json& pod, bool scripted, size_t gpus);
+
+// Replaces the limit of nvidia.com/gpu in a pod or a template. It stands for AMD's GPUs too.
+void SetGpuLimit(int count, nlohmann::json& pod);
+
+// InvalidArgument, with the cause, if such a pod would not use exactly `count` GPUs with that
+// limit.
+absl::Status CheckGpuLimit(int count, const nlohmann::json& pod, bool scripted, bool amd);
+
+// Lets a pod see only its own of `gpus`, as a device plugin does in a cluster. Pods take them in
+// the order of their slots, and start again with the first GPU when all are taken. The job's
+// `groups` come before spec.workers, whose number may change. Does nothing if the pod sets a
+// variable that selects GPUs itself.
+void GiveGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups, bool scripted,
+              const nlohmann::json& pod, Command& command);
+
+}  // namespace grapevine::local

@@ -1,0 +1,20 @@
+grapevine_protocol(machine.proto cli_nodes_proto cli_nodes_grpc_service)
+
+grapevine_library(cli_nodes
+  SOURCES fingerprints.cc fleet.cc invitation.cc pod_mirror.cc pod_setup.cc slurm.cc
+  DEPS api base cli_local cli_nodes_proto operator_controller
+  PRIVATE_DEPS base_tls absl::strings fmt::fmt)
+
+if(GRAPEVINE_GRPC)
+  set_source_files_properties(joined_run.cc listener.cc PROPERTIES
+    COMPILE_DEFINITIONS GRAPEVINE_VERSION="${PROJECT_VERSION}")
+  # A target of its own: linking gRPC adds -pthread, and then the precompiled header cannot be used.
+  grapevine_library(cli_nodes_grpc
+    SOURCES run_client.cc run_service.cc
+    DEPS base base_tls_link cli_nodes_proto
+    PRIVATE_DEPS base_tls cli_nodes_grpc_service fmt::fmt)
+  grapevine_library(cli_nodes_join
+    SOURCES join.cc joined_run.cc listener.cc
+    DEPS cli_files cli_nodes cli_nodes_grpc operator_assembly operator_authority operator_kube operator_training_job
+    PRIVATE_DEPS base_tls absl::strings fmt::fmt)
+endif()

@@ -1,0 +1,93 @@
+#include "cli/nodes/invitation.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+
+#include "base/secret.h"
+#include "base/tcp_address.h"
+#include "fmt/format.h"
+
+namespace grapevine::nodes {
+namespace {
+
+constexpr size_t kHalfToken = 16;  // characters: 80 bits
+
+}  // namespace
+
+std::string MakeToken(std::string_view authority) {
+  return HashText(authority, kHalfToken) + RandomText(kHalfToken);
+}
+
+bool IsTokenOf(std::string_view token, std::string_view authority) {
+  return token.starts_with(HashText(authority, kHalfToken));
+}
+
+absl::Status CheckInvitation(const Invitation& invitation) {
+  const std::string& address = invitation.address;
+  const size_t colon = address.rfind(':');
+  const auto ports =
+      colon == std::string::npos ? std::nullopt : ParsePorts(address.substr(colon + 1));
+  if (!ports || ports->first == 0 || ports->first != ports->last || HostIn(address).empty()) {
+    return absl::InvalidArgumentError(
+        fmt::format("the address: found '{}', allowed is HOST:PORT, as the run shows it", address));
+  }
+  if (address.find(':') != colon && !address.starts_with('[')) {
+    return absl::InvalidArgumentError(fmt::format(
+        "the address: found '{}', allowed is an IPv6 address in brackets: [HOST]:PORT", address));
+  }
+  const std::string& token = invitation.token;
+  if (token.size() != 2 * kHalfToken ||
+      token.find_first_not_of(kSecretLetters) != std::string::npos) {
+    return absl::InvalidArgumentError(fmt::format(
+        "--token: found {} characters, allowed are the {} digits and letters that the run shows",
+        token.size(), 2 * kHalfToken));
+  }
+  return absl::OkStatus();
+}
+
+std::string ToArguments(const Invitation& invitation) {
+  return fmt::format("{} --token {}", invitation.address, invitation.token);
+}
+
+std::string InvitationFile(const std::string& home, std::string_view key) {
+  return fmt::format("{}/.grapevine/{}", home, HashText(key, 8));
+}
+
+std::optional<Invitation> ReadInvitation(const std::string& file) {
+  // Opening the folder makes an NFS client forget that the file was missing.
+  std::error_code ignored;
+  const std::filesystem::directory_iterator folder(std::filesystem::path(file).parent_path(),
+                                                   ignored);
+  Invitation invitation;
+  std::string option;
+  std::ifstream(file) >> invitation.address >> option >> invitation.token;
+  if (option != "--token" || !CheckInvitation(invitation).ok()) return std::nullopt;
+  return invitation;
+}
+
+absl::Status WritePrivately(const std::string& file, std::string_view text) {
+  std::error_code ignored;  // the file then cannot be made
+  std::filesystem::create_directories(std::filesystem::path(file).parent_path(), ignored);
+  std::string draft = file + ".XXXXXX";
+  const int fd = mkostemp(draft.data(), O_CLOEXEC);
+  bool written = fd >= 0;
+  while (written && !text.empty()) {
+    const ssize_t bytes = write(fd, text.data(), text.size());
+    written = bytes > 0;
+    if (written) text.remove_prefix(static_cast<size_t>(bytes));
+  }
+  if (fd >= 0) written = close(fd) == 0 && written;
+  if (written && rename(draft.c_str(), file.c_str()) == 0) return absl::OkStatus();
+  const int error = errno;
+  if (fd >= 0) unlink(draft.c_str());
+  return absl::UnavailableError(
+      fmt::format("{} cannot be written: {}", file, std::strerror(error)));
+}
+
+}  // namespace grapevine::nodes

@@ -1,0 +1,80 @@
+#include "cli/nodes/pod_mirror.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "api/object_fields.h"
+#include "fmt/format.h"
+#include "operator/controller/object_store.h"
+
+namespace grapevine::nodes {
+namespace {
+
+constexpr int kOwnGrace = -1;
+
+}  // namespace
+
+nlohmann::json PodMirror::Pods() const {
+  auto list = local_->List(controller::kPods, "", {});
+  return list.ok() ? std::move((*list)["items"]) : nlohmann::json::array();
+}
+
+void PodMirror::Delete(const nlohmann::json& pod, int grace_seconds) {
+  const controller::Request key = controller::KeyOf(pod);
+  local_
+      ->Delete(controller::kPods, key.name_space, key.name, {.grace_period_seconds = grace_seconds})
+      .IgnoreError();  // the kubelet has removed it
+}
+
+v1::State PodMirror::Report() const {
+  v1::State state;
+  if (leaving_) {
+    for (const auto& [uid, phase] : phases_) state.add_pods()->set_uid(uid);
+    return state;
+  }
+  for (const nlohmann::json& pod : Pods()) {
+    v1::State::Pod& report = *state.add_pods();
+    report.set_uid(controller::UidOf(pod));
+    const std::string phase = api::Text(pod["status"], "phase");
+    const auto known = phases_.find(report.uid());
+    if (phase != "Pending" && (known == phases_.end() || known->second != phase)) {
+      report.set_status_json(pod["status"].dump());
+    }
+  }
+  return state;
+}
+
+std::vector<std::string> PodMirror::Follow(const v1::Orders& orders) {
+  if (leaving_) return {};
+  std::vector<std::string> news;
+  for (const nlohmann::json& pod : Pods()) {
+    const auto order =
+        std::ranges::find(orders.pods(), controller::UidOf(pod), &v1::Orders::Pod::uid);
+    if (order == orders.pods().end()) {
+      Delete(pod, 0);
+    } else if (order->deleted()) {
+      Delete(pod, kOwnGrace);
+    } else if (order->phase() != phases_[order->uid()] && order->phase() != "Succeeded") {
+      news.push_back(fmt::format("worker {} has {}", controller::KeyOf(pod).name,
+                                 order->phase() == "Failed" ? "failed" : "started"));
+    }
+  }
+  phases_.clear();
+  for (const v1::Orders::Pod& order : orders.pods()) {
+    phases_[order.uid()] = order.phase();
+    nlohmann::json pod = nlohmann::json::parse(order.json(), nullptr, false);
+    nlohmann::json* const metadata = api::Inner(pod, "metadata");
+    if (metadata == nullptr || !metadata->is_object()) continue;
+    metadata->erase("resourceVersion");
+    metadata->erase("ownerReferences");
+    local_->Create(controller::kPods, pod).IgnoreError();  // it comes again while it is missing
+  }
+  return news;
+}
+
+void PodMirror::Leave() {
+  leaving_ = true;
+  for (const nlohmann::json& pod : Pods()) Delete(pod, kOwnGrace);
+}
+
+}  // namespace grapevine::nodes

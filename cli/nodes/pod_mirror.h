@@ -1,0 +1,42 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "cli/nodes/machine.pb.h"
+#include "operator/controller/api_client.h"
+
+namespace grapevine::nodes {
+
+namespace v1 = machine::v1;
+
+// Keeps copies of a machine's pods in an API server of its own, from which its kubelet runs them.
+// So they run on while the run is away, and it learns later how they have fared.
+// Thread-compatible.
+class PodMirror {
+ public:
+  // `local` must outlive it.
+  explicit PodMirror(controller::ApiClient* local) : local_(local) {}
+
+  // For the next call of Sync, without the key.
+  v1::State Report() const;
+  // Makes the pods that are new, ends the deleted ones in order, and kills those that the run no
+  // longer has. Returns a line for each pod that has started or failed.
+  std::vector<std::string> Follow(const v1::Orders& orders);
+
+  // Asks all pods to end. From now on the run hears of no change, and new pods do not start: it
+  // would take an ended pod for a failure, and replace it.
+  void Leave();
+  bool leaving() const { return leaving_; }
+
+ private:
+  nlohmann::json Pods() const;
+  void Delete(const nlohmann::json& pod, int grace_seconds);
+
+  controller::ApiClient* const local_;
+  std::map<std::string, std::string> phases_;  // as the run has them, by uid
+  bool leaving_ = false;
+};
+
+}  // namespace grapevine::nodes

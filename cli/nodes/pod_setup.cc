@@ -1,0 +1,162 @@
+#include "cli/nodes/pod_setup.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+
+#include "api/object_fields.h"
+#include "api/object_meta.h"
+#include "base/tcp_address.h"
+#include "base/text.h"
+#include "cli/local/gpus.h"
+#include "cli/local/this_machine.h"
+#include "cli/nodes/invitation.h"
+#include "fmt/format.h"
+
+namespace grapevine::nodes {
+namespace {
+
+// False if it was not set.
+bool Unset(const std::string& name, Command& command) {
+  return std::erase_if(command.environment,
+                       [&](const std::string& each) { return each.starts_with(name + "="); }) > 0;
+}
+
+void SetIfOpen(const std::string& name, const std::string& value, Command& command) {
+  const bool set = std::ranges::any_of(
+      command.environment, [&](const std::string& each) { return each.starts_with(name + "="); });
+  if (!set) command.environment.push_back(name + "=" + value);
+}
+
+size_t OwnProcessors() {
+  const auto slurm = OwnSlurmTask();
+  const size_t given = slurm ? static_cast<size_t>(slurm->processors) : 0;
+  return given > 0 ? std::min(given, local::Processors()) : local::Processors();
+}
+
+// A script with several GPUs and no known launcher probably starts a process for each by itself.
+size_t RanksOf(const PodSetup& setup, const nlohmann::json& pod) {
+  const size_t gpus = setup.gpus.ids.size();
+  return std::max(local::ProcessesOf(pod, gpus, OwnProcessors()),
+                  local::GpusOf(pod, setup.scripted, gpus));
+}
+
+// Slurm sets a variable for the GPUs that it allocates.
+bool SlurmGivesNoGpu(const PodSetup& setup) {
+  return OwnSlurmTask() && setup.gpus.selection.empty();
+}
+
+// Why a worker cannot have `count` GPUs here; empty if it can.
+std::string LackOfGpus(int count, const PodSetup& setup) {
+  if (SlurmGivesNoGpu(setup))
+    return "Slurm has allocated no GPU to this task; ask it for some with --gpus-per-node";
+  const auto found = std::ssize(setup.gpus.ids);
+  if (found >= count) return "";
+  if (setup.gpus.amd && !setup.scripted) return "built-in models do not train on AMD's GPUs";
+  const std::string gpus = found == 0 ? "no GPU" : "only " + Counted(found, "GPU");
+  return setup.gpus.selection.empty() ? fmt::format("{} can be opened on this machine", gpus)
+                                      : fmt::format("{} selects {}", setup.gpus.selection, gpus);
+}
+
+void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& command) {
+  SetIfOpen("GRAPEVINE_WORKER", setup.worker, command);
+  const size_t threads = OwnProcessors() / std::max(1, setup.workers) / RanksOf(setup, pod);
+  SetIfOpen("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
+  SetIfOpen("PYTHONUNBUFFERED", "1", command);  // so that what it prints is in its log at once
+  if (!OwnSlurmTask()) return;
+  // Otherwise Lightning takes Slurm's tasks for its own process group.
+  Unset("SLURM_JOB_NAME", command);
+  SetIfOpen("SLURM_JOB_NAME", "interactive", command);
+}
+
+}  // namespace
+
+void Prepare(const PodSetup& setup, nlohmann::json pod, Command& command) {
+  if (setup.gpu_limit) local::SetGpuLimit(*setup.gpu_limit, pod);
+  if (command.arguments.front() == setup.other_worker) command.arguments.front() = setup.worker;
+  for (const auto& [name, value] : setup.variables) {
+    if (Unset(name, command) || name != "GRAPEVINE_TOKEN") SetIfOpen(name, value, command);
+  }
+  local::GiveGpus(setup.gpus, setup.groups, setup.scripted, pod, command);
+  if (setup.scripted) PrepareScript(setup, pod, command);
+  if (setup.profile_folder.empty()) return;
+  const std::string file =
+      fmt::format("{}/{}.json", setup.profile_folder, api::MetadataOf(pod).name);
+  if (setup.scripted) {
+    SetIfOpen("GRAPEVINE_PROFILE", file, command);
+  } else {
+    command.arguments.insert(command.arguments.end(), {"--profile", file});
+  }
+}
+
+absl::StatusOr<std::string> FindWorker() {
+  std::error_code error;
+  const std::filesystem::path path =
+      std::filesystem::read_symlink("/proc/self/exe", error).parent_path() / "grapevine-worker";
+  if (!std::filesystem::exists(path, error)) {
+    return absl::NotFoundError(fmt::format("{}: no such program; build it first", path.string()));
+  }
+  return path.string();
+}
+
+absl::Status CheckProgramOf(const nlohmann::json& pod_template) {
+  const nlohmann::json& container = pod_template.at("/spec/containers/0"_json_pointer);
+  const nlohmann::json& program = container.at("command").at(0);
+  if (!program.is_string()) return absl::OkStatus();  // the pod reports it
+  absl::Status status = CheckProgram(
+      {.arguments = {program}, .working_directory = api::Text(container, "workingDir")});
+  if (status.ok()) return status;
+  return absl::InvalidArgumentError(fmt::format("the command of the training script cannot run: {}",
+                                                std::string(status.message())));
+}
+
+local::VisibleGpus OwnGpus(bool scripted) {
+  local::VisibleGpus gpus = local::FindGpus([](const char* name) { return std::getenv(name); });
+  if (gpus.amd && !scripted) gpus.ids.clear();  // built-in models need CUDA
+  return gpus;
+}
+
+absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,
+                                const nlohmann::json& pod_template, bool has_workers) {
+  std::string cause(
+      local::CheckGpuLimit(count, pod_template, setup.scripted, setup.gpus.amd).message());
+  if (cause.empty() && has_workers) cause = LackOfGpus(count, setup);
+  if (cause.empty()) return absl::OkStatus();
+  return absl::InvalidArgumentError(fmt::format("--gpus-per-worker {}: {}", count, cause));
+}
+
+int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template) {
+  if (SlurmGivesNoGpu(setup)) return 0;
+  return static_cast<int>(setup.gpus.ids.size() / RanksOf(setup, pod_template));
+}
+
+absl::StatusOr<std::string> PeerAddress(const std::string& host, const std::string& ports,
+                                        int workers) {
+  std::string address = HostPort(host, 0);
+  if (ports.empty()) return address;
+  // One for each worker, one to try the way there, and one while a pair connects.
+  const int least = workers + 2;
+  const std::optional<PortRange> range = ParsePorts(ports);
+  if (!range || range->last - range->first + 1 < least) {
+    return absl::InvalidArgumentError(fmt::format(
+        "--ports {}: allowed is a range of at least {} ports, such as 7071-7099", ports, least));
+  }
+  address.pop_back();
+  return address + ports;
+}
+
+std::optional<SlurmTask> OwnSlurmTask() {
+  return ReadSlurmTask([](const char* name) { return std::getenv(name); });
+}
+
+std::string WorkingFolder() {
+  std::error_code ignored;
+  return std::filesystem::current_path(ignored);
+}
+
+std::string InvitationFileOf(const std::string& key) {
+  const char* home = std::getenv("HOME");
+  return home == nullptr || *home == '\0' ? "" : InvitationFile(home, key);
+}
+
+}  // namespace grapevine::nodes

@@ -1,0 +1,62 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "api/worker_group.h"
+#include "base/child_process.h"
+#include "cli/local/visible_gpus.h"
+#include "cli/nodes/slurm.h"
+#include "nlohmann/json.hpp"
+
+namespace grapevine::nodes {
+
+// What a machine gives to the processes of its pods, for `run` and `join`.
+struct PodSetup {
+  std::string worker;        // the program grapevine-worker
+  std::string other_worker;  // that of another machine, which pods may name; empty: none
+  bool scripted = false;
+  local::VisibleGpus gpus;
+  std::optional<int> gpu_limit;          // replaces that of each pod
+  int workers = 1;                       // that share this machine's processors
+  std::vector<api::WorkerGroup> groups;  // that take GPUs before spec.workers
+  std::string profile_folder;            // empty: pods write no profiles
+  // These replace the pod's own. GRAPEVINE_TOKEN is only set for a pod that has one.
+  std::map<std::string, std::string> variables;
+};
+
+// Adds to a pod's process what its template does not have.
+void Prepare(const PodSetup& setup, nlohmann::json pod, Command& command);
+
+// The one beside this program.
+absl::StatusOr<std::string> FindWorker();
+
+// Checks a script's program before anything starts, rather than in each pod.
+absl::Status CheckProgramOf(const nlohmann::json& pod_template);
+
+// The GPUs of this process that a job's workers can train on. May take seconds.
+local::VisibleGpus OwnGpus(bool scripted);
+
+// Checks the option --gpus-per-worker against the job and, if this machine `has_workers`, against
+// its GPUs. InvalidArgument names the option and the cause.
+absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,
+                                const nlohmann::json& pod_template, bool has_workers);
+
+// How many such pods this machine has GPUs for; 0 without a GPU.
+int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template);
+
+// Where `workers` listen for peers, as GRAPEVINE_LISTEN says it. `ports` is the option --ports;
+// InvalidArgument if it has too few.
+absl::StatusOr<std::string> PeerAddress(const std::string& host, const std::string& ports,
+                                        int workers);
+
+// Of this process.
+std::optional<SlurmTask> OwnSlurmTask();
+std::string WorkingFolder();
+// The file with the invitation of the run that `key` names; empty if this user has no home.
+std::string InvitationFileOf(const std::string& key);
+
+}  // namespace grapevine::nodes

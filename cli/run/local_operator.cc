@@ -1,0 +1,259 @@
+#include "cli/run/local_operator.h"
+
+#include <algorithm>
+#include <csignal>
+#include <thread>
+#include <utility>
+
+#include "api/labels.h"
+#include "api/object_meta.h"
+#include "api/validation.h"
+#include "base/text.h"
+#include "fmt/format.h"
+#include "operator/controller/object_store.h"
+#include "operator/training_job/apply.h"
+
+namespace grapevine::cli {
+namespace {
+
+using training_job::kTrainingJobs;
+
+constexpr Duration kPodTurn = 10ms;  // between checks whether the pods have ended
+constexpr int kWriteTries = 5;
+
+}  // namespace
+
+LocalOperator::LocalOperator(const LocalOperatorOptions& options)
+    : options_(options),
+      metrics_({.jobs = [this] { return engine_.Sample(); }}),
+      engine_(&server_, &clock_, &metrics_, MakeEngine()),
+      page_(MakePage()) {}
+
+assembly::JobEngineOptions LocalOperator::MakeEngine() {
+  assembly::JobEngineOptions options;
+  options.on_event = [this](const controller::Request&, const training_job::JobEvent& event) {
+    Note(event.warning, event.note);
+    if (event.reason != "WorkerFailed") return;
+    MutexLock lock(mutex_);
+    failures_.push_back("warning: " + event.note);
+  };
+  if (options_.listener != nullptr) options_.listener->Configure(options);
+  return options;
+}
+
+page::PageOptions LocalOperator::MakePage() {
+  page::PageOptions options{.source = engine_.PageSource()};
+  options.source.job = [this, job = options.source.job](const topology::JobKey& key) {
+    std::optional<page::JobNow> now = job(key);
+    MutexLock lock(mutex_);
+    if (now) now->slowed = slowed_;
+    return now;
+  };
+  if (page::IsLoopback(options_.metrics_address)) {
+    options.press = [this](char key, const std::string& pod) { presses_.Put({key, pod}); };
+  }
+  return options;
+}
+
+void LocalOperator::Note(bool warning, const std::string& text) {
+  page_.Note({key_.name_space, key_.name}, warning, text);
+}
+
+absl::Status LocalOperator::Start(const nlohmann::json& job) {
+  const auto created = server_.Create(kTrainingJobs, job);
+  if (!created.ok()) return created.status();
+  key_ = controller::KeyOf(*created);  // before the parts start, whose threads read it
+  if (options_.listener != nullptr) options_.listener->Attach(&server_, &clock_, &engine_);
+  supervisor_ = std::make_unique<Supervisor>(Parts());
+  absl::Status status = supervisor_->Start();
+  if (status.ok() && options_.listener != nullptr) options_.listener->Announce();
+  return status;
+}
+
+void LocalOperator::Stop(const std::string& ending) {
+  if (options_.listener != nullptr) options_.listener->Close(ending, end_grace_ + 1s);
+  supervisor_->Stop().IgnoreError();
+}
+
+std::vector<Part> LocalOperator::Parts() {
+  std::vector<Part> parts = {{"metrics",  // first: it reports on all other parts
+                              [this] { return ServeMetrics(); },
+                              [this] {
+                                metrics_.StopServing();
+                                return absl::OkStatus();
+                              }}};
+  for (Part& part : engine_.Parts()) parts.push_back(std::move(part));
+  parts.push_back({"pods",  // after the hub, to which the workers connect
+                   [this] {
+                     kubelet_ = std::make_unique<local::ProcessKubelet>(
+                         &server_, &clock_,
+                         local::ProcessKubeletOptions{
+                             .node_name = nodes::kFirstMachine,
+                             .log_directory = options_.log_folder,
+                             .mount = [this](const nlohmann::json& pod, Command& command) {
+                               nodes::Prepare(options_.pods, pod, command);
+                               return absl::OkStatus();
+                             }});
+                     kubelet_->Start();
+                     return absl::OkStatus();
+                   },
+                   [this] {
+                     WaitForPodsToEnd();
+                     kubelet_->Stop();
+                     return absl::OkStatus();
+                   }});
+  parts.push_back({"faults",
+                   [this] {
+                     faults_ = std::make_unique<faults::FaultInjector>(
+                         [this](const std::string& pod, int signal) {
+                           return kubelet_->Signal({key_.name_space, pod}, signal);
+                         });
+                     return absl::OkStatus();
+                   },
+                   [this] {
+                     faults_.reset();  // resumes paused workers, so that they can end
+                     return absl::OkStatus();
+                   }});
+  return parts;
+}
+
+absl::Status LocalOperator::ServeMetrics() {
+  metrics_.SetLeading(true);  // there is no other
+  const absl::Status served =
+      metrics_.Serve(options_.metrics_address,
+                     [this](const HttpRequest& request) { return page_.Answer(request); });
+  if (served.ok()) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("--metrics {}: cannot listen there; allowed is host:port with an address of this "
+                  "machine and a free port",
+                  options_.metrics_address));
+}
+
+// Workers that were told to stop end by themselves; the kubelet then kills the others. Workers that
+// never joined were not told, so they get a signal: most of them are still loading libraries.
+void LocalOperator::WaitForPodsToEnd() {
+  const topology::JobStats stats = Stats();
+  for (const controller::Request& pod : kubelet_->Running()) {
+    const auto is_its = [&](const topology::MemberStats& member) { return member.pod == pod.name; };
+    if (std::ranges::any_of(stats.members, is_its)) continue;
+    kubelet_->Signal(pod, SIGTERM).IgnoreError();  // it may have ended meanwhile
+  }
+  const Time deadline = clock_.Now() + end_grace_;
+  while (!kubelet_->Running().empty() && clock_.Now() < deadline) {
+    std::this_thread::sleep_for(kPodTurn);
+  }
+}
+
+absl::StatusOr<api::TrainingJob> LocalOperator::Job() {
+  const auto object = server_.Get(kTrainingJobs, key_.name_space, key_.name);
+  if (!object.ok()) return object.status();
+  auto job = api::TrainingJobFromJson(*object);
+  if (job.ok() && object->contains("status")) {
+    job->status = api::StatusFromJson((*object)["status"]);
+  }
+  return job;
+}
+
+std::vector<std::string> LocalOperator::Turn(const std::string& progress) {
+  std::vector<std::string> news;
+  if (options_.listener != nullptr) news = options_.listener->Turn(progress);
+  for (const std::string& line : news) {
+    constexpr std::string_view kWarning = "warning: ";
+    const bool warns = line.starts_with(kWarning);
+    Note(warns, line.substr(warns ? kWarning.size() : 0));
+  }
+  MutexLock lock(mutex_);
+  for (std::string& line : std::exchange(failures_, {})) news.push_back(std::move(line));
+  return news;
+}
+
+// Reads, changes and writes the job's object; tries again if it was written meanwhile.
+absl::Status LocalOperator::Change(const std::function<void(nlohmann::json&)>& change) {
+  absl::Status status;
+  for (int i = 0; i < kWriteTries; ++i) {
+    auto object = server_.Get(kTrainingJobs, key_.name_space, key_.name);
+    if (!object.ok()) return object.status();
+    change(*object);
+    status = server_.Update(kTrainingJobs, *object).status();
+    if (!absl::IsAborted(status)) break;
+  }
+  return status;
+}
+
+absl::Status LocalOperator::Scale(int replicas) {
+  const auto job = Job();
+  if (!job.ok()) return job.status();
+  const api::Workers& workers = job->spec.workers;
+  if (replicas < workers.min_replicas || replicas > workers.max_replicas) {
+    return absl::InvalidArgumentError(fmt::format("allowed is minReplicas {} to maxReplicas {}",
+                                                  workers.min_replicas, workers.max_replicas));
+  }
+  if (options_.listener != nullptr) options_.listener->StartOwnWorkers();
+  engine_.Enqueue(key_);
+  return Change(
+      [replicas](nlohmann::json& object) { object["spec"]["workers"]["replicas"] = replicas; });
+}
+
+std::string LocalOperator::StateOf(const std::string& pod) {
+  switch (faults_->StateOf(pod)) {
+    case faults::FaultInjector::State::kRunning:
+      return "";
+    case faults::FaultInjector::State::kSlowed:
+      return "slowed";
+    case faults::FaultInjector::State::kPaused:
+      return "paused";
+  }
+  return "";
+}
+
+console::Verbs LocalOperator::Verbs() {
+  return {
+      .scale =
+          [this](int replicas) {
+            const absl::Status status = Scale(replicas);
+            const std::string asked = fmt::format("{} asked for", Counted(replicas, "worker"));
+            Note(!status.ok(),
+                 status.ok() ? asked : fmt::format("{}: {}", asked, std::string(status.message())));
+            return status;
+          },
+      .kill =
+          [this](const std::string& pod) {
+            Note(false, fmt::format("{} is killed", pod));
+            return faults_->Kill(pod);
+          },
+      .slow =
+          [this](const std::string& pod, double factor) {
+            Note(false, fmt::format("{} is slowed down {} times", pod, factor));
+            {
+              MutexLock lock(mutex_);
+              slowed_.insert(pod);
+            }
+            return faults_->Slow(pod, factor);
+          },
+      .pause =
+          [this](const std::string& pod, double seconds) {
+            Note(false, fmt::format("{} is paused for {} s", pod, seconds));
+            return faults_->Pause(pod, FromSeconds(seconds));
+          },
+      .stop =
+          [this] {
+            Note(false, "the run is asked to stop");
+            return Change([](nlohmann::json& object) {
+              object["metadata"]["annotations"][api::kStopRequestedAnnotation] = "true";
+            });
+          },
+      .state = [this](const std::string& pod) { return StateOf(pod); },
+      .is_elsewhere =
+          [this](const std::string& pod) {
+            return options_.listener != nullptr && !kubelet_->PidOf({key_.name_space, pod});
+          },
+      .workers_elsewhere =
+          [this] { return options_.listener != nullptr ? options_.listener->places() : 0; }};
+}
+
+std::string LocalOperator::Url() const {
+  const std::string& asked = options_.metrics_address;  // its port may be 0, for any
+  return fmt::format("http://{}:{}/", asked.substr(0, asked.rfind(':')), metrics_.port());
+}
+
+}  // namespace grapevine::cli

@@ -1,0 +1,96 @@
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "api/training_job.h"
+#include "base/clock.h"
+#include "base/inbox.h"
+#include "base/mutex.h"
+#include "base/supervisor.h"
+#include "cli/console/run_session.h"
+#include "cli/faults/fault_injector.h"
+#include "cli/local/api_server.h"
+#include "cli/local/process_kubelet.h"
+#include "cli/nodes/listener.h"
+#include "cli/nodes/pod_setup.h"
+#include "nlohmann/json.hpp"
+#include "operator/assembly/job_engine.h"
+#include "operator/metrics/operator_metrics.h"
+
+namespace grapevine::cli {
+
+struct LocalOperatorOptions {
+  std::string metrics_address;
+  std::string log_folder;  // of the pods
+  nodes::PodSetup pods;
+  nodes::Listener* listener =
+      nullptr;  // for other machines; null: none may join. Must outlive the operator
+};
+
+// A button on the page, which stands for a key of the terminal.
+struct Press {
+  char key;
+  std::string pod;  // to hit; empty: any
+};
+
+// The operator of `grapevine run`: runs one job with an API server in memory and child processes as
+// pods. Lives on the main thread, except for the threads of its parts.
+class LocalOperator {
+ public:
+  explicit LocalOperator(const LocalOperatorOptions& options);
+
+  absl::Status Start(const nlohmann::json& job);
+  // `ending` is for the other machines.
+  void Stop(const std::string& ending);
+
+  // Makes Stop kill the workers without waiting for them to end.
+  void EndAtOnce() { end_grace_ = Duration::zero(); }
+
+  absl::StatusOr<api::TrainingJob> Job();
+  topology::JobStats Stats() const { return engine_.Stats(key_); }
+  // Call this several times a second. Returns a line for each pod that failed since the last call,
+  // with the cause, and for what happened to other machines. These get `progress`.
+  std::vector<std::string> Turn(const std::string& progress);
+  console::Verbs Verbs();
+  std::string Url() const;  // of the page; the metrics are below it
+  // Buttons pressed on the page since the last call.
+  std::deque<Press> TakePresses() { return presses_.TakeAll(); }
+
+ private:
+  assembly::JobEngineOptions MakeEngine();
+  std::vector<Part> Parts();
+  absl::Status ServeMetrics();
+  void WaitForPodsToEnd();
+  absl::Status Change(const std::function<void(nlohmann::json&)>& change);
+  page::PageOptions MakePage();
+  // Shows an event on the page.
+  void Note(bool warning, const std::string& text);
+  absl::Status Scale(int replicas);
+  std::string StateOf(const std::string& pod);
+
+  const LocalOperatorOptions options_;
+  Duration end_grace_ = 3s;  // for workers to end after they were told to stop
+  controller::Request key_;
+  RealClock clock_;
+  local::ApiServer server_;
+  metrics::OperatorMetrics metrics_;
+  Mutex mutex_;
+  std::vector<std::string> failures_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> slowed_ ABSL_GUARDED_BY(mutex_);  // pods
+  assembly::JobEngine engine_;
+  Inbox<Press> presses_;
+  page::Page page_;
+  std::unique_ptr<local::ProcessKubelet> kubelet_;
+  std::unique_ptr<faults::FaultInjector> faults_;
+  std::unique_ptr<Supervisor> supervisor_;
+};
+
+}  // namespace grapevine::cli

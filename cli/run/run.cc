@@ -1,0 +1,242 @@
+#include "cli/run/run.h"
+
+#include <algorithm>
+#include <ctime>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "api/training_job.h"
+#include "base/clock.h"
+#include "base/program_exit.h"
+#include "cli/console/display.h"
+#include "cli/console/run_session.h"
+#include "cli/faults/fault_plan.h"
+#include "cli/files/report.h"
+#include "cli/files/run_folder.h"
+#include "cli/local/gpus.h"
+#include "cli/nodes/join.h"
+#include "cli/run/local_operator.h"
+#include "fmt/format.h"
+
+namespace grapevine::cli {
+namespace {
+
+constexpr Duration kConsoleTurn = 100ms;  // between checks of keys, events and the job
+
+absl::Status CheckScript(const std::vector<faults::Fault>& script, const api::Workers& workers) {
+  for (const faults::Fault& event : script) {
+    if (event.action.kind != faults::Action::Kind::kScale) continue;
+    if (event.action.workers < workers.min_replicas ||
+        event.action.workers > workers.max_replicas) {
+      return absl::InvalidArgumentError(
+          fmt::format("--events {}: allowed is spec.workers.minReplicas {} to maxReplicas {}",
+                      event.text, workers.min_replicas, workers.max_replicas));
+    }
+  }
+  return absl::OkStatus();
+}
+
+// What is checked before anything starts. The errors InvalidArgument and NotFound mean bad input.
+struct Plan {
+  files::JobFile file;
+  std::vector<faults::Fault> script;
+  std::string log_folder;
+  nodes::PodSetup pods;
+  bool own_workers = true;  // false: --workers 0
+};
+
+// --gpus-per-worker becomes part of the job, so that it holds on machines that join too.
+absl::StatusOr<files::JobFile> LoadWithGpuLimit(const files::JobFileOptions& job,
+                                                const std::string& worker,
+                                                std::optional<int> limit) {
+  auto file = files::LoadJobFile(job, worker);
+  if (!file.ok() || !limit) return file;
+  nlohmann::json& pod_template = file->job.spec.workers.pod_template;
+  local::SetGpuLimit(*limit, pod_template);
+  file->object["spec"]["workers"]["template"] = pod_template;
+  return file;
+}
+
+// A job has at least one replica, so one with --workers 0 is loaded with one. Under
+// Slurm, the first machine has as many workers as those that join it. Sets `scripted` and `gpus`
+// of `pods`.
+absl::StatusOr<files::JobFile> LoadJob(const RunOptions& options, nodes::PodSetup& pods) {
+  files::JobFileOptions job = options.job;
+  if (job.workers == 0) job.workers = 1;
+  auto file = LoadWithGpuLimit(job, pods.worker, options.gpus_per_worker);
+  if (!file.ok()) return file;
+  pods.scripted = file->job.spec.scripted;
+  pods.gpus = nodes::OwnGpus(pods.scripted);
+  const auto slurm = nodes::OwnSlurmTask();
+  if (job.workers || !options.listen || !slurm) return file;
+  const int for_gpus = nodes::WorkersForGpus(pods, file->job.spec.workers.pod_template);
+  if (for_gpus == 0 && slurm->tasks == 1) return file;
+  job.workers = std::max(1, for_gpus);
+  return LoadWithGpuLimit(job, pods.worker, options.gpus_per_worker);
+}
+
+absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
+  Plan plan{.own_workers = options.job.workers != 0};
+  if (!plan.own_workers && !options.listen) {
+    return absl::InvalidArgumentError("--workers 0: only allowed together with --listen");
+  }
+  auto script = faults::ParseFaults(options.events);
+  if (!script.ok()) return script.status();
+  plan.script = *std::move(script);
+  if (!options.report.empty()) {
+    const absl::Status status = files::CheckReportPath(options.report);
+    if (!status.ok()) return status;
+  }
+  if (!options.profile.empty()) {
+    auto folder = files::MakeProfileFolder(options.profile);
+    if (!folder.ok()) return folder.status();
+    plan.pods.profile_folder = *std::move(folder);
+  }
+  const auto worker = nodes::FindWorker();
+  if (!worker.ok()) return worker.status();
+  plan.pods.worker = *worker;
+  auto file = LoadJob(options, plan.pods);
+  if (!file.ok()) return file.status();
+  plan.file = *std::move(file);
+  const api::TrainingJobSpec& spec = plan.file.job.spec;
+  if (absl::Status status = CheckScript(plan.script, spec.workers); !status.ok()) return status;
+  if (options.gpus_per_worker) {
+    const absl::Status status = nodes::CheckGpusPerWorker(
+        *options.gpus_per_worker, plan.pods, spec.workers.pod_template, plan.own_workers);
+    if (!status.ok()) return status;
+  }
+  if (spec.scripted && plan.own_workers) {
+    for (const api::WorkerGroup& group : api::GroupsOf(spec)) {
+      if (absl::Status status = nodes::CheckProgramOf(group.pod_template); !status.ok())
+        return status;
+    }
+  }
+  plan.pods.workers = api::AllReplicas(spec);
+  plan.pods.groups = spec.worker_groups;
+  const auto uid = files::ChooseUid(options.resume, spec.checkpoint.path);
+  if (!uid.ok()) return uid.status();
+  plan.file.object["metadata"]["uid"] = *uid;
+  plan.file.job.metadata.uid = *uid;
+  auto log_folder = files::MakeLogFolder(spec.checkpoint.path, *uid);
+  if (!log_folder.ok()) return log_folder.status();
+  plan.log_folder = *std::move(log_folder);
+  const std::string algorithm = api::ToString(spec.algorithm);
+  const std::string before = files::NoteAlgorithm(plan.log_folder, algorithm);
+  if (!before.empty() && before != algorithm) {
+    plan.file.warnings.push_back(fmt::format(
+        "this run was trained with {} and continues with {}; to keep it: --set algorithm={}",
+        before, algorithm, before));
+  }
+  return plan;
+}
+
+// A job that is gone or cannot be read counts as failed, so that nobody waits for it.
+api::TrainingJobStatus StatusOf(const absl::StatusOr<api::TrainingJob>& job) {
+  if (job.ok()) return job->status;
+  api::TrainingJobStatus status;
+  status.conditions.push_back({.type = api::kFailed,
+                               .status = "True",
+                               .reason = "JobGone",
+                               .message = std::string(job.status().message())});
+  return status;
+}
+
+// Shows the job until it is over or a second signal comes.
+void Watch(LocalOperator& local, console::RunSession& session, console::Display& display,
+           bool listens, const sigset_t& signals) {
+  const RealClock clock;
+  const timespec turn{.tv_sec = 0, .tv_nsec = kConsoleTurn.count()};
+  bool asked = false;
+  while (!session.over()) {
+    const int signal = sigtimedwait(&signals, nullptr, &turn);
+    const Time now = clock.Now();
+    if (signal > 0) {
+      if (asked) return local.EndAtOnce();
+      asked = true;
+      session.RequestStop(now);
+    }
+    for (const Press& press : local.TakePresses()) session.OnKey(press.key, now, press.pod);
+    const api::TrainingJobStatus status = StatusOf(local.Job());
+    session.Turn(now, local.Stats(), status);  // if `status` is the last, the stats have the result
+    const std::string progress = listens ? console::ProgressLine(session.View(now)) : "";
+    for (const std::string& line : local.Turn(progress)) session.Say(now, line);
+    display.Show(session, now);
+  }
+}
+
+void PrintFinisher(const topology::JobStats& stats) {
+  for (const topology::MemberStats& member : stats.members) {
+    if (!stats.result || member.id != stats.result->member) continue;
+    fmt::print("the files that the script writes after finish() are on the machine of {}\n",
+               member.pod);
+  }
+}
+
+absl::StatusOr<std::unique_ptr<nodes::Listener>> OpenListener(const RunOptions& options,
+                                                              Plan& plan) {
+  if (!options.listen) return nullptr;
+  auto listener =
+      nodes::Listener::Open({.listen = *options.listen,
+                             .ports = options.ports,
+                             .file = plan.file,
+                             .run_folder = std::filesystem::path(plan.log_folder).parent_path(),
+                             .worker = plan.pods.worker,
+                             .own_workers = plan.own_workers,
+                             .resumes = files::HasCheckpoint(plan.log_folder)});
+  if (listener.ok()) (*listener)->Configure(plan.pods);
+  return listener;
+}
+
+}  // namespace
+
+int Run(const RunOptions& options, const sigset_t& signals) {
+  if (const auto slurm = nodes::OwnSlurmTask(); options.listen && slurm && slurm->rank > 0) {
+    return nodes::Join({.key = slurm->step,
+                        .workers = options.job.workers == 0 ? std::nullopt : options.job.workers,
+                        .gpus_per_worker = options.gpus_per_worker,
+                        .dataset_path = options.job.dataset_path,
+                        .ports = options.ports},
+                       signals);
+  }
+  auto plan = MakePlan(options);
+  if (!plan.ok()) return Fail(plan.status());
+  const auto listener = OpenListener(options, *plan);
+  if (!listener.ok()) return Fail(listener.status());
+  LocalOperator local({.metrics_address = options.metrics,
+                       .log_folder = plan->log_folder,
+                       .pods = plan->pods,
+                       .listener = listener->get()});
+  const RealClock clock;
+  const Time started = clock.Now();
+  if (const absl::Status status = local.Start(plan->file.object); !status.ok()) {
+    return Fail(status);
+  }
+  if (!plan->own_workers) plan->file.job.spec.workers.replicas = 0;
+  console::RunSession session(plan->file.job, plan->script, local.Verbs(), started);
+  session.Say(started, fmt::format("page at {0} and metrics at {0}metrics", local.Url()));
+  if (plan->file.job.spec.scripted) {
+    session.Say(started, fmt::format("the scripts' output is in {}", plan->log_folder));
+  }
+  for (const std::string& warning : plan->file.warnings) {
+    session.Say(started, fmt::format("warning: {}", warning));
+  }
+  console::Display display(plan->log_folder, local.Url(),
+                           *listener ? (*listener)->JoinCommand() : "");
+  Watch(local, session, display, options.listen.has_value(), signals);
+  const files::Outcome outcome = session.MakeOutcome(clock.Now());
+  display.Close(session);
+  local.Stop(outcome.state);
+  console::PrintSummary(outcome, plan->log_folder);
+  if (*listener && plan->pods.scripted) PrintFinisher(outcome.stats);
+  if (!options.report.empty()) {
+    const absl::Status status = files::WriteReport(options.report, files::ReportJson(outcome));
+    if (!status.ok()) return Fail(status);
+  }
+  return session.ExitStatus();
+}
+
+}  // namespace grapevine::cli

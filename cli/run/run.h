@@ -1,0 +1,30 @@
+#pragma once
+
+#include <signal.h>
+
+#include <optional>
+#include <string>
+
+#include "cli/files/job_file.h"
+
+namespace grapevine::cli {
+
+// The command line of `grapevine run`; docs/run.md says what each means.
+struct RunOptions {
+  files::JobFileOptions job;
+  std::optional<int> gpus_per_worker;
+  std::string events;
+  std::string report;  // empty: none
+  std::string resume;  // uid; empty: a new job
+  std::string metrics = "127.0.0.1:0";
+  std::string profile;  // folder; empty: none
+  std::optional<std::string> listen;
+  std::string ports;
+};
+
+// Trains the job on this machine, with processes as workers, and shows it until it is over. Returns
+// the exit status. REQUIRES: `signals` are blocked in every thread. The first one stops the job in
+// an orderly way, a second one at once.
+int Run(const RunOptions& options, const sigset_t& signals);
+
+}  // namespace grapevine::cli

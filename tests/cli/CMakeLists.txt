@@ -1,0 +1,8 @@
+add_subdirectory(console)
+add_subdirectory(faults)
+add_subdirectory(files)
+add_subdirectory(local)
+add_subdirectory(nodes)
+if(GRAPEVINE_GRPC)
+  add_subdirectory(run)
+endif()

@@ -1,0 +1,7 @@
+grapevine_test(cli_nodes_test
+  SOURCES fingerprints_test.cc fleet_test.cc invitation_test.cc pod_mirror_test.cc slurm_test.cc
+  DEPS cli_nodes cli_local fmt::fmt)
+if(GRAPEVINE_GRPC)
+  grapevine_test(cli_nodes_join_test SOURCES joined_run_test.cc DEPS cli_nodes_join base_tls fmt::fmt)
+  target_compile_definitions(cli_nodes_join_test PRIVATE GRAPEVINE_VERSION="${PROJECT_VERSION}")
+endif()

@@ -1,0 +1,81 @@
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "api/labels.h"
+#include "cli/local/api_server.h"
+#include "cli/local/pod_process.h"
+#include "cli/nodes/fleet.h"
+#include "cli/nodes/pod_mirror.h"
+#include "gtest/gtest.h"
+#include "tests/manual_clock.h"
+
+namespace grapevine::nodes {
+
+// A run's fleet, and one machine with its mirror. The test is the operator and the kubelet.
+class FleetRig : public ::testing::Test {
+ protected:
+  FleetParts PartsOn(local::ApiServer& server) {
+    FleetParts parts{.client = &server,
+                     .clock = &clock_,
+                     .on_change = [] {},
+                     .members = [this] { return members_; },
+                     .has_own_workers = [this] { return own_workers_; }};
+    parts.job.metadata.name = "job";
+    parts.job.metadata.name_space = "default";
+    return parts;
+  }
+  static v1::Offer OfferOf(const std::string& name) {
+    v1::Offer offer;
+    offer.set_name(name);
+    offer.set_places(2);
+    offer.set_reaches_workers(true);
+    return offer;
+  }
+  v1::Welcome Join(const std::string& name) {
+    return fleet_.Join(OfferOf(name), "10.0.0.2", absl::OkStatus()).value();
+  }
+  void MakePod(const std::string& name, const std::string& machine) {
+    const nlohmann::json pod = {
+        {"metadata", {{"name", name}, {"labels", {{api::kWorkerGroupLabel, machine}}}}},
+        {"spec", {{"nodeName", machine}}}};
+    ASSERT_TRUE(run_.Create(controller::kPods, pod).ok());
+  }
+  // "gone" if there is no such pod, "deleted" while it ends.
+  static std::string PhaseOn(local::ApiServer& server, const std::string& name) {
+    const auto pod = server.Get(controller::kPods, "default", name);
+    if (!pod.ok()) return "gone";
+    if (pod->at("metadata").contains("deletionTimestamp")) return "deleted";
+    return pod->at("status").at("phase");
+  }
+  void EndOnMachine(const std::string& name, int code) {
+    nlohmann::json pod = machine_.Get(controller::kPods, "default", name).value();
+    pod["status"] = local::ExitedStatus(pod, {.code = code}, "", {});
+    ASSERT_TRUE(machine_.UpdateStatus(controller::kPods, pod).ok());
+  }
+  absl::Status Sync(Fleet& fleet) {
+    v1::State state = mirror_.Report();
+    state.set_key(key_);
+    const auto orders = fleet.Sync(state);
+    if (orders.ok()) mirror_.Follow(*orders);
+    return orders.status();
+  }
+  absl::Status Sync() { return Sync(fleet_); }
+  void Pass(Duration time) {
+    for (; time > 0s; time -= 1s) {
+      clock_.Advance(1s);
+      fleet_.Turn("", "");
+    }
+  }
+
+  ManualClock clock_;
+  std::set<std::string> members_ = {"job-0-0"};
+  bool own_workers_ = true;
+  local::ApiServer run_, machine_;
+  Fleet fleet_{PartsOn(run_)};
+  PodMirror mirror_{&machine_};
+  const std::string key_ = Join("lab").key();
+};
+
+}  // namespace grapevine::nodes
