@@ -7,12 +7,12 @@
 
 namespace grapevine::api {
 
-// The names by which workers and the hub identify each other in tokens and certificates.
+// The names by which workers and the coordinator identify each other in tokens and certificates.
 
 // The audience of a worker's service-account token, so that no other server accepts it.
 inline constexpr char kTopologyAudience[] = "grapevine.dev/topology";
 
-// The DNS name in the hub's certificate, whatever address workers reach it at.
+// The DNS name in the coordinator's certificate, whatever address workers reach it at.
 inline constexpr char kTopologyName[] = "topology.grapevine.dev";
 
 // The beginning of MemberUri for all members of a job. No other URI begins like this.

@@ -12,7 +12,7 @@ struct Versions {
   uint32_t highest = 1;
 };
 
-// Those of the protocol between hub and worker in topology.proto.
+// Those of the protocol between coordinator and worker in topology.proto.
 inline constexpr Versions kTopologyVersions{1, 1};
 
 // The version that two ends use: the highest that both speak. FailedPrecondition, naming both

@@ -1,5 +1,5 @@
 // The program `grapevine`. `grapevine run` is the operator on this machine: the same reconciler and
-// hub as in a cluster, with an API server in memory and child processes as pods.
+// coordinator as in a cluster, with an API server in memory and child processes as pods.
 
 #include <signal.h>
 

@@ -33,7 +33,7 @@ from typing import Any
 SOURCE = Path(__file__).resolve().parent.parent
 ONEDNN = Path.home() / ".cache/grapevine/onednn"
 CUDA = Path.home() / ".cache/grapevine/cuda-13.0"  # many wheels, merged
-UPLOT = SOURCE / "operator/page/uplot"  # others' work that is kept in the source
+UPLOT = SOURCE / "operator/web/uplot"  # others' work that is kept in the source
 LIBRARIES = f"usr/lib/{platform.machine()}-linux-gnu"  # where the loader looks by itself
 CERTIFICATES = "etc/ssl/certs/ca-certificates.crt"
 

@@ -1,6 +1,6 @@
 // grapevine-worker: trains one copy of the model and gossips. The environment says who it is and
-// where the hub is; everything else comes with the hub's answer, so one command line serves every
-// job.
+// where the coordinator is; everything else comes with the coordinator's answer, so one command
+// line serves every job.
 
 #include <string>
 

@@ -26,7 +26,7 @@ std::string Averaged(const files::Outcome& outcome) {
     return Counted(outcome.stats.exchanges.completed, "exchange");
   }
   int64_t most = 0;
-  for (const topology::MemberStats& member : outcome.stats.members) {
+  for (const coordinator::MemberStats& member : outcome.stats.members) {
     most = std::max(most, member.averages);
   }
   return Counted(most, "average") + " of all members";

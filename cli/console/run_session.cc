@@ -7,12 +7,12 @@
 #include "api/leave_reason.h"
 #include "api/meeting.h"
 #include "fmt/format.h"
-#include "operator/topology/last_evaluation.h"
+#include "operator/coordinator/last_evaluation.h"
 
 namespace grapevine::console {
 namespace {
 
-using topology::Stage;
+using coordinator::Stage;
 
 constexpr double kKeySlowdown = 10;
 // Between two lines about accuracy, unless it is the best so far.
@@ -44,7 +44,7 @@ RunSession::RunSession(api::TrainingJob job, std::vector<faults::Fault> script, 
   for (const faults::Fault& event : script_) records_.push_back({.what = event.text});
 }
 
-void RunSession::Turn(Time now, topology::JobStats stats, api::TrainingJobStatus status) {
+void RunSession::Turn(Time now, coordinator::JobStats stats, api::TrainingJobStatus status) {
   stats_ = std::move(stats);
   status_ = std::move(status);
   if (!first_member_ && stats_.joined > 0) first_member_ = now;
@@ -157,7 +157,7 @@ std::vector<std::string> RunSession::PickVictims(const faults::Action& action) {
   // be killed.
   const bool any = action.kind == faults::Action::Kind::kKill;
   std::vector<std::string> pods;
-  for (const topology::MemberStats& member : stats_.members) {
+  for (const coordinator::MemberStats& member : stats_.members) {
     if (!action.pod.empty() && member.pod != action.pod) continue;
     if (verbs_.is_elsewhere(member.pod)) continue;
     if (member.alive && (any || verbs_.state(member.pod).empty())) pods.push_back(member.pod);
@@ -167,7 +167,7 @@ std::vector<std::string> RunSession::PickVictims(const faults::Action& action) {
   return pods;
 }
 
-void RunSession::Notice(const topology::RosterChange& change) {
+void RunSession::Notice(const coordinator::RosterChange& change) {
   for (auto it = awaiting_.begin(); it != awaiting_.end(); ++it) {
     const bool ours = it->kind == faults::Action::Kind::kScale
                           ? (it->grows ? change.joined : !change.joined && !change.lost)
@@ -184,7 +184,7 @@ void RunSession::TellChanges(Time now) {
   const int64_t all = stats_.joined + stats_.left + stats_.lost;
   const auto kept = static_cast<int64_t>(stats_.changes.size());
   for (int64_t i = kept - std::min(kept, all - changes_told_); i < kept; ++i) {
-    const topology::RosterChange& change = stats_.changes[i];
+    const coordinator::RosterChange& change = stats_.changes[i];
     const char* verb = change.joined ? "joined" : change.lost ? "lost" : "left";
     Say(change.noticed,
         fmt::format("member {} ({}) {}: {}", change.member, change.pod, verb, change.reason));
@@ -196,7 +196,7 @@ void RunSession::TellChanges(Time now) {
   changes_told_ = all;
   const size_t evaluations = stats_.evaluations.size();
   for (size_t i = std::min(evaluations_told_, evaluations); i < evaluations; ++i) {
-    const topology::Evaluation& found = stats_.evaluations[i];
+    const coordinator::Evaluation& found = stats_.evaluations[i];
     if (found.accuracy <= best_accuracy_ && now < next_accuracy_) continue;
     // Not among the events on the screen: it would crowd out the others, and the latest value is
     // shown above.
@@ -215,7 +215,7 @@ void RunSession::TellChanges(Time now) {
   meeting_told_ = meeting.has_value();
   if (stats_.stage != stage_told_) {
     stage_told_ = stats_.stage;
-    Say(now, fmt::format("now {}", topology::StageName(stage_told_)));
+    Say(now, fmt::format("now {}", coordinator::StageName(stage_told_)));
   }
 }
 
@@ -296,7 +296,7 @@ RunView RunSession::View(Time now) const {
   view.total_data_epochs = stats_.total_data_epochs;
   view.samples_per_second = stats_.samples_per_second.value_or(0);
   view.loss = stats_.loss;
-  if (const topology::Evaluation* last = LastEvaluation(stats_)) view.accuracy = last->accuracy;
+  if (const coordinator::Evaluation* last = LastEvaluation(stats_)) view.accuracy = last->accuracy;
   if (view.accuracy && std::isnan(*view.accuracy)) view.accuracy.reset();
   view.exchanges_per_second = stats_.exchanges_per_second.value_or(0);
   view.consensus_distance = stats_.consensus_distance.value_or(std::nan(""));
@@ -305,7 +305,7 @@ RunView RunSession::View(Time now) const {
   view.spectral_gap = status_.graph.spectral_gap;
   view.desired_workers = desired_ + api::AllReplicas(job_.spec) - job_.spec.workers.replicas +
                          verbs_.workers_elsewhere();
-  for (const topology::MemberStats& member : stats_.members) {
+  for (const coordinator::MemberStats& member : stats_.members) {
     if (!member.alive) continue;
     const std::string fault = verbs_.state(member.pod);
     view.members.push_back({.id = member.id,

@@ -13,7 +13,7 @@
 #include "cli/console/run_view.h"
 #include "cli/faults/fault_plan.h"
 #include "cli/files/report.h"
-#include "operator/topology/job_stats.h"
+#include "operator/coordinator/job_stats.h"
 
 namespace grapevine::console {
 
@@ -42,7 +42,7 @@ class RunSession {
 
   // Call this about ten times a second: it takes the job's current state, then fires the events
   // that are due.
-  void Turn(Time now, topology::JobStats stats, api::TrainingJobStatus status);
+  void Turn(Time now, coordinator::JobStats stats, api::TrainingJobStatus status);
 
   // + - k s q; others are ignored. k and s hit `pod`, or any one if it is empty.
   void OnKey(char key, Time now, const std::string& pod = "");
@@ -78,7 +78,7 @@ class RunSession {
   bool Hit(const faults::Action& action, Fired& fired, Time now);
   void Scale(int replicas, Time now);
   std::vector<std::string> PickVictims(const faults::Action& action);
-  void Notice(const topology::RosterChange& change);
+  void Notice(const coordinator::RosterChange& change);
   void TellChanges(Time now);
   void TellDoubt(Time now);
   void TellThinLink(Time now);
@@ -93,7 +93,7 @@ class RunSession {
   std::mt19937_64 rng_;
 
   int desired_;
-  topology::JobStats stats_;
+  coordinator::JobStats stats_;
   api::TrainingJobStatus status_;
   std::vector<bool> fired_script_;
   std::vector<files::EventRecord> records_;  // the script's first, then the keys'
@@ -108,7 +108,7 @@ class RunSession {
   std::map<std::string, std::string> warnings_told_;  // by condition
   std::set<std::string> encodings_told_;              // of thin links
   std::string failed_script_;                         // the last one
-  topology::Stage stage_told_ = topology::Stage::kWaiting;
+  coordinator::Stage stage_told_ = coordinator::Stage::kWaiting;
   std::optional<Time> first_member_;
   std::optional<Time> training_end_;
   bool stop_requested_ = false;

@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "fmt/format.h"
-#include "operator/topology/last_evaluation.h"
+#include "operator/coordinator/last_evaluation.h"
 
 namespace grapevine::files {
 namespace {
@@ -24,7 +24,7 @@ json Number(std::optional<double> value) {
   return value && std::isfinite(*value) ? json(*value) : json(nullptr);
 }
 
-json Exchanges(const topology::ExchangeTotals& totals) {
+json Exchanges(const coordinator::ExchangeTotals& totals) {
   return {{"completed", totals.completed},
           {"busy", totals.busy},
           {"refused", totals.refused},
@@ -60,9 +60,9 @@ json Exchange(const std::optional<api::ExchangeStatus>& exchange) {
           {"megabits_per_second", speed > 0 ? json(speed) : json(nullptr)}};
 }
 
-json Members(const std::vector<topology::MemberStats>& members) {
+json Members(const std::vector<coordinator::MemberStats>& members) {
   json list = json::array();
-  for (const topology::MemberStats& member : members) {
+  for (const coordinator::MemberStats& member : members) {
     list.push_back({{"id", member.id},
                     {"pod", member.pod},
                     {"device", member.device.empty() ? "CPU" : member.device},
@@ -85,8 +85,8 @@ json Members(const std::vector<topology::MemberStats>& members) {
 }  // namespace
 
 json ReportJson(const Outcome& outcome) {
-  const topology::JobStats& stats = outcome.stats;
-  const topology::Evaluation* last = LastEvaluation(stats);
+  const coordinator::JobStats& stats = outcome.stats;
+  const coordinator::Evaluation* last = LastEvaluation(stats);
   json metrics = json::object();
   if (last != nullptr) {
     for (const auto& [name, value] : last->metrics) metrics[name] = Number(value);

@@ -6,7 +6,7 @@
 
 #include "absl/status/status.h"
 #include "nlohmann/json.hpp"
-#include "operator/topology/job_stats.h"
+#include "operator/coordinator/job_stats.h"
 
 namespace grapevine::files {
 
@@ -30,7 +30,7 @@ struct Outcome {
   double seconds = 0;           // since the job was submitted
   double training_seconds = 0;  // from the first member to the end of the samples
   std::vector<EventRecord> events;
-  topology::JobStats stats;
+  coordinator::JobStats stats;
 };
 
 // What --report writes. Unknown numbers are null; accuracy is a fraction.

@@ -66,7 +66,7 @@ controller::Request Listener::Key() const {
 
 std::set<std::string> Listener::Members() const {
   std::set<std::string> pods;
-  for (const topology::MemberStats& member : engine_->Stats(Key()).members) {
+  for (const coordinator::MemberStats& member : engine_->Stats(Key()).members) {
     if (member.alive) pods.insert(member.pod);
   }
   return pods;
@@ -103,7 +103,7 @@ absl::Status Listener::ChooseAddresses() {
   }
   // A machine's own name often stands for a loopback address.
   const std::string bound = (*tried)->host();
-  const bool loopback = page::IsLoopback(HostPort(bound, 0));
+  const bool loopback = web::IsLoopback(HostPort(bound, 0));
   description_.set_loopback(loopback);
   const auto peers = PeerAddress(IsEverywhere(bound) ? "0.0.0.0" : bound, options_.ports,
                                  api::AllReplicas(options_.file.job.spec));
@@ -197,9 +197,10 @@ void Listener::Configure(assembly::JobEngineOptions& engine) {
 }
 
 void Listener::Configure(PodSetup& pods) const {
-  pods.variables = {{"GRAPEVINE_LISTEN", peer_address_},
-                    {"GRAPEVINE_ADVERTISE", "0.0.0.0"},  // the hub's host, as each peer knows it
-                    {"GRAPEVINE_TOKEN", token_file_->path()}};
+  pods.variables = {
+      {"GRAPEVINE_LISTEN", peer_address_},
+      {"GRAPEVINE_ADVERTISE", "0.0.0.0"},  // the coordinator's host, as each peer knows it
+      {"GRAPEVINE_TOKEN", token_file_->path()}};
 }
 
 void Listener::Attach(controller::ApiClient* client, const Clock* clock,

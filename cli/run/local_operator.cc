@@ -41,15 +41,15 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
   return options;
 }
 
-page::PageOptions LocalOperator::MakePage() {
-  page::PageOptions options{.source = engine_.PageSource()};
-  options.source.job = [this, job = options.source.job](const topology::JobKey& key) {
-    std::optional<page::JobNow> now = job(key);
+web::PageOptions LocalOperator::MakePage() {
+  web::PageOptions options{.source = engine_.PageSource()};
+  options.source.job = [this, job = options.source.job](const coordinator::JobKey& key) {
+    std::optional<web::JobNow> now = job(key);
     MutexLock lock(mutex_);
     if (now) now->slowed = slowed_;
     return now;
   };
-  if (page::IsLoopback(options_.metrics_address)) {
+  if (web::IsLoopback(options_.metrics_address)) {
     options.press = [this](char key, const std::string& pod) { presses_.Put({key, pod}); };
   }
   return options;
@@ -83,7 +83,7 @@ std::vector<Part> LocalOperator::Parts() {
                                 return absl::OkStatus();
                               }}};
   for (Part& part : engine_.Parts()) parts.push_back(std::move(part));
-  parts.push_back({"pods",  // after the hub, to which the workers connect
+  parts.push_back({"pods",  // after the coordinator, to which the workers connect
                    [this] {
                      kubelet_ = std::make_unique<local::ProcessKubelet>(
                          &server_, &clock_,
@@ -132,9 +132,11 @@ absl::Status LocalOperator::ServeMetrics() {
 // Workers that were told to stop end by themselves; the kubelet then kills the others. Workers that
 // never joined were not told, so they get a signal: most of them are still loading libraries.
 void LocalOperator::WaitForPodsToEnd() {
-  const topology::JobStats stats = Stats();
+  const coordinator::JobStats stats = Stats();
   for (const controller::Request& pod : kubelet_->Running()) {
-    const auto is_its = [&](const topology::MemberStats& member) { return member.pod == pod.name; };
+    const auto is_its = [&](const coordinator::MemberStats& member) {
+      return member.pod == pod.name;
+    };
     if (std::ranges::any_of(stats.members, is_its)) continue;
     kubelet_->Signal(pod, SIGTERM).IgnoreError();  // it may have ended meanwhile
   }

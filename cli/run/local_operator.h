@@ -55,7 +55,7 @@ class LocalOperator {
   void EndAtOnce() { end_grace_ = Duration::zero(); }
 
   absl::StatusOr<api::TrainingJob> Job();
-  topology::JobStats Stats() const { return engine_.Stats(key_); }
+  coordinator::JobStats Stats() const { return engine_.Stats(key_); }
   // Call this several times a second. Returns a line for each pod that failed since the last call,
   // with the cause, and for what happened to other machines. These get `progress`.
   std::vector<std::string> Turn(const std::string& progress);
@@ -70,7 +70,7 @@ class LocalOperator {
   absl::Status ServeMetrics();
   void WaitForPodsToEnd();
   absl::Status Change(const std::function<void(nlohmann::json&)>& change);
-  page::PageOptions MakePage();
+  web::PageOptions MakePage();
   // Shows an event on the page.
   void Note(bool warning, const std::string& text);
   absl::Status Scale(int replicas);
@@ -87,7 +87,7 @@ class LocalOperator {
   std::set<std::string> slowed_ ABSL_GUARDED_BY(mutex_);  // pods
   assembly::JobEngine engine_;
   Inbox<Press> presses_;
-  page::Page page_;
+  web::Page page_;
   std::unique_ptr<local::ProcessKubelet> kubelet_;
   std::unique_ptr<faults::FaultInjector> faults_;
   std::unique_ptr<Supervisor> supervisor_;

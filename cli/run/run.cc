@@ -168,8 +168,8 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
   }
 }
 
-void PrintFinisher(const topology::JobStats& stats) {
-  for (const topology::MemberStats& member : stats.members) {
+void PrintFinisher(const coordinator::JobStats& stats) {
+  for (const coordinator::MemberStats& member : stats.members) {
     if (!stats.result || member.id != stats.result->member) continue;
     fmt::print("the files that the script writes after finish() are on the machine of {}\n",
                member.pod);

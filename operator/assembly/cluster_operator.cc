@@ -30,7 +30,7 @@ std::string MakeIdentity(const PodIdentity& pod) {
   return fmt::format("{}_{:08x}{:08x}", pod.name.empty() ? host : pod.name, random(), random());
 }
 
-// Where pods reach the hub; empty: where it listens, on this machine.
+// Where pods reach the coordinator; empty: where it listens, on this machine.
 std::string TopologyAddress(const ClusterOperatorOptions& options) {
   const std::string& ip = options.pod.ip;
   if (!options.topology_address.empty() || ip.empty()) return options.topology_address;
@@ -78,7 +78,7 @@ ClusterOperator::ClusterOperator(controller::ApiClient* client, metrics::Operato
                 .wall = [] { return std::chrono::system_clock::now(); }}),
       engine_(client, &clock_, metrics, EngineOptions()) {
   if (!options_.page) return;
-  page_ = std::make_unique<page::Page>(page::PageOptions{
+  page_ = std::make_unique<web::Page>(web::PageOptions{
       .source = engine_.PageSource(), .elsewhere = [this] { return WhereJobsAre(); }});
 }
 
@@ -186,7 +186,7 @@ std::vector<Part> ClusterOperator::OuterParts() {
 
 std::vector<Part> ClusterOperator::LeaderParts() {
   std::vector<Part> parts = engine_.Parts();
-  parts.push_back({"leader label",  // last: workers may come once the hub knows its jobs
+  parts.push_back({"leader label",  // last: workers may come once the coordinator knows its jobs
                    [this] { return BearLabel(); }, [this] { return DropLabel(); }});
   return parts;
 }

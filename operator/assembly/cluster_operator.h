@@ -80,7 +80,7 @@ class ClusterOperator {
   controller::LeaderElector elector_;
   std::unique_ptr<controller::EventRecorder> events_;
   JobEngine engine_;
-  std::unique_ptr<page::Page> page_;  // null if it is not served
+  std::unique_ptr<web::Page> page_;  // null if it is not served
   std::unique_ptr<health::HealthServer> health_;
 };
 

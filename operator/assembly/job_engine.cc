@@ -29,10 +29,10 @@ JobEngine::JobEngine(controller::ApiClient* client, const Clock* clock, controll
       clock_(clock),
       probe_(probe),
       options_(std::move(options)),
-      hub_(*clock,
-           [this](const topology::JobKey& job) {
-             EnqueueWithViews({job.name_space, job.name});
-           }),
+      coordinator_(*clock,
+                   [this](const coordinator::JobKey& job) {
+                     EnqueueWithViews({job.name_space, job.name});
+                   }),
       jobs_(client, clock,
             {.resource = training_job::kTrainingJobs, .name_spaces = options_.name_spaces}),
       pods_(client, clock,
@@ -97,8 +97,8 @@ void JobEngine::EnqueueWithViews(const Request& job) {
   Enqueue(job);
 }
 
-topology::JobStats JobEngine::Stats(const Request& job) const {
-  return hub_.Stats({job.name_space, job.name});
+coordinator::JobStats JobEngine::Stats(const Request& job) const {
+  return coordinator_.Stats({job.name_space, job.name});
 }
 
 api::TrainingJob JobEngine::Amended(const nlohmann::json& job) const {
@@ -126,8 +126,8 @@ std::vector<metrics::JobSample> JobEngine::Sample() const {
   return samples;
 }
 
-page::JobSource JobEngine::PageSource() {
-  page::JobSource source;
+web::JobSource JobEngine::PageSource() {
+  web::JobSource source;
   source.list = [this] {
     std::vector<api::ObjectMeta> jobs;
     for (const controller::Object& job : jobs_.store().List()) {
@@ -135,14 +135,14 @@ page::JobSource JobEngine::PageSource() {
     }
     return jobs;
   };
-  source.stats = [this](const topology::JobKey& key) { return hub_.Stats(key); };
-  source.job = [this](const topology::JobKey& key) -> std::optional<page::JobNow> {
+  source.stats = [this](const coordinator::JobKey& key) { return coordinator_.Stats(key); };
+  source.job = [this](const coordinator::JobKey& key) -> std::optional<web::JobNow> {
     const controller::Object object = Find({key.name_space, key.name});
     if (object == nullptr) return std::nullopt;
-    page::JobNow now{.job = Amended(*object),
-                     .stats = hub_.Stats(key),
-                     .hub = hub_.Observe(key),
-                     .at = clock_->Now()};
+    web::JobNow now{.job = Amended(*object),
+                    .stats = coordinator_.Stats(key),
+                    .coordinator = coordinator_.Observe(key),
+                    .at = clock_->Now()};
     const auto status = object->find("status");
     if (status != object->end()) now.job.status = api::StatusFromJson(*status);
     return now;
@@ -189,7 +189,7 @@ absl::Status JobEngine::Listen() {
       admission_->Judge(registration, proof, std::move(done));
     };
   }
-  auto server = grpc_service::TopologyServer::Start(hub_, options);
+  auto server = grpc_service::TopologyServer::Start(coordinator_, options);
   if (server.ok()) topology_ = *std::move(server);
   return server.status();
 }
@@ -258,7 +258,7 @@ bool JobEngine::WaitForSync(controller::Informer& cache, Time deadline) const {
 }
 
 void JobEngine::StartController() {
-  training_job::WorkerLaunch launch{.hub_address = topology_address(),
+  training_job::WorkerLaunch launch{.coordinator_address = topology_address(),
                                     .image = options_.worker_image,
                                     .pod_network = options_.pod_network};
   if (authority_) launch.trusted = [this] { return authority_->trusted(); };
@@ -270,7 +270,7 @@ void JobEngine::StartController() {
                                     .nodes = [this]() -> const controller::ObjectStore* {
                                       return nodes_.HasSynced() ? &nodes_.store() : nullptr;
                                     },
-                                    .hub = &hub_,
+                                    .coordinator = &coordinator_,
                                     .companions = options_.companions,
                                     .template_name_space = options_.template_name_space,
                                     .clock = clock_,
@@ -298,8 +298,8 @@ void JobEngine::StopController() {
 
 void JobEngine::Tick(const std::stop_token& stop) {
   while (!stop.stop_requested()) {
-    hub_.Tick();
-    std::this_thread::sleep_for(topology::Hub::kTickInterval / 2);
+    coordinator_.Tick();
+    std::this_thread::sleep_for(coordinator::Coordinator::kTickInterval / 2);
   }
 }
 

@@ -17,11 +17,11 @@
 #include "operator/controller/controller.h"
 #include "operator/controller/informer.h"
 #include "operator/controller/probe.h"
+#include "operator/coordinator/coordinator.h"
 #include "operator/grpc/topology_service.h"
 #include "operator/metrics/operator_metrics.h"
-#include "operator/page/page.h"
-#include "operator/topology/hub.h"
 #include "operator/training_job/training_job_reconciler.h"
+#include "operator/web/page.h"
 
 namespace grapevine::assembly {
 
@@ -48,9 +48,9 @@ struct JobEngineOptions {
   std::function<void(const controller::Request&, const training_job::JobEvent&)> on_event;
 };
 
-// Runs the TrainingJobs of one API server: the hub and its port, the caches, the reconciler and its
-// queue. `grapevine run` and `grapevine operator` differ in the client that they give it and in
-// what they add around it. Thread-safe; a Supervisor starts and stops its parts.
+// Runs the TrainingJobs of one API server: the coordinator and its port, the caches, the reconciler
+// and its queue. `grapevine run` and `grapevine operator` differ in the client that they give it
+// and in what they add around it. Thread-safe; a Supervisor starts and stops its parts.
 class JobEngine {
  public:
   // `client`, `clock` and `probe` must outlive it.
@@ -63,17 +63,17 @@ class JobEngine {
   // Has the job reconciled. Jobs and pods that change do not need this: the caches enqueue them.
   void Enqueue(const controller::Request& job);
 
-  // The hub's address, as pods are told it. REQUIRES: the part "topology" has started.
+  // The coordinator's address, as pods are told it. REQUIRES: the part "topology" has started.
   std::string topology_address() const;
   int topology_port() const { return topology_->port(); }
 
   // As the cache has it; null for none.
   controller::Object Find(const controller::Request& job) const { return jobs_.store().Get(job); }
-  topology::JobStats Stats(const controller::Request& job) const;
+  coordinator::JobStats Stats(const controller::Request& job) const;
   // One for each job in the cache, for metrics.
   std::vector<metrics::JobSample> Sample() const;
   // The jobs in the cache, for the page. Valid as long as the engine.
-  page::JobSource PageSource();
+  web::JobSource PageSource();
 
  private:
   api::TrainingJob Amended(const nlohmann::json& job) const;
@@ -94,7 +94,7 @@ class JobEngine {
   const Clock* const clock_;
   controller::Probe* const probe_;
   const JobEngineOptions options_;
-  topology::Hub hub_;
+  coordinator::Coordinator coordinator_;
   controller::Informer jobs_;
   controller::Informer pods_;
   controller::Informer graphs_;

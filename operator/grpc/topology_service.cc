@@ -21,15 +21,15 @@ namespace {
 
 using authority::Judge;
 using authority::Verdict;
-using topology::HubMessage;
-using topology::WorkerMessage;
+using coordinator::HubMessage;
+using coordinator::WorkerMessage;
 
 constexpr int kKeepaliveMs = 2000;
 constexpr int kMinPingIntervalMs = 500;
 constexpr Duration kShutdownGrace = 200ms;
 constexpr int kMaxIdleMs = 10'000;  // for the TLS handshake, and of a connection without a stream
 
-// Counts the open streams, so that the hub can outlive them all. Thread-safe.
+// Counts the open streams, so that the coordinator can outlive them all. Thread-safe.
 class StreamCount {
  public:
   void Add() {
@@ -53,9 +53,9 @@ class StreamCount {
 
 using Reactor = ::grpc::ServerBidiReactor<WorkerMessage, HubMessage>;
 
-// The hub's end of one stream: a bounded queue of messages to send. The hub may keep it after the
-// stream has ended. Thread-safe.
-class StreamSink final : public topology::Sink {
+// The coordinator's end of one stream: a bounded queue of messages to send. The coordinator may
+// keep it after the stream has ended. Thread-safe.
+class StreamSink final : public coordinator::Sink {
  public:
   StreamSink(::grpc::CallbackServerContext* call, Reactor* stream) : call_(call), stream_(stream) {}
 
@@ -161,7 +161,7 @@ class Lobby {
  public:
   explicit Lobby(size_t max_silent) : max_silent_(max_silent) {}
 
-  void Enter(topology::SessionId session, const std::shared_ptr<StreamSink>& sink) {
+  void Enter(coordinator::SessionId session, const std::shared_ptr<StreamSink>& sink) {
     std::shared_ptr<StreamSink> oldest;
     {
       MutexLock lock(mutex_);
@@ -171,7 +171,7 @@ class Lobby {
     }
     TurnOut(*oldest);
   }
-  void Leave(topology::SessionId session) {
+  void Leave(coordinator::SessionId session) {
     MutexLock lock(mutex_);
     silent_.erase(session);
   }
@@ -182,7 +182,7 @@ class Lobby {
  private:
   const size_t max_silent_;
   Mutex mutex_;
-  std::map<topology::SessionId, std::shared_ptr<StreamSink>> silent_ ABSL_GUARDED_BY(mutex_);
+  std::map<coordinator::SessionId, std::shared_ptr<StreamSink>> silent_ ABSL_GUARDED_BY(mutex_);
 };
 
 // Whether the worker is refused for good; after other errors it may try again.
@@ -201,10 +201,10 @@ HubMessage RefusedMessage(const absl::Status& why) {
 // come on the judge's threads; while a registration is judged, nothing is read.
 class SessionStream final : public Reactor, public std::enable_shared_from_this<SessionStream> {
  public:
-  static Reactor* Start(topology::Hub& hub, const TopologyServerOptions& options, Lobby& lobby,
-                        StreamCount& count, ::grpc::CallbackServerContext* call) {
+  static Reactor* Start(coordinator::Coordinator& coordinator, const TopologyServerOptions& options,
+                        Lobby& lobby, StreamCount& count, ::grpc::CallbackServerContext* call) {
     const std::shared_ptr<SessionStream> stream(
-        new SessionStream(hub, options.judge, lobby, count, call));
+        new SessionStream(coordinator, options.judge, lobby, count, call));
     stream->self_ = stream;
     lobby.Enter(stream->session_, stream->sink_);
     stream->patience_.Set(
@@ -230,7 +230,7 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
       JudgeRenewal();
       sink_->Read(&message_);  // it stays a member meanwhile
     } else {
-      hub_.OnMessage(session_, message_);
+      coordinator_.OnMessage(session_, message_);
       sink_->Read(&message_);
     }
   }
@@ -243,25 +243,25 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
   void OnDone() override {
     lobby_.Leave(session_);
     sink_->Detach();
-    hub_.OnDisconnect(session_);
+    coordinator_.OnDisconnect(session_);
     StreamCount& count = count_;
     self_.reset();  // may delete this object
     count.Remove();
   }
 
  private:
-  SessionStream(topology::Hub& hub, const Judge& judge, Lobby& lobby, StreamCount& count,
-                ::grpc::CallbackServerContext* call)
-      : hub_(hub),
+  SessionStream(coordinator::Coordinator& coordinator, const Judge& judge, Lobby& lobby,
+                StreamCount& count, ::grpc::CallbackServerContext* call)
+      : coordinator_(coordinator),
         judge_(judge),
         lobby_(lobby),
         count_(count),
         sink_(std::make_shared<StreamSink>(call, this)),
-        session_(hub_.Connect(sink_)) {
+        session_(coordinator_.Connect(sink_)) {
     count_.Add();
   }
 
-  // The hub does not get the proof: nobody else should see the token.
+  // The coordinator does not get the proof: nobody else should see the token.
   void JudgeRegistration() {
     if (member_ != 0) {
       // Otherwise it could renew the certificate of one pod's member with another pod's token.
@@ -302,13 +302,14 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
       return;
     }
     sink_->Hold();
-    hub_.OnMessage(session_, message_);
+    coordinator_.OnMessage(session_, message_);
     sink_->Release(
         [&](HubMessage& message) { return !message.has_assign() || Certify(message, verdict); });
     sink_->Read(&message_);
   }
 
-  // Adds the certificate to the hub's answer. It is made here, without the hub's lock.
+  // Adds the certificate to the coordinator's answer. It is made here, without the coordinator's
+  // lock.
   bool Certify(HubMessage& message, const Verdict& verdict) {
     topology::v1::Assign& assign = *message.mutable_assign();
     if (assign.job_uid() != verdict.job_uid) return false;  // another job by now: it tries again
@@ -347,32 +348,33 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
     if (!sink_->Send(message)) sink_->Close();
   }
 
-  topology::Hub& hub_;
+  coordinator::Coordinator& coordinator_;
   const Judge& judge_;
   Lobby& lobby_;
   StreamCount& count_;
   const std::shared_ptr<StreamSink> sink_;
-  const topology::SessionId session_;
+  const coordinator::SessionId session_;
   std::shared_ptr<SessionStream> self_;  // until gRPC is done with it
   ::grpc::Alarm patience_;               // for its first message
   bool spoke_ = false;
   WorkerMessage message_;
-  topology::v1::Register who_;     // as last registered
-  topology::MemberId member_ = 0;  // as last assigned
+  topology::v1::Register who_;        // as last registered
+  coordinator::MemberId member_ = 0;  // as last assigned
   std::atomic<bool> renewing_ = false;
 };
 
 class Service final : public topology::v1::Topology::CallbackService {
  public:
-  Service(topology::Hub& hub, const TopologyServerOptions& options, StreamCount& count)
-      : hub_(hub), options_(options), lobby_(options.max_silent), count_(count) {}
+  Service(coordinator::Coordinator& coordinator, const TopologyServerOptions& options,
+          StreamCount& count)
+      : coordinator_(coordinator), options_(options), lobby_(options.max_silent), count_(count) {}
 
   Reactor* Session(::grpc::CallbackServerContext* call) override {
-    return SessionStream::Start(hub_, options_, lobby_, count_, call);
+    return SessionStream::Start(coordinator_, options_, lobby_, count_, call);
   }
 
  private:
-  topology::Hub& hub_;
+  coordinator::Coordinator& coordinator_;
   const TopologyServerOptions options_;
   Lobby lobby_;
   StreamCount& count_;
@@ -382,8 +384,8 @@ class Service final : public topology::v1::Topology::CallbackService {
 
 class TopologyServer::Running {
  public:
-  Running(topology::Hub& hub, const TopologyServerOptions& options)
-      : service(hub, options, count) {}
+  Running(coordinator::Coordinator& coordinator, const TopologyServerOptions& options)
+      : service(coordinator, options, count) {}
 
   StreamCount count;
   Service service;
@@ -393,9 +395,9 @@ class TopologyServer::Running {
 };
 
 absl::StatusOr<std::unique_ptr<TopologyServer>> TopologyServer::Start(
-    topology::Hub& hub, const TopologyServerOptions& options) {
+    coordinator::Coordinator& coordinator, const TopologyServerOptions& options) {
   EndDeadlockSearch();
-  auto running = std::make_unique<Running>(hub, options);
+  auto running = std::make_unique<Running>(coordinator, options);
   ::grpc::ServerBuilder builder;
   builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
   builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveMs);

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/tls_link.h"
 #include "operator/authority/verdict.h"
-#include "operator/topology/hub.h"
+#include "operator/coordinator/coordinator.h"
 
 namespace grpc {
 class Service;
@@ -27,18 +27,18 @@ struct TopologyServerOptions {
   size_t max_silent = 4096;
 };
 
-// Serves the hub over gRPC: one bidirectional stream per worker. Thousands of streams share the
-// library's few threads; a worker that does not read is cut off once kMaxQueued messages wait for
-// it. The hub gets a worker's registration only after it was judged; until then the stream is not
-// read. Thread-safe.
+// Serves the coordinator over gRPC: one bidirectional stream per worker. Thousands of streams share
+// the library's few threads; a worker that does not read is cut off once kMaxQueued messages wait
+// for it. The coordinator gets a worker's registration only after it was judged; until then the
+// stream is not read. Thread-safe.
 class TopologyServer {
  public:
   static constexpr size_t kMaxQueued = 256;
 
-  // Unavailable if the port is taken. `hub` must outlive the server and the judge's last call of
-  // `done`.
+  // Unavailable if the port is taken. `coordinator` must outlive the server and the judge's last
+  // call of `done`.
   static absl::StatusOr<std::unique_ptr<TopologyServer>> Start(
-      topology::Hub& hub, const TopologyServerOptions& options);
+      coordinator::Coordinator& coordinator, const TopologyServerOptions& options);
   // Closes every stream and waits for the calls under way.
   ~TopologyServer();
 

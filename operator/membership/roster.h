@@ -99,7 +99,7 @@ struct Assignment {
   std::string reason;
 };
 
-// How an empty roster starts again; the hub sets the progress accordingly.
+// How an empty roster starts again; the coordinator sets the progress accordingly.
 enum class Start : uint8_t {
   kNone,        // the roster was not empty, or still is
   kSeed,        // progress is zero
@@ -139,8 +139,8 @@ struct Decision {
 // members are removed when no other member is left. One that lacks the checkpoints does not begin a
 // roster if a checkpoint exists.
 //
-// The caller must read all pending reports first, so that nobody counts as silent because the hub
-// was busy, and then apply the whole decision. Pure; O(n log n).
+// The caller must read all pending reports first, so that nobody counts as silent because the
+// coordinator was busy, and then apply the whole decision. Pure; O(n log n).
 Decision Decide(const Observation& observation, Time now);
 
 // One line per fact, for logs and scenario tests.

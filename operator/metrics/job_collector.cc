@@ -3,7 +3,7 @@
 #include <limits>
 #include <string>
 
-#include "operator/topology/last_evaluation.h"
+#include "operator/coordinator/last_evaluation.h"
 
 namespace grapevine::metrics {
 namespace {
@@ -62,13 +62,13 @@ constexpr JobMetric kMetrics[] = {
     {"grapevine_job_test_accuracy", "Share of the test set that the last evaluation got right",
      MetricType::Gauge,
      [](const JobSample& job) {
-       const topology::Evaluation* last = LastEvaluation(job.stats);
+       const coordinator::Evaluation* last = LastEvaluation(job.stats);
        return last == nullptr ? kUnknown : last->accuracy;
      }},
     {"grapevine_job_test_loss", "Mean loss over the test set of the last evaluation",
      MetricType::Gauge,
      [](const JobSample& job) {
-       const topology::Evaluation* last = LastEvaluation(job.stats);
+       const coordinator::Evaluation* last = LastEvaluation(job.stats);
        return last == nullptr ? kUnknown : last->loss;
      }},
     {"grapevine_job_consensus_distance", "Root mean square distance of the models from their mean",
@@ -85,16 +85,16 @@ constexpr JobMetric kMetrics[] = {
 struct JobHistogram {
   const char* name;
   const char* help;
-  topology::Histogram topology::JobStats::*histogram;
+  coordinator::Histogram coordinator::JobStats::*histogram;
 };
 
 constexpr JobHistogram kHistograms[] = {
     {"grapevine_graph_edits",
      "Edges changed per epoch: added, or removed between members that stay",
-     &topology::JobStats::graph_edits},
+     &coordinator::JobStats::graph_edits},
     {"grapevine_graph_publish_seconds",
      "Time from a change of the roster until the last new view is sent, per epoch",
-     &topology::JobStats::publish_seconds},
+     &coordinator::JobStats::publish_seconds},
 };
 
 prometheus::ClientMetric ForJob(const JobSample& job) {
@@ -130,7 +130,7 @@ MetricFamily Conditions(const std::vector<JobSample>& jobs) {
   return family;
 }
 
-prometheus::ClientMetric::Histogram ToMetric(const topology::Histogram& histogram) {
+prometheus::ClientMetric::Histogram ToMetric(const coordinator::Histogram& histogram) {
   prometheus::ClientMetric::Histogram metric;
   for (size_t i = 0; i < histogram.counts().size(); ++i) {
     const bool last = i == histogram.bounds().size();

@@ -9,7 +9,7 @@
 #include "api/training_job.h"
 #include "base/metrics_exposer.h"
 #include "operator/controller/probe.h"
-#include "operator/topology/job_stats.h"
+#include "operator/coordinator/job_stats.h"
 
 namespace grapevine::metrics {
 
@@ -22,7 +22,7 @@ struct JobSample {
   int min_workers = 0;
   double guessing_loss = 0;  // a model with this loss or more is only guessing
   api::TrainingJobStatus status;
-  topology::JobStats stats;
+  coordinator::JobStats stats;
 };
 
 struct OperatorMetricsOptions {

@@ -64,9 +64,9 @@ int64_t BatchesPerEpoch(const api::Batching& batching);
 // current owner makes it done. The last batch of a data epoch may be short; if it has only one
 // sample, it is left out (batch normalisation needs two).
 //
-// The ledger does not know the roster: a member that leaves keeps its leases until the hub calls
-// Release(). Lost or recalled leases are removed, so that later reports of their old owner are
-// refused. Thread-compatible; pure: the caller passes in `now`. Memory grows with the number of
+// The ledger does not know the roster: a member that leaves keeps its leases until the coordinator
+// calls Release(). Lost or recalled leases are removed, so that later reports of their old owner
+// are refused. Thread-compatible; pure: the caller passes in `now`. Memory grows with the number of
 // leases out and the gaps between them.
 class Ledger {
  public:

@@ -12,9 +12,9 @@
 namespace grapevine::training_job {
 namespace {
 
-std::vector<const topology::RegistrantView*> Members(const Observed& observed) {
-  std::vector<const topology::RegistrantView*> members;
-  for (const topology::RegistrantView& view : observed.hub.registrants) {
+std::vector<const coordinator::RegistrantView*> Members(const Observed& observed) {
+  std::vector<const coordinator::RegistrantView*> members;
+  for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
     if (view.rules.member) members.push_back(&view);
   }
   return members;
@@ -33,15 +33,15 @@ const WorkerPod* FindPod(const Observed& observed, const std::string& name) {
 
 // A new leader does not know the samples if all members have ended already. Then the status tells.
 bool AllIsTrained(const Observed& observed) {
-  return observed.hub.samples_used_up ||
-         (observed.hub.samples_total == 0 && observed.job.status.progress.percent == 100);
+  return observed.coordinator.samples_used_up ||
+         (observed.coordinator.samples_total == 0 && observed.job.status.progress.percent == 100);
 }
 
 // The number of failed pods whose scripts had been told that training is over.
 int32_t FailedScripts(const Observed& observed) {
   return static_cast<int32_t>(std::ranges::count_if(observed.pods, [&](const WorkerPod& pod) {
     return pod.state == WorkerPod::State::kFailed && !pod.disrupted &&
-           observed.hub.ending.script_finalizers.contains(pod.name);
+           observed.coordinator.ending.script_finalizers.contains(pod.name);
   }));
 }
 
@@ -56,22 +56,24 @@ std::string Unsaved(const Observed& observed, const api::ResultStatus& result) {
 // Picks another member after an error, since the cause may be the last one's disk. For scripts it
 // starts with the first member, so that a new leader asks the same one as its predecessor.
 MemberId NextFinalizer(const Observed& observed, const std::vector<MemberId>& connected) {
-  const topology::Snapshot& hub = observed.hub;
+  const coordinator::Snapshot& coordinator = observed.coordinator;
   const MemberId writer =
-      observed.job.spec.scripted ? connected.front() : CheckpointWriter(hub, connected);
+      observed.job.spec.scripted ? connected.front() : CheckpointWriter(coordinator, connected);
   const auto first = std::ranges::find(connected, writer) - connected.begin();
-  return connected[static_cast<size_t>(first + hub.ending.finalize_errors) % connected.size()];
+  return connected[static_cast<size_t>(first + coordinator.ending.finalize_errors) %
+                   connected.size()];
 }
 
 // Asks again for a finalize if the answer is late, or the final checkpoint.
 void FinalizeAnew(const Observed& observed, const std::vector<MemberId>& connected,
-                  const std::string& path, topology::Directives& directives) {
+                  const std::string& path, coordinator::Directives& directives) {
   // Only activeDeadlineSeconds limits how long a script may take.
   if (observed.job.spec.scripted) return;
-  const topology::Snapshot& hub = observed.hub;
-  const bool disk_hangs = hub.saving.request.has_value();
-  const topology::Pending& late = disk_hangs ? *hub.saving.request : *hub.ending.finalize;
-  const Duration limit = disk_hangs ? kCheckpointLimit : EvaluationLimit(hub);
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  const bool disk_hangs = coordinator.saving.request.has_value();
+  const coordinator::Pending& late =
+      disk_hangs ? *coordinator.saving.request : *coordinator.ending.finalize;
+  const Duration limit = disk_hangs ? kCheckpointLimit : EvaluationLimit(coordinator);
   if (observed.now - late.since < limit) return;
   // If there is nobody else, the same member is asked again. Each time counts as an error, so this
   // ends. If its disk hangs, it is not asked for a checkpoint again.
@@ -81,9 +83,9 @@ void FinalizeAnew(const Observed& observed, const std::vector<MemberId>& connect
 }
 
 // Connected members, without those that leave with this decision.
-std::vector<MemberId> Candidates(const topology::Snapshot& hub,
-                                 const topology::Directives& directives) {
-  std::vector<MemberId> connected = ConnectedMembers(hub);
+std::vector<MemberId> Candidates(const coordinator::Snapshot& coordinator,
+                                 const coordinator::Directives& directives) {
+  std::vector<MemberId> connected = ConnectedMembers(coordinator);
   if (!directives.publish) return connected;
   for (const membership::Removal& removal : directives.publish->removed) {
     std::erase(connected, removal.id);
@@ -95,7 +97,7 @@ std::vector<MemberId> Candidates(const topology::Snapshot& hub,
 
 std::optional<api::ResultStatus> FinalResult(const Observed& observed) {
   std::optional<api::ResultStatus> result;
-  if (const auto& known = observed.hub.ending.final_result; known && known->error.empty()) {
+  if (const auto& known = observed.coordinator.ending.final_result; known && known->error.empty()) {
     result = api::ResultStatus{.loss = known->loss,
                                .accuracy = known->accuracy,
                                .samples = known->samples,
@@ -125,10 +127,10 @@ bool StopRequested(const Observed& observed) {
 }
 
 std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& failures) {
-  const topology::Snapshot& hub = observed.hub;
-  if (hub.unfit) {
-    return Ending{false, hub.unfit->reason,
-                  fmt::format("pod {}: {}", hub.unfit->pod, hub.unfit->message)};
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  if (coordinator.unfit) {
+    return Ending{false, coordinator.unfit->reason,
+                  fmt::format("pod {}: {}", coordinator.unfit->pod, coordinator.unfit->message)};
   }
   const bool script_runs_on = ScriptRunsOn(observed);
   if (const auto result = FinalResult(observed); result && !script_runs_on) {
@@ -137,8 +139,8 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
     return Ending{true, unsaved.empty() ? "Completed" : api::kNotSaved,
                   "all samples were trained on" + unsaved};
   }
-  if (hub.ending.finalize_errors >= kMostFinalizeErrors) {
-    return Ending{false, "FinalizeFailed", hub.ending.final_result->error};
+  if (coordinator.ending.finalize_errors >= kMostFinalizeErrors) {
+    return Ending{false, "FinalizeFailed", coordinator.ending.final_result->error};
   }
   if (const int32_t failed = FailedScripts(observed); failed >= kMostFinalizeErrors) {
     return Ending{false, "FinalizeFailed",
@@ -174,30 +176,31 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
   return std::nullopt;
 }
 
-std::optional<Duration> WindUp(const Observed& observed, topology::Directives& directives) {
-  const topology::Snapshot& hub = observed.hub;
-  const std::vector<const topology::RegistrantView*> members = Members(observed);
-  if (!hub.ending.finish_since) {
-    directives.finish = !members.empty() && (hub.used_up_recorded || StopRequested(observed));
+std::optional<Duration> WindUp(const Observed& observed, coordinator::Directives& directives) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  const std::vector<const coordinator::RegistrantView*> members = Members(observed);
+  if (!coordinator.ending.finish_since) {
+    directives.finish =
+        !members.empty() && (coordinator.used_up_recorded || StopRequested(observed));
     if (directives.finish) return 0s;  // one member need not wait for anyone
     return std::nullopt;
   }
   const bool has_result = FinalResult(observed).has_value();
-  if (members.empty() || (has_result && hub.ending.idle)) return std::nullopt;
-  std::vector<MemberId> connected = Candidates(hub, directives);
+  if (members.empty() || (has_result && coordinator.ending.idle)) return std::nullopt;
+  std::vector<MemberId> connected = Candidates(coordinator, directives);
   if (connected.empty()) return 100ms;
-  const std::vector<MemberId> savers = Savers(hub, connected);
+  const std::vector<MemberId> savers = Savers(coordinator, connected);
   if (!savers.empty()) connected = savers;
   const std::string path = savers.empty() ? "" : FinalCheckpointPath(observed);
-  if (hub.ending.finalize) {
+  if (coordinator.ending.finalize) {
     FinalizeAnew(observed, connected, path, directives);
     return std::nullopt;
   }
-  if (!hub.ending.idle) {
+  if (!coordinator.ending.idle) {
     const bool met = members.size() == 1 ||
                      std::ranges::all_of(members, [](const auto* m) { return m->settled; });
-    const Duration waited =
-        observed.now - std::max(*hub.ending.finish_since, hub.ending.weights_moved_at);
+    const Duration waited = observed.now - std::max(*coordinator.ending.finish_since,
+                                                    coordinator.ending.weights_moved_at);
     if (!met && waited < kFinishLimit) return kFinishLimit - waited;
     directives.settled = met;
     directives.idle = true;
@@ -207,19 +210,19 @@ std::optional<Duration> WindUp(const Observed& observed, topology::Directives& d
   return std::nullopt;
 }
 
-Duration EvaluationLimit(const topology::Snapshot& hub) {
-  return std::max(kEvaluationLimit, 2 * hub.evaluation.took);
+Duration EvaluationLimit(const coordinator::Snapshot& coordinator) {
+  return std::max(kEvaluationLimit, 2 * coordinator.evaluation.took);
 }
 
-std::vector<MemberId> ConnectedMembers(const topology::Snapshot& hub) {
+std::vector<MemberId> ConnectedMembers(const coordinator::Snapshot& coordinator) {
   std::vector<MemberId> ids;
-  for (const topology::RegistrantView& view : hub.registrants) {
+  for (const coordinator::RegistrantView& view : coordinator.registrants) {
     if (view.rules.member && view.connected) ids.push_back(view.rules.id);
   }
   return ids;
 }
 
-std::optional<MemberId> WhoInstead(const topology::Pending& pending, Duration limit,
+std::optional<MemberId> WhoInstead(const coordinator::Pending& pending, Duration limit,
                                    const std::vector<MemberId>& connected, Time now) {
   if (now - pending.since < limit) return std::nullopt;
   auto next = std::ranges::upper_bound(connected, pending.member);

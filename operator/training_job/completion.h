@@ -4,13 +4,13 @@
 #include <string>
 #include <vector>
 
-#include "operator/topology/directives.h"
+#include "operator/coordinator/directives.h"
 #include "operator/training_job/failure_policy.h"
 #include "operator/training_job/observed.h"
 
 namespace grapevine::training_job {
 
-// For the models to agree. It counts from when weights last moved (topology::Ending), so a job
+// For the models to agree. It counts from when weights last moved (coordinator::Ending), so a job
 // gets as much longer as its model needs on its links.
 inline constexpr Duration kFinishLimit = 30s;
 inline constexpr int32_t kMostFinalizeErrors = 3;
@@ -42,19 +42,19 @@ bool StopRequested(const Observed& observed);
 // (see topology/job_record.h) or the user asks to stop. Once the models agree, sends `idle` to all
 // and `finalize` to one. Adds to `directives`, which must already say who leaves; returns when to
 // look again. REQUIRES: not ended. Pure.
-std::optional<Duration> WindUp(const Observed& observed, topology::Directives& directives);
+std::optional<Duration> WindUp(const Observed& observed, coordinator::Directives& directives);
 
 // At least twice as long as the last evaluation took. If a member did not answer in time, the time
 // waited counts. So the limit doubles each time, and a job with slow evaluations still ends.
-Duration EvaluationLimit(const topology::Snapshot& hub);
+Duration EvaluationLimit(const coordinator::Snapshot& coordinator);
 
 // Members whose streams are open, ascending.
-std::vector<MemberId> ConnectedMembers(const topology::Snapshot& hub);
+std::vector<MemberId> ConnectedMembers(const coordinator::Snapshot& coordinator);
 
 // The member to ask instead of one that has not answered for `limit` though it still reports: the
 // next one in `connected` (ascending, not empty). nullopt if there is still time, or nobody else.
 // Pure.
-std::optional<MemberId> WhoInstead(const topology::Pending& pending, Duration limit,
+std::optional<MemberId> WhoInstead(const coordinator::Pending& pending, Duration limit,
                                    const std::vector<MemberId>& connected, Time now);
 
 }  // namespace grapevine::training_job

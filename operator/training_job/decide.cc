@@ -59,13 +59,13 @@ membership::Decision DecideRoster(const Observed& observed) {
                                 .pending = pod.state == WorkerPod::State::kPending});
     uids[pod.name] = pod.uid;
   }
-  for (const topology::RegistrantView& view : observed.hub.registrants) {
+  for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
     membership::Registrant& registrant = observation.registrants.emplace_back(view.rules);
     registrant.pod = PodKey(registrant.pod, view.pod_uid, uids);
   }
-  observation.checkpoint = observed.hub.checkpoint;
-  observation.unsaved_at = observed.hub.unsaved_at;
-  observation.finishing = observed.hub.ending.finish_since.has_value();
+  observation.checkpoint = observed.coordinator.checkpoint;
+  observation.unsaved_at = observed.coordinator.unsaved_at;
+  observation.finishing = observed.coordinator.ending.finish_since.has_value();
   observation.has_result = ScriptRunsOn(observed);
   observation.own_weights = observed.job.spec.scripted;
   observation.resumes = observed.job.spec.resumes;
@@ -94,7 +94,7 @@ std::vector<MemberId> LostOnes(const Observed& observed,
   std::map<std::string_view, const WorkerPod*> pods;
   for (const WorkerPod& pod : observed.pods) pods[pod.name] = &pod;
   std::set<MemberId> in_order;
-  for (const topology::RegistrantView& view : observed.hub.registrants) {
+  for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
     auto pod = pods.find(view.rules.pod);
     const bool deleted =
         pod == pods.end() || pod->second->state == WorkerPod::State::kTerminating ||
@@ -113,31 +113,32 @@ std::vector<MemberId> LostOnes(const Observed& observed,
 graph::Graph DecideGraph(const Observed& observed, const membership::Decision& roster,
                          Decision& decision) {
   std::set<MemberId> members;
-  for (const topology::RegistrantView& view : observed.hub.registrants) {
+  for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
     if (view.rules.member) members.insert(view.rules.id);
   }
   for (const membership::Removal& removal : roster.remove) members.erase(removal.id);
   members.insert(roster.admit.begin(), roster.admit.end());
   graph::Policy policy = PolicyOf(observed.job.spec);
-  for (const topology::RegistrantView& view : observed.hub.registrants) {
+  for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
     if (view.rules.dials_only && members.contains(view.rules.id)) {
       policy.active_only.push_back(view.rules.id);
     }
   }
-  graph::Rng rng(SeedOf(observed.job.metadata.uid, observed.hub.epoch));
-  graph::PlanResult plan = graph::Plan(
-      *observed.hub.graph, std::vector<MemberId>(members.begin(), members.end()), policy, rng);
-  const bool anew = observed.hub.views_unknown && !members.empty();
+  graph::Rng rng(SeedOf(observed.job.metadata.uid, observed.coordinator.epoch));
+  graph::PlanResult plan =
+      graph::Plan(*observed.coordinator.graph,
+                  std::vector<MemberId>(members.begin(), members.end()), policy, rng);
+  const bool anew = observed.coordinator.views_unknown && !members.empty();
   if (plan.edits.empty() && !anew) return plan.next;
   decision.reason = plan.edits.empty() ? "members have views of an earlier leader" : plan.reason;
   decision.repair_graph = plan.family == graph::Family::kRandomRegular;
   if (anew) plan.edits.changed.assign(members.begin(), members.end());
-  decision.directives.publish = topology::Publication{.graph = plan.next,
-                                                      .changed = std::move(plan.edits.changed),
-                                                      .removed = roster.remove,
-                                                      .lost = LostOnes(observed, roster.remove),
-                                                      .noticed = observed.now,
-                                                      .edits = plan.edits.edges()};
+  decision.directives.publish = coordinator::Publication{.graph = plan.next,
+                                                         .changed = std::move(plan.edits.changed),
+                                                         .removed = roster.remove,
+                                                         .lost = LostOnes(observed, roster.remove),
+                                                         .noticed = observed.now,
+                                                         .edits = plan.edits.edges()};
   return plan.next;
 }
 
@@ -145,17 +146,18 @@ graph::Graph DecideGraph(const Observed& observed, const membership::Decision& r
 // leases. Recorded members may do so until they are late or their pods are gone. If the record is
 // old, other members may do so for the same time.
 bool MembersMayReturn(const Observed& observed) {
-  const topology::Snapshot& hub = observed.hub;
-  if (!hub.taken_over_at) return false;
-  if (hub.record_is_old && observed.now - *hub.taken_over_at < membership::kSilence) return true;
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  if (!coordinator.taken_over_at) return false;
+  if (coordinator.record_is_old && observed.now - *coordinator.taken_over_at < membership::kSilence)
+    return true;
   std::set<std::string_view> running;
   for (const WorkerPod& pod : observed.pods) {
     if (StateOf(pod) == membership::PodState::kRunning) running.insert(pod.name);
   }
-  for (const topology::RegistrantView& view : hub.registrants) {
+  for (const coordinator::RegistrantView& view : coordinator.registrants) {
     if (!view.awaited) running.erase(view.rules.pod);  // it has registered, perhaps as a new member
   }
-  return std::ranges::any_of(hub.registrants, [&](const topology::RegistrantView& view) {
+  return std::ranges::any_of(coordinator.registrants, [&](const coordinator::RegistrantView& view) {
     return view.awaited && running.contains(view.rules.pod) &&
            observed.now - view.rules.last_report < membership::kSilence;
   });
@@ -164,11 +166,12 @@ bool MembersMayReturn(const Observed& observed) {
 // A member left because its pod was about to go, but the pod stays after all. Once its stream is
 // closed, it registers again.
 void ForgetReprieved(const Observed& observed, std::vector<membership::Removal>& forget) {
-  for (const topology::RegistrantView& view : observed.hub.departed) {
+  for (const coordinator::RegistrantView& view : observed.coordinator.departed) {
     if (!view.connected || view.rules.leaving) continue;
-    const bool came_anew = std::ranges::any_of(
-        observed.hub.registrants,
-        [&](const topology::RegistrantView& other) { return other.rules.pod == view.rules.pod; });
+    const bool came_anew = std::ranges::any_of(observed.coordinator.registrants,
+                                               [&](const coordinator::RegistrantView& other) {
+                                                 return other.rules.pod == view.rules.pod;
+                                               });
     const bool stays = std::ranges::any_of(observed.pods, [&](const WorkerPod& pod) {
       return pod.name == view.rules.pod && (view.pod_uid.empty() || pod.uid == view.pod_uid) &&
              StateOf(pod) == membership::PodState::kRunning;
@@ -184,7 +187,7 @@ void DecideMembers(const Observed& observed, Standing& standing, Decision& decis
   }
   membership::Decision roster = DecideRoster(observed);
   const graph::Graph graph = DecideGraph(observed, roster, decision);
-  topology::Directives& directives = decision.directives;
+  coordinator::Directives& directives = decision.directives;
   directives.start = roster.start;
   directives.start_checkpoint = roster.checkpoint;
   directives.leave_finish = roster.leave_finish;
@@ -194,7 +197,7 @@ void DecideMembers(const Observed& observed, Standing& standing, Decision& decis
   directives.stop_members = std::move(roster.stop);
   standing.members = graph.size();
   standing.edges = graph.edge_count();
-  standing.epoch = observed.hub.epoch + (directives.publish ? 1 : 0);
+  standing.epoch = observed.coordinator.epoch + (directives.publish ? 1 : 0);
   // If the member that left had a request pending, the next decision sends it to another member.
   if (!roster.remove.empty()) LookAgain(decision, 0s);
   if (roster.next_check) LookAgain(decision, *roster.next_check - observed.now);
@@ -276,9 +279,9 @@ void DecideGroup(const Observed& observed, const Standing& standing, const std::
 
 void DecidePods(const Observed& observed, const Standing& standing, Decision& decision) {
   const api::TrainingJobSpec& spec = observed.job.spec;
-  const bool winding_up = (observed.hub.ending.finish_since && !decision.directives.leave_finish) ||
-                          decision.directives.finish || StopRequested(observed) ||
-                          ScriptRunsOn(observed);
+  const bool winding_up =
+      (observed.coordinator.ending.finish_since && !decision.directives.leave_finish) ||
+      decision.directives.finish || StopRequested(observed) || ScriptRunsOn(observed);
   if (observed.pausing()) {
     if (standing.returning || !ReadyToSuspend(observed, decision.directives)) {
       LookAgain(decision, kRefresh);
@@ -311,7 +314,7 @@ Decision CleanUp(const Observed& observed) {
   CountPods(observed, decision.status);
   DecideLostPods(observed, decision);
   DecideLingeringPods(observed, decision);
-  if (!observed.hub.stopped) {
+  if (!observed.coordinator.stopped) {
     decision.directives.stop = api::IsTrue(observed.job.status.conditions, api::kSucceeded)
                                    ? "the job has succeeded"
                                    : "the job has failed";
@@ -350,9 +353,9 @@ void DecideEnd(const Standing& standing, Decision& decision) {
 Decision Decide(const Observed& observed) {
   if (IsOver(observed.job.status)) return CleanUp(observed);
   Decision decision{.status = observed.job.status};
-  Standing standing{.members = observed.hub.graph->size(),
-                    .edges = observed.hub.graph->edge_count(),
-                    .epoch = observed.hub.epoch,
+  Standing standing{.members = observed.coordinator.graph->size(),
+                    .edges = observed.coordinator.graph->edge_count(),
+                    .epoch = observed.coordinator.epoch,
                     .failures = JudgeFailures(observed)};
   standing.ending = JudgeEnding(observed, standing.failures);
   if (standing.ending) {
@@ -365,7 +368,8 @@ Decision Decide(const Observed& observed) {
   decision.members_again = decision.requeue_after;
   if (!decision.directives.leave_finish) LookAgain(decision, WindUp(observed, decision.directives));
   const bool enough = standing.members >= static_cast<size_t>(spec.workers.min_replicas);
-  const bool training = !observed.hub.ending.finish_since || decision.directives.leave_finish;
+  const bool training =
+      !observed.coordinator.ending.finish_since || decision.directives.leave_finish;
   decision.directives.grant_leases = enough && training && !decision.directives.finish &&
                                      !observed.pausing() && !StopRequested(observed) &&
                                      !standing.returning;

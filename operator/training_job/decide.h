@@ -6,7 +6,7 @@
 
 #include "api/communication_graph.h"
 #include "api/training_job.h"
-#include "operator/topology/directives.h"
+#include "operator/coordinator/directives.h"
 #include "operator/training_job/observed.h"
 
 namespace grapevine::training_job {
@@ -39,7 +39,7 @@ struct Decision {
   std::vector<PodToCreate> create;
   std::vector<PodToDelete> remove;
   std::vector<PodToDelete> end;  // end their containers; keep the pods for logs and counts
-  topology::Directives directives;
+  coordinator::Directives directives;
   bool repair_graph = false;  // call graph::Repair once this is published
   api::TrainingJobStatus status;
   std::vector<JobEvent> events;  // to be sent once the status is written

@@ -93,7 +93,7 @@ std::vector<PodToDelete> NextToRenew(const Observed& observed) {
     homeless += renewal.homeless;
   }
   if (!not_started.empty()) return not_started;
-  const size_t members = observed.hub.graph->size();
+  const size_t members = observed.coordinator.graph->size();
   if (!complete || members + homeless < static_cast<size_t>(api::AllReplicas(spec))) return {};
   const bool one_to_spare = members > static_cast<size_t>(spec.workers.min_replicas);
   for (const Renewal& renewal : renewals) {

@@ -103,9 +103,9 @@ constexpr Duration kUnderstood = 30s;
 
 // If a script ended before this leader began, only the previous one knew whether it called leave().
 bool EndedUnderThisLeader(const Observed& observed, const WorkerPod& pod) {
-  if (!observed.hub.taken_over_at) return true;
+  if (!observed.coordinator.taken_over_at) return true;
   const auto end = EndOf(pod);
-  const Duration led = observed.now - *observed.hub.taken_over_at;
+  const Duration led = observed.now - *observed.coordinator.taken_over_at;
   return end && observed.wall - *end < led - kUnderstood;
 }
 
@@ -113,7 +113,7 @@ std::string FindEndedEarly(const Observed& observed) {
   if (!observed.job.spec.scripted || StopRequested(observed) || FinalResult(observed)) return "";
   for (const WorkerPod& pod : observed.pods) {
     if (pod.state == WorkerPod::State::kSucceeded && !pod.disrupted &&
-        !observed.hub.ending.scripts_released.contains(pod.name) &&
+        !observed.coordinator.ending.scripts_released.contains(pod.name) &&
         EndedUnderThisLeader(observed, pod)) {
       return pod.name;
     }
@@ -135,7 +135,7 @@ Failures JudgeFailures(const Observed& observed) {
   });
   failures.ended_early = FindEndedEarly(observed);
   FindCause(observed, failures);
-  if (observed.hub.ending.finish_since || ScriptRunsOn(observed)) return failures;
+  if (observed.coordinator.ending.finish_since || ScriptRunsOn(observed)) return failures;
   failures.restarts = std::max(failures.restarts, static_cast<int32_t>(ended));
   failures.too_many = failures.restarts > observed.job.spec.failure_policy.max_restarts;
   failures.waits = Waits(observed);

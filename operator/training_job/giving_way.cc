@@ -12,12 +12,12 @@ namespace grapevine::training_job {
 namespace {
 
 bool WouldLoseTraining(const Observed& observed) {
-  if (observed.hub.samples == 0 && observed.job.status.progress.samples == 0) return false;
-  const auto& saving = observed.hub.saving;
+  if (observed.coordinator.samples == 0 && observed.job.status.progress.samples == 0) return false;
+  const auto& saving = observed.coordinator.saving;
   const bool hangs = saving.request && observed.now - saving.request->since >= kSuspendLimit;
   // A worker that is cut off from the operator may still have the model, and cannot be asked to
   // save.
-  const bool cut_off = observed.hub.unsaved_at && observed.hub.graph->size() == 0 &&
+  const bool cut_off = observed.coordinator.unsaved_at && observed.coordinator.graph->size() == 0 &&
                        std::ranges::any_of(observed.pods, [](const WorkerPod& pod) {
                          return pod.active() && pod.state == WorkerPod::State::kRunning;
                        });
@@ -28,7 +28,7 @@ bool WouldLoseTraining(const Observed& observed) {
 
 std::optional<Need> NeedOf(const Observed& observed) {
   const api::TrainingJob& job = observed.job;
-  if (job.spec.suspend || IsOver(job.status) || observed.hub.ending.finish_since ||
+  if (job.spec.suspend || IsOver(job.status) || observed.coordinator.ending.finish_since ||
       StopRequested(observed) || ScriptRunsOn(observed)) {
     return std::nullopt;
   }
@@ -56,8 +56,8 @@ std::optional<Need> NeedOf(const Observed& observed) {
   }
   // A job that has got nothing of its queue or quota only waits in line.
   need.stuck = no_room && need.held + unjudged < need.minimum && (need.held > 0 || lacks_nodes);
-  need.trains =
-      need.held >= need.minimum && observed.hub.graph->size() >= static_cast<size_t>(need.minimum);
+  need.trains = need.held >= need.minimum &&
+                observed.coordinator.graph->size() >= static_cast<size_t>(need.minimum);
   need.can_give = need.minimum > 1 && !WouldLoseTraining(observed);
   return need;
 }

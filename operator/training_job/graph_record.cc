@@ -6,10 +6,10 @@
 
 namespace grapevine::training_job {
 
-api::CommunicationGraph ToGraph(const topology::JobRecord& record) {
+api::CommunicationGraph ToGraph(const coordinator::JobRecord& record) {
   api::CommunicationGraph graph{
       .epoch = record.epoch, .last_epoch = record.last_epoch, .last_member = record.last_member};
-  for (const topology::JobRecord::Member& member : record.members) {
+  for (const coordinator::JobRecord::Member& member : record.members) {
     const graph::Member* found = record.graph.Find(member.id);
     const bool active = found != nullptr && found->side == graph::Side::kActive;
     graph.members.push_back({.id = member.id,
@@ -29,8 +29,8 @@ api::CommunicationGraph ToGraph(const topology::JobRecord& record) {
   return graph;
 }
 
-absl::StatusOr<topology::JobRecord> ToRecord(const api::CommunicationGraph& graph) {
-  topology::JobRecord record{
+absl::StatusOr<coordinator::JobRecord> ToRecord(const api::CommunicationGraph& graph) {
+  coordinator::JobRecord record{
       .epoch = graph.epoch, .last_epoch = graph.last_epoch, .last_member = graph.last_member};
   std::vector<graph::Member> members;
   for (const api::GraphMember& member : graph.members) {

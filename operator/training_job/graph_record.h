@@ -2,7 +2,7 @@
 
 #include "absl/status/statusor.h"
 #include "api/communication_graph.h"
-#include "operator/topology/job_record.h"
+#include "operator/coordinator/job_record.h"
 
 namespace grapevine::training_job {
 
@@ -10,11 +10,11 @@ namespace grapevine::training_job {
 // the progress is not written until they are fewer.
 inline constexpr size_t kMostDoneRanges = 20'000;
 
-// Converts the hub's record of a job to its CommunicationGraph, and back. The writer fills in
-// `since`, the spectral gap and the reason. Pure.
-api::CommunicationGraph ToGraph(const topology::JobRecord& record);
+// Converts the coordinator's record of a job to its CommunicationGraph, and back. The writer fills
+// in `since`, the spectral gap and the reason. Pure.
+api::CommunicationGraph ToGraph(const coordinator::JobRecord& record);
 
 // InvalidArgument if its edges do not form a graph.
-absl::StatusOr<topology::JobRecord> ToRecord(const api::CommunicationGraph& graph);
+absl::StatusOr<coordinator::JobRecord> ToRecord(const api::CommunicationGraph& graph);
 
 }  // namespace grapevine::training_job

@@ -85,9 +85,9 @@ void SetSaving(const Observed& observed, const SavingTrouble& trouble, Decision&
                     observed.wall);
 }
 
-// A new hub does not know the warnings yet: then the status keeps the old ones.
+// A new coordinator does not know the warnings yet: then the status keeps the old ones.
 void SetWarnings(const Observed& observed, Decision& decision) {
-  const auto& warnings = observed.hub.warnings;
+  const auto& warnings = observed.coordinator.warnings;
   if (warnings.empty()) return;
   std::vector<std::string> messages;
   messages.reserve(warnings.size());
@@ -161,17 +161,17 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   const auto held = [&](const char* type) {
     return api::IsTrue(observed.job.status.conditions, type);
   };
-  const bool started =
-      !resuming && (observed.hub.samples > 0 || held(api::kRunning) || held(api::kDegraded));
-  const bool degraded =
-      !over && !standing.suspended && started && !enough && !observed.hub.ending.finish_since;
+  const bool started = !resuming && (observed.coordinator.samples > 0 || held(api::kRunning) ||
+                                     held(api::kDegraded));
+  const bool degraded = !over && !standing.suspended && started && !enough &&
+                        !observed.coordinator.ending.finish_since;
   conditions.Set(api::kDegraded, degraded,
                  !degraded   ? "EnoughMembers"
                  : gives_way ? kGivingWay
                              : "TooFewMembers",
                  degraded ? count : "");
   const bool running = !over && !standing.suspended && members > 0 &&
-                       (enough || observed.hub.ending.finish_since.has_value());
+                       (enough || observed.coordinator.ending.finish_since.has_value());
   conditions.Set(api::kRunning, running,
                  running && doubt     ? api::kNotLearning
                  : running            ? "Training"
@@ -249,18 +249,21 @@ void TellVoidResult(const Observed& observed, Decision& decision) {
                    before->pod, cause.empty() ? "" : ": ", cause)});
 }
 
-void FillProgress(const topology::Snapshot& hub, bool returning, api::ProgressStatus& progress) {
-  if (!hub.known || hub.samples_total == 0) return;  // the hub knows nothing yet
+void FillProgress(const coordinator::Snapshot& coordinator, bool returning,
+                  api::ProgressStatus& progress) {
+  if (!coordinator.known || coordinator.samples_total == 0)
+    return;  // the coordinator knows nothing yet
   // A new leader learns the rest of the progress from members when they come back.
-  if (returning && hub.samples < progress.samples) return;
-  progress.samples = hub.samples;
-  progress.data_epoch = hub.data_epochs_done;
-  progress.percent = static_cast<int32_t>(std::floor(100 * hub.fraction));
-  progress.samples_per_second = std::round(hub.samples_per_second);
+  if (returning && coordinator.samples < progress.samples) return;
+  progress.samples = coordinator.samples;
+  progress.data_epoch = coordinator.data_epochs_done;
+  progress.percent = static_cast<int32_t>(std::floor(100 * coordinator.fraction));
+  progress.samples_per_second = std::round(coordinator.samples_per_second);
   progress.remaining_seconds = 0;
-  if (hub.samples_per_second > 0) {
-    progress.remaining_seconds = static_cast<int64_t>(
-        static_cast<double>(hub.samples_total - hub.samples) / hub.samples_per_second);
+  if (coordinator.samples_per_second > 0) {
+    progress.remaining_seconds =
+        static_cast<int64_t>(static_cast<double>(coordinator.samples_total - coordinator.samples) /
+                             coordinator.samples_per_second);
   }
 }
 
@@ -302,8 +305,8 @@ void FillStatus(const Observed& observed, const Standing& standing, Decision& de
   status.graph.epoch = standing.epoch;
   status.graph.members = static_cast<int32_t>(standing.members);
   status.graph.edges = static_cast<int32_t>(standing.edges);
-  FillProgress(observed.hub, standing.returning, status.progress);
-  if (observed.hub.exchange) status.exchange = observed.hub.exchange;
+  FillProgress(observed.coordinator, standing.returning, status.progress);
+  if (observed.coordinator.exchange) status.exchange = observed.coordinator.exchange;
   status.result = FinalResult(observed);
   if (status.result) RoundResult(*status.result);
   TellVoidResult(observed, decision);

@@ -16,12 +16,13 @@ constexpr char kRemedies[] =
     "maxGradientNorm, learningRateScaling Sqrt or a longer warm-up may help";
 
 bool PatienceIsOver(const Observed& observed) {
-  const topology::Snapshot& hub = observed.hub;
-  if (!hub.guessing_for) return false;
-  const int64_t samples = *hub.guessing_for;
-  const int64_t members = std::max<int64_t>(1, static_cast<int64_t>(hub.graph->size()));
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  if (!coordinator.guessing_for) return false;
+  const int64_t samples = *coordinator.guessing_for;
+  const int64_t members = std::max<int64_t>(1, static_cast<int64_t>(coordinator.graph->size()));
   return samples >= kPatienceSteps * members * observed.job.spec.training.batch_size &&
-         static_cast<double>(samples) >= kPatienceShare * static_cast<double>(hub.samples_total);
+         static_cast<double>(samples) >=
+             kPatienceShare * static_cast<double>(coordinator.samples_total);
 }
 
 }  // namespace
@@ -34,17 +35,18 @@ double GuessingLoss(const api::TrainingJobSpec& spec) {
 
 std::optional<std::string> JudgeLearning(const Observed& observed) {
   if (observed.job.spec.scripted) return std::nullopt;
-  const topology::Snapshot& hub = observed.hub;
+  const coordinator::Snapshot& coordinator = observed.coordinator;
   const api::Training& training = observed.job.spec.training;
   const int32_t classes = api::ClassesOf(training.dataset);
   bool guessing = PatienceIsOver(observed);
-  if (const auto& result = hub.ending.final_result; result && result->error.empty()) {
+  if (const auto& result = coordinator.ending.final_result; result && result->error.empty()) {
     if (!result->loss || !std::isfinite(*result->loss)) {
       return fmt::format("the final loss is not a finite number: {}", kRemedies);
     }
     // A model that is too sure of itself has such a loss too, but it is right more often.
     const bool guesses = result->accuracy.value_or(0) * classes < kMostByGuessing;
-    guessing |= (hub.guessing_for || guesses) && *result->loss >= GuessingLoss(observed.job.spec);
+    guessing |=
+        (coordinator.guessing_for || guesses) && *result->loss >= GuessingLoss(observed.job.spec);
   }
   if (!guessing) return std::nullopt;
   return fmt::format("the loss is no better than guessing among {} classes ({:.2f}): {}", classes,

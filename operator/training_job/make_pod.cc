@@ -136,8 +136,8 @@ constexpr char kTokenFolder[] = "/var/run/secrets/grapevine.dev";
 constexpr char kTokenFile[] = "token";
 constexpr int kTokenSeconds = 3600;  // the kubelet renews it earlier; at least 600
 
-// Adds a token of the pod's service account. It is only valid for the hub, and only while the pod
-// exists.
+// Adds a token of the pod's service account. It is only valid for the coordinator, and only while
+// the pod exists.
 void AddToken(json& spec, json& container) {
   const json token = {{"path", kTokenFile},
                       {"audience", api::kTopologyAudience},
@@ -237,7 +237,7 @@ void AddEnvironment(const json& spec, const std::string& job, const WorkerLaunch
       variables.push_back({{"name", "GRAPEVINE_GPU"}, {"value", gpu}});
     }
   }
-  variables.push_back({{"name", "GRAPEVINE_HUB"}, {"value", launch.hub_address}});
+  variables.push_back({{"name", "GRAPEVINE_HUB"}, {"value", launch.coordinator_address}});
   variables.push_back({{"name", "GRAPEVINE_JOB"}, {"value", job}});
   variables.push_back(FromField("GRAPEVINE_NAMESPACE", "metadata.namespace"));
   variables.push_back(FromField("GRAPEVINE_POD", "metadata.name"));
@@ -334,7 +334,7 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
     // Together with the Service of companions.h, this gives the pod a DNS name.
     spec["hostname"] = metadata["name"];
     spec["subdomain"] = ServiceName(job.metadata.name);
-    // The node's own DNS does not know the hub's name.
+    // The node's own DNS does not know the coordinator's name.
     if (IsOnHostNetwork(spec)) spec.emplace("dnsPolicy", "ClusterFirstWithHostNet");
     if (!pod.one_node_claim.empty()) KeepBeside(PodsWithClaim(job, pod.one_node_claim), spec);
     if (job.spec.scripted) {

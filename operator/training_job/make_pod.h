@@ -25,17 +25,17 @@ nlohmann::json OwnerReference(const api::TrainingJob& job);
 // templateFrom are left to JudgeTemplates.
 std::string WhyNoImage(const api::TrainingJobSpec& spec);
 
-// How a worker pod is run and reaches the hub.
+// How a worker pod is run and reaches the coordinator.
 struct WorkerLaunch {
-  std::string hub_address;  // host:port
+  std::string coordinator_address;  // host:port
   // The image for a template without one; empty: none is set. It runs as a user without privileges,
   // though a template's own image may need some.
   std::string image;
   // True if pods run on a cluster's nodes and have their own addresses, by which peers reach them.
   // Otherwise they share this machine and its address.
   bool pod_network = false;
-  // Returns the certificates (PEM) that workers trust at the hub's port; called for each pod.
-  // Empty: links are not encrypted, whatever jobs say.
+  // Returns the certificates (PEM) that workers trust at the coordinator's port; called for each
+  // pod. Empty: links are not encrypted, whatever jobs say.
   std::function<std::string()> trusted;
 };
 
@@ -43,12 +43,12 @@ struct WorkerLaunch {
 // the environment that the worker in the first container reads (worker/assembly/environment.h). The
 // labels include the job's Kueue queue, so that each pod is admitted separately: no pod waits for
 // the others, and the job is not preempted as a whole. If exchanges are encrypted, the pod gets a
-// token that proves to the hub which job its worker belongs to. On a pod network the worker's
-// metrics are at the port named "metrics". A script gets as much shared memory as the container may
-// have, since its data loaders pass batches through it. A pod that must run beside others gets an
-// affinity to them, unless the template has its own rules for pods on one node. The operator's
-// image is only scheduled on nodes that can run it. restartPolicy is Never: a worker that ends is
-// replaced by another incarnation. Pure. REQUIRES: the job has the pod's group.
+// token that proves to the coordinator which job its worker belongs to. On a pod network the
+// worker's metrics are at the port named "metrics". A script gets as much shared memory as the
+// container may have, since its data loaders pass batches through it. A pod that must run beside
+// others gets an affinity to them, unless the template has its own rules for pods on one node. The
+// operator's image is only scheduled on nodes that can run it. restartPolicy is Never: a worker
+// that ends is replaced by another incarnation. Pure. REQUIRES: the job has the pod's group.
 nlohmann::json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
                              const WorkerLaunch& launch);
 

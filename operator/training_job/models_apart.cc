@@ -15,9 +15,9 @@ constexpr char kAllExchangesFailed[] =
 }  // namespace
 
 std::optional<ModelsApart> JudgeModelsApart(const Observed& observed) {
-  const topology::Snapshot& hub = observed.hub;
-  const std::optional<api::Meeting>& meeting = hub.ending.meeting;
-  const int64_t failed = hub.exchanges_completed == 0 ? hub.exchanges_failed : 0;
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  const std::optional<api::Meeting>& meeting = coordinator.ending.meeting;
+  const int64_t failed = coordinator.exchanges_completed == 0 ? coordinator.exchanges_failed : 0;
   if (meeting && !meeting->met()) {
     return ModelsApart{
         kNotMet, fmt::format("{} had not met the other members {:.0f} s after training ended, so "
@@ -27,12 +27,12 @@ std::optional<ModelsApart> JudgeModelsApart(const Observed& observed) {
   }
   const api::Condition* was = api::FindCondition(observed.job.status.conditions, api::kModelsApart);
   const std::string before = was == nullptr ? "" : was->reason;
-  if (was != nullptr && before == kNotMet && !meeting && !hub.leases_out) {
+  if (was != nullptr && before == kNotMet && !meeting && !coordinator.leases_out) {
     return ModelsApart{kNotMet, was->message};
   }
   const bool met_only_at_end = meeting && meeting->way == api::Meeting::Way::kTree && failed > 0;
   if (failed >= kFewestFailedExchanges) return ModelsApart{kNoExchange, kAllExchangesFailed};
-  if (was != nullptr && before == kNoExchange && hub.exchanges_completed == 0) {
+  if (was != nullptr && before == kNoExchange && coordinator.exchanges_completed == 0) {
     return ModelsApart{kNoExchange, was->message};
   }
   if (met_only_at_end) {

@@ -11,7 +11,7 @@ namespace grapevine::training_job {
 namespace {
 
 std::string PodOf(const Observed& observed, MemberId id) {
-  for (const topology::RegistrantView& view : observed.hub.registrants) {
+  for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
     if (view.rules.id == id) return view.rules.pod;
   }
   return fmt::format("member {}", id);
@@ -58,10 +58,10 @@ void News::Note(const Observed& observed, const Decision& decision) {
   begun_ = true;
 }
 
-void News::NoteMembers(const Observed& observed, const topology::Publication& published) {
+void News::NoteMembers(const Observed& observed, const coordinator::Publication& published) {
   std::vector<std::string> joined;
   for (const graph::Member& member : published.graph.members()) {
-    if (observed.hub.graph->Find(member.id) == nullptr) {
+    if (observed.coordinator.graph->Find(member.id) == nullptr) {
       joined.push_back(PodOf(observed, member.id));
     }
   }
@@ -165,10 +165,10 @@ void News::NoteClaims(const Observed& observed) {
 }
 
 void News::NoteWarnings(const Observed& observed) {
-  for (const auto& [reason, warning] : observed.hub.warnings) {
+  for (const auto& [reason, warning] : observed.coordinator.warnings) {
     if (warned_.insert(reason).second) Add({true, reason, warning.message});
   }
-  const auto& unreadable = observed.hub.saving.unreadable;
+  const auto& unreadable = observed.coordinator.saving.unreadable;
   for (; unreadable_ < unreadable.size(); ++unreadable_) {
     Add({true, "CheckpointUnreadable",
          fmt::format("a checkpoint cannot be loaded, so an older one is tried: {}",
@@ -177,7 +177,7 @@ void News::NoteWarnings(const Observed& observed) {
 }
 
 void News::NoteLife(const Observed& observed, const Decision& decision) {
-  const topology::Directives& directives = decision.directives;
+  const coordinator::Directives& directives = decision.directives;
   const auto was = [&](const char* type) {
     return api::IsTrue(observed.job.status.conditions, type);
   };
@@ -190,7 +190,7 @@ void News::NoteLife(const Observed& observed, const Decision& decision) {
   if (!std::exchange(gives_way_, observed.gives_way_to.has_value()) && gives_way_) {
     Add({false, kGivingWay, DescribeGivingWay(observed)});
   }
-  if (directives.start == membership::Start::kSeed && observed.hub.samples > 0) {
+  if (directives.start == membership::Start::kSeed && observed.coordinator.samples > 0) {
     Add({true, "StartedAnew",
          "nobody has the model and there is no checkpoint: training begins again from the seed"});
   }
@@ -198,13 +198,13 @@ void News::NoteLife(const Observed& observed, const Decision& decision) {
     Add({false, "CheckpointLoaded",
          fmt::format("training goes on from {}", directives.start_checkpoint)});
   }
-  if (observed.hub.saving.written_at && observed.hub.saving.written_at != checkpointed_at_ &&
-      begun_) {
+  if (observed.coordinator.saving.written_at &&
+      observed.coordinator.saving.written_at != checkpointed_at_ && begun_) {
     // The same text each time, so that Kubernetes shows one event with a count.
     Add({false, "CheckpointWritten",
-         fmt::format("a checkpoint was written to {}", FolderOf(observed.hub.checkpoint))});
+         fmt::format("a checkpoint was written to {}", FolderOf(observed.coordinator.checkpoint))});
   }
-  checkpointed_at_ = observed.hub.saving.written_at;
+  checkpointed_at_ = observed.coordinator.saving.written_at;
   if (directives.finish) {
     Add({false, "Finishing",
          "no more batches are assigned; the models are averaged, and one is kept"});

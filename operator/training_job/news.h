@@ -35,7 +35,7 @@ class News {
   std::vector<JobEvent> Take() { return std::exchange(untold_, {}); }
 
  private:
-  void NoteMembers(const Observed& observed, const topology::Publication& published);
+  void NoteMembers(const Observed& observed, const coordinator::Publication& published);
   void NoteHindrances(const Observed& observed);
   void NoteRefused(const Observed& observed);
   void NoteOrphans(const Observed& observed);
@@ -56,7 +56,7 @@ class News {
   api::BaseTemplates templates_;                            // as last seen
   GroupLimits claims_;                                      // already reported
   std::set<std::string> warned_;                            // workers' reasons: already reported
-  size_t unreadable_ = 0;  // checkpoints in hub.saving.unreadable: already reported
+  size_t unreadable_ = 0;  // checkpoints in coordinator.saving.unreadable: already reported
 };
 
 }  // namespace grapevine::training_job

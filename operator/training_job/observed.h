@@ -11,7 +11,7 @@
 #include "api/training_job.h"
 #include "base/clock.h"
 #include "operator/controller/reconciler.h"
-#include "operator/topology/snapshot.h"
+#include "operator/coordinator/snapshot.h"
 #include "operator/training_job/claims.h"
 #include "operator/training_job/named_templates.h"
 #include "operator/training_job/node_patience.h"
@@ -113,7 +113,7 @@ struct Observed {
   // it.
   std::map<GroupSlot, int32_t> first_free;
   Orphans orphans;
-  topology::Snapshot hub;
+  coordinator::Snapshot coordinator;
   Time now{};
   api::WallTime wall{};
   std::optional<controller::Request> gives_way_to;  // the job that has the turn: see Turns

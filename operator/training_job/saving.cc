@@ -13,19 +13,20 @@ namespace {
 constexpr size_t kMostSaid = 300;  // bytes of a worker's message
 
 // False if the last one asked for was not written, for example because the member left.
-bool LastIsWritten(const topology::Snapshot& hub) {
-  return hub.saving.written_at && hub.saving.written_at >= hub.saving.tried_at;
+bool LastIsWritten(const coordinator::Snapshot& coordinator) {
+  return coordinator.saving.written_at &&
+         coordinator.saving.written_at >= coordinator.saving.tried_at;
 }
 
-int32_t TriesInVain(const topology::Snapshot& hub) {
-  return hub.saving.unwritten ? hub.saving.unwritten->tries : 0;
+int32_t TriesInVain(const coordinator::Snapshot& coordinator) {
+  return coordinator.saving.unwritten ? coordinator.saving.unwritten->tries : 0;
 }
 
 Duration PauseBetween(const Observed& observed) {
-  const topology::Snapshot& hub = observed.hub;
+  const coordinator::Snapshot& coordinator = observed.coordinator;
   const Duration regular = observed.job.spec.checkpoint.every_seconds * 1s;
-  if (!hub.saving.unwritten && !hub.saving.request) return regular;
-  const int doublings = std::clamp(TriesInVain(hub) - 1, 0, 20);
+  if (!coordinator.saving.unwritten && !coordinator.saving.request) return regular;
+  const int doublings = std::clamp(TriesInVain(coordinator) - 1, 0, 20);
   return std::min<Duration>(regular, kFirstRetry * (1 << doublings));
 }
 
@@ -37,15 +38,15 @@ Duration WriteLimit(const Observed& observed) {
 // nullopt while a member writes one and is not late.
 std::optional<MemberId> CheckpointWriterNow(const Observed& observed,
                                             const std::vector<MemberId>& members) {
-  const std::optional<topology::Pending>& pending = observed.hub.saving.request;
-  if (!pending) return CheckpointWriter(observed.hub, members);
+  const std::optional<coordinator::Pending>& pending = observed.coordinator.saving.request;
+  if (!pending) return CheckpointWriter(observed.coordinator, members);
   return WhoInstead(*pending, WriteLimit(observed), members, observed.now);
 }
 
-std::string PodOf(const topology::Snapshot& hub, MemberId id) {
-  const auto found = std::ranges::find(hub.registrants, id,
+std::string PodOf(const coordinator::Snapshot& coordinator, MemberId id) {
+  const auto found = std::ranges::find(coordinator.registrants, id,
                                        [](const auto& registrant) { return registrant.rules.id; });
-  return found == hub.registrants.end() ? fmt::format("member {}", id) : found->rules.pod;
+  return found == coordinator.registrants.end() ? fmt::format("member {}", id) : found->rules.pod;
 }
 
 SavingTrouble Describe(const std::string& pod, const std::string& folder, const absl::Status& why) {
@@ -77,68 +78,72 @@ SavingTrouble Describe(const std::string& pod, const std::string& folder, const 
 std::string CheckpointPath(const Observed& observed) {
   const std::string& path = observed.job.spec.checkpoint.path;
   if (path.empty()) return "";
-  return api::CheckpointFile(path, observed.job.metadata.uid, observed.hub.samples);
+  return api::CheckpointFile(path, observed.job.metadata.uid, observed.coordinator.samples);
 }
 
 std::string FinalCheckpointPath(const Observed& observed) {
   // A late one is about to count as a failed try.
-  const int32_t late = observed.hub.saving.request ? 1 : 0;
-  return TriesInVain(observed.hub) + late < kMostTries ? CheckpointPath(observed) : "";
+  const int32_t late = observed.coordinator.saving.request ? 1 : 0;
+  return TriesInVain(observed.coordinator) + late < kMostTries ? CheckpointPath(observed) : "";
 }
 
-std::vector<MemberId> Savers(const topology::Snapshot& hub, std::vector<MemberId> members) {
-  for (const topology::RegistrantView& view : hub.registrants) {
+std::vector<MemberId> Savers(const coordinator::Snapshot& coordinator,
+                             std::vector<MemberId> members) {
+  for (const coordinator::RegistrantView& view : coordinator.registrants) {
     if (view.rules.lacks_checkpoints) std::erase(members, view.rules.id);
   }
   return members;
 }
 
-MemberId CheckpointWriter(const topology::Snapshot& hub, const std::vector<MemberId>& members) {
-  if (!hub.saving.unwritten) {
+MemberId CheckpointWriter(const coordinator::Snapshot& coordinator,
+                          const std::vector<MemberId>& members) {
+  if (!coordinator.saving.unwritten) {
     // The last writer, because its disk is known to work.
-    return std::ranges::binary_search(members, hub.saving.written_by) ? hub.saving.written_by
-                                                                      : members.front();
+    return std::ranges::binary_search(members, coordinator.saving.written_by)
+               ? coordinator.saving.written_by
+               : members.front();
   }
-  const auto next = std::ranges::upper_bound(members, hub.saving.unwritten->member);
+  const auto next = std::ranges::upper_bound(members, coordinator.saving.unwritten->member);
   return next == members.end() ? members.front() : *next;
 }
 
 std::optional<Duration> SaveWhileTraining(const Observed& observed,
                                           const std::vector<MemberId>& members,
-                                          topology::Directives& directives) {
-  const topology::Snapshot& hub = observed.hub;
-  if (observed.job.spec.checkpoint.path.empty() || !hub.training_since) return std::nullopt;
-  const std::vector<MemberId> savers = Savers(hub, members);
+                                          coordinator::Directives& directives) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  if (observed.job.spec.checkpoint.path.empty() || !coordinator.training_since) return std::nullopt;
+  const std::vector<MemberId> savers = Savers(coordinator, members);
   if (savers.empty()) return std::nullopt;
   const std::optional<MemberId> writer = CheckpointWriterNow(observed, savers);
   if (!writer) return std::nullopt;
-  Time last = *hub.training_since;
-  if (hub.saving.tried_at) last = std::max(last, *hub.saving.tried_at);
+  Time last = *coordinator.training_since;
+  if (coordinator.saving.tried_at) last = std::max(last, *coordinator.saving.tried_at);
   const Duration left = last + PauseBetween(observed) - observed.now;
   if (left > 0s) return left;
   directives.write_checkpoint = {.member = *writer, .path = CheckpointPath(observed)};
   return std::nullopt;
 }
 
-bool ReadyToSuspend(const Observed& observed, topology::Directives& directives) {
-  const topology::Snapshot& hub = observed.hub;
+bool ReadyToSuspend(const Observed& observed, coordinator::Directives& directives) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
   const bool nobody = std::ranges::none_of(
-      hub.registrants, [](const auto& registrant) { return registrant.rules.member; });
+      coordinator.registrants, [](const auto& registrant) { return registrant.rules.member; });
   if (nobody || observed.job.spec.checkpoint.path.empty()) return true;
-  const std::vector<MemberId> members = ConnectedMembers(hub);
+  const std::vector<MemberId> members = ConnectedMembers(coordinator);
   if (members.empty()) return false;  // they come back, or leave the roster soon
   // Batches done after the checkpoint would be lost with the pods, and trained on again.
   directives.recall_leases = true;
-  if (!hub.leases_recalled_since) return false;
-  const Time recalled = *hub.leases_recalled_since;
-  if (hub.leases_out && observed.now - recalled < kRecallLimit) return false;
-  if (hub.saving.request) {
-    const bool hangs = observed.now - hub.saving.request->since >= kSuspendLimit;
-    const bool last = TriesInVain(hub) + 1 >= std::min<int64_t>(kMostTries, std::ssize(members));
+  if (!coordinator.leases_recalled_since) return false;
+  const Time recalled = *coordinator.leases_recalled_since;
+  if (coordinator.leases_out && observed.now - recalled < kRecallLimit) return false;
+  if (coordinator.saving.request) {
+    const bool hangs = observed.now - coordinator.saving.request->since >= kSuspendLimit;
+    const bool last =
+        TriesInVain(coordinator) + 1 >= std::min<int64_t>(kMostTries, std::ssize(members));
     if (hangs && last) return true;
-  } else if (hub.saving.unwritten) {
-    if (hub.saving.unwritten->tries >= kMostTries) return true;
-  } else if (hub.saving.tried_at >= recalled && LastIsWritten(hub)) {
+  } else if (coordinator.saving.unwritten) {
+    if (coordinator.saving.unwritten->tries >= kMostTries) return true;
+  } else if (coordinator.saving.tried_at >= recalled && LastIsWritten(coordinator)) {
     return true;
   }
   if (const auto writer = CheckpointWriterNow(observed, members)) {
@@ -148,22 +153,23 @@ bool ReadyToSuspend(const Observed& observed, topology::Directives& directives) 
 }
 
 std::optional<SavingTrouble> JudgeSaving(const Observed& observed) {
-  const topology::Snapshot& hub = observed.hub;
+  const coordinator::Snapshot& coordinator = observed.coordinator;
   const api::TrainingJob& job = observed.job;
   if (job.spec.checkpoint.path.empty()) return SavingTrouble{};
   const std::string folder = fmt::format("{}/{}", job.spec.checkpoint.path, job.metadata.uid);
-  const std::vector<MemberId> members = ConnectedMembers(hub);
-  if (!members.empty() && Savers(hub, members).empty()) {
+  const std::vector<MemberId> members = ConnectedMembers(coordinator);
+  if (!members.empty() && Savers(coordinator, members).empty()) {
     return SavingTrouble{"VolumeGone",
                          fmt::format("nothing is saved: no member's machine sees {}", folder)};
   }
-  if (hub.saving.request && observed.now - hub.saving.request->since >= WriteLimit(observed)) {
-    return Describe(PodOf(hub, hub.saving.request->member), folder,
+  if (coordinator.saving.request &&
+      observed.now - coordinator.saving.request->since >= WriteLimit(observed)) {
+    return Describe(PodOf(coordinator, coordinator.saving.request->member), folder,
                     absl::DeadlineExceededError("no answer"));
   }
-  if (hub.saving.unwritten)
-    return Describe(hub.saving.unwritten->pod, folder, hub.saving.unwritten->why);
-  return LastIsWritten(hub) ? std::optional(SavingTrouble{}) : std::nullopt;
+  if (coordinator.saving.unwritten)
+    return Describe(coordinator.saving.unwritten->pod, folder, coordinator.saving.unwritten->why);
+  return LastIsWritten(coordinator) ? std::optional(SavingTrouble{}) : std::nullopt;
 }
 
 }  // namespace grapevine::training_job

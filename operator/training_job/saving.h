@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/topology/directives.h"
+#include "operator/coordinator/directives.h"
 #include "operator/training_job/observed.h"
 
 namespace grapevine::training_job {
@@ -30,18 +30,20 @@ std::string CheckpointPath(const Observed& observed);
 std::string FinalCheckpointPath(const Observed& observed);
 
 // Those of `members` (ascending) that see the folder of checkpoints.
-std::vector<MemberId> Savers(const topology::Snapshot& hub, std::vector<MemberId> members);
+std::vector<MemberId> Savers(const coordinator::Snapshot& coordinator,
+                             std::vector<MemberId> members);
 // The one of `members` (ascending, not empty) that is to write the next one.
-MemberId CheckpointWriter(const topology::Snapshot& hub, const std::vector<MemberId>& members);
+MemberId CheckpointWriter(const coordinator::Snapshot& coordinator,
+                          const std::vector<MemberId>& members);
 
 // Asks for a checkpoint every everySeconds. Fills directives; returns when to look again.
 std::optional<Duration> SaveWhileTraining(const Observed& observed,
                                           const std::vector<MemberId>& members,
-                                          topology::Directives& directives);
+                                          coordinator::Directives& directives);
 
 // True if a pausing job's pods may go, because its checkpoint is written or cannot be. Otherwise
 // asks for a checkpoint.
-bool ReadyToSuspend(const Observed& observed, topology::Directives& directives);
+bool ReadyToSuspend(const Observed& observed, coordinator::Directives& directives);
 
 // Why the last checkpoint was not written.
 struct SavingTrouble {

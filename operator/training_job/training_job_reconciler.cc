@@ -30,8 +30,8 @@ constexpr Duration kCompanionsWait = 60s;  // between tries while they are refus
 constexpr Duration kUnseenLimit = 5s;      // after this, a pod missing in the cache is looked up
 
 // True if all is trained on, and members are told to finish once that is recorded.
-bool FinishWaitsForRecord(const topology::Snapshot& hub) {
-  return hub.samples_used_up && !hub.used_up_recorded;
+bool FinishWaitsForRecord(const coordinator::Snapshot& coordinator) {
+  return coordinator.samples_used_up && !coordinator.used_up_recorded;
 }
 
 bool DiffersByProgressAlone(api::TrainingJobStatus a, const api::TrainingJobStatus& b) {
@@ -41,10 +41,10 @@ bool DiffersByProgressAlone(api::TrainingJobStatus a, const api::TrainingJobStat
 }
 
 // True if the recorded progress is out of date and it is time for a new record.
-bool RecordIsDue(const topology::Snapshot& hub, const JobMemory& memory, Time now) {
-  if (FinishWaitsForRecord(hub)) return true;
-  const auto members = static_cast<int64_t>(hub.graph->size());
-  return hub.samples != memory.recorded_samples &&
+bool RecordIsDue(const coordinator::Snapshot& coordinator, const JobMemory& memory, Time now) {
+  if (FinishWaitsForRecord(coordinator)) return true;
+  const auto members = static_cast<int64_t>(coordinator.graph->size());
+  return coordinator.samples != memory.recorded_samples &&
          now - memory.recorded_at >= std::max<Duration>(kRecords, kRecordsPerMember * members);
 }
 
@@ -57,7 +57,7 @@ TrainingJobReconciler::TrainingJobReconciler(const ReconcilerParts& parts,
       views_({.jobs = parts.jobs,
               .pods = parts.pods,
               .nodes = parts.nodes,
-              .hub = parts.hub,
+              .coordinator = parts.coordinator,
               .clock = parts.clock,
               .wall = parts.wall,
               .amend = parts.amend}) {}
@@ -80,7 +80,7 @@ absl::StatusOr<controller::Result> TrainingJobReconciler::Reconcile(
     return Refuse(request, object, absl::InvalidArgumentError(why));
   }
   const std::shared_ptr<JobMemory> memory = views_.MemoryOf(request, job->metadata.uid);
-  std::optional<topology::JobRecord> before;
+  std::optional<coordinator::JobRecord> before;
   std::optional<ViewReconciler::Decided> decided;
   const Time began = parts_.clock->Now();
   // Pods are made from the PodTemplates as they are now.
@@ -89,7 +89,7 @@ absl::StatusOr<controller::Result> TrainingJobReconciler::Reconcile(
   };
   do {
     LookUp(*job, *memory);
-    if (!parts_.hub->Knows(memory->key(), memory->uid)) {
+    if (!parts_.coordinator->Knows(memory->key(), memory->uid)) {
       auto record = TakeOver(*job, *memory);
       if (!record.ok()) return record.status();
       before = *std::move(record);
@@ -162,8 +162,8 @@ void TrainingJobReconciler::LookUp(api::TrainingJob job, JobMemory& memory) {
   memory.claims = std::move(claims);
 }
 
-absl::StatusOr<topology::JobRecord> TrainingJobReconciler::TakeOver(const api::TrainingJob& job,
-                                                                    JobMemory& memory) {
+absl::StatusOr<coordinator::JobRecord> TrainingJobReconciler::TakeOver(const api::TrainingJob& job,
+                                                                       JobMemory& memory) {
   const auto& [name_space, name] = memory.request;
   auto found = parts_.client->Get(kCommunicationGraphs, name_space, name);
   controller::Object seen;
@@ -178,7 +178,7 @@ absl::StatusOr<topology::JobRecord> TrainingJobReconciler::TakeOver(const api::T
     // Start without a record: otherwise the workers would wait forever.
     LogError("the CommunicationGraph of {} cannot be read: {}", name, record.status().ToString());
     graph = api::CommunicationGraph();
-    record = topology::JobRecord();
+    record = coordinator::JobRecord();
   }
   bool pods_run = false;
   {
@@ -356,17 +356,18 @@ absl::Status TrainingJobReconciler::MakeCompanionsIfNew(const Observed& observed
 absl::Status TrainingJobReconciler::WriteGraphIfNew(const Observed& observed, Decision& decision,
                                                     JobMemory& memory) {
   const Time now = parts_.clock->Now();
-  topology::JobRecord record;
+  coordinator::JobRecord record;
   api::CommunicationGraph graph;
   {
     MutexLock lock(memory.mutex);
-    if (!memory.graph_unwritten && !RecordIsDue(observed.hub, memory, now)) return absl::OkStatus();
+    if (!memory.graph_unwritten && !RecordIsDue(observed.coordinator, memory, now))
+      return absl::OkStatus();
     const Duration wait = memory.recorded_at + kGraphWrites - now;
-    if (wait > 0s && !FinishWaitsForRecord(observed.hub)) {
+    if (wait > 0s && !FinishWaitsForRecord(observed.coordinator)) {
       decision.requeue_after = std::min(decision.requeue_after.value_or(wait), wait);
       return absl::OkStatus();
     }
-    record = parts_.hub->Record(memory.key());
+    record = parts_.coordinator->Record(memory.key());
     graph = ToGraph(record);
     graph.spectral_gap = memory.spectral_gap;
     graph.reason = memory.graph_reason;
@@ -395,7 +396,8 @@ absl::Status TrainingJobReconciler::WriteGraphIfNew(const Observed& observed, De
   memory.recorded_at = now;
   if (!fits) return status;
   memory.recorded_samples = record.progress ? record.progress->samples : 0;
-  if (parts_.hub->NoteRecorded(memory.key())) decision.requeue_after = 1ms;  // time for finish
+  if (parts_.coordinator->NoteRecorded(memory.key()))
+    decision.requeue_after = 1ms;  // time for finish
   return status;
 }
 

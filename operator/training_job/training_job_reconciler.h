@@ -7,7 +7,7 @@
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
 #include "operator/controller/reconciler.h"
-#include "operator/topology/hub.h"
+#include "operator/coordinator/coordinator.h"
 #include "operator/training_job/decide.h"
 #include "operator/training_job/make_pod.h"
 #include "operator/training_job/view_reconciler.h"
@@ -23,7 +23,7 @@ struct ReconcilerParts {
   // Returns the cache of nodes, or null while it is not filled yet. The function is empty if there
   // are no nodes.
   std::function<const controller::ObjectStore*()> nodes;
-  topology::Hub* hub = nullptr;
+  coordinator::Coordinator* coordinator = nullptr;
   bool companions = false;          // jobs have a disruption budget, a Service and a PodGroup too
   std::string template_name_space;  // has PodTemplates for jobs of all namespaces; empty: none
   const Clock* clock = nullptr;
@@ -44,7 +44,7 @@ class TrainingJobReconciler final : public controller::Reconciler {
 
   absl::StatusOr<controller::Result> Reconcile(const controller::Request& request) override;
 
-  // For a controller of its own, which needs the changes of pods and in the hub.
+  // For a controller of its own, which needs the changes of pods and in the coordinator.
   ViewReconciler& views() { return views_; }
 
  private:
@@ -55,7 +55,7 @@ class TrainingJobReconciler final : public controller::Reconciler {
   void LookUp(api::TrainingJob job, JobMemory& memory);
   // Reads what an earlier leader recorded, and reserves the epochs and ids that this one may issue.
   // It asks the API server itself, since the cache may be out of date.
-  absl::StatusOr<topology::JobRecord> TakeOver(const api::TrainingJob& job, JobMemory& memory);
+  absl::StatusOr<coordinator::JobRecord> TakeOver(const api::TrainingJob& job, JobMemory& memory);
   absl::StatusOr<controller::Result> Carry(ViewReconciler::Decided decided, JobMemory& memory);
   absl::Status ChangePods(const Observed& observed, Decision& decision, JobMemory& memory);
   // Puts the decision's new pods into the job's PodGroup, if it can have one.

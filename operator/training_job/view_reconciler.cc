@@ -20,8 +20,9 @@ namespace grapevine::training_job {
 namespace {
 
 // Every graph passes through here on its way to the members: this is its last check.
-uint64_t ApplyChecked(topology::Hub& hub, const topology::JobKey& job,
-                      const topology::Directives& directives, const graph::Invariants& invariants) {
+uint64_t ApplyChecked(coordinator::Coordinator& coordinator, const coordinator::JobKey& job,
+                      const coordinator::Directives& directives,
+                      const graph::Invariants& invariants) {
   if (directives.publish) {
     const auto violations = graph::Violations(directives.publish->graph, invariants);
     for (const std::string& violation : violations) {
@@ -29,7 +30,7 @@ uint64_t ApplyChecked(topology::Hub& hub, const topology::JobKey& job,
     }
     GRAPEVINE_CHECK(violations.empty());
   }
-  return hub.Apply(job, directives);
+  return coordinator.Apply(job, directives);
 }
 
 std::string SpecForWorkers(const api::TrainingJobSpec& spec) {
@@ -38,7 +39,7 @@ std::string SpecForWorkers(const api::TrainingJobSpec& spec) {
   for (const char* field : {"algorithm", "training", "script", "exchange", "checkpoint"}) {
     if (whole.contains(field)) seen[field] = std::move(whole[field]);
   }
-  seen["checkpoint"].erase("everySeconds");  // the hub decides when one is written
+  seen["checkpoint"].erase("everySeconds");  // the coordinator decides when one is written
   const api::Training& training = spec.training;
   if (seen.contains("training") && !training.max_gradient_norm &&
       !training.relative_gradient_limit) {
@@ -47,13 +48,14 @@ std::string SpecForWorkers(const api::TrainingJobSpec& spec) {
   return seen.dump();
 }
 
-topology::JobConfig ConfigOf(const api::TrainingJob& job) {
-  topology::JobConfig config{.uid = job.metadata.uid,
-                             .spec_json = SpecForWorkers(job.spec),
-                             .scripted = job.spec.scripted,
-                             .averages_at_once = job.spec.algorithm == api::Algorithm::kAllReduce,
-                             .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,
-                             .guessing_loss = GuessingLoss(job.spec)};
+coordinator::JobConfig ConfigOf(const api::TrainingJob& job) {
+  coordinator::JobConfig config{
+      .uid = job.metadata.uid,
+      .spec_json = SpecForWorkers(job.spec),
+      .scripted = job.spec.scripted,
+      .averages_at_once = job.spec.algorithm == api::Algorithm::kAllReduce,
+      .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,
+      .guessing_loss = GuessingLoss(job.spec)};
   api::TrainingJobSpec older = job.spec;
   older.script = {};
   older.exchange.per_step = older.exchange.per_step.value_or(1);
@@ -96,10 +98,10 @@ std::shared_ptr<JobMemory> ViewReconciler::MemoryOf(const controller::Request& r
 
 void ViewReconciler::Forget(const controller::Request& request, const std::string& reason) {
   const std::shared_ptr<JobMemory> memory = Find(request);
-  if (!memory) return;  // nor does the hub know the job
+  if (!memory) return;  // nor does the coordinator know the job
   {
     MutexLock lock(memory->mutex);
-    parts_.hub->Forget(memory->key(), reason);
+    parts_.coordinator->Forget(memory->key(), reason);
   }
   MutexLock lock(mutex_);
   memories_.erase(request);
@@ -107,14 +109,15 @@ void ViewReconciler::Forget(const controller::Request& request, const std::strin
 }
 
 std::optional<ViewReconciler::Decided> ViewReconciler::Decide(
-    JobMemory& memory, const std::optional<topology::JobRecord>& before) {
+    JobMemory& memory, const std::optional<coordinator::JobRecord>& before) {
   MutexLock lock(memory.mutex);
-  if (!before && !parts_.hub->Knows(memory.key(), memory.uid)) return std::nullopt;
+  if (!before && !parts_.coordinator->Knows(memory.key(), memory.uid)) return std::nullopt;
   Decided decided{.object = parts_.jobs->Get(memory.request)};
   if (!decided.object) return std::nullopt;
   auto job = api::TrainingJobFromJson(*decided.object);
   if (!job.ok() || job->metadata.uid != memory.uid) return std::nullopt;
-  parts_.hub->EnsureJob(memory.key(), ConfigOf(*job), before.value_or(topology::JobRecord()));
+  parts_.coordinator->EnsureJob(memory.key(), ConfigOf(*job),
+                                before.value_or(coordinator::JobRecord()));
   decided.observed = Observe(*std::move(job), memory);
   decided.decision = training_job::Decide(decided.observed);
   memory.news.Note(decided.observed, decided.decision);
@@ -176,7 +179,7 @@ Observed ViewReconciler::Observe(api::TrainingJob job, JobMemory& memory) {
   JudgeNodesOf(observed.pods, memory);
   observed.disrupted =
       memory.disruptions.Count(observed.pods, observed.job.status.workers.disrupted);
-  observed.hub = parts_.hub->Observe(memory.key());
+  observed.coordinator = parts_.coordinator->Observe(memory.key());
   // Read after the snapshot, so that no report is later than `now`.
   observed.now = parts_.clock->Now();
   observed.wall = parts_.wall();
@@ -202,11 +205,11 @@ void ViewReconciler::Publish(const Observed& observed, Decision& decision,
                              .degree = static_cast<size_t>(observed.job.spec.graph.degree)};
   const bool star = observed.job.spec.algorithm == api::Algorithm::kApSgd;
   const bool all_dialled = std::ranges::none_of(
-      observed.hub.registrants, [](const auto& view) { return view.rules.dials_only; });
+      observed.coordinator.registrants, [](const auto& view) { return view.rules.dials_only; });
   const graph::Invariants invariants{.max_degree = decision.repair_graph ? policy.degree : 0,
                                      .balanced = !star && all_dialled};
   if (publish) LogInfo("job {}: {}", memory.request.name, decision.reason);
-  uint64_t epoch = ApplyChecked(*parts_.hub, memory.key(), decision.directives, invariants);
+  uint64_t epoch = ApplyChecked(*parts_.coordinator, memory.key(), decision.directives, invariants);
   decision.status.graph.spectral_gap = memory.spectral_gap;
   if (!publish) return;
   graph::Graph graph = publish->graph;
@@ -217,12 +220,12 @@ void ViewReconciler::Publish(const Observed& observed, Decision& decision,
     graph::Rng rng(epoch);
     if (auto repair = graph::Repair(graph, policy, rng); repair && !repair->plan.edits.empty()) {
       const graph::Edits& edits = repair->plan.edits;
-      topology::Directives again;
-      again.publish = topology::Publication{.graph = repair->plan.next,
-                                            .changed = edits.changed,
-                                            .noticed = observed.now,
-                                            .edits = edits.edges()};
-      epoch = ApplyChecked(*parts_.hub, memory.key(), again, invariants);
+      coordinator::Directives again;
+      again.publish = coordinator::Publication{.graph = repair->plan.next,
+                                               .changed = edits.changed,
+                                               .noticed = observed.now,
+                                               .edits = edits.edges()};
+      epoch = ApplyChecked(*parts_.coordinator, memory.key(), again, invariants);
       memory.spectral_gap = repair->gap_after;
       memory.graph_reason = repair->plan.reason;
       decision.status.graph.edges = static_cast<int32_t>(repair->plan.next.edge_count());

@@ -17,7 +17,7 @@
 #include "nlohmann/json.hpp"
 #include "operator/controller/object_store.h"
 #include "operator/controller/reconciler.h"
-#include "operator/topology/hub.h"
+#include "operator/coordinator/coordinator.h"
 #include "operator/training_job/companions.h"
 #include "operator/training_job/creation_pause.h"
 #include "operator/training_job/decide.h"
@@ -37,14 +37,14 @@ struct JobMemory {
 
   JobMemory(controller::Request job, std::string job_uid)
       : request(std::move(job)), uid(std::move(job_uid)) {}
-  topology::JobKey key() const { return {request.name_space, request.name}; }
+  coordinator::JobKey key() const { return {request.name_space, request.name}; }
 
   const controller::Request request;
   const std::string uid;
 
-  // Held from the first read for a decision until the hub has carried it out. So there is one
-  // decision at a time, and it sees what the one before has changed. Never held during a call to
-  // the API server.
+  // Held from the first read for a decision until the coordinator has carried it out. So there is
+  // one decision at a time, and it sees what the one before has changed. Never held during a call
+  // to the API server.
   Mutex mutex;
 
   // Read for each decision.
@@ -86,18 +86,18 @@ struct ViewParts {
   const controller::ObjectStore* jobs = nullptr;
   const controller::ObjectStore* pods = nullptr;
   std::function<const controller::ObjectStore*()> nodes;
-  topology::Hub* hub = nullptr;
+  coordinator::Coordinator* coordinator = nullptr;
   const Clock* clock = nullptr;
   std::function<api::WallTime()> wall;
   std::function<void(api::TrainingJobSpec&)> amend;
 };
 
-// Observes a job, decides, and has the hub carry out its part of the decision, which sends members
-// their views. It reads only the caches, the hub and the job's memory, so no view waits for the API
-// server. The TrainingJobReconciler carries out the rest.
+// Observes a job, decides, and has the coordinator carry out its part of the decision, which sends
+// members their views. It reads only the caches, the coordinator and the job's memory, so no view
+// waits for the API server. The TrainingJobReconciler carries out the rest.
 //
-// Jobs are added to the hub, directed there and removed only here, with JobMemory::mutex held.
-// Thread-safe.
+// Jobs are added to the coordinator, directed there and removed only here, with JobMemory::mutex
+// held. Thread-safe.
 class ViewReconciler final : public controller::Reconciler {
  public:
   struct Decided {
@@ -110,21 +110,23 @@ class ViewReconciler final : public controller::Reconciler {
 
   explicit ViewReconciler(ViewParts parts) : parts_(std::move(parts)) {}
 
-  // No-op until the TrainingJobReconciler has brought the job to the hub.
+  // No-op until the TrainingJobReconciler has brought the job to the coordinator.
   absl::StatusOr<controller::Result> Reconcile(const controller::Request& request) override;
 
   // For the TrainingJobReconciler:
 
-  // A new one if there is none for this uid; then the hub forgets an earlier job of the name.
+  // A new one if there is none for this uid; then the coordinator forgets an earlier job of the
+  // name.
   std::shared_ptr<JobMemory> MemoryOf(const controller::Request& request, const std::string& uid);
-  // Waits for a decision under way, and removes the job from the hub and its memory from here.
+  // Waits for a decision under way, and removes the job from the coordinator and its memory from
+  // here.
   void Forget(const controller::Request& request, const std::string& reason);
 
-  // `before` is what an earlier hub recorded, for a job that the hub does not know yet. nullopt if
-  // the hub does not know it and `before` is not set, or if the cache no longer has a valid job of
-  // this uid.
+  // `before` is what an earlier coordinator recorded, for a job that the coordinator does not know
+  // yet. nullopt if the coordinator does not know it and `before` is not set, or if the cache no
+  // longer has a valid job of this uid.
   std::optional<Decided> Decide(JobMemory& memory,
-                                const std::optional<topology::JobRecord>& before = std::nullopt);
+                                const std::optional<coordinator::JobRecord>& before = std::nullopt);
   // The pods in the cache, and what this process did and the cache does not show yet.
   std::vector<WorkerPod> ReadPods(JobMemory& memory) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(memory.mutex);

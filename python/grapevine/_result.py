@@ -7,7 +7,7 @@ import math
 import warnings
 from typing import Any
 
-_MOST_METRICS = 50  # as in operator/topology/job_ending.cc
+_MOST_METRICS = 50  # as in operator/coordinator/job_ending.cc
 
 
 def as_result(found: Any) -> dict[str, Any]:

@@ -36,7 +36,7 @@ else:  # the same under its older name
 
 _NEVER = sys.maxsize  # as a number of steps
 _START_SECONDS = 5.0  # in which members that were started together join
-_MOST_SAID = 16 << 10  # characters, as in operator/topology/job.cc
+_MOST_SAID = 16 << 10  # characters, as in operator/coordinator/job.cc
 
 
 class GossipCallback(pl.Callback):

@@ -10,8 +10,8 @@ add_executable(learner_bench learner_bench.cc)
 target_link_libraries(learner_bench PRIVATE
   grapevine_flags worker_train worker_train_cuda_card worker_backend_onednn CLI11::CLI11 fmt::fmt)
 
-add_executable(hub_bench hub_bench.cc)
-target_link_libraries(hub_bench PRIVATE operator_training_job grapevine_flags)
+add_executable(coordinator_bench coordinator_bench.cc)
+target_link_libraries(coordinator_bench PRIVATE operator_training_job grapevine_flags)
 
 if(GRAPEVINE_GRPC)
   add_executable(exchange_bench exchange_bench.cc raw_duplex.cc watched_transport.cc)

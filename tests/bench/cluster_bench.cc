@@ -30,7 +30,8 @@ using nlohmann::json;
 
 constexpr int kConnections = 32;
 // As the operator's pods are.
-const training_job::WorkerLaunch kLaunch{.hub_address = "127.0.0.1:12345", .pod_network = true};
+const training_job::WorkerLaunch kLaunch{.coordinator_address = "127.0.0.1:12345",
+                                         .pod_network = true};
 
 struct Size {
   int jobs;

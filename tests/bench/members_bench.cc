@@ -137,7 +137,7 @@ class Bench {
     const std::string log = operator_.Log();
     const std::string before = "workers are served at ";
     const size_t at = log.find(before) + before.size();
-    hub_ = log.substr(at, log.find_first_of(" \n\"", at) - at);
+    coordinator_ = log.substr(at, log.find_first_of(" \n\"", at) - at);
     watch_ = *client_.OpenWatch(training_job::kPods, name_space_, {},
                                 [this](const controller::WatchEvent& event) { OnPod(event); });
     GRAPEVINE_CHECK(kubelet_.Start().ok());
@@ -236,7 +236,7 @@ class Bench {
     grpc::ChannelArguments arguments;
     arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
     arguments.SetString(GRPC_SSL_TARGET_NAME_OVERRIDE_ARG, api::kTopologyName);
-    return grpc::CreateCustomChannel(hub_, TlsClientOfName(trusted), arguments);
+    return grpc::CreateCustomChannel(coordinator_, TlsClientOfName(trusted), arguments);
   }
 
   void OnPod(const controller::WatchEvent& event) {
@@ -328,7 +328,7 @@ class Bench {
   kube::HttpApiClient client_;
   cluster::TestKubelet kubelet_;
   e2e::OperatorProcess operator_;
-  std::string hub_;
+  std::string coordinator_;
   Mutex mutex_;
   std::map<controller::Request, std::string> running_ ABSL_GUARDED_BY(mutex_);  // to the uid
   std::unique_ptr<controller::Watch> watch_;

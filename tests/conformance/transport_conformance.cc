@@ -152,19 +152,19 @@ TEST_P(TransportConformance, BothEndsMayOpenAtOnce) {
 }
 
 TEST_P(TransportConformance, OneEndSpeaksWithSeveralPeers) {
-  End hub = Make(make_, 1);
+  End coordinator = Make(make_, 1);
   std::vector<End> rim;
   for (MemberId id = 2; id <= 5; ++id) rim.push_back(Make(make_, id));
-  std::vector<End*> all{&hub};
+  std::vector<End*> all{&coordinator};
   for (End& end : rim) {
     all.push_back(&end);
-    end.transport->SetAddress(1, hub.transport->address());
+    end.transport->SetAddress(1, coordinator.transport->address());
     end.transport->Send(1, Control(Kind::kOffer, 1));
   }
-  ASSERT_TRUE(PollUntil(all, [&] { return hub.events.size() == 4; }));
+  ASSERT_TRUE(PollUntil(all, [&] { return coordinator.events.size() == 4; }));
   for (MemberId id = 2; id <= 5; ++id) {
-    EXPECT_EQ(hub.frames(id), 1u);
-    hub.transport->Send(id, Control(Kind::kBusy, id));
+    EXPECT_EQ(coordinator.frames(id), 1u);
+    coordinator.transport->Send(id, Control(Kind::kBusy, id));
   }
   ASSERT_TRUE(PollUntil(
       all, [&] { return std::ranges::all_of(rim, [](End& e) { return e.frames(1) == 1; }); }));

@@ -24,7 +24,7 @@ TransportNetwork::MakeEndpoint OpenGrpcAlone() {
   };
 }
 
-// Each end gets a certificate for whoever it says to be, as the hub would give it one.
+// Each end gets a certificate for whoever it says to be, as the coordinator would give it one.
 class CertifiedTransport final : public Transport {
  public:
   explicit CertifiedTransport(std::shared_ptr<const TestAuthority> authority)

@@ -30,7 +30,7 @@ int main(int argc, char** argv) {
        .name = Variable("GRAPEVINE_POD"),
        .uid = Variable("GRAPEVINE_POD_UID"),
        .script_epochs = 4},
-      [] { return grapevine::e2e::HubPlace{.address = Variable("GRAPEVINE_HUB")}; },
+      [] { return grapevine::e2e::CoordinatorPlace{.address = Variable("GRAPEVINE_HUB")}; },
       [] { return true; });
   while (!worker.finalized() && !worker.stopped()) std::this_thread::sleep_for(10ms);
   if (worker.finalized()) {

@@ -129,7 +129,7 @@ void JobLife::KillAfterWrite(int n) {
   });
 }
 
-HubPlace JobLife::Place() const {
+CoordinatorPlace JobLife::Place() const {
   MutexLock lock(mutex_);
   return place_;
 }

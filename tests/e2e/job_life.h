@@ -94,7 +94,7 @@ class JobLife {
   // Looks after the operator, if it was killed, and after the pods' workers, until `done`.
   bool WaitUntil(const char* what, const std::function<bool(const nlohmann::json& job)>& done);
   void LookAfterWorkers();
-  HubPlace Place() const;
+  CoordinatorPlace Place() const;
 
   RealClock clock_;
   const std::string name_space_;
@@ -109,7 +109,7 @@ class JobLife {
   mutable Mutex mutex_;
   controller::Object job_ ABSL_GUARDED_BY(mutex_) =
       std::make_shared<nlohmann::json>(nlohmann::json::object());
-  HubPlace place_ ABSL_GUARDED_BY(mutex_);
+  CoordinatorPlace place_ ABSL_GUARDED_BY(mutex_);
   std::unique_ptr<Operator> operator_;
   int life_ = 0;
   std::atomic<int> writes_ = 0;

@@ -95,8 +95,8 @@ class SecurityTest : public ClusterTest {
     return text;
   }
 
-  // What the hub answers to a registration for the job as that pod; as refused, too, who may come
-  // again.
+  // What the coordinator answers to a registration for the job as that pod; as refused, too, who
+  // may come again.
   HubMessage Register(const json& pod, const std::string& token, const std::string& request,
                       const std::string& job = "digits") {
     ::grpc::ChannelArguments arguments;

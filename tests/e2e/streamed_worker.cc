@@ -20,7 +20,8 @@ constexpr std::chrono::seconds kLongest{120};
 
 }  // namespace
 
-StreamedWorker::StreamedWorker(simulation::ImitatedWorker::Pod pod, std::function<HubPlace()> place,
+StreamedWorker::StreamedWorker(simulation::ImitatedWorker::Pod pod,
+                               std::function<CoordinatorPlace()> place,
                                std::function<bool()> may_train)
     : place_(std::move(place)),
       may_train_(std::move(may_train)),
@@ -44,12 +45,12 @@ bool StreamedWorker::finalized() const {
 
 void StreamedWorker::Run(const std::stop_token& stop) {
   while (!stop.stop_requested() && !stopped()) {
-    if (const HubPlace place = place_(); !place.address.empty()) Session(place, stop);
+    if (const CoordinatorPlace place = place_(); !place.address.empty()) Session(place, stop);
     std::this_thread::sleep_for(kReconnect);
   }
 }
 
-void StreamedWorker::Session(const HubPlace& place, const std::stop_token& stop) {
+void StreamedWorker::Session(const CoordinatorPlace& place, const std::stop_token& stop) {
   const auto stub =
       Topology::NewStub(::grpc::CreateChannel(place.address, ::grpc::InsecureChannelCredentials()));
   ::grpc::ClientContext call;

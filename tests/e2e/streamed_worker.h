@@ -12,32 +12,33 @@
 
 namespace grapevine::e2e {
 
-// Where the hub is now. `life` counts the operators that there were; an empty address: none runs.
-struct HubPlace {
+// Where the coordinator is now. `life` counts the operators that there were; an empty address: none
+// runs.
+struct CoordinatorPlace {
   std::string address;
   int life = 0;
 };
 
-// An imitated worker on a gRPC stream to the hub, which it opens again for as long as it lives.
-// Thread-safe.
+// An imitated worker on a gRPC stream to the coordinator, which it opens again for as long as it
+// lives. Thread-safe.
 class StreamedWorker {
  public:
   // `place` is asked before each try; `may_train` before each batch. Both on the worker's threads.
-  StreamedWorker(simulation::ImitatedWorker::Pod pod, std::function<HubPlace()> place,
+  StreamedWorker(simulation::ImitatedWorker::Pod pod, std::function<CoordinatorPlace()> place,
                  std::function<bool()> may_train);
   // Ends it as SIGKILL would.
   ~StreamedWorker();
 
   // It was told to end.
   bool stopped() const;
-  // Its script has the final result, and the hub was told.
+  // Its script has the final result, and the coordinator was told.
   bool finalized() const;
 
  private:
   void Run(const std::stop_token& stop);
-  void Session(const HubPlace& place, const std::stop_token& stop);
+  void Session(const CoordinatorPlace& place, const std::stop_token& stop);
 
-  const std::function<HubPlace()> place_;
+  const std::function<CoordinatorPlace()> place_;
   const std::function<bool()> may_train_;
   mutable Mutex mutex_;
   simulation::ImitatedWorker worker_ ABSL_GUARDED_BY(mutex_);

@@ -262,7 +262,8 @@ TEST_F(TakeoverTest, WorkersTrainOnWhateverBecomesOfTheirLeaders) {
   ExpectTrainedOnce(4);
 }
 
-// Members that wait for each other keep the tree that they have, and the next hub names another.
+// Members that wait for each other keep the tree that they have, and the next coordinator names
+// another.
 TEST_F(TakeoverTest, WithAllReduceToo) {
   auto first = StartOperator("first");
   StartKubelet();

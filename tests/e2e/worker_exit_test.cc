@@ -22,7 +22,7 @@ namespace grapevine::e2e {
 namespace {
 
 constexpr Duration kPatience = 60s;
-const topology::JobKey kJob{"default", "slow"};
+const coordinator::JobKey kJob{"default", "slow"};
 
 // A dataset whose first file makes whoever opens it wait until Release. Thread-compatible.
 class LockedDataset {
@@ -69,9 +69,9 @@ class LockedDataset {
   bool leased_ = false;
 };
 
-pid_t StartWorker(int hub_port, std::vector<std::string> options = {}) {
+pid_t StartWorker(int coordinator_port, std::vector<std::string> options = {}) {
   std::vector<std::string> variables = {
-      fmt::format("GRAPEVINE_HUB=127.0.0.1:{}", hub_port),
+      fmt::format("GRAPEVINE_HUB=127.0.0.1:{}", coordinator_port),
       "GRAPEVINE_NAMESPACE=" + kJob.name_space,
       "GRAPEVINE_JOB=" + kJob.name,
       "GRAPEVINE_POD=p0",
@@ -104,7 +104,8 @@ int Wait(pid_t pid) {
 }
 
 TEST(Worker, AProfileThatCannotBeWrittenIsBadInputBeforeItJoins) {
-  EXPECT_EQ(Wait(StartWorker(/*hub_port=*/1, {"--profile", "/nonexistent/profile.json"})), 2);
+  EXPECT_EQ(Wait(StartWorker(/*coordinator_port=*/1, {"--profile", "/nonexistent/profile.json"})),
+            2);
 }
 
 TEST(Worker, AskedToEndWhileItReadsItsDatasetItEndsInOrder) {
@@ -114,7 +115,7 @@ TEST(Worker, AskedToEndWhileItReadsItsDatasetItEndsInOrder) {
   Mutex mutex;
   CondVar changed;
   int changes = 0;
-  topology::Hub hub(clock, [&](const topology::JobKey&) {
+  coordinator::Coordinator coordinator(clock, [&](const coordinator::JobKey&) {
     MutexLock lock(mutex);
     ++changes;
     changed.NotifyAll();
@@ -123,8 +124,9 @@ TEST(Worker, AskedToEndWhileItReadsItsDatasetItEndsInOrder) {
       {"training",
        {{"model", "mlp"}, {"dataset", {{"name", "mnist"}, {"path", dataset.folder()}}}}},
       {"workers", {{"replicas", 1}}}};
-  hub.EnsureJob(kJob, {.uid = "u1", .spec_json = spec.dump(), .batch_size = 10, .data_epochs = 1});
-  const auto server = grpc_service::TopologyServer::Start(hub, {});
+  coordinator.EnsureJob(
+      kJob, {.uid = "u1", .spec_json = spec.dump(), .batch_size = 10, .data_epochs = 1});
+  const auto server = grpc_service::TopologyServer::Start(coordinator, {});
   ASSERT_TRUE(server.ok());
   const pid_t worker = StartWorker((*server)->port());
   EXPECT_TRUE(dataset.WaitForReader());

@@ -53,8 +53,8 @@ TEST(FuzzTest, ANewLeaderGoesOnFromAnyGraphOrRefusesIt) {
   RunInputs("record", FuzzRecord, MakeRecord, 15'000);
 }
 
-TEST(FuzzTest, WhateverWorkersOfOneJobSayTheHubLivesAndOtherJobsGoOn) {
-  RunInputs("hub", FuzzHub, MakeHub, 10'000);
+TEST(FuzzTest, WhateverWorkersOfOneJobSayTheCoordinatorLivesAndOtherJobsGoOn) {
+  RunInputs("hub", FuzzCoordinator, MakeCoordinator, 10'000);
 }
 
 TEST(FuzzTest, WhatAMemberSendsIsAFrameOrAHelloOrAnErrorHoweverItWasCut) {

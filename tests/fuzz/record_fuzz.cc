@@ -1,7 +1,7 @@
 #include <iterator>
 
 #include "api/communication_graph.h"
-#include "operator/topology/hub.h"
+#include "operator/coordinator/coordinator.h"
 #include "operator/training_job/graph_record.h"
 #include "tests/fuzz/mutator.h"
 #include "tests/fuzz/require.h"
@@ -25,19 +25,20 @@ constexpr std::string_view kGraph = R"({"apiVersion": "grapevine.dev/v1alpha1",
  "edges": [[4, 2], [4, 5]], "spectralGap": "0.5", "reason": "r",
  "progress": {"samples": 70, "dataEpoch": 1, "done": [[1, 0, 2], [2, 0, 1]]}}})";
 
-class Nobody final : public topology::Sink {
+class Nobody final : public coordinator::Sink {
  public:
-  bool Send(const topology::HubMessage&) override { return true; }
+  bool Send(const coordinator::HubMessage&) override { return true; }
   void Close() override {}
 };
 
-// A hub that takes the job over: one member comes back and says how large the data is.
-void TakeOver(const topology::JobRecord& record) {
+// A coordinator that takes the job over: one member comes back and says how large the data is.
+void TakeOver(const coordinator::JobRecord& record) {
   const RealClock clock;
-  topology::Hub hub(clock, [](const topology::JobKey&) {});
-  const topology::JobKey key{"n", "a"};
-  hub.EnsureJob(key, {.uid = "j", .spec_json = "{}", .batch_size = 10, .data_epochs = 3}, record);
-  topology::WorkerMessage message;
+  coordinator::Coordinator coordinator(clock, [](const coordinator::JobKey&) {});
+  const coordinator::JobKey key{"n", "a"};
+  coordinator.EnsureJob(key, {.uid = "j", .spec_json = "{}", .batch_size = 10, .data_epochs = 3},
+                        record);
+  coordinator::WorkerMessage message;
   auto& registration = *message.mutable_register_();
   registration.set_namespace_("n");
   registration.set_job("a");
@@ -46,13 +47,14 @@ void TakeOver(const topology::JobRecord& record) {
   registration.set_address("h:2");
   registration.set_member(4);
   registration.mutable_built()->set_samples(50);
-  hub.OnMessage(hub.Connect(std::make_shared<Nobody>()), message);
-  hub.Tick();
-  Require(hub.Observe(key).epoch >= record.epoch, "the epoch goes back");
-  const topology::JobRecord next = hub.Record(key);
+  coordinator.OnMessage(coordinator.Connect(std::make_shared<Nobody>()), message);
+  coordinator.Tick();
+  Require(coordinator.Observe(key).epoch >= record.epoch, "the epoch goes back");
+  const coordinator::JobRecord next = coordinator.Record(key);
   Require(next.last_epoch >= record.last_epoch && next.last_member >= record.last_member,
           "a number may be given again");
-  const uint64_t epoch = hub.Apply(key, {.publish = topology::Publication{.graph = record.graph}});
+  const uint64_t epoch =
+      coordinator.Apply(key, {.publish = coordinator::Publication{.graph = record.graph}});
   Require(epoch > record.last_epoch, "an epoch is given again");
 }
 
@@ -68,7 +70,7 @@ void FuzzRecord(std::string_view input) {
   if (graph->metadata.name_space.empty()) return;  // no API server has such
   const auto again = api::CommunicationGraphFromJson(json::parse(api::ToJson(*graph).dump()));
   Require(again.ok() && *again == *graph, "what it wrote it reads as another graph");
-  const absl::StatusOr<topology::JobRecord> record = training_job::ToRecord(*graph);
+  const absl::StatusOr<coordinator::JobRecord> record = training_job::ToRecord(*graph);
   if (record.ok()) TakeOver(*record);
 }
 

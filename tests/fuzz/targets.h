@@ -30,7 +30,7 @@ std::string MakeTrainingJob(uint64_t number);
 void FuzzPod(std::string_view input);
 std::string MakePod(uint64_t number);
 
-// A CommunicationGraph, up to the hub of a new leader.
+// A CommunicationGraph, up to the coordinator of a new leader.
 void FuzzRecord(std::string_view input);
 std::string MakeRecord(uint64_t number);
 
@@ -46,8 +46,9 @@ std::string MakeCheckpoint(uint64_t number);
 void FuzzDataset(std::string_view input);
 std::string MakeDataset(uint64_t number);
 
-// What the workers of one job say to the hub: see hub_fuzz.cc for how it is written down.
-void FuzzHub(std::string_view input);
-std::string MakeHub(uint64_t number);
+// What the workers of one job say to the coordinator: see coordinator_fuzz.cc for how it is written
+// down.
+void FuzzCoordinator(std::string_view input);
+std::string MakeCoordinator(uint64_t number);
 
 }  // namespace grapevine::fuzz

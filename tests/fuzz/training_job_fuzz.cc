@@ -67,7 +67,7 @@ void MakeObjectsOf(const api::TrainingJob& job) {
   for (const bool pod_network : {false, true}) {
     const json pod =
         MakeWorkerPod(job, {.slot = 1, .incarnation = 2},
-                      {.hub_address = "h:1", .image = "i", .pod_network = pod_network});
+                      {.coordinator_address = "h:1", .image = "i", .pod_network = pod_network});
     static_cast<void>(pod.dump());
     Require(pod["metadata"]["name"] == job.metadata.name + "-1-2", "a pod of another name");
     Require(pod["spec"]["containers"][0].is_object(), "a pod without a worker");
@@ -83,7 +83,7 @@ void MakeObjectsOf(const api::TrainingJob& job) {
   }
   static_cast<void>(MakeCompanions(job, false).service.dump());
   Observed observed{.job = job, .now = Time(1000s), .wall = api::WallTime(1'700'000'000s)};
-  observed.hub.graph = std::make_shared<const graph::Graph>();
+  observed.coordinator.graph = std::make_shared<const graph::Graph>();
   for (int round = 0; round < 2; ++round) {
     const Decision decision = Decide(observed);
     Require(decision.create.size() <= static_cast<size_t>(api::AllReplicas(job.spec)), "too many");

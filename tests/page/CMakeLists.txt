@@ -1,7 +1,7 @@
 grapevine_compile_quickly()
 
 add_executable(simulated-job simulated_job.cc)
-target_link_libraries(simulated-job PRIVATE grapevine_flags operator_graph operator_page fmt::fmt)
+target_link_libraries(simulated-job PRIVATE grapevine_flags operator_graph operator_web fmt::fmt)
 
 # With the Python of `./dev tools python`, which drives the browser. Skipped without it or without Chromium.
 add_test(NAME page_test

@@ -16,7 +16,7 @@
 #include "base/mutex.h"
 #include "fmt/format.h"
 #include "operator/graph/planner.h"
-#include "operator/page/page.h"
+#include "operator/web/page.h"
 
 namespace grapevine {
 namespace {
@@ -32,14 +32,14 @@ class SimulatedJob {
         .creation_timestamp = api::FormatWallTime(std::chrono::system_clock::now())};
     now_.job.spec.workers = {.replicas = members, .max_replicas = members};
     now_.job.status.conditions = {{.type = api::kRunning, .status = "True"}};
-    now_.stats.stage = topology::Stage::kTraining;
-    now_.hub.known = true;
-    now_.hub.graph = std::make_shared<const graph::Graph>();
+    now_.stats.stage = coordinator::Stage::kTraining;
+    now_.coordinator.known = true;
+    now_.coordinator.graph = std::make_shared<const graph::Graph>();
     for (int i = 0; i < members; ++i) Join();
     Publish();
   }
 
-  page::JobNow Now() {
+  web::JobNow Now() {
     MutexLock lock(mutex_);
     now_.at = clock_.Now();
     return now_;
@@ -48,12 +48,12 @@ class SimulatedJob {
   // The oldest member is lost, and a new one joins.
   void Replace() {
     MutexLock lock(mutex_);
-    topology::MemberStats& oldest = now_.stats.members.front();
+    coordinator::MemberStats& oldest = now_.stats.members.front();
     now_.stats.changes = {
         {.member = oldest.id, .pod = oldest.pod, .lost = true, .noticed = clock_.Now()}};
     ++now_.stats.lost;
     now_.stats.members.erase(now_.stats.members.begin());
-    now_.hub.registrants.erase(now_.hub.registrants.begin());
+    now_.coordinator.registrants.erase(now_.coordinator.registrants.begin());
     Join();
     Publish();
   }
@@ -62,11 +62,11 @@ class SimulatedJob {
   void Train() {
     MutexLock lock(mutex_);
     ++seconds_;
-    topology::JobStats& stats = now_.stats;
+    coordinator::JobStats& stats = now_.stats;
     stats.loss = 2.3 * std::exp(-seconds_ / 60.0) + 0.05;
     stats.fraction = 1 - std::exp(-seconds_ / 600.0);
     stats.samples_per_second = 0;
-    for (topology::MemberStats& member : stats.members) {
+    for (coordinator::MemberStats& member : stats.members) {
       member.samples_per_second = 800 + 400 * std::sin(static_cast<double>(member.id));
       member.steps += 25;
       member.exchanges += 12;
@@ -80,24 +80,25 @@ class SimulatedJob {
   void Join() {
     const api::MemberId id = ++last_;
     const std::string pod = fmt::format("simulated-{}-0", id);
-    now_.hub.registrants.push_back({.rules = {.id = id, .pod = pod},
-                                    .address = fmt::format("10.0.{}.{}:7071", id / 250, id % 250)});
+    now_.coordinator.registrants.push_back(
+        {.rules = {.id = id, .pod = pod},
+         .address = fmt::format("10.0.{}.{}:7071", id / 250, id % 250)});
     now_.stats.members.push_back({.id = id, .pod = pod, .alive = true});
     ++now_.stats.joined;
   }
 
   void Publish() {
     std::vector<api::MemberId> ids;
-    for (const topology::MemberStats& member : now_.stats.members) ids.push_back(member.id);
-    now_.hub.graph = std::make_shared<const graph::Graph>(
-        graph::Plan(*now_.hub.graph, ids, graph::Policy(), random_).next);
+    for (const coordinator::MemberStats& member : now_.stats.members) ids.push_back(member.id);
+    now_.coordinator.graph = std::make_shared<const graph::Graph>(
+        graph::Plan(*now_.coordinator.graph, ids, graph::Policy(), random_).next);
     now_.stats.graph_members = ids.size();
-    ++now_.hub.epoch;
+    ++now_.coordinator.epoch;
   }
 
   const RealClock clock_;
   Mutex mutex_;
-  page::JobNow now_;
+  web::JobNow now_;
   graph::Rng random_{1};
   api::MemberId last_ = 0;
   int seconds_ = 0;
@@ -105,13 +106,13 @@ class SimulatedJob {
 
 int Serve(int members, double seconds, const std::string& address) {
   SimulatedJob job(members);
-  page::Page page({.source = {.list = [&] { return std::vector{job.Now().job.metadata}; },
-                              .stats = [&](const auto&) { return job.Now().stats; },
-                              .job =
-                                  [&](const topology::JobKey& key) {
-                                    return key.name == "simulated" ? std::optional(job.Now())
-                                                                   : std::nullopt;
-                                  }}});
+  web::Page page({.source = {.list = [&] { return std::vector{job.Now().job.metadata}; },
+                             .stats = [&](const auto&) { return job.Now().stats; },
+                             .job =
+                                 [&](const coordinator::JobKey& key) {
+                                   return key.name == "simulated" ? std::optional(job.Now())
+                                                                  : std::nullopt;
+                                 }}});
   const auto server =
       HttpServer::Serve(address, [&](const HttpRequest& request) { return page.Answer(request); });
   if (!server.ok()) {

@@ -1,7 +1,7 @@
-// Trains jobs in simulated time. All is real but time and network: the operator's hub and planner,
-// gossip, gradients. For each line of the input, {"spec": a TrainingJob's, "slow": how many times
-// as long the last worker takes for a step}, writes the line with what came of it. tables.py runs
-// it.
+// Trains jobs in simulated time. All is real but time and network: the operator's coordinator and
+// planner, gossip, gradients. For each line of the input, {"spec": a TrainingJob's, "slow": how
+// many times as long the last worker takes for a step}, writes the line with what came of it.
+// tables.py runs it.
 
 #include <algorithm>
 #include <cmath>
@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
-#include "operator/topology/hub.h"
+#include "operator/coordinator/coordinator.h"
 #include "operator/training_job/decide.h"
 #include "tests/manual_clock.h"
 #include "tests/simulation/in_process_worker.h"
@@ -40,10 +40,10 @@ constexpr Duration kJitter = 1ms;  // the most by which a step takes longer
 
 // The graph that the operator makes once all workers are ready.
 graph::Graph GraphByOperator(const api::TrainingJobSpec& spec) {
-  const topology::JobKey key{"default", "simulated"};
+  const coordinator::JobKey key{"default", "simulated"};
   ManualClock clock;
-  topology::Hub hub(clock, [](const topology::JobKey&) {});
-  hub.EnsureJob(key, {.uid = "u", .batch_size = 32, .data_epochs = 1});
+  coordinator::Coordinator coordinator(clock, [](const coordinator::JobKey&) {});
+  coordinator.EnsureJob(key, {.uid = "u", .batch_size = 32, .data_epochs = 1});
   training_job::Observed observed;
   observed.job.metadata.name = key.name;
   observed.job.metadata.uid = "u";
@@ -57,16 +57,16 @@ graph::Graph GraphByOperator(const api::TrainingJobSpec& spec) {
                              .state = training_job::WorkerPod::State::kRunning});
     workers.push_back(std::make_unique<simulation::InProcessWorker>(simulation::ImitatedWorker::Pod{
         .name_space = key.name_space, .job = key.name, .name = name, .uid = name}));
-    workers.back()->Connect(hub);
+    workers.back()->Connect(coordinator);
   }
   for (int turn = 0; turn < 3; ++turn) {
-    for (const auto& worker : workers) worker->Answer(hub);
+    for (const auto& worker : workers) worker->Answer(coordinator);
     clock.Advance(200ms);
-    observed.hub = hub.Observe(key);
+    observed.coordinator = coordinator.Observe(key);
     observed.now = clock.Now();
-    hub.Apply(key, training_job::Decide(observed).directives);
+    coordinator.Apply(key, training_job::Decide(observed).directives);
   }
-  return *hub.Observe(key).graph;
+  return *coordinator.Observe(key).graph;
 }
 
 // The trainers of all members, which share one model to compute with.

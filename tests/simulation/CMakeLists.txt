@@ -14,7 +14,7 @@ if(GRAPEVINE_GRPC)  # the worker's session is in the folder that links it
 endif()
 
 add_library(simulation_imitated_worker STATIC imitated_worker.cc in_process_worker.cc)
-target_link_libraries(simulation_imitated_worker PUBLIC grapevine_flags operator_topology)
+target_link_libraries(simulation_imitated_worker PUBLIC grapevine_flags operator_coordinator)
 
 add_library(simulation_operator_world STATIC operator_world.cc scripted_cluster.cc simulated_api.cc
   simulated_operator.cc)

@@ -12,8 +12,8 @@
 
 namespace grapevine::simulation {
 
-// A worker as its hub sees one: it follows the protocol of topology.proto, and of a model and a
-// data set it has only the sizes. Knows no stream and no time: whoever holds it carries the
+// A worker as its coordinator sees one: it follows the protocol of topology.proto, and of a model
+// and a data set it has only the sizes. Knows no stream and no time: whoever holds it carries the
 // messages and says when it trains and reports. Thread-compatible.
 class ImitatedWorker {
  public:

@@ -168,7 +168,7 @@ TEST(JobWorld, HalfOfTheMembersMayDieInTheMiddle) {
     std::vector<MemberId> ids = Ids(10);
     std::ranges::shuffle(ids, world.random());
     for (size_t i = 0; i < 5; ++i) world.Kill(ids[i]);
-    // Nobody waits for the dead, even before there is a new view: the hub may be away, too.
+    // Nobody waits for the dead, even before there is a new view: the coordinator may be away, too.
     ASSERT_TRUE(world.RunUntilSettled(3s)) << "seed " << seed;
     for (int pass = 0; pass < 5; ++pass) {
       world.MakeSteps();
@@ -221,7 +221,7 @@ TEST(JobWorld, ASlowMemberIsWaitedFor) {
   world.MakeStep(8);
   EXPECT_TRUE(world.RunUntilSettled(100ms));
   EXPECT_LT(world.Spread(), 1e-6);
-  // Stopped in the middle of an average, until the hub takes it out.
+  // Stopped in the middle of an average, until the coordinator takes it out.
   world.MakeSteps();
   world.RunFor(3ms);
   world.Freeze(2, true);

@@ -325,16 +325,16 @@ void OperatorWorld::StepNode(int number, Node& node) {
 
 void OperatorWorld::Connect(Worker& worker) {
   worker.life = life_;
-  worker.imitated.Connect(operator_->hub);
+  worker.imitated.Connect(operator_->coordinator);
 }
 
 void OperatorWorld::Disconnect(Worker& worker) {
   const bool same = operator_ != nullptr && worker.life == life_;
-  worker.imitated.Disconnect(same ? &operator_->hub : nullptr);
+  worker.imitated.Disconnect(same ? &operator_->coordinator : nullptr);
   worker.connects_at = clock_.Now() + Milliseconds(50 + Draw(400));
 }
 
-void OperatorWorld::OnHeard(const Worker& worker, const topology::HubMessage& message) {
+void OperatorWorld::OnHeard(const Worker& worker, const coordinator::HubMessage& message) {
   if (message.has_assign()) {
     const std::string& uid = worker.imitated.pod().uid;
     const auto [known, is_new] = ids_.emplace(message.assign().member(), uid);
@@ -357,16 +357,17 @@ void OperatorWorld::StepWorker(Worker& worker) {
     return;
   }
   if (Draw(8) == 0) return;  // a slow moment
-  topology::Hub& hub = operator_->hub;
-  imitated.Answer(hub, [&](const topology::HubMessage& message) { OnHeard(worker, message); });
+  coordinator::Coordinator& coordinator = operator_->coordinator;
+  imitated.Answer(coordinator,
+                  [&](const coordinator::HubMessage& message) { OnHeard(worker, message); });
   if (worker.leaving) {
-    imitated.Say(hub, imitated.Leave());
+    imitated.Say(coordinator, imitated.Leave());
     return Disconnect(worker);
   }
   if (clock_.Now() < worker.reports_at) return;
   worker.reports_at = clock_.Now() + kReport;
   imitated.Train(5);
-  if (const auto report = imitated.Report()) imitated.Say(hub, *report);
+  if (const auto report = imitated.Report()) imitated.Say(coordinator, *report);
 }
 
 // --- the operator ---
@@ -389,7 +390,7 @@ void OperatorWorld::StepOperator() {
     return;
   }
   RefreshCaches();
-  if (steps_ % 5 == 0) operator_->hub.Tick();
+  if (steps_ % 5 == 0) operator_->coordinator.Tick();
   for (int i = 0; i < kMostReconciles && !api_.dead(); ++i) {
     const auto taken = operator_->queue.TryTake();
     if (!taken) break;
@@ -405,9 +406,9 @@ void OperatorWorld::Reconcile() {
     heard_replicas_ = Number(*job, "/spec/workers/replicas");
     heard_suspended_ = job->value("/spec/suspend"_json_pointer, false);
   }
-  const topology::Snapshot before = operator_->hub.Observe({kSpace, kJob});
+  const coordinator::Snapshot before = operator_->coordinator.Observe({kSpace, kJob});
   operator_->Reconcile();
-  const topology::Snapshot after = operator_->hub.Observe({kSpace, kJob});
+  const coordinator::Snapshot after = operator_->coordinator.Observe({kSpace, kJob});
   if (before.known && after.known && after.graph != before.graph) {
     if (after.epoch <= last_epoch_) {
       Fail(fmt::format("epoch {} came again, there was {}", after.epoch, last_epoch_));
@@ -457,21 +458,21 @@ bool OperatorWorld::Settled(int members) {
   if (restarts < restarts_) Fail("failures were forgotten");
   restarts_ = restarts;
   if (operator_ == nullptr || active() != members) return false;
-  const topology::Snapshot hub = operator_->hub.Observe({kSpace, kJob});
-  if (hub.graph->size() != static_cast<size_t>(members)) return false;
+  const coordinator::Snapshot coordinator = operator_->coordinator.Observe({kSpace, kJob});
+  if (coordinator.graph->size() != static_cast<size_t>(members)) return false;
   if (Number(job, "/status/workers/members") != members) return false;
   if (Number(job, "/status/workers/active") != members) return false;
-  if (job.value("/status/graph/epoch"_json_pointer, uint64_t{0}) != hub.epoch) return false;
+  if (job.value("/status/graph/epoch"_json_pointer, uint64_t{0}) != coordinator.epoch) return false;
   const auto graph = server_.Get(kCommunicationGraphs, kSpace, kJob);
-  if (!graph.ok() || graph->value("/status/epoch"_json_pointer, uint64_t{0}) != hub.epoch) {
+  if (!graph.ok() || graph->value("/status/epoch"_json_pointer, uint64_t{0}) != coordinator.epoch) {
     return false;
   }
   for (const auto& [uid, worker] : workers_) {
     const uint64_t id = worker->imitated.member();
-    if (hub.graph->Find(id) == nullptr) return false;
+    if (coordinator.graph->Find(id) == nullptr) return false;
     std::set<uint64_t> told;
     for (const auto& peer : worker->imitated.view().neighbours()) told.insert(peer.member());
-    const auto neighbours = hub.graph->Neighbours(id);
+    const auto neighbours = coordinator.graph->Neighbours(id);
     if (told != std::set<uint64_t>(neighbours.begin(), neighbours.end())) return false;
   }
   may_delete_ = 0;

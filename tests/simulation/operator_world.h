@@ -19,10 +19,10 @@
 
 namespace grapevine::simulation {
 
-// The operator's parts, from its caches and its queue to its hub, over the in-memory API server and
-// a simulated clock: one job, whose user, nodes, pods and workers do anything at any time, and an
-// operator that dies between any two calls. Caches are lists of some moments, so that changes are
-// seen late and several as one. One seed gives one run.
+// The operator's parts, from its caches and its queue to its coordinator, over the in-memory API
+// server and a simulated clock: one job, whose user, nodes, pods and workers do anything at any
+// time, and an operator that dies between any two calls. Caches are lists of some moments, so that
+// changes are seen late and several as one. One seed gives one run.
 //
 // What must hold is checked as it happens: never two active pods for a slot, no pod made beyond
 // what was asked for, none deleted that nobody asked to be deleted, no epoch given to two
@@ -70,7 +70,7 @@ class OperatorWorld {
   bool IsTrue(const char* condition);
   int active() const;
   // As many active pods and members as asked for, and everybody says the same of them: status,
-  // CommunicationGraph, hub, and each worker's view.
+  // CommunicationGraph, coordinator, and each worker's view.
   bool Settled(int members);
   // Of pods, status and graph, for comparing two runs.
   std::string Describe();
@@ -111,7 +111,7 @@ class OperatorWorld {
   void StepWorker(Worker& worker);
   void Connect(Worker& worker);
   void Disconnect(Worker& worker);
-  void OnHeard(const Worker& worker, const topology::HubMessage& message);
+  void OnHeard(const Worker& worker, const coordinator::HubMessage& message);
 
   // The operator.
   void StartOperator();

@@ -250,7 +250,7 @@ void ScriptedCluster::Meet(const Fate& fate, const json& pod, Pod& own) {
     WriteStatus(pod, local::ExitedStatus(pod, {.code = fate.exit_code}, fate.message, Wall()));
   } else if (fate.state == "left") {
     if (own.worker && own.worker->connected() && operator_) {
-      own.worker->Say(operator_->hub, own.worker->Leave(/*script_left=*/true));
+      own.worker->Say(operator_->coordinator, own.worker->Leave(/*script_left=*/true));
     }
     End(own);
     WriteStatus(pod, local::ExitedStatus(pod, {.code = 0}, "", Wall()));
@@ -283,32 +283,32 @@ void ScriptedCluster::Meet(const Fate& fate, const json& pod, Pod& own) {
 }
 
 void ScriptedCluster::End(Pod& own) {
-  if (own.worker) own.worker->Disconnect(operator_ ? &operator_->hub : nullptr);
+  if (own.worker) own.worker->Disconnect(operator_ ? &operator_->coordinator : nullptr);
   own.worker.reset();
 }
 
 void ScriptedCluster::StepWorker(const std::string& node, Pod& own) {
   InProcessWorker* const worker = own.worker.get();
   if (worker == nullptr || operator_ == nullptr) return;
-  topology::Hub& hub = operator_->hub;
-  if (worker->connected() && (worker->closed() || silent_[node])) worker->Disconnect(&hub);
+  coordinator::Coordinator& coordinator = operator_->coordinator;
+  if (worker->connected() && (worker->closed() || silent_[node])) worker->Disconnect(&coordinator);
   const bool done = worker->stopped() || worker->refused();
   if (done || silent_[node]) return;
   if (!worker->connected()) {
-    if (!own.leaving) worker->Connect(hub);
+    if (!own.leaving) worker->Connect(coordinator);
     return;
   }
   for (const auto& [pods, disk] : disks_) {
     if (Names(pods, worker->pod().name)) worker->disk = disk;
   }
-  worker->Answer(hub);
+  worker->Answer(coordinator);
   if (own.leaving) {
-    worker->Say(hub, worker->Leave());
-    return worker->Disconnect(&hub);
+    worker->Say(coordinator, worker->Leave());
+    return worker->Disconnect(&coordinator);
   }
   if (steps_ % kStepsOfReport != 0) return;
   worker->Train(kBatches);
-  if (const auto report = worker->Report()) worker->Say(hub, *report);
+  if (const auto report = worker->Report()) worker->Say(coordinator, *report);
 }
 
 // --- the operator ---
@@ -339,7 +339,7 @@ void ScriptedCluster::StopOperator() {
 void ScriptedCluster::StepOperator() {
   if (operator_ == nullptr) return;
   RefreshCaches();
-  operator_->hub.Tick();
+  operator_->coordinator.Tick();
   for (int i = 0; i < kMostReconciles && operator_->queue.TryTake(); ++i) {
     operator_->Reconcile();
     RefreshCaches();

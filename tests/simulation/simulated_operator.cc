@@ -16,18 +16,18 @@ SimulatedOperator::SimulatedOperator(Options the_options)
              {training_job::kPods, pods, training_job::TrimWorkerPod},
              {training_job::kCommunicationGraphs, graphs}},
       queue(options.clock),
-      hub(*options.clock, [this](const topology::JobKey&) { queue.Add(options.job); }),
+      coordinator(*options.clock, [this](const coordinator::JobKey&) { queue.Add(options.job); }),
       reconciler({.client = options.client,
                   .jobs = &jobs,
                   .pods = &pods,
                   .graphs = &graphs,
                   .nodes = [this] { return options.on_cluster ? &nodes : nullptr; },
-                  .hub = &hub,
+                  .coordinator = &coordinator,
                   .companions = options.on_cluster,
                   .clock = options.clock,
                   .wall = options.wall,
                   .on_event = options.on_event},
-                 {.hub_address = "hub:1", .pod_network = options.on_cluster}) {
+                 {.coordinator_address = "hub:1", .pod_network = options.on_cluster}) {
   if (options.on_cluster) caches.push_back({training_job::kNodes, nodes, training_job::TrimNode});
   for (Cache& cache : caches) Refresh(cache);
   queue.Add(options.job);

@@ -8,12 +8,12 @@
 #include "nlohmann/json.hpp"
 #include "operator/controller/delaying_queue.h"
 #include "operator/controller/object_store.h"
-#include "operator/topology/hub.h"
+#include "operator/coordinator/coordinator.h"
 #include "operator/training_job/training_job_reconciler.h"
 
 namespace grapevine::simulation {
 
-// One life of the operator of one job, from its caches and its queue to its hub, as
+// One life of the operator of one job, from its caches and its queue to its coordinator, as
 // operator/assembly puts them together, but without threads: whoever holds it says when a cache is
 // read anew and when the job is reconciled. What it has in memory goes with it. Thread-compatible.
 struct SimulatedOperator {
@@ -48,7 +48,7 @@ struct SimulatedOperator {
   controller::ObjectStore jobs, graphs, pods, nodes;
   std::vector<Cache> caches;
   controller::DelayingQueue queue;
-  topology::Hub hub;
+  coordinator::Coordinator coordinator;
   training_job::TrainingJobReconciler reconciler;
 };
 

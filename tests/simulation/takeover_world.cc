@@ -150,18 +150,19 @@ void TakeoverWorld::StartLeader() {
   ++leaders;
   leader_at_ = clock.Now();
   samples_ = 0;
-  hub = std::make_unique<topology::Hub>(clock, [this](const topology::JobKey&) { due_ = true; });
+  coordinator = std::make_unique<coordinator::Coordinator>(
+      clock, [this](const coordinator::JobKey&) { due_ = true; });
   reconciler_ = std::make_unique<training_job::TrainingJobReconciler>(
       training_job::ReconcilerParts{
           .client = &client_,
           .jobs = &jobs_,
           .pods = &pods_,
           .graphs = &graphs_,
-          .hub = hub.get(),
+          .coordinator = coordinator.get(),
           .clock = &clock,
           .wall = [] { return api::WallTime(std::chrono::seconds(1'700'000'000)); },
           .on_event = {}},
-      training_job::WorkerLaunch{.hub_address = "hub:1"});
+      training_job::WorkerLaunch{.coordinator_address = "hub:1"});
   due_ = true;
 }
 
@@ -174,7 +175,7 @@ void TakeoverWorld::KillLeader() {
     if (worker->alive) worker->session.OnDisconnected();
   }
   reconciler_.reset();
-  hub.reset();
+  coordinator.reset();
   published_.clear();
   client_.graphs_fail = false;
 }
@@ -188,7 +189,7 @@ void TakeoverWorld::KillWorker(Worker& worker) {
     (*object)["status"]["phase"] = "Failed";
     (void)server_.UpdateStatus(kPods, *object);
   }
-  if (hub && worker.sink) hub->OnDisconnect(worker.stream);
+  if (coordinator && worker.sink) coordinator->OnDisconnect(worker.stream);
   worker.sink.reset();
   due_ = true;
 }
@@ -209,13 +210,13 @@ void TakeoverWorld::Serve(Worker& worker) {
   if (!worker.alive || worker.parts.stopped || clock.Now() < worker.stands_until) return;
   if (worker.sink && worker.sink->closed) {
     worker.session.OnDisconnected();
-    if (hub) hub->OnDisconnect(worker.stream);
+    if (coordinator) coordinator->OnDisconnect(worker.stream);
     worker.sink.reset();
     worker.outbox.clear();
   }
-  if (hub && !worker.sink && random() % 10 == 0) {
+  if (coordinator && !worker.sink && random() % 10 == 0) {
     worker.sink = std::make_shared<WorkerSink>();
-    worker.stream = hub->Connect(worker.sink);
+    worker.stream = coordinator->Connect(worker.sink);
     worker.session.OnConnected();
   }
   if (worker.sink) {
@@ -227,7 +228,7 @@ void TakeoverWorld::Serve(Worker& worker) {
   }
   worker.parts.Step(worker.session);
   for (const auto& message : std::exchange(worker.outbox, {})) {
-    if (worker.sink) hub->OnMessage(worker.stream, message);
+    if (worker.sink) coordinator->OnMessage(worker.stream, message);
   }
 }
 
@@ -245,7 +246,7 @@ void TakeoverWorld::Reconcile() {
 }
 
 void TakeoverWorld::NoteGraph() {
-  const topology::Snapshot now = Observe();
+  const coordinator::Snapshot now = Observe();
   if (!now.views_unknown) published_[now.epoch] = now.graph->Describe();
 }
 
@@ -274,7 +275,7 @@ void TakeoverWorld::CheckProgress() {
 
 void TakeoverWorld::ActAtRandom() {
   if (Over()) return;
-  if (!hub) {
+  if (!coordinator) {
     if (random() % 50 == 0) StartLeader();
     return;
   }
@@ -304,8 +305,8 @@ void TakeoverWorld::Step() {
   for (auto& [pod, worker] : workers) order.push_back(worker.get());
   std::shuffle(order.begin(), order.end(), random);
   for (Worker* worker : order) Serve(*worker);
-  if (hub) {
-    hub->Tick();
+  if (coordinator) {
+    coordinator->Tick();
     for (int round = 0; round < 5 && (due_ || clock.Now() >= again_); ++round) Reconcile();
     CheckProgress();
   }

@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "cli/local/api_server.h"
-#include "operator/topology/hub.h"
+#include "operator/coordinator/coordinator.h"
 #include "operator/training_job/training_job_reconciler.h"
 #include "tests/manual_clock.h"
 #include "tests/operator/controller/forwarding_client.h"
@@ -79,15 +79,15 @@ class WorkerParts final : public control::Parts {
 };
 
 // One end of a stream.
-class WorkerSink final : public topology::Sink {
+class WorkerSink final : public coordinator::Sink {
  public:
-  bool Send(const topology::HubMessage& message) override {
+  bool Send(const coordinator::HubMessage& message) override {
     inbox.push_back(message);
     return true;
   }
   void Close() override { closed = true; }
 
-  std::deque<topology::HubMessage> inbox;
+  std::deque<coordinator::HubMessage> inbox;
   bool closed = false;
 };
 
@@ -95,10 +95,10 @@ struct Worker {
   Worker(const std::string& pod, const std::string& pod_uid, std::map<Batch, int>* trained);
 
   WorkerParts parts;
-  std::deque<topology::WorkerMessage> outbox;
+  std::deque<coordinator::WorkerMessage> outbox;
   control::Session session;
   std::shared_ptr<WorkerSink> sink;  // null while there is no stream
-  topology::SessionId stream = 0;
+  coordinator::SessionId stream = 0;
   bool alive = true;
   Time stands_until{};  // and then goes on as if nothing had been
 };
@@ -112,9 +112,9 @@ struct WorldOptions {
   int standstills = 0;        // of some workers or all, for seconds
 };
 
-// A job whose leader dies again and again: the production hub, reconciler, API server and workers'
-// sessions, over a clock that stands still between steps of 20 ms. Each new leader finds nothing
-// but what is on the server and what the workers tell it.
+// A job whose leader dies again and again: the production coordinator, reconciler, API server and
+// workers' sessions, over a clock that stands still between steps of 20 ms. Each new leader finds
+// nothing but what is on the server and what the workers tell it.
 class TakeoverWorld {
  public:
   static constexpr int64_t kSamples = 1600;  // fifty batches a data epoch
@@ -137,14 +137,14 @@ class TakeoverWorld {
   void StartLeader();
   void KillWorker(Worker& worker);
 
-  topology::Snapshot Observe() { return hub->Observe(key_); }
+  coordinator::Snapshot Observe() { return coordinator->Observe(key_); }
   nlohmann::json Status(const controller::Resource& resource) const;
   size_t pods() const { return workers.size(); }
   int64_t trainers() const;
 
   ManualClock clock;
   std::mt19937 random;
-  std::unique_ptr<topology::Hub> hub;                      // null while there is no leader
+  std::unique_ptr<coordinator::Coordinator> coordinator;   // null while there is no leader
   std::map<std::string, std::unique_ptr<Worker>> workers;  // by pod, dead ones too
   std::map<Batch, int> trained;
   std::vector<std::string> problems;
@@ -161,7 +161,7 @@ class TakeoverWorld {
   void ActAtRandom();
 
   const WorldOptions options_;
-  const topology::JobKey key_{"default", "digits"};
+  const coordinator::JobKey key_{"default", "digits"};
   local::ApiServer server_;
   FailingClient client_{server_};
   controller::ObjectStore jobs_, pods_, graphs_;

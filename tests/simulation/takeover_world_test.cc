@@ -12,7 +12,7 @@ namespace {
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
-std::vector<uint64_t> MembersOf(const topology::Snapshot& snapshot) {
+std::vector<uint64_t> MembersOf(const coordinator::Snapshot& snapshot) {
   std::vector<uint64_t> ids;
   for (const auto& view : snapshot.registrants) {
     if (view.rules.member) ids.push_back(view.rules.id);
@@ -82,7 +82,7 @@ TEST(Takeover, ANewLeaderHasRosterGraphEpochAndProgressAsTheyWere) {
   TakeoverWorld world({.data_epochs = 100});
   ASSERT_TRUE(world.RunUntil(20s, [&] { return world.Observe().samples > 2000; }));
   ASSERT_EQ(MembersOf(world.Observe()).size(), 4u);
-  const topology::Snapshot before = world.Observe();
+  const coordinator::Snapshot before = world.Observe();
   world.KillLeader();
   world.StartLeader();
   world.Step();

@@ -25,15 +25,15 @@ TEST(LayersTest, ThisProjectKeepsTheOutsideInItsRooms) {
 }
 
 TEST(LayersTest, LowerFloorsAndTheOwnFolderMayBeIncluded) {
-  EXPECT_THAT(IncludeOf("operator/topology/hub.h", "operator/graph/graph.h"), IsEmpty());
+  EXPECT_THAT(IncludeOf("operator/coordinator/coordinator.h", "operator/graph/graph.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("operator/graph/planner.h", "operator/graph/graph.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("worker/train/trainer.cc", "worker/nn/model.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("worker/train/trainer.cc", "vector"), IsEmpty());
 }
 
 TEST(LayersTest, HigherFloorsMayNot) {
-  EXPECT_THAT(IncludeOf("operator/graph/graph.h", "operator/topology/hub.h"),
-              ElementsAre("operator/graph/graph.h:3: includes operator/topology/hub.h: "
+  EXPECT_THAT(IncludeOf("operator/graph/graph.h", "operator/coordinator/coordinator.h"),
+              ElementsAre("operator/graph/graph.h:3: includes operator/coordinator/coordinator.h: "
                           "F1 must not look up to F2"));
 }
 
@@ -101,8 +101,9 @@ TEST(LayersTest, AFolderWithoutATargetIsFound) {
 }
 
 TEST(LayersTest, TheOutsideStaysInItsRooms) {
-  EXPECT_THAT(CheckOutside({{"operator/topology/hub.cc", "#include <grpcpp/grpcpp.h>\n"}}),
-              ElementsAre("operator/topology/hub.cc:1: may not include grpcpp/grpcpp.h"));
+  EXPECT_THAT(
+      CheckOutside({{"operator/coordinator/coordinator.cc", "#include <grpcpp/grpcpp.h>\n"}}),
+      ElementsAre("operator/coordinator/coordinator.cc:1: may not include grpcpp/grpcpp.h"));
   EXPECT_THAT(CheckOutside({{"operator/grpc/service.cc", "#include <grpcpp/grpcpp.h>\n"}}),
               IsEmpty());
   EXPECT_THAT(CheckOutside({{"base/log.h", "#include <grpcpp/grpcpp.h>\n"}}),

@@ -13,7 +13,7 @@ absl::StatusOr<Environment> ReadEnvironment() {
     const char* value = std::getenv(name);
     return std::string(value != nullptr ? value : fallback);
   };
-  Environment found{.hub = get("GRAPEVINE_HUB", ""),
+  Environment found{.coordinator = get("GRAPEVINE_HUB", ""),
                     .name_space = get("GRAPEVINE_NAMESPACE", ""),
                     .job = get("GRAPEVINE_JOB", ""),
                     .pod = get("GRAPEVINE_POD", ""),
@@ -29,7 +29,7 @@ absl::StatusOr<Environment> ReadEnvironment() {
                     .lacks_checkpoints = get("GRAPEVINE_CHECKPOINTS", "") == "none",
                     .joined = !get("GRAPEVINE_MACHINE", "").empty()};
   std::string missing;
-  for (const auto& [name, value] : {std::pair{"GRAPEVINE_HUB", &found.hub},
+  for (const auto& [name, value] : {std::pair{"GRAPEVINE_HUB", &found.coordinator},
                                     {"GRAPEVINE_NAMESPACE", &found.name_space},
                                     {"GRAPEVINE_JOB", &found.job},
                                     {"GRAPEVINE_POD", &found.pod}}) {

@@ -8,7 +8,7 @@ namespace grapevine::assembly {
 
 // Settings from the environment, which operator/training_job/make_pod and operator/assembly set.
 struct Environment {
-  std::string hub;          // GRAPEVINE_HUB, host:port
+  std::string coordinator;  // GRAPEVINE_HUB, host:port
   std::string name_space;   // GRAPEVINE_NAMESPACE
   std::string job;          // GRAPEVINE_JOB
   std::string pod;          // GRAPEVINE_POD

@@ -54,11 +54,11 @@ struct JobParts {
   guest::GuestTrainer* guest = nullptr;  // the trainer
   std::atomic<uint64_t> member = 0;      // the current id; the script may ask for it
 
-  // What the job's user should know of, as the reports tell it to the hub.
+  // What the job's user should know of, as the reports tell it to the coordinator.
   std::vector<dataset::Warning> Warnings() const;
 };
 
-// Why a job can never run here, as the Unfit message tells the hub.
+// Why a job can never run here, as the Unfit message tells the coordinator.
 struct Unfit {
   std::string reason;
   std::string message;
@@ -74,7 +74,7 @@ struct JobPartsOptions {
   guest::ScriptLink* link = nullptr;    // to the script that trains; null: there is none
   std::shared_ptr<const guest::ScriptModel> script;  // what it trains
   // Called on threads of the parts:
-  std::function<void()> on_news;                        // the hub may be waiting for a report
+  std::function<void()> on_news;  // the coordinator may be waiting for a report
   std::function<void(const absl::Status&)> on_failure;  // training can never go on
 };
 

@@ -20,7 +20,7 @@ namespace grapevine::assembly {
 std::optional<Unfit> FindCheckpoint(const JobParts& job, const std::set<std::string>& unreadable,
                                     std::optional<checkpoint::Found>& found);
 
-// The checkpoint as it is announced to the hub.
+// The checkpoint as it is announced to the coordinator.
 topology::v1::Checkpoint Describe(const checkpoint::Found& found);
 
 // Loads the weights from the seed or a checkpoint, or keeps what is in memory. Calls `done` at once

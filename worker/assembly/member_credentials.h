@@ -12,13 +12,13 @@
 
 namespace grapevine::assembly {
 
-// What a worker shows to its peers and to the hub, and whom it trusts. Keys are never written to
-// disk. Thread-safe.
+// What a worker shows to its peers and to the coordinator, and whom it trusts. Keys are never
+// written to disk. Thread-safe.
 class MemberCredentials {
  public:
   // `token`: a file, read again for each proof, since the kubelet renews it. `trusted`: PEM, used
-  // until the hub sends another. Until the hub sends a certificate, peers are shown a self-signed
-  // one that nobody trusts.
+  // until the coordinator sends another. Until the coordinator sends a certificate, peers are shown
+  // a self-signed one that nobody trusts.
   static absl::StatusOr<std::unique_ptr<MemberCredentials>> Make(std::string token,
                                                                  std::string trusted);
 

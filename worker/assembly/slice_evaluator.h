@@ -15,7 +15,7 @@ namespace grapevine::assembly {
 // This member's part in the final evaluation: evaluates slices of the test set with the finalizer's
 // weights. If it is not the finalizer itself, it first copies the finalizer's state to a second
 // store, which takes as much memory as its own and is kept until the next membership. If the copy
-// fails, it answers with the error, and the hub lets others evaluate the slice.
+// fails, it answers with the error, and the coordinator lets others evaluate the slice.
 //
 // Lives on the control thread. Work under way keeps it alive.
 class SliceEvaluator : public std::enable_shared_from_this<SliceEvaluator> {

@@ -71,24 +71,24 @@ absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& pr
   if (!credentials.ok()) return credentials.status();
   transport::GrpcOptions peers{.listen = environment.listen,
                                .advertised_host = environment.advertise};
-  control::TopologyClientOptions hub{
-      .hub_address = environment.hub,
+  control::TopologyClientOptions coordinator{
+      .coordinator_address = environment.coordinator,
       .session = {.name_space = environment.name_space,
                   .job = environment.job,
                   .pod = environment.pod,
                   .pod_uid = environment.pod_uid,
                   .lacks_checkpoints = environment.lacks_checkpoints}};
   if (!environment.trusted.empty()) {
-    hub.trusted = [&credentials] { return (*credentials)->identity()->trusted; };
+    coordinator.trusted = [&credentials] { return (*credentials)->identity()->trusted; };
   }
   if (!environment.token.empty()) {
-    hub.session.prove = [&credentials] { return (*credentials)->Prove(); };
+    coordinator.session.prove = [&credentials] { return (*credentials)->Prove(); };
     peers.identity = [&credentials] { return (*credentials)->identity(); };
     peers.name_space = environment.name_space;
   }
   auto transport = transport::GrpcTransport::Create(peers);
   if (!transport.ok()) return transport.status();
-  if (!environment.dials_only) hub.session.address = (*transport)->address();
+  if (!environment.dials_only) coordinator.session.address = (*transport)->address();
   Worker worker({.threads = environment.threads,
                  .gpu = environment.gpu,
                  .dataset = environment.dataset,
@@ -102,10 +102,10 @@ absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& pr
   const auto metrics =
       metrics::WorkerMetrics::Serve(environment.metrics, [&worker] { return worker.Counts(); });
   if (!metrics.ok()) return metrics.status();
-  control::TopologyClient client(hub, worker, clock);
+  control::TopologyClient client(coordinator, worker, clock);
   worker.SetClient(&client);
   LogInfo("peers at {}, metrics on port {}, hub {}", (*transport)->address(), (*metrics)->port(),
-          environment.hub);
+          environment.coordinator);
   client.Start();
   int signal = 0;
   const sigset_t ending = EndingSignals(signals, script != nullptr);

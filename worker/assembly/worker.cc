@@ -88,7 +88,7 @@ void Worker::Build(const proto::Assign& assign) {
 void Worker::SayUnfit(const std::string& job_uid, const Unfit& unfit) {
   LogError("{}: {}", unfit.reason, unfit.message);
   client_->Post([this, job_uid, unfit](control::Session& session) {
-    // The hub might fail the job, though other machines have what this one lacks.
+    // The coordinator might fail the job, though other machines have what this one lacks.
     if (options_.joined) return Stop(unfit.message, /*refused=*/true);
     session.OnUnfit(job_uid, unfit.reason, unfit.message);
   });

@@ -42,9 +42,9 @@ struct WorkerOptions {
   guest::ScriptLink* script = nullptr;       // null unless a script trains; must outlive it
 };
 
-// The worker's parts for one job, controlled by its session with the hub. Slow work runs on two
-// other threads, the trainer's and that of the errands. Lives on the control thread, except where a
-// method says otherwise.
+// The worker's parts for one job, controlled by its session with the coordinator. Slow work runs on
+// two other threads, the trainer's and that of the errands. Lives on the control thread, except
+// where a method says otherwise.
 class Worker final : public control::Parts {
  public:
   // Both must outlive it.

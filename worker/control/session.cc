@@ -9,7 +9,7 @@
 namespace grapevine::control {
 namespace {
 
-// Answers kept for a hub that asks again: one of each kind may be under way.
+// Answers kept for a coordinator that asks again: one of each kind may be under way.
 constexpr size_t kAnswersKept = 8;
 
 gossip::TreePlace ToPlace(const proto::TreePlace& place) {
@@ -224,7 +224,7 @@ void Session::RenewIn(Duration delay, Time now) {
 }
 
 void Session::OnAssign(const proto::Assign& assign) {
-  // A hub that does not know of versions speaks 1.
+  // A coordinator that does not know of versions speaks 1.
   const uint32_t version = std::max(1u, assign.version());
   const auto common = api::CommonVersion({version, version}, api::kTopologyVersions);
   if (!common.ok()) return parts_.Stop(std::string(common.status().message()), /*refused=*/true);
@@ -331,15 +331,16 @@ void Session::OnStarted(const absl::Status& status, double seconds) {
     message.mutable_ready()->set_copy_seconds(seconds);
   } else {
     LogWarn("cannot start: {}", std::string(status.message()));
-    // What the hub named to start from does not work: leave, and ask again under a new id.
+    // What the coordinator named to start from does not work: leave, and ask again under a new id.
     message.mutable_leave()->set_reason(std::string(status.message()));
   }
-  // Until this end has registered on the stream, the hub does not know who sent the message.
+  // Until this end has registered on the stream, the coordinator does not know who sent the
+  // message.
   if (registered_) Send(message);
 }
 
 void Session::OnUnreadable(const absl::Status& why, const proto::Checkpoint& instead) {
-  // The checkpoint announced in Built is of no use to the next hub either.
+  // The checkpoint announced in Built is of no use to the next coordinator either.
   if (built_) *built_->mutable_checkpoint() = instead;
   const std::optional<proto::Start> start = EndStart();
   if (!start) return;
@@ -351,8 +352,8 @@ void Session::OnUnreadable(const absl::Status& why, const proto::Checkpoint& ins
   if (registered_) Send(message);
 }
 
-// Ends the start under way and returns it. nullopt if another one follows or the hub no longer
-// waits for it.
+// Ends the start under way and returns it. nullopt if another one follows or the coordinator no
+// longer waits for it.
 std::optional<proto::Start> Session::EndStart() {
   beginning_ = false;
   if (!next_start_) return std::exchange(starting_, std::nullopt);
@@ -391,13 +392,13 @@ bool Session::Begins(uint64_t id) {
   return true;
 }
 
-// Drops the answer to a request of an earlier membership: nobody waits for it, and the hub may use
-// its id again.
+// Drops the answer to a request of an earlier membership: nobody waits for it, and the coordinator
+// may use its id again.
 void Session::Answer(uint64_t id, const proto::WorkerMessage& message) {
   for (Request& request : requests_) {
     if (request.id != id) continue;
     request.answer = message;
-    if (registered_) Send(message);  // else the hub asks again
+    if (registered_) Send(message);  // else the coordinator asks again
     return;
   }
 }
@@ -444,8 +445,8 @@ void Session::Tick(Time now) {
   SendReport();
 }
 
-// Whether the leased batches will run out within two ticks at the current pace. The hub grants more
-// when it gets a report.
+// Whether the leased batches will run out within two ticks at the current pace. The coordinator
+// grants more when it gets a report.
 bool Session::LeasesRunLow() {
   if (!admitted_ || finishing_) return false;
   const int64_t unstarted = parts_.leases()->unstarted();

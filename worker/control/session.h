@@ -19,8 +19,9 @@ namespace grapevine::control {
 
 namespace proto = grapevine::topology::v1;
 
-// The worker as its session sees it: what the hub can ask of it. Slow work is only started here.
-// Its result comes later, on the control thread, as a call of the Session method named after `->`.
+// The worker as its session sees it: what the coordinator can ask of it. Slow work is only started
+// here. Its result comes later, on the control thread, as a call of the Session method named after
+// `->`.
 //
 // Lives on the control thread.
 class Parts {
@@ -76,10 +77,10 @@ struct SessionOptions {
   std::function<std::chrono::system_clock::time_point()> wall = std::chrono::system_clock::now;
 };
 
-// The worker's side of the protocol with the hub, without socket, thread or clock: register, build,
-// start, train, report, answer. A session outlives its streams: on each new one it registers with
-// its member id and continues. Without a stream, training goes on with the leases in hand, and then
-// with random batches.
+// The worker's side of the protocol with the coordinator, without socket, thread or clock:
+// register, build, start, train, report, answer. A session outlives its streams: on each new one it
+// registers with its member id and continues. Without a stream, training goes on with the leases in
+// hand, and then with random batches.
 //
 // Lives on the control thread.
 class Session {
@@ -105,12 +106,13 @@ class Session {
   void OnFinalized(const proto::Finalized& result);
   void OnSliceEvaluated(const proto::SliceEvaluated& result);
 
-  // There is something that the hub may be waiting for: all leases are worked off, or a script's
-  // speaker has said something.
+  // There is something that the coordinator may be waiting for: all leases are worked off, or a
+  // script's speaker has said something.
   void OnNews() { news_ = true; }
 
   // Sends a report each second, and sooner if the leases in hand will not last until the next one
-  // or if there is news that the hub may be waiting for. Call it at least every kTickInterval.
+  // or if there is news that the coordinator may be waiting for. Call it at least every
+  // kTickInterval.
   void Tick(Time now);
 
   // Hands the leases back and says goodbye, for example on SIGTERM. Nothing is sent after it.
@@ -126,7 +128,7 @@ class Session {
   static constexpr Duration kRenewAgain = 60s;     // if no certificate has come
 
  private:
-  // What the hub asked for by id, and what was answered.
+  // What the coordinator asked for by id, and what was answered.
   struct Request {
     uint64_t id = 0;
     std::optional<proto::WorkerMessage> answer;
@@ -170,8 +172,9 @@ class Session {
   bool spec_changed_ = false;  // since the parts were told of it
   bool building_ = false;
   std::optional<proto::Built> built_;
-  bool beginning_ = false;                // a Begin is not answered yet
-  std::optional<proto::Start> starting_;  // its start; empty if the hub no longer waits for it
+  bool beginning_ = false;  // a Begin is not answered yet
+  std::optional<proto::Start>
+      starting_;  // its start; empty if the coordinator no longer waits for it
   std::optional<proto::Start> next_start_;
   bool admitted_ = false;
   bool holds_state_ = false;  // what is in memory was a member's, and not just loaded

@@ -18,7 +18,7 @@
 #include "base/mutex.h"
 #include "base/tls_link.h"
 #include "nlohmann/json.hpp"
-#include "worker/control/hub_host.h"
+#include "worker/control/coordinator_host.h"
 
 namespace grapevine::control {
 namespace {
@@ -28,13 +28,13 @@ constexpr int kKeepaliveMs = 2000;
 // leader within a second, but not all at once.
 constexpr int kReconnectMs = 100;
 constexpr int kMaxReconnectMs = 800;
-// The timeout of an attempt, including TLS: the hub may be far away or busy.
+// The timeout of an attempt, including TLS: the coordinator may be far away or busy.
 constexpr int kConnectMs = 3000;
-// The first two attempts have a shorter one: a Service may lead nowhere for a moment, and the hub
-// soon drops a member whose stream is broken.
+// The first two attempts have a shorter one: a Service may lead nowhere for a moment, and the
+// coordinator soon drops a member whose stream is broken.
 constexpr int kQuickTries = 2;
 constexpr int kQuickConnectMs = 300;
-// Between streams, if the hub accepts connections but ends the streams.
+// Between streams, if the coordinator accepts connections but ends the streams.
 constexpr BackoffOptions kBackoff{.initial = 50ms, .factor = 2, .max = 1s, .jitter = 0.5};
 // After a stream that has lasted this long, the backoff starts anew.
 constexpr Duration kLasting = 5s;
@@ -46,8 +46,8 @@ std::string ValidUtf8(const std::string& text) {
   return json::parse(valid).get<std::string>();
 }
 
-// The hub cannot parse a message with text that is not UTF-8, for example a file name, and would
-// end the stream.
+// The coordinator cannot parse a message with text that is not UTF-8, for example a file name, and
+// would end the stream.
 void RepairTexts(google::protobuf::Message& message) {
   using Field = google::protobuf::FieldDescriptor;
   const google::protobuf::Reflection& fields = *message.GetReflection();
@@ -105,7 +105,7 @@ class TopologyClient::Thread {
  public:
   Thread(const TopologyClientOptions& options, Parts& parts, const Clock& clock)
       : clock_(clock),
-        hub_address_(options.hub_address),
+        coordinator_address_(options.coordinator_address),
         trusted_(options.trusted),
         session_(options.session, parts, [this](const proto::WorkerMessage& message) {
           RepairTexts(outbox_.emplace_back(message));
@@ -155,7 +155,7 @@ class TopologyClient::Thread {
   void Drain();
 
   const Clock& clock_;
-  const std::string hub_address_;
+  const std::string coordinator_address_;
   const std::function<std::string()> trusted_;  // may be empty
   std::string trusted_now_;                     // used by stub_
   int connect_ms_ = 0;                          // of stub_
@@ -205,9 +205,9 @@ void TopologyClient::Thread::Run() {
   Drain();
 }
 
-// Whether the thread can end: the hub has read everything, there is no hub, or the deadline has
-// passed. Cancelling the stream would lose what the hub has not read yet, so it is half-closed and
-// the hub ends it.
+// Whether the thread can end: the coordinator has read everything, there is no coordinator, or the
+// deadline has passed. Cancelling the stream would lose what the coordinator has not read yet, so
+// it is half-closed and the coordinator ends it.
 bool TopologyClient::Thread::Ending(Time now) {
   MutexLock lock(mutex_);
   if (!ending_) return false;
@@ -225,7 +225,7 @@ void TopologyClient::Thread::Dial() {
   const std::string trusted = trusted_ ? trusted_() : "";
   const int connect_ms = attempt_ < kQuickTries ? kQuickConnectMs : kConnectMs;
   if (stub_ == nullptr || trusted != trusted_now_ || connect_ms != connect_ms_) {
-    stub_ = topology::v1::Topology::NewStub(MakeChannel(hub_address_, trusted, connect_ms));
+    stub_ = topology::v1::Topology::NewStub(MakeChannel(coordinator_address_, trusted, connect_ms));
     trusted_now_ = trusted;
     connect_ms_ = connect_ms;
   }
@@ -260,7 +260,7 @@ void TopologyClient::Thread::OnEvent(Tag tag, bool ok) {
     case kRead:
       reading_ = false;
       if (!ok || state_ != State::kOpen) return Break();
-      FillInHubHost(hub_address_, read_);
+      FillInCoordinatorHost(coordinator_address_, read_);
       session_.OnMessage(read_);
       reading_ = true;
       return stream_->Read(&read_, ToTag(kRead));

@@ -10,15 +10,15 @@
 namespace grapevine::control {
 
 struct TopologyClientOptions {
-  std::string hub_address;  // host:port
-  // The authorities to trust for the hub, as PEM; read at each dial. Empty: the hub is reached in
-  // clear.
+  std::string coordinator_address;  // host:port
+  // The authorities to trust for the coordinator, as PEM; read at each dial. Empty: the coordinator
+  // is reached in clear.
   std::function<std::string()> trusted;
   SessionOptions session;
 };
 
-// The control thread of a worker and its stream to the hub, opened again with backoff whenever it
-// breaks. Thread-safe, except that the session and the parts live on its thread.
+// The control thread of a worker and its stream to the coordinator, opened again with backoff
+// whenever it breaks. Thread-safe, except that the session and the parts live on its thread.
 class TopologyClient {
  public:
   // `parts` and `clock` must outlive the client.
@@ -28,8 +28,8 @@ class TopologyClient {
   void Start();
   // Runs `work(session)` soon on the control thread, in order. From any thread; dropped after Stop.
   void Post(std::function<void(Session&)> work);
-  // Waits until the hub has read what the session has sent, at most until `deadline`, and ends the
-  // thread.
+  // Waits until the coordinator has read what the session has sent, at most until `deadline`, and
+  // ends the thread.
   void Stop(Time deadline);
 
  private:

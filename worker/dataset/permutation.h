@@ -6,8 +6,8 @@
 namespace grapevine::dataset {
 
 // The order of the samples in a data epoch. It depends only on the arguments and is the same on all
-// machines, so that hub and members can name a batch by (data epoch, number). Pure; 8 ns a sample.
-// REQUIRES: samples < 2^31.
+// machines, so that coordinator and members can name a batch by (data epoch, number). Pure; 8 ns a
+// sample. REQUIRES: samples < 2^31.
 std::vector<int32_t> Permutation(uint64_t seed, int64_t data_epoch, int64_t samples);
 
 // Batch b is the samples [b * batch_size, (b + 1) * batch_size) of the permutation. Only the last

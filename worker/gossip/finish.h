@@ -11,10 +11,10 @@ namespace grapevine::gossip {
 // one, or if that fails, exchanges make them equal. Pure. Thread-compatible.
 class Finish {
  public:
-  // How long the hub may take to learn that all models are equal, once the last member has the
-  // mean. Then exchanges begin.
+  // How long the coordinator may take to learn that all models are equal, once the last member has
+  // the mean. Then exchanges begin.
   static constexpr Duration kNewsPatience = 2s;
-  // How long the average waits for a script's last step. The hub waits twice as long.
+  // How long the average waits for a script's last step. The coordinator waits twice as long.
   static constexpr Duration kScriptPatience = 15s;
 
   enum class Stage : uint8_t {
@@ -22,8 +22,8 @@ class Finish {
     kAsked,      // Begin was called
     kHolds,      // no new exchange; the one under way may end, and so may a script's steps
     kAverages,   // all members at once
-    kAveraged,   // the hub will soon learn that
-    kExchanges,  // the average was missed, or is not enough for the hub
+    kAveraged,   // the coordinator will soon learn that
+    kExchanges,  // the average was missed, or is not enough for the coordinator
   };
 
   // `scripted`: steps may reach the store after Begin, until NoteLastStep.

@@ -71,7 +71,7 @@ class PeerSampler {
   void OnRefused(MemberId peer, Time now);  // its view or ours will change soon
   void OnLost(MemberId peer, Time now);     // broken stream, Abort, garbage
   void OnTimeout(MemberId peer,
-                 Time now);  // silence: the hub decides within seconds whether it is dead
+                 Time now);  // silence: the coordinator decides within seconds whether it is dead
 
   void SetSettled(MemberId peer, bool settled);
   void UnsettleAll();

@@ -69,10 +69,10 @@ struct TreeEffect {
 // Sums that come during the pass are added at once. So a member holds few chunks, however many are
 // below it. Only those of members that begin earlier are kept, up to a window of each.
 //
-// A member that has not begun is slow, not lost: the others wait for it while the hub keeps it in
-// the tree and its stream is open, but no longer than PatienceWithSlow. A member that has begun may
-// be silent for as long as in an exchange. A peer that was lost or silent takes no part until it is
-// heard again. While that is the one above, those below average among themselves.
+// A member that has not begun is slow, not lost: the others wait for it while the coordinator keeps
+// it in the tree and its stream is open, but no longer than PatienceWithSlow. A member that has
+// begun may be silent for as long as in an exchange. A peer that was lost or silent takes no part
+// until it is heard again. While that is the one above, those below average among themselves.
 //
 // No later pass makes up for the last one of a job, so members are more patient in it. A member
 // may be silent for Patience::kMost. One that has not begun gets kSlowChunk more for each chunk,

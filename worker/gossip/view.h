@@ -33,7 +33,7 @@ struct TreePlace {
 inline constexpr Duration kViewLag = 1s;
 
 // What one member is told: which side it is on and with whom it may exchange. `epoch` says only
-// which of two views from the hub is newer; epochs of different members are never compared.
+// which of two views from the coordinator is newer; epochs of different members are never compared.
 struct View {
   uint64_t epoch = 0;
   Side side = Side::kPassive;

@@ -205,7 +205,7 @@ class GuestTrainer final : public train::Trainer {
   std::optional<ScriptBatches::Request> request_;  // the script waits for the answer
   std::optional<Time> working_since_;
   std::function<void(absl::StatusOr<train::Finalized>)> finalize_;
-  std::optional<train::ScriptResult> result_;  // for a new hub, which asks again
+  std::optional<train::ScriptResult> result_;  // for a new coordinator, which asks again
   std::shared_ptr<MappedFile> donated_;
   std::deque<Saved> saves_asked_;  // answered in turn
   std::string said_;               // of the voice, as the script was told it

@@ -121,7 +121,8 @@ ScriptBatches::Work ScriptBatches::Skip() {
     // Drawn only now that the others are done: once the queue is found empty, on_starved reports
     // only leases that come later.
     const std::optional<Piece> next = NextPiece();
-    if (!next || !next->draw.leased()) return all;  // without the hub, random ones never end
+    if (!next || !next->draw.leased())
+      return all;  // without the coordinator, random ones never end
     drawn_.push_back({*next});
   }
 }

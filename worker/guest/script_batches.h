@@ -15,7 +15,7 @@ namespace grapevine::guest {
 // Hands a script its batches, which it cuts from the job's: one of the script's has the samples for
 // a step of all its processes, and may be a part of one of the job's, or several. Each goes through
 // three stages, in the same order: drawn, so that the script can prepare it; started, unless the
-// hub has taken it back meanwhile; done. One of the job's is done with its last sample.
+// coordinator has taken it back meanwhile; done. One of the job's is done with its last sample.
 //
 // Thread-compatible. Borrows model and leases, which must outlive it.
 class ScriptBatches {

@@ -17,7 +17,8 @@ class Books {
     leased_since_told_ = 0;
   }
   uint32_t members() const { return members_; }
-  // Between two messages from the hub it assumes that the others are as fast as this member.
+  // Between two messages from the coordinator it assumes that the others are as fast as this
+  // member.
   double DataEpochs(int64_t samples_in_one) const {
     return data_epochs_told_ + leased_since_told_ * members_ / static_cast<double>(samples_in_one);
   }

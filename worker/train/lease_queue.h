@@ -23,7 +23,7 @@ struct LeaseProgress {
   bool operator==(const LeaseProgress&) const = default;
 };
 
-// A lease as reported to a new hub, which does not know it yet.
+// A lease as reported to a new coordinator, which does not know it yet.
 struct LeaseClaim {
   uint64_t lease = 0;
   std::vector<BatchRange> ranges;  // without what was given back
@@ -45,16 +45,16 @@ struct LeaseReturn {
 struct LeaseQueueOptions {
   int64_t batches_per_data_epoch = 1;
   uint64_t seed = 0;  // of random draws; must differ between members
-  // Called with true when training runs out of leased batches while the hub is connected, and with
-  // false when that is over; the initial state is true. Runs on the thread that caused the change.
-  // Must not call back into the queue.
+  // Called with true when training runs out of leased batches while the coordinator is connected,
+  // and with false when that is over; the initial state is true. Runs on the thread that caused the
+  // change. Must not call back into the queue.
   std::function<void(bool starved)> on_starved = [](bool) {};
 };
 
 // Takes leases from the control client and gives their batches to training, in order. A batch
 // passes through Next (it is being prepared), Start (the step begins) and Done; until Start it can
-// be taken back. While the hub is away and the leases are used up, batches are drawn at random
-// instead and count towards nothing.
+// be taken back. While the coordinator is away and the leases are used up, batches are drawn at
+// random instead and count towards nothing.
 //
 // Thread-safe.
 class LeaseQueue {
@@ -82,7 +82,7 @@ class LeaseQueue {
   // Their batches in preparation will not start, not even under a new lease with the same id.
   void Clear();
 
-  // Whether the hub is connected; initially true.
+  // Whether the coordinator is connected; initially true.
   void SetConnected(bool connected);
 
   // The content of the next report. It lists finished leases too, each at least once and the latest
@@ -92,12 +92,13 @@ class LeaseQueue {
   // How often Progress was called: the number of the last report, from 1.
   uint64_t reports() const;
 
-  // The hub has recorded this report and those before it. The leases that were finished in them are
-  // dropped, since no new hub needs to hear of them.
+  // The coordinator has recorded this report and those before it. The leases that were finished in
+  // them are dropped, since no new coordinator needs to hear of them.
   void Forget(uint64_t report);
 
-  // All leases that a new hub must be told of. If the hub records nothing for long, only the latest
-  // kMostFinished finished ones are kept; the batches of older ones may then be trained on twice.
+  // All leases that a new coordinator must be told of. If the coordinator records nothing for long,
+  // only the latest kMostFinished finished ones are kept; the batches of older ones may then be
+  // trained on twice.
   std::vector<LeaseClaim> Claims() const;
 
   static constexpr size_t kMostFinished = 256;

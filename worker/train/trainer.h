@@ -24,7 +24,7 @@ struct TrainerCounts {
   int64_t steps = 0;             // gradients applied
   int64_t skipped_steps = 0;     // not applied, since loss or gradient were not finite
   int64_t samples = 0;           // trained on, leased or not
-  int64_t unleased_samples = 0;  // of these, drawn at random while the hub was away
+  int64_t unleased_samples = 0;  // of these, drawn at random while the coordinator was away
   double loss = std::numeric_limits<double>::quiet_NaN();  // mean of the last steps
   double learning_rate = 0;
   double samples_per_second = 0;  // in recent steps and waits for members, without other pauses

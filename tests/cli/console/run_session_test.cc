@@ -6,12 +6,12 @@
 namespace grapevine::console {
 namespace {
 
+using coordinator::JobStats;
+using coordinator::Stage;
 using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::Not;
-using topology::JobStats;
-using topology::Stage;
 
 constexpr Time kStart{1000s};
 
@@ -243,7 +243,7 @@ TEST_F(RunSessionTest, TellsWhatWorkersWarnOf) {
 
 TEST_F(RunSessionTest, AJobThatSucceedsStillTellsOfAScriptThatFailed) {
   RunSession session = Session("");
-  topology::JobStats stats = Training(4, 1);
+  coordinator::JobStats stats = Training(4, 1);
   stats.left = 1;
   stats.changes = {{.member = 2, .pod = "digits-1-0", .reason = "its script has failed: KeyError"}};
   session.Turn(kStart, stats, With(api::kSucceeded));
@@ -315,7 +315,7 @@ TEST_F(RunSessionTest, EvaluationsAreNewsAndTheLatestIsOnTheScreen) {
   EXPECT_THAT(turn(2s, 0.7), Contains(HasSubstr("accuracy 70.00%")));
 }
 
-TEST_F(RunSessionTest, ShowsTheRateOfExchangesAsTheHubMeasuresIt) {
+TEST_F(RunSessionTest, ShowsTheRateOfExchangesAsTheCoordinatorMeasuresIt) {
   RunSession session = Session("");
   JobStats stats = Training(2, 0.1);
   stats.exchanges_per_second = 12.5;

@@ -82,7 +82,7 @@ TEST(Report, PrefersTheFinalResultToTheLastEvaluation) {
   EXPECT_TRUE(ReportJson(outcome)["accuracy"].is_null());
   outcome.stats.evaluations.push_back({.loss = 0.5, .accuracy = 0.9});
   EXPECT_EQ(ReportJson(outcome)["accuracy"], 0.9);
-  outcome.stats.result = topology::Evaluation{.loss = 0.2, .accuracy = 0.97, .samples = 10000};
+  outcome.stats.result = coordinator::Evaluation{.loss = 0.2, .accuracy = 0.97, .samples = 10000};
   EXPECT_EQ(ReportJson(outcome)["accuracy"], 0.97);
   EXPECT_EQ(ReportJson(outcome)["test_samples"], 10000);
 }
@@ -90,7 +90,7 @@ TEST(Report, PrefersTheFinalResultToTheLastEvaluation) {
 TEST(Report, HasTheMetricsOfAScript) {
   Outcome outcome = ExampleOutcome();
   EXPECT_EQ(ReportJson(outcome)["metrics"], nlohmann::json::object());
-  outcome.stats.result = topology::Evaluation{
+  outcome.stats.result = coordinator::Evaluation{
       .loss = std::nan(""), .accuracy = 0.5, .metrics = {{"f1", 0.75}, {"none", std::nan("")}}};
   const nlohmann::json report = ReportJson(outcome);
   EXPECT_EQ(report["metrics"], nlohmann::json({{"f1", 0.75}, {"none", nullptr}}));

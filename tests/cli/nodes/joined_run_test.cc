@@ -29,13 +29,13 @@ class JoinRunTest : public ::testing::Test {
   std::string Refusal(const KeyAndCertificate& signer, const std::string& token) {
     const KeyAndCertificate pair = MakeServer(signer, api::kTopologyName, day_).value();
     auto identity = std::make_shared<const TlsIdentity>(TlsIdentity{pair.key, pair.certificate});
-    topology::Hub hub(clock_, [](const topology::JobKey&) {});
+    coordinator::Coordinator coordinator(clock_, [](const coordinator::JobKey&) {});
     const auto server = grpc_service::TopologyServer::Start(
-        hub, {.identity = [&] { return identity; },
-              .beside = MakeRunService(
-                  {.token = "another",
-                   .greet = [this] { return greeting_; },
-                   .on_wrong_token = [this](const std::string&) { ++tokens_seen_; }})});
+        coordinator, {.identity = [&] { return identity; },
+                      .beside = MakeRunService(
+                          {.token = "another",
+                           .greet = [this] { return greeting_; },
+                           .on_wrong_token = [this](const std::string&) { ++tokens_seen_; }})});
     const auto joined = JoinRun({fmt::format("127.0.0.1:{}", (*server)->port()), token}, {});
     return std::string(joined.status().message());
   }

@@ -23,11 +23,11 @@ namespace grapevine::grpc_service {
 namespace {
 
 using authority::Verdict;
+using coordinator::HubMessage;
+using coordinator::WorkerMessage;
 using ::testing::HasSubstr;
-using topology::HubMessage;
-using topology::WorkerMessage;
 
-const topology::JobKey kJob{"default", "digits"};
+const coordinator::JobKey kJob{"default", "digits"};
 
 // A worker's end of a stream, word by word. No call waits for ever.
 class RawWorker {
@@ -89,13 +89,14 @@ class RawWorker {
 class TopologyServiceTest : public ::testing::Test {
  protected:
   TopologyServiceTest() {
-    hub_.EnsureJob(kJob, {.uid = "u1", .spec_json = "{}", .batch_size = 10, .data_epochs = 1});
-    auto server = TopologyServer::Start(hub_, {});
+    coordinator_.EnsureJob(kJob,
+                           {.uid = "u1", .spec_json = "{}", .batch_size = 10, .data_epochs = 1});
+    auto server = TopologyServer::Start(coordinator_, {});
     GRAPEVINE_CHECK(server.ok());
     server_ = *std::move(server);
   }
 
-  // Says that it has built its model, and waits until the hub has heard it.
+  // Says that it has built its model, and waits until the coordinator has heard it.
   bool Build(RawWorker& worker) {
     MutexLock lock(mutex_);
     WorkerMessage built;
@@ -106,7 +107,7 @@ class TopologyServiceTest : public ::testing::Test {
     while (changes_ == before && clock_.Now() < deadline) changed_.WaitUntil(mutex_, deadline);
     return changes_ > before;
   }
-  // Waits until the hub has no stream of the worker.
+  // Waits until the coordinator has no stream of the worker.
   bool AwaitBroken() {
     MutexLock lock(mutex_);
     const Time deadline = clock_.Now() + 30s;
@@ -115,14 +116,14 @@ class TopologyServiceTest : public ::testing::Test {
     }
     return !Observe().registrants.at(0).connected;
   }
-  void MakeMember(topology::MemberId id) {
+  void MakeMember(coordinator::MemberId id) {
     graph::Rng rng(1);
-    topology::Directives directives;
-    directives.publish = topology::Publication{
+    coordinator::Directives directives;
+    directives.publish = coordinator::Publication{
         .graph = graph::Plan({}, std::vector{id}, {}, rng).next, .changed = {id}};
-    hub_.Apply(kJob, directives);
+    coordinator_.Apply(kJob, directives);
   }
-  topology::Snapshot Observe() { return hub_.Observe(kJob); }
+  coordinator::Snapshot Observe() { return coordinator_.Observe(kJob); }
   void OnChange() {
     MutexLock lock(mutex_);
     ++changes_;
@@ -133,7 +134,7 @@ class TopologyServiceTest : public ::testing::Test {
   Mutex mutex_;
   CondVar changed_;
   int changes_ ABSL_GUARDED_BY(mutex_) = 0;
-  topology::Hub hub_{clock_, [this](const topology::JobKey&) { OnChange(); }};
+  coordinator::Coordinator coordinator_{clock_, [this](const coordinator::JobKey&) { OnChange(); }};
   std::unique_ptr<TopologyServer> server_;
 };
 
@@ -202,13 +203,13 @@ TEST_F(TopologyServiceTest, AMessageOfALaterReleaseIsPassedOver) {
 }
 
 TEST_F(TopologyServiceTest, AStreamThatNeverRegistersIsClosed) {
-  server_ = TopologyServer::Start(hub_, {.patience = 50ms}).value();
+  server_ = TopologyServer::Start(coordinator_, {.patience = 50ms}).value();
   RawWorker silent(server_->port());
   EXPECT_EQ(silent.Finish().error_message(), "it has not registered");
 }
 
 TEST_F(TopologyServiceTest, SilentStreamsKeepNobodyOut) {
-  server_ = TopologyServer::Start(hub_, {.patience = 600s, .max_silent = 2}).value();
+  server_ = TopologyServer::Start(coordinator_, {.patience = 600s, .max_silent = 2}).value();
   RawWorker member(server_->port());
   ASSERT_EQ(member.Register("p0"), 1u);
   std::deque<RawWorker> silent;
@@ -232,9 +233,9 @@ TEST_F(TopologyServiceTest, TakesWorkersAgainAfterTooManyOpenFiles) {
   setrlimit(RLIMIT_NOFILE, &few);
   std::vector<int> held;
   for (int file; (file = dup(early)) >= 0;) held.push_back(file);
-  const sockaddr_in hub = Loopback(server_->port());
-  EXPECT_EQ(connect(early, reinterpret_cast<const sockaddr*>(&hub), sizeof hub), 0);
-  std::this_thread::sleep_for(200ms);  // in which the hub fails to take it
+  const sockaddr_in coordinator = Loopback(server_->port());
+  EXPECT_EQ(connect(early, reinterpret_cast<const sockaddr*>(&coordinator), sizeof coordinator), 0);
+  std::this_thread::sleep_for(200ms);  // in which the coordinator fails to take it
   for (const int file : held) close(file);
   close(early);
   setrlimit(RLIMIT_NOFILE, &before);
@@ -245,15 +246,15 @@ TEST_F(TopologyServiceTest, AWorkerThatDoesNotReadIsCutOff) {
   RawWorker worker(server_->port());
   ASSERT_EQ(worker.Register("p0"), 1u);
   ASSERT_TRUE(Build(worker));
-  topology::Directives directives;
+  coordinator::Directives directives;
   directives.assign = {
       {.id = 1, .role = membership::Role::kCheckpoint, .checkpoint = std::string(16 << 10, 'c')}};
   constexpr size_t kSent = 8 * TopologyServer::kMaxQueued;
-  for (size_t i = 0; i < kSent; ++i) hub_.Apply(kJob, directives);
+  for (size_t i = 0; i < kSent; ++i) coordinator_.Apply(kJob, directives);
   EXPECT_TRUE(AwaitBroken());  // although it still reads nothing
 }
 
-TEST_F(TopologyServiceTest, ItsEndClosesEveryStreamAndTheHubLivesOn) {
+TEST_F(TopologyServiceTest, ItsEndClosesEveryStreamAndTheCoordinatorLivesOn) {
   RawWorker worker(server_->port());
   ASSERT_EQ(worker.Register("p0"), 1u);
   ASSERT_TRUE(Build(worker));
@@ -267,7 +268,7 @@ TEST_F(TopologyServiceTest, ItsEndClosesEveryStreamAndTheHubLivesOn) {
 
 TEST_F(TopologyServiceTest, APortThatIsTakenIsSaidSo) {
   const std::string address = fmt::format("127.0.0.1:{}", server_->port());
-  const auto second = TopologyServer::Start(hub_, {.listen = address});
+  const auto second = TopologyServer::Start(coordinator_, {.listen = address});
   EXPECT_EQ(second.status().code(), absl::StatusCode::kUnavailable);
   EXPECT_THAT(std::string(second.status().message()), HasSubstr(address));
 }
@@ -283,7 +284,7 @@ class JudgedTest : public TopologyServiceTest {
 
   JudgedTest() {
     auto server = TopologyServer::Start(
-        hub_, {.judge = [this](const auto& who, const auto& proof, auto done) {
+        coordinator_, {.judge = [this](const auto& who, const auto& proof, auto done) {
           MutexLock lock(mutex_);
           cases_.push_back({who, proof, std::move(done)});
           changed_.NotifyAll();
@@ -331,7 +332,7 @@ TEST_F(JudgedTest, WhoIsLetInGetsACertificateForItsIdAndLaterAnother) {
   EXPECT_EQ(asked.who.pod(), "p0");
   EXPECT_EQ(asked.who.pod_uid(), "uid-of-p0");
   EXPECT_EQ(asked.proof.token(), "token of p0");
-  EXPECT_TRUE(Observe().registrants.empty());  // the hub does not know of it yet
+  EXPECT_TRUE(Observe().registrants.empty());  // the coordinator does not know of it yet
   asked.done(Certifying("first"));
   HubMessage message;
   ASSERT_TRUE(worker.Hear(message));
@@ -348,7 +349,7 @@ TEST_F(JudgedTest, WhoIsLetInGetsACertificateForItsIdAndLaterAnother) {
   EXPECT_TRUE(Build(worker));  // the stream goes on
 }
 
-TEST_F(JudgedTest, WhoIsNotIsToldWhyAndNeverReachesTheHub) {
+TEST_F(JudgedTest, WhoIsNotIsToldWhyAndNeverReachesTheCoordinator) {
   for (const absl::Status& why :
        {absl::PermissionDeniedError("another pod's"), absl::InvalidArgumentError("no request")}) {
     RawWorker worker(server_->port());
@@ -373,7 +374,7 @@ TEST_F(JudgedTest, WhoMayComeAgainHearsWhyAndIsNotRefused) {
   EXPECT_EQ(status.error_message(), "nobody knows");
 }
 
-TEST_F(JudgedTest, ACertificateForAnotherJobThanTheHubsIsNotGiven) {
+TEST_F(JudgedTest, ACertificateForAnotherJobThanTheCoordinatorsIsNotGiven) {
   RawWorker worker(server_->port());
   ASSERT_TRUE(worker.Say(RegistrationWithProof("p0")));
   Verdict verdict = Certifying("first");
@@ -446,8 +447,8 @@ TEST_F(JudgedTest, AVerdictMayComeAfterTheStreamAndTheServer) {
 
 TEST(TopologyTls, IsKnownByItsNameAndItsAuthorityAlone) {
   const RealClock clock;
-  topology::Hub hub(clock, [](const topology::JobKey&) {});
-  hub.EnsureJob(kJob, {.uid = "u1", .spec_json = "{}", .batch_size = 10, .data_epochs = 1});
+  coordinator::Coordinator coordinator(clock, [](const coordinator::JobKey&) {});
+  coordinator.EnsureJob(kJob, {.uid = "u1", .spec_json = "{}", .batch_size = 10, .data_epochs = 1});
   const auto now = std::chrono::system_clock::now();
   const Validity day{.from = now - std::chrono::hours(1), .until = now + std::chrono::hours(24)};
   const KeyAndCertificate authority = *MakeAuthority(day);
@@ -456,7 +457,8 @@ TEST(TopologyTls, IsKnownByItsNameAndItsAuthorityAlone) {
         .identity = [identity = std::make_shared<const TlsIdentity>(TlsIdentity{
                          .key = pair.key, .certificate = pair.certificate})] { return identity; }};
   };
-  auto server = TopologyServer::Start(hub, shows(*MakeServer(authority, api::kTopologyName, day)));
+  auto server =
+      TopologyServer::Start(coordinator, shows(*MakeServer(authority, api::kTopologyName, day)));
   ASSERT_TRUE(server.ok()) << server.status();
   EXPECT_EQ(RawWorker((*server)->port(), authority.certificate).Register("p0"), 1u);
   EXPECT_EQ(RawWorker((*server)->port()).Register("p1"), 0u);  // in clear
@@ -465,9 +467,9 @@ TEST(TopologyTls, IsKnownByItsNameAndItsAuthorityAlone) {
   // A member's own certificate does not make it the operator.
   const std::string key = *MakeKey();
   auto impostor = TopologyServer::Start(
-      hub, shows({.key = key,
-                  .certificate = *SignRequest(authority, *MakeRequest(key),
-                                              api::MemberUri("default", "u1", 1), day)}));
+      coordinator, shows({.key = key,
+                          .certificate = *SignRequest(authority, *MakeRequest(key),
+                                                      api::MemberUri("default", "u1", 1), day)}));
   ASSERT_TRUE(impostor.ok());
   EXPECT_EQ(RawWorker((*impostor)->port(), authority.certificate).Register("p3"), 0u);
 }

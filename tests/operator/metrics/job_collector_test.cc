@@ -142,7 +142,7 @@ TEST(JobCollector, HistogramsAreCumulativeUpToInfinity) {
   const auto& histogram = Find(families, "grapevine_graph_edits").metric[0].histogram;
   EXPECT_EQ(histogram.sample_count, 3u);
   EXPECT_EQ(histogram.sample_sum, 1.0 + 3.0 + 1e6);
-  ASSERT_THAT(histogram.bucket, SizeIs(std::size(topology::kEditsBounds) + 1));
+  ASSERT_THAT(histogram.bucket, SizeIs(std::size(coordinator::kEditsBounds) + 1));
   EXPECT_EQ(histogram.bucket[0].cumulative_count, 1u);
   EXPECT_EQ(histogram.bucket[2].upper_bound, 5);
   EXPECT_EQ(histogram.bucket[2].cumulative_count, 2u);

@@ -44,8 +44,8 @@ TEST(TakeoverTest, WhatTheRecordHasDoneIsNotCountedAgain) {
   EXPECT_EQ(*ledger.Report(3, 57, 6, kNow), 20);
 }
 
-// An earlier hub took the rest of member 3's lease away and granted it to member 4, which 3 was
-// never told.
+// An earlier coordinator took the rest of member 3's lease away and granted it to member 4, which 3
+// was never told.
 TEST(TakeoverTest, WhoeverComesFirstOwnsWhatTwoClaim) {
   Ledger first(kOptions);
   EXPECT_EQ(*first.Adopt(Claim(57, 3, {{0, 0, 8}}), 2), true);

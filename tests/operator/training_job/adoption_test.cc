@@ -33,7 +33,7 @@ class AdoptionTest : public ::testing::Test {
     return made.ok() ? controller::UidOf(*made) : "";
   }
   json Orphan() {
-    json pod = MakeWorkerPod(job_, {1, 0}, {.hub_address = "h"});
+    json pod = MakeWorkerPod(job_, {1, 0}, {.coordinator_address = "h"});
     pod["metadata"].erase("ownerReferences");
     return pod;
   }
@@ -123,7 +123,7 @@ TEST_F(AdoptionTest, AnotherNamespacesAndAnotherOwnersPodsAreNobodysBusiness) {
   json elsewhere = Orphan();
   elsewhere["metadata"]["namespace"] = "other";
   Make(elsewhere);
-  json owned = MakeWorkerPod(job_, {2, 0}, {.hub_address = "h"});
+  json owned = MakeWorkerPod(job_, {2, 0}, {.coordinator_address = "h"});
   owned["metadata"]["ownerReferences"][0]["uid"] = MakeOwner("another");
   Make(owned);
   Refresh();
@@ -150,14 +150,16 @@ TEST(QueueLabels, OfAJobAreThoseOfEachPodUnlessItsTemplateSaysOtherwise) {
       {api::kQueueNameLabel, "research"}, {api::kQueuePriorityLabel, "low"}, {"team", "vision"}};
   job.spec.workers.pod_template = {
       {"metadata", {{"labels", {{api::kQueuePriorityLabel, "high"}}}}}};
-  const json labels = MakeWorkerPod(job, {0, 0}, {.hub_address = "h"})["metadata"]["labels"];
+  const json labels =
+      MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h"})["metadata"]["labels"];
   EXPECT_EQ(labels[api::kQueueNameLabel], "research");
   EXPECT_EQ(labels[api::kQueuePriorityLabel], "high");
   EXPECT_FALSE(labels.contains("team"));
   job.metadata.labels.clear();
   job.spec.workers.pod_template = json::object();
-  EXPECT_FALSE(MakeWorkerPod(job, {0, 0}, {.hub_address = "h"})["metadata"]["labels"].contains(
-      api::kQueueNameLabel));
+  EXPECT_FALSE(
+      MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h"})["metadata"]["labels"].contains(
+          api::kQueueNameLabel));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// What becomes of a job with each algorithm, over the production hub and decisions.
+// What becomes of a job with each algorithm, over the production coordinator and decisions.
 
 #include <algorithm>
 #include <set>

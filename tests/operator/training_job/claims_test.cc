@@ -112,7 +112,7 @@ TEST(Claims, AreLookedUpOnceAndAgainWhenTheyAreNotThere) {
 TEST(Claims, PodsOfOneNodeAreDrawnToEachOtherUnlessTheTemplateSaysOtherwise) {
   api::TrainingJob job;
   job.metadata.uid = "u";
-  const WorkerLaunch launch{.hub_address = "h", .pod_network = true};
+  const WorkerLaunch launch{.coordinator_address = "h", .pod_network = true};
   const auto affinity = [&](bool beside_others) {
     const json pod = MakeWorkerPod(job, {.one_node_claim = beside_others ? "c" : ""}, launch);
     return pod["spec"].value("affinity", json());
@@ -137,7 +137,7 @@ TEST(Claims, PodsOfOneNodeAreDrawnToEachOtherUnlessTheTemplateSaysOtherwise) {
 TEST(Claims, OfTwoPodsOneIsMadeWhereOneAloneCanHaveTheVolume) {
   Observed observed;
   observed.job.spec.workers.replicas = 2;
-  observed.hub.graph = std::make_shared<const graph::Graph>();
+  observed.coordinator.graph = std::make_shared<const graph::Graph>();
   EXPECT_THAT(Decide(observed).create, SizeIs(2));
   observed.claims[""].one_node = "c";
   for (const PodToCreate& pod : Decide(observed).create) EXPECT_EQ(pod.one_node_claim, "c");

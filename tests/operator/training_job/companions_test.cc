@@ -46,7 +46,7 @@ TEST(Companions, AreTheJobsAndFindItsPods) {
   const api::TrainingJob job = Job();
   const Companions companions = MakeCompanions(job, false);
   ASSERT_TRUE(companions.disruption_budget);
-  const json pod = MakeWorkerPod(job, {0, 0}, {.hub_address = "h", .pod_network = true});
+  const json pod = MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h", .pod_network = true});
   for (const json& object : {*companions.disruption_budget, companions.service}) {
     EXPECT_EQ(controller::ControllerUidOf(object), "u");
     EXPECT_EQ(object["metadata"]["name"], "digits");
@@ -125,7 +125,7 @@ TEST_F(EnsureTest, WithoutTheRightToMakeOneTheOtherIsMade) {
 
 TEST_F(EnsureTest, AJobWhoseNameBeginsWithADigitHasAServiceThatThePodsName) {
   job_.metadata.name = "3d-unet";
-  const json pod = MakeWorkerPod(job_, {0, 0}, {.hub_address = "h", .pod_network = true});
+  const json pod = MakeWorkerPod(job_, {0, 0}, {.coordinator_address = "h", .pod_network = true});
   ASSERT_TRUE(Ensure().ok());
   ASSERT_TRUE(Ensure().ok());
   EXPECT_TRUE(server_.Get(kServices, "default", pod["spec"]["subdomain"].get<std::string>()).ok());

@@ -10,9 +10,9 @@ namespace {
 // Member 3 was asked to finalize and does not answer: `next` is asked, once the limit is over.
 void ExpectAskedNext(const std::vector<MemberId>& members, MemberId next) {
   Observed observed = Training(members);
-  observed.hub.ending.finish_since = observed.now;
-  observed.hub.ending.finalize = topology::Pending{.member = 3, .since = observed.now};
-  topology::Directives directives;
+  observed.coordinator.ending.finish_since = observed.now;
+  observed.coordinator.ending.finalize = coordinator::Pending{.member = 3, .since = observed.now};
+  coordinator::Directives directives;
   observed.now += kEvaluationLimit - 1ms;
   WindUp(observed, directives);
   EXPECT_FALSE(directives.finalize);

@@ -54,7 +54,7 @@ TEST(Elasticity, RenewsOnePodAtATimeAndOnlyWhileAllTakePart) {
   observed.pods = {Pod(0, 0), Pod(1, 0)};
   observed.pods[0].template_hash = observed.pods[1].template_hash = "old";
   EXPECT_THAT(NextToRenew(observed), IsEmpty()) << "nobody is a member";
-  observed.hub.graph = std::make_shared<const graph::Graph>(
+  observed.coordinator.graph = std::make_shared<const graph::Graph>(
       *graph::Graph::MakeComplete({{1, graph::Side::kActive}, {2, graph::Side::kPassive}}));
   EXPECT_THAT(Names(NextToRenew(observed)), ElementsAre("job-0-0"));
   observed.pods[0].template_hash = observed.pods[1].template_hash = NewHash();
@@ -108,7 +108,8 @@ TEST(Elasticity, RenewsPastPodsThatFindNoNodeUnlessTheTemplateMayBeWhy) {
       members.push_back({static_cast<graph::MemberId>(id),
                          id % 2 == 1 ? graph::Side::kActive : graph::Side::kPassive});
     }
-    observed.hub.graph = std::make_shared<const graph::Graph>(*graph::Graph::MakeComplete(members));
+    observed.coordinator.graph =
+        std::make_shared<const graph::Graph>(*graph::Graph::MakeComplete(members));
     EXPECT_EQ(NextToRenew(observed).size(), each.goes_on ? 1u : 0u) << each.what;
   }
 }

@@ -38,7 +38,7 @@ TEST(FailurePolicy, NeverForgetsAndNeverCountsTheEndOfAJob) {
   Observed observed = JobOf(1);
   observed.job.status.workers.restarts = 4;
   EXPECT_EQ(JudgeFailures(observed).restarts, 4);
-  observed.hub.ending.finish_since = observed.now;
+  observed.coordinator.ending.finish_since = observed.now;
   for (int i = 0; i < 20; ++i) observed.pods.push_back(Pod(i, 0, WorkerPod::State::kSucceeded));
   EXPECT_EQ(JudgeFailures(observed).restarts, 4);
 }

@@ -52,10 +52,10 @@ TEST(GivingWay, AJobThatOnlyWaitsInAQueueTakesNobodysPods) {
 TEST(GivingWay, AJobKeepsAWorkerThatIsCutOffWithAModelThatIsNotSaved) {
   Observed observed = HalfPlaced("Unschedulable");
   observed.job.spec.checkpoint.path = "/c";
-  observed.hub.samples = 32;
-  observed.hub.graph = std::make_shared<const graph::Graph>();
+  observed.coordinator.samples = 32;
+  observed.coordinator.graph = std::make_shared<const graph::Graph>();
   EXPECT_TRUE(NeedOf(observed).value().can_give);
-  observed.hub.unsaved_at = observed.now;
+  observed.coordinator.unsaved_at = observed.now;
   EXPECT_FALSE(NeedOf(observed).value().can_give);
 }
 
@@ -68,12 +68,12 @@ TEST(GivingWay, AWaitingPodInAPodGroupOfItsTemplateIsKept) {
 
 TEST(GivingWay, AJobKeepsItsPodsIfItsTrainingWouldBeLostOrItsMinimumIsOne) {
   Observed observed = HalfPlaced("Unschedulable");
-  observed.hub.samples = 32;
+  observed.coordinator.samples = 32;
   EXPECT_FALSE(NeedOf(observed)->can_give);
   observed.job.spec.checkpoint.path = "/c";
   EXPECT_TRUE(NeedOf(observed)->can_give);
   Observed failing = observed;
-  failing.hub.saving.unwritten = {.member = 1};
+  failing.coordinator.saving.unwritten = {.member = 1};
   EXPECT_FALSE(NeedOf(failing)->can_give);
   observed.job.spec.workers.min_replicas = 1;
   EXPECT_FALSE(NeedOf(observed)->can_give);

@@ -6,8 +6,8 @@
 namespace grapevine::training_job {
 namespace {
 
-topology::JobRecord Example() {
-  topology::JobRecord record{.epoch = 7, .last_epoch = 8, .last_member = 9};
+coordinator::JobRecord Example() {
+  coordinator::JobRecord record{.epoch = 7, .last_epoch = 8, .last_member = 9};
   record.members = {{.id = 2, .pod = "digits-0-0", .address = "10.0.0.1:900"},
                     {.id = 4, .pod = "digits-1-0", .address = "10.0.0.2:900"},
                     {.id = 5, .pod = "digits-2-0", .address = "10.0.0.3:900"}};
@@ -22,7 +22,7 @@ topology::JobRecord Example() {
 }
 
 TEST(GraphRecord, TheNextLeaderReadsWhatThisOneWrote) {
-  const topology::JobRecord written = Example();
+  const coordinator::JobRecord written = Example();
   // As the API server keeps it.
   const auto stored = api::CommunicationGraphFromJson(api::ToJson(ToGraph(written)));
   ASSERT_TRUE(stored.ok()) << stored.status();
@@ -44,7 +44,7 @@ TEST(GraphRecord, TheNextLeaderReadsWhatThisOneWrote) {
 }
 
 TEST(GraphRecord, WithoutProgressThereIsNone) {
-  topology::JobRecord record = Example();
+  coordinator::JobRecord record = Example();
   record.progress.reset();
   const auto read = ToRecord(*api::CommunicationGraphFromJson(api::ToJson(ToGraph(record))));
   ASSERT_TRUE(read.ok());
@@ -53,7 +53,7 @@ TEST(GraphRecord, WithoutProgressThereIsNone) {
 
 // What is too large to be written whole: see api::ToJson.
 TEST(GraphRecord, TheNextLeaderPlansAnewWhatWasLeftOut) {
-  topology::JobRecord written{.epoch = 7, .last_epoch = 8, .last_member = 2'000};
+  coordinator::JobRecord written{.epoch = 7, .last_epoch = 8, .last_member = 2'000};
   std::vector<graph::Member> members;
   for (api::MemberId id = 1; id <= 2'000; ++id) {
     written.members.push_back({.id = id, .pod = "digits-0-0", .address = "10.0.0.1:900"});

@@ -2,7 +2,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/topology/job_ending.h"
+#include "operator/coordinator/job_ending.h"
 #include "operator/training_job/decide.h"
 #include "tests/operator/training_job/job_rig.h"
 #include "tests/operator/training_job/observed_job.h"
@@ -16,9 +16,10 @@ using ::testing::SizeIs;
 Observed Completed() {
   Observed observed = JobOf(1);
   observed.pods = {{.name = "job-0-0", .uid = "p", .state = WorkerPod::State::kRunning}};
-  observed.hub.samples_used_up = true;
-  observed.hub.ending.finish_since = observed.now;
-  observed.hub.ending.final_result = topology::EndState::Final{.loss = 0.1, .accuracy = 0.9};
+  observed.coordinator.samples_used_up = true;
+  observed.coordinator.ending.finish_since = observed.now;
+  observed.coordinator.ending.final_result =
+      coordinator::EndState::Final{.loss = 0.1, .accuracy = 0.9};
   return observed;
 }
 
@@ -38,7 +39,7 @@ TEST(JobEnd, NobodyIsToldToStopBeforeTheEndIsWritten) {
 TEST(JobEnd, APodThatRunsMayEndByItself) {
   Observed observed = Completed();
   observed.job.status = Decide(observed).status;
-  observed.hub.stopped = true;  // its stream has ended since
+  observed.coordinator.stopped = true;  // its stream has ended since
   EXPECT_THAT(Decide(observed).remove, IsEmpty());
   observed.wall += std::chrono::seconds(10);
   EXPECT_THAT(Decide(observed).remove, SizeIs(1));
@@ -72,7 +73,8 @@ int SecondsToEnd(int64_t parameters, int64_t bytes_per_second, int seconds_of_fl
     worker->parameters = parameters;
     worker->bytes_received = int64_t{1} << 50;  // while it trained
   }
-  EXPECT_TRUE(rig.RunUntil(10s, [&] { return rig.Stats().stage == topology::Stage::kFinishing; }));
+  EXPECT_TRUE(
+      rig.RunUntil(10s, [&] { return rig.Stats().stage == coordinator::Stage::kFinishing; }));
   int seconds = 0;
   for (; seconds < 2000 && !rig.workers[0]->idle; ++seconds) {
     rig.Run(1s);
@@ -82,7 +84,7 @@ int SecondsToEnd(int64_t parameters, int64_t bytes_per_second, int seconds_of_fl
 }
 
 TEST(FinishLimit, FollowsTheModelsBytesAndTheSpeed) {
-  constexpr int kModels = topology::Ending::kMostModels;
+  constexpr int kModels = coordinator::Ending::kMostModels;
   EXPECT_NEAR(SecondsToEnd(125'000'000, 125'000'000, 2000), 30 + kModels * 4, 2);
   EXPECT_NEAR(SecondsToEnd(250'000'000, 125'000'000, 2000), 30 + kModels * 8, 2);
   EXPECT_NEAR(SecondsToEnd(125'000'000, 250'000'000, 2000), 30 + kModels * 2, 2);

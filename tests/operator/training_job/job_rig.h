@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "operator/coordinator/coordinator.h"
 #include "operator/graph/invariants.h"
-#include "operator/topology/hub.h"
 #include "operator/training_job/decide.h"
 #include "operator/training_job/learning.h"
 #include "operator/training_job/make_pod.h"
@@ -23,7 +23,7 @@ class FakeWorker final : public simulation::InProcessWorker {
  public:
   using InProcessWorker::InProcessWorker;
 
-  void Note(const topology::HubMessage& message) {
+  void Note(const coordinator::HubMessage& message) {
     if (message.has_start()) starts.push_back(message.start());
     if (message.has_recall()) ++recalls;
     if (message.has_evaluate()) ++evaluations;
@@ -45,15 +45,15 @@ class FakeWorker final : public simulation::InProcessWorker {
   std::vector<proto::EvaluateSlice> slices;
 };
 
-// One job, its hub, its pods and its workers, over a clock that stands still between steps of 20
-// ms. The decisions are those of production; only the API server is left out.
+// One job, its coordinator, its pods and its workers, over a clock that stands still between steps
+// of 20 ms. The decisions are those of production; only the API server is left out.
 class JobRig {
  public:
   static constexpr int64_t kSamples = FakeWorker::kSamples;  // ten batches a data epoch
 
   // `scripted`: each worker is the child of a script that trains a model of its own.
   explicit JobRig(int replicas, int epochs = 2, bool scripted = false)
-      : hub(clock, [this](auto&) { due_ = true; }) {
+      : coordinator(clock, [this](auto&) { due_ = true; }) {
     job.metadata.name = "digits";
     job.metadata.uid = "uid-1";
     job.metadata.generation = 1;
@@ -65,19 +65,20 @@ class JobRig {
     Reconcile();
   }
 
-  topology::JobKey key() const { return {job.metadata.name_space, job.metadata.name}; }
-  topology::JobStats Stats() const { return hub.Stats(key()); }
+  coordinator::JobKey key() const { return {job.metadata.name_space, job.metadata.name}; }
+  coordinator::JobStats Stats() const { return coordinator.Stats(key()); }
 
   Observed Observe() {
     const bool scripted = job.spec.scripted;
-    hub.EnsureJob(key(), {.uid = job.metadata.uid,
-                          .spec_json = "{}",
-                          .scripted = scripted,
-                          .batch_size = scripted ? 0 : job.spec.training.batch_size,
-                          .data_epochs = scripted ? 0 : job.spec.training.epochs,
-                          .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,
-                          .guessing_loss = GuessingLoss(job.spec)});
-    Observed observed{.job = job, .hub = hub.Observe(key()), .now = clock.Now(), .wall = wall};
+    coordinator.EnsureJob(key(), {.uid = job.metadata.uid,
+                                  .spec_json = "{}",
+                                  .scripted = scripted,
+                                  .batch_size = scripted ? 0 : job.spec.training.batch_size,
+                                  .data_epochs = scripted ? 0 : job.spec.training.epochs,
+                                  .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,
+                                  .guessing_loss = GuessingLoss(job.spec)});
+    Observed observed{
+        .job = job, .coordinator = coordinator.Observe(key()), .now = clock.Now(), .wall = wall};
     observed.gives_way_to = gives_way_to;
     for (auto& [name, pod] : pods) observed.pods.push_back(pod);
     return observed;
@@ -94,10 +95,10 @@ class JobRig {
                              .balanced = job.spec.algorithm != api::Algorithm::kApSgd});
       for (const std::string& text : violations) problems.push_back(text);
     }
-    const uint64_t before = hub.Observe(key()).epoch;
-    const uint64_t epoch = hub.Apply(key(), last.directives);
-    hub.Record(key());
-    if (hub.NoteRecorded(key())) due_ = true;
+    const uint64_t before = coordinator.Observe(key()).epoch;
+    const uint64_t epoch = coordinator.Apply(key(), last.directives);
+    coordinator.Record(key());
+    if (coordinator.NoteRecorded(key())) due_ = true;
     if (epoch != before + (last.directives.publish ? 1 : 0)) problems.push_back("epoch jumped");
     for (const PodToDelete& pod : last.remove) DeletePod(pod.name);
     for (const PodToCreate& pod : last.create) {
@@ -123,7 +124,7 @@ class JobRig {
                         .name = pod,
                         .uid = "uid-of-" + pod,
                         .script_epochs = job.spec.scripted ? job.spec.training.epochs : 0}));
-    workers.back()->Connect(hub);
+    workers.back()->Connect(coordinator);
     return *workers.back();
   }
 
@@ -131,7 +132,7 @@ class JobRig {
   void Kill(FakeWorker& worker) {
     pods[worker.pod().name].state = WorkerPod::State::kFailed;
     due_ = true;
-    worker.Disconnect(&hub);
+    worker.Disconnect(&coordinator);
     worker.paused = true;
   }
 
@@ -149,7 +150,7 @@ class JobRig {
   }
 
   void Report(FakeWorker& worker) {
-    if (const auto report = worker.Report()) worker.Say(hub, *report);
+    if (const auto report = worker.Report()) worker.Say(coordinator, *report);
   }
 
   void Run(Duration time) {
@@ -165,7 +166,7 @@ class JobRig {
 
   std::vector<FakeWorker*> Members() {
     std::vector<FakeWorker*> members;
-    const topology::Snapshot snapshot = hub.Observe(key());
+    const coordinator::Snapshot snapshot = coordinator.Observe(key());
     for (auto& view : snapshot.registrants) {
       if (!view.rules.member) continue;
       for (auto& worker : workers) {
@@ -181,7 +182,7 @@ class JobRig {
   ManualClock clock;
   api::WallTime wall = api::WallTime(std::chrono::seconds(1'700'000'000));
   api::TrainingJob job;
-  topology::Hub hub;
+  coordinator::Coordinator coordinator;
   std::map<std::string, WorkerPod> pods;
   std::vector<std::unique_ptr<FakeWorker>> workers;
   bool starts_workers = true;
@@ -199,14 +200,14 @@ class JobRig {
 inline void JobRig::Work(FakeWorker& worker) {
   if (worker.paused) return;
   if (worker.closed() && worker.connected()) {
-    worker.Disconnect(&hub);
-    if (!worker.stopped() && !worker.refused()) worker.Connect(hub);
+    worker.Disconnect(&coordinator);
+    if (!worker.stopped() && !worker.refused()) worker.Connect(coordinator);
   }
   if (!worker.connected()) return;
-  worker.Answer(hub, [&](const topology::HubMessage& message) { worker.Note(message); });
+  worker.Answer(coordinator, [&](const coordinator::HubMessage& message) { worker.Note(message); });
   if (worker.stopped()) {
     pods[worker.pod().name].state = WorkerPod::State::kSucceeded;
-    return worker.Disconnect(&hub);
+    return worker.Disconnect(&coordinator);
   }
   // A batch every 32 / rate seconds, at one step of 20 ms each at most.
   const int every = std::max(1, static_cast<int>(32 / worker.rate / 0.02 + 0.5));
@@ -219,14 +220,14 @@ inline void JobRig::Step() {
   wall += std::chrono::milliseconds(20);
   ++steps_;
   for (size_t i = 0; i < workers.size(); ++i) Work(*workers[i]);
-  if (steps_ % 5 == 0) hub.Tick();
+  if (steps_ % 5 == 0) coordinator.Tick();
   for (int round = 0; round < 10 && (due_ || clock.Now() >= again_); ++round) Reconcile();
   // A kubelet: who is being deleted goes in order.
   for (auto& [name, pod] : pods) {
     if (pod.state != WorkerPod::State::kTerminating) continue;
     for (auto& worker : workers) {
       if (worker->pod().name != name) continue;
-      worker->Disconnect(&hub);
+      worker->Disconnect(&coordinator);
       worker->paused = true;
     }
   }

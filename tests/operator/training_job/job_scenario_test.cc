@@ -1,5 +1,5 @@
-// A whole job over the production hub and decisions, with workers that follow the protocol: one
-// test for each rule of leases, first members and the end that exists for a special case.
+// A whole job over the production coordinator and decisions, with workers that follow the protocol:
+// one test for each rule of leases, first members and the end that exists for a special case.
 
 #include "api/labels.h"
 #include "gmock/gmock.h"
@@ -24,9 +24,9 @@ TEST(Scenario, AJobTrainsEndsAndStopsItsWorkers) {
   JobRig rig(4);
   ASSERT_TRUE(rig.RunUntil(20s, [&] { return Over(rig); }));
   rig.Run(200ms);
-  const topology::JobStats stats = rig.Stats();
+  const coordinator::JobStats stats = rig.Stats();
   EXPECT_EQ(stats.samples, 2 * JobRig::kSamples);
-  EXPECT_EQ(stats.stage, topology::Stage::kDone);
+  EXPECT_EQ(stats.stage, coordinator::Stage::kDone);
   EXPECT_EQ(stats.joined, 4);
   EXPECT_TRUE(stats.meeting.value().met());
   ASSERT_TRUE(stats.result);
@@ -46,7 +46,7 @@ TEST(Scenario, ItsChangesOfTheGraphAndItsExchangesAreCounted) {
   rig.job.spec.workers.replicas = 3;
   ++rig.job.metadata.generation;
   rig.Run(5s);
-  const topology::JobStats stats = rig.Stats();
+  const coordinator::JobStats stats = rig.Stats();
   uint64_t epochs = 0, at_once = 0;
   for (const uint64_t count : stats.graph_edits.counts()) epochs += count;
   for (const uint64_t count : stats.publish_seconds.counts()) at_once += count;
@@ -168,10 +168,10 @@ TEST(Scenario, ARosterThatEmptiesGoesOnWithASurvivorsState) {
   rig.Kill(*rig.workers[0]);
   rig.starts_workers = false;
   FakeWorker& survivor = *rig.workers[1];
-  survivor.Disconnect(&rig.hub);
+  survivor.Disconnect(&rig.coordinator);
   rig.Run(1500ms);
   ASSERT_THAT(rig.Members(), IsEmpty());
-  survivor.Connect(rig.hub);
+  survivor.Connect(rig.coordinator);
   ASSERT_TRUE(rig.RunUntil(2s, [&] { return rig.Members().size() == 1; }));
   EXPECT_EQ(survivor.starts.back().from(), proto::Start::FROM_HELD);
   EXPECT_GE(rig.Stats().samples, samples) << "progress stays";
@@ -192,9 +192,9 @@ TEST(Scenario, WhoBeganAnewButWasNotAdmittedIsNoSurvivor) {
   rig.pods.rbegin()->second.state = WorkerPod::State::kPending;  // so it brings nothing back
   FakeWorker& fresh = rig.StartWorker(pod->first);
   ASSERT_TRUE(rig.RunUntil(1s, [&] { return fresh.starts.size() == 1; }));
-  fresh.Disconnect(&rig.hub);
+  fresh.Disconnect(&rig.coordinator);
   rig.Run(40ms);
-  fresh.Connect(rig.hub);
+  fresh.Connect(rig.coordinator);
   ASSERT_TRUE(rig.RunUntil(2s, [&] { return rig.Members().size() == 1; }));
   EXPECT_EQ(fresh.starts.back().from(), proto::Start::FROM_SEED);
   EXPECT_LT(rig.Stats().samples, JobRig::kSamples) << "the seed has trained on nothing";
@@ -223,9 +223,9 @@ TEST(Scenario, AReconnectWithinASecondKeepsIdLeasesAndView) {
   const MemberId id = worker.member();
   const auto leases = worker.leases();
   const uint64_t epoch = rig.Stats().graph_epoch;
-  worker.Disconnect(&rig.hub);
+  worker.Disconnect(&rig.coordinator);
   rig.Run(400ms);
-  worker.Connect(rig.hub);
+  worker.Connect(rig.coordinator);
   rig.Run(2s);
   EXPECT_EQ(worker.member(), id);
   EXPECT_GE(worker.leases(), leases);
@@ -308,8 +308,8 @@ TEST(Scenario, ARandomRegularGraphKeepsItsDegree) {
 TEST(Scenario, TheFinalizerIsKilledAndAnotherIsNamed) {
   JobRig rig(3, 1);
   for (auto& worker : rig.workers) worker->ignored = {proto::HubMessage::kFinalize};
-  ASSERT_TRUE(
-      rig.RunUntil(10s, [&] { return rig.hub.Observe(rig.key()).ending.finalize.has_value(); }));
+  ASSERT_TRUE(rig.RunUntil(
+      10s, [&] { return rig.coordinator.Observe(rig.key()).ending.finalize.has_value(); }));
   rig.Run(100ms);
   auto named = std::ranges::find_if(rig.workers, [](auto& w) { return !w->finalizes.empty(); });
   ASSERT_NE(named, rig.workers.end());
@@ -330,13 +330,13 @@ TEST(Scenario, IgnoresAnswersNobodyAskedFor) {
   answer.mutable_finalized()->set_id((*asked())->finalizes[0].id());
   answer.mutable_finalized()->set_test_samples(1);
   for (auto& worker : rig.workers) {
-    if (worker != *asked()) worker->Say(rig.hub, answer);
+    if (worker != *asked()) worker->Say(rig.coordinator, answer);
   }
   rig.Run(100ms);
-  EXPECT_FALSE(rig.hub.Observe(rig.key()).ending.final_result);
-  (*asked())->Say(rig.hub, answer);
+  EXPECT_FALSE(rig.coordinator.Observe(rig.key()).ending.final_result);
+  (*asked())->Say(rig.coordinator, answer);
   rig.Run(100ms);
-  EXPECT_TRUE(rig.hub.Observe(rig.key()).ending.final_result);
+  EXPECT_TRUE(rig.coordinator.Observe(rig.key()).ending.final_result);
 }
 
 std::vector<int64_t> SlicesTaken(const JobRig& rig) {
@@ -379,8 +379,8 @@ TEST(Scenario, ThePeersThatHangOrFailOrDieCostTheEvaluationNothing) {
   JobRig rig(4);
   for (auto& worker : rig.workers) worker->evaluation_seconds = 30;
   for (auto& worker : rig.workers) worker->ignored = {proto::HubMessage::kFinalize};
-  ASSERT_TRUE(
-      rig.RunUntil(20s, [&] { return rig.hub.Observe(rig.key()).ending.finalize.has_value(); }));
+  ASSERT_TRUE(rig.RunUntil(
+      20s, [&] { return rig.coordinator.Observe(rig.key()).ending.finalize.has_value(); }));
   rig.Run(100ms);
   auto named = std::ranges::find_if(rig.workers, [](auto& w) { return !w->finalizes.empty(); });
   ASSERT_NE(named, rig.workers.end());
@@ -396,14 +396,14 @@ TEST(Scenario, ThePeersThatHangOrFailOrDieCostTheEvaluationNothing) {
   answer.mutable_finalized()->set_id((*named)->finalizes[0].id());
   answer.mutable_finalized()->set_test_samples(FakeWorker::kTestSamples);
   answer.mutable_finalized()->set_evaluation_seconds(30);
-  (*named)->Say(rig.hub, answer);
+  (*named)->Say(rig.coordinator, answer);
   rig.Run(100ms);
   ASSERT_FALSE(others[2]->slices.empty());
   EXPECT_EQ(others[1]->slices.size(), 1u) << "who cannot is not asked again";
   rig.Kill(*others[2]);
   (*named)->ignored = {};
-  (*named)->Disconnect(&rig.hub);
-  (*named)->Connect(rig.hub);
+  (*named)->Disconnect(&rig.coordinator);
+  (*named)->Connect(rig.coordinator);
   ASSERT_TRUE(rig.RunUntil(2s, [&] { return Over(rig); }));
   EXPECT_DOUBLE_EQ(rig.Stats().result->accuracy, 0.97);
   EXPECT_EQ(rig.Stats().result->member, (*named)->member());
@@ -475,14 +475,14 @@ TEST(Scenario, AFailedEvaluationIsNoResultAndTheNextOneIsAskedFor) {
   rig.workers[0]->evaluation_error = "no test set";
   ASSERT_TRUE(rig.RunUntil(20s, [&] { return rig.workers[0]->evaluations == 2; }));
   EXPECT_THAT(rig.Stats().evaluations, IsEmpty());
-  EXPECT_FALSE(rig.hub.Observe(rig.key()).evaluation.request);
+  EXPECT_FALSE(rig.coordinator.Observe(rig.key()).evaluation.request);
 }
 
 TEST(Scenario, AllAreLostAfterFinishAndTheJobTrainsAgain) {
   JobRig rig(2, 1);
   for (auto& worker : rig.workers) worker->settles = false;
   ASSERT_TRUE(rig.RunUntil(
-      10s, [&] { return rig.hub.Observe(rig.key()).ending.finish_since.has_value(); }));
+      10s, [&] { return rig.coordinator.Observe(rig.key()).ending.finish_since.has_value(); }));
   for (size_t i = 0; i < 2; ++i) rig.Kill(*rig.workers[i]);
   ASSERT_TRUE(rig.RunUntil(20s, [&] { return Over(rig); }));
   EXPECT_EQ(rig.workers[2]->starts.back().from(), proto::Start::FROM_SEED);
@@ -493,7 +493,7 @@ TEST(Scenario, ModelsThatDoNotMeetAreGivenThirtySeconds) {
   JobRig rig(2, 1);
   for (auto& worker : rig.workers) worker->settles = false;
   ASSERT_TRUE(rig.RunUntil(
-      10s, [&] { return rig.hub.Observe(rig.key()).ending.finish_since.has_value(); }));
+      10s, [&] { return rig.coordinator.Observe(rig.key()).ending.finish_since.has_value(); }));
   rig.Run(29s);
   EXPECT_FALSE(Over(rig));
   ASSERT_TRUE(rig.RunUntil(2s, [&] { return Over(rig); }));
@@ -523,7 +523,7 @@ TEST(Scenario, AnUnfitDatasetFailsTheJobAtOnce) {
   proto::WorkerMessage message;
   message.mutable_unfit()->set_reason("InvalidDataset");
   message.mutable_unfit()->set_message("labels out of range");
-  rig.workers[0]->Say(rig.hub, message);
+  rig.workers[0]->Say(rig.coordinator, message);
   rig.Run(40ms);
   ASSERT_TRUE(Failed(rig));
   EXPECT_EQ(api::FindCondition(rig.job.status.conditions, api::kFailed)->reason, "InvalidDataset");
@@ -622,7 +622,7 @@ TEST(Scenario, DataEpochsThatAreTrainedAgainAreEvaluatedAgain) {
   EXPECT_LT(rig.Stats().data_epochs, 2);
 }
 
-TEST(Scenario, APauseOfTheHubItselfCostsNobodyMembership) {
+TEST(Scenario, APauseOfTheCoordinatorItselfCostsNobodyMembership) {
   JobRig rig(3, 1000);
   rig.RunUntil(5s, [&] { return rig.Members().size() == 3; });
   rig.Run(200ms);
@@ -633,7 +633,7 @@ TEST(Scenario, APauseOfTheHubItselfCostsNobodyMembership) {
   EXPECT_EQ(rig.Stats().joined, 3);
 }
 
-TEST(Scenario, APauseOfTheHubItselfEndsNoRecall) {
+TEST(Scenario, APauseOfTheCoordinatorItselfEndsNoRecall) {
   JobRig rig(2, 4);
   rig.workers[1]->rate = 16;
   rig.workers[1]->ignored = {proto::HubMessage::kRecall};
@@ -643,7 +643,7 @@ TEST(Scenario, APauseOfTheHubItselfEndsNoRecall) {
   };
   const auto before = granted();
   rig.clock.Advance(30s);
-  rig.hub.Tick();
+  rig.coordinator.Tick();
   EXPECT_EQ(granted(), before) << "what was recalled is not another's yet";
   ASSERT_TRUE(rig.RunUntil(20s, [&] { return Over(rig); }));
 }

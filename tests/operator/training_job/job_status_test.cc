@@ -53,7 +53,8 @@ TEST(JobStatus, AJobWhosePodsDoNotStartIsWaiting) {
 
 TEST(JobStatus, ALossThatIsNoNumberIsLeftOut) {
   Observed observed = JobOf(1);
-  observed.hub.ending.final_result = {.loss = std::nan(""), .accuracy = 0.1, .checkpoint = "/c"};
+  observed.coordinator.ending.final_result = {
+      .loss = std::nan(""), .accuracy = 0.1, .checkpoint = "/c"};
   Decision decision;
   FillStatus(observed, {}, decision);
   ASSERT_TRUE(decision.status.result);
@@ -72,19 +73,19 @@ TEST(JobStatus, WorkersWarningsStayWhileANewLeaderDoesNotKnowThem) {
     return found == nullptr ? "" : found->reason + ": " + found->message;
   };
   EXPECT_EQ(warning(), "");
-  observed.hub.warnings = {{"ClassWithoutPictures", {1, "no cat"}},
-                           {"SampleUnreadable", {2, "one"}}};
+  observed.coordinator.warnings = {{"ClassWithoutPictures", {1, "no cat"}},
+                                   {"SampleUnreadable", {2, "one"}}};
   EXPECT_EQ(warning(), "ClassWithoutPictures: no cat; one");
-  observed.hub.warnings.clear();
+  observed.coordinator.warnings.clear();
   EXPECT_EQ(warning(), "ClassWithoutPictures: no cat; one");
 }
 
 TEST(JobStatus, ProgressDoesNotGoBackWhileMembersReturnToANewLeader) {
   Observed observed = JobOf(2);
   observed.job.status.progress.samples = 900;
-  observed.hub.known = true;
-  observed.hub.samples_total = 1000;
-  observed.hub.samples = 700;
+  observed.coordinator.known = true;
+  observed.coordinator.samples_total = 1000;
+  observed.coordinator.samples = 700;
   const auto samples = [&](bool returning) {
     Decision decision{.status = observed.job.status};
     FillStatus(observed, {.returning = returning}, decision);
@@ -92,14 +93,14 @@ TEST(JobStatus, ProgressDoesNotGoBackWhileMembersReturnToANewLeader) {
   };
   EXPECT_EQ(samples(true), 900);
   EXPECT_EQ(samples(false), 700);  // begun again from a checkpoint
-  observed.hub.samples = 950;
+  observed.coordinator.samples = 950;
   EXPECT_EQ(samples(true), 950);
 }
 
 TEST(JobStatus, AJobIsDegradedOnceItHasHadItsMembersAndNoSooner) {
   Observed observed = JobOf(2);
   observed.job.spec.workers.min_replicas = 2;
-  observed.hub.training_since = observed.now;
+  observed.coordinator.training_since = observed.now;
   const auto degraded = [&](size_t members) {
     Decision decision{.status = observed.job.status};
     FillStatus(observed, {.members = members}, decision);
@@ -115,7 +116,7 @@ TEST(JobStatus, AJobIsDegradedOnceItHasHadItsMembersAndNoSooner) {
 
 TEST(JobStatus, ResultsHaveAsManyDigitsAsAnybodyReads) {
   Observed observed = JobOf(1);
-  observed.hub.ending.final_result = {
+  observed.coordinator.ending.final_result = {
       .loss = 0.0574312345, .accuracy = 355.0 / 360, .checkpoint = ""};
   Decision decision;
   FillStatus(observed, {}, decision);

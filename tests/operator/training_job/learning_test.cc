@@ -22,12 +22,12 @@ Observed TrainingPair(std::optional<int64_t> guessing_for, int64_t samples) {
   Observed observed;
   observed.job.metadata.name = "job";
   observed.job.spec.training.batch_size = 10;
-  observed.hub.graph = std::make_shared<const graph::Graph>(
+  observed.coordinator.graph = std::make_shared<const graph::Graph>(
       *graph::Graph::MakeComplete({{1, graph::Side::kActive}, {2, graph::Side::kPassive}}));
-  observed.hub.training_since = Time(1s);
-  observed.hub.samples_total = 100'000;
-  observed.hub.samples = samples;
-  observed.hub.guessing_for = guessing_for;
+  observed.coordinator.training_since = Time(1s);
+  observed.coordinator.samples_total = 100'000;
+  observed.coordinator.samples = samples;
+  observed.coordinator.guessing_for = guessing_for;
   return observed;
 }
 
@@ -50,7 +50,7 @@ TEST(Learning, IsDoubtedOnceTheLossWasHighForLongEnough) {
                          {1'999, 20'000, false},  // more than a twentieth, but few steps
                          {2'000, 20'000, true}}) {
     Observed observed = TrainingPair(row.guessing_for, 20'000);
-    observed.hub.samples_total = row.total;
+    observed.coordinator.samples_total = row.total;
     EXPECT_EQ(JudgeLearning(observed).has_value(), row.doubted)
         << row.guessing_for.value_or(-1) << " of " << row.total;
   }
@@ -72,10 +72,10 @@ TEST(Learning, AFinalLossCountsBesideThatOfTraining) {
                          {kNotANumber, std::nullopt, true},
                          {infinity, std::nullopt, true}}) {
     Observed observed = TrainingPair(row.guessing_for, 100'000);
-    observed.hub.ending.final_result =
-        topology::EndState::Final{.loss = row.loss, .accuracy = row.accuracy, .samples = 10};
+    observed.coordinator.ending.final_result =
+        coordinator::EndState::Final{.loss = row.loss, .accuracy = row.accuracy, .samples = 10};
     EXPECT_EQ(JudgeLearning(observed).has_value(), row.doubted) << row.loss;
-    observed.hub.ending.final_result->error = "no disk";
+    observed.coordinator.ending.final_result->error = "no disk";
     EXPECT_FALSE(JudgeLearning(observed)) << row.loss;
   }
 }
@@ -98,20 +98,21 @@ TEST(Learning, IsDoubtedInTheConditionAndOnceInAnEvent) {
   EXPECT_THAT(decision.events, Contains(Field(&JobEvent::reason, "NotLearning")).Times(1));
 
   observed.job.status = decision.status;
-  observed.hub.samples = 60'000;
+  observed.coordinator.samples = 60'000;
   decision = StatusOf(observed, {.members = 2});
   EXPECT_EQ(running(), *api::FindCondition(observed.job.status.conditions, api::kRunning));
   EXPECT_THAT(decision.events, ::testing::IsEmpty());
 
   observed.job.status = decision.status;
-  observed.hub.guessing_for.reset();
+  observed.coordinator.guessing_for.reset();
   decision = StatusOf(observed, {.members = 2});
   EXPECT_EQ(running().reason, "Training");
 }
 
 TEST(Learning, IsDoubtedWhenTheJobHasSucceeded) {
   Observed observed = TrainingPair(std::nullopt, 100'000);
-  observed.hub.ending.final_result = topology::EndState::Final{.loss = kNotANumber, .samples = 10};
+  observed.coordinator.ending.final_result =
+      coordinator::EndState::Final{.loss = kNotANumber, .samples = 10};
   const Standing standing{.members = 2, .ending = Ending{true, "Completed", "all was done"}};
   const Decision decision = StatusOf(observed, standing);
   const api::Condition* succeeded = api::FindCondition(decision.status.conditions, api::kSucceeded);

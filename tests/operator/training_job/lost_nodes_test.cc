@@ -184,9 +184,10 @@ TEST(LostNodes, AJobThatIsOverDeletesItsLostPodsToo) {
 
 TEST(LostNodes, OnAClusterWorkersHaveShortTolerations) {
   api::TrainingJob job;
-  const json pod = MakeWorkerPod(job, {0, 0}, {.hub_address = "h", .pod_network = true});
+  const json pod = MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h", .pod_network = true});
   EXPECT_EQ(ReadPatience(pod["spec"]), (NodePatience{kNodePatience, kNodePatience}));
-  EXPECT_FALSE(MakeWorkerPod(job, {0, 0}, {.hub_address = "h"})["spec"].contains("tolerations"));
+  EXPECT_FALSE(
+      MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h"})["spec"].contains("tolerations"));
 }
 
 }  // namespace

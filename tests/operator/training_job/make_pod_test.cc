@@ -10,7 +10,7 @@ namespace {
 using nlohmann::json;
 
 const WorkerLaunch kOnCluster{
-    .hub_address = "hub.system.svc:7070", .image = "i", .pod_network = true};
+    .coordinator_address = "hub.system.svc:7070", .image = "i", .pod_network = true};
 
 json SpecOf(const json& spec_of_template, const WorkerLaunch& launch = kOnCluster) {
   api::TrainingJob job;
@@ -34,7 +34,8 @@ TEST(MakeWorkerPod, TheOperatorsImageGoesToNodesThatCanRunIt) {
   EXPECT_EQ(SpecOf({{"nodeSelector", other}})["nodeSelector"]["kubernetes.io/arch"], "riscv64");
   const json own_image = {{"containers", {{{"name", "w"}, {"image", "mine"}}}}};
   EXPECT_FALSE(SpecOf(own_image).contains("nodeSelector"));
-  EXPECT_FALSE(SpecOf(json::object(), {.hub_address = "h", .image = "i"}).contains("nodeSelector"));
+  EXPECT_FALSE(
+      SpecOf(json::object(), {.coordinator_address = "h", .image = "i"}).contains("nodeSelector"));
 }
 
 TEST(MakeWorkerPod, NamesTheContainerOfTheWorker) {
@@ -61,7 +62,7 @@ TEST(MakeWorkerPod, CarriesTheTemplateAndSaysWhoseItIs) {
   job.spec.workers.pod_template = {
       {"metadata", {{"labels", {{"team", "x"}}}}},
       {"spec", {{"containers", {{{"name", "w"}, {"command", {"worker"}}}}}}}};
-  const json object = MakeWorkerPod(job, {2, 1}, {.hub_address = "hub:1"});
+  const json object = MakeWorkerPod(job, {2, 1}, {.coordinator_address = "hub:1"});
   EXPECT_EQ(object["metadata"]["name"], "job-2-1");
   EXPECT_EQ(object["metadata"]["labels"]["team"], "x");
   EXPECT_EQ(object["spec"]["restartPolicy"], "Never");
@@ -82,7 +83,7 @@ TEST(MakeWorkerPod, CarriesATokenWhereExchangesAreEncrypted) {
       "volumes": [{"name": "v", "emptyDir": {}}],
       "containers": [{"name": "w", "volumeMounts": [{"name": "v", "mountPath": "/v"}],
                       "env": [{"name": "GRAPEVINE_TOKEN", "value": "/mine"}]}]}})");
-  const WorkerLaunch launch{.hub_address = "hub:1", .trusted = [] { return "PEM"; }};
+  const WorkerLaunch launch{.coordinator_address = "hub:1", .trusted = [] { return "PEM"; }};
   const auto value = [](const json& pod, const std::string& name) {
     std::string found = "none";  // of two with one name the later stands
     for (const json& each : pod["spec"]["containers"][0]["env"]) {
@@ -103,23 +104,24 @@ TEST(MakeWorkerPod, CarriesATokenWhereExchangesAreEncrypted) {
 
   job.spec.exchange.encryption = api::Encryption::kNone;
   const json open = MakeWorkerPod(job, {0, 0}, launch);
-  EXPECT_EQ(value(open, "GRAPEVINE_TRUSTED"), "PEM");  // the hub is not open for that
+  EXPECT_EQ(value(open, "GRAPEVINE_TRUSTED"), "PEM");  // the coordinator is not open for that
   EXPECT_EQ(value(open, "GRAPEVINE_TOKEN"), "/mine");
   EXPECT_EQ(open["spec"]["volumes"].size(), 1u);
 
   job.spec.exchange.encryption = api::Encryption::kMutualTls;
-  EXPECT_EQ(MakeWorkerPod(job, {0, 0}, {.hub_address = "hub:1"})["spec"]["volumes"].size(), 1u);
+  EXPECT_EQ(MakeWorkerPod(job, {0, 0}, {.coordinator_address = "hub:1"})["spec"]["volumes"].size(),
+            1u);
 }
 
 TEST(MakeWorkerPod, ATemplateWithoutAnImageGetsTheOperatorsAndNoOtherIsTouched) {
   api::TrainingJob job;
-  const WorkerLaunch launch{.hub_address = "h", .image = "grapevine-worker:1"};
+  const WorkerLaunch launch{.coordinator_address = "h", .image = "grapevine-worker:1"};
   const auto image = [&](const WorkerLaunch& how) {
     const json pod = MakeWorkerPod(job, {0, 0}, how);
     return pod["spec"]["containers"][0].value("image", "none");
   };
   EXPECT_EQ(image(launch), "grapevine-worker:1");
-  EXPECT_EQ(image({.hub_address = "h"}), "none");
+  EXPECT_EQ(image({.coordinator_address = "h"}), "none");
   job.spec.workers.pod_template = {
       {"spec", {{"containers", {{{"name", "w"}, {"image", "mine"}}}}}}};
   EXPECT_EQ(image(launch), "mine");
@@ -127,7 +129,7 @@ TEST(MakeWorkerPod, ATemplateWithoutAnImageGetsTheOperatorsAndNoOtherIsTouched) 
 
 TEST(MakeWorkerPod, OnAPodNetworkTheMetricsAreAtANamedPort) {
   api::TrainingJob job;
-  const WorkerLaunch launch{.hub_address = "h", .image = "i", .pod_network = true};
+  const WorkerLaunch launch{.coordinator_address = "h", .image = "i", .pod_network = true};
   const auto worker = [&](const WorkerLaunch& how) {
     return MakeWorkerPod(job, {0, 0}, how)["spec"]["containers"][0];
   };
@@ -142,7 +144,7 @@ TEST(MakeWorkerPod, OnAPodNetworkTheMetricsAreAtANamedPort) {
   const json ports = {{{"name", "metrics"}, {"containerPort", 8080}}};
   EXPECT_EQ(address(), "0.0.0.0:8080");
   EXPECT_EQ(worker(launch)["ports"], ports);
-  EXPECT_FALSE(worker({.hub_address = "h"}).contains("ports"));
+  EXPECT_FALSE(worker({.coordinator_address = "h"}).contains("ports"));
   json& spec = job.spec.workers.pod_template["spec"];
   spec["containers"] = {{{"name", "w"},
                          {"ports", {{{"name", "metrics"}, {"containerPort", 9000}}}},
@@ -159,7 +161,7 @@ TEST(MakeWorkerPod, OnAPodNetworkTheMetricsAreAtANamedPort) {
 TEST(MakeWorkerPod, AWorkerHasAsManyThreadsAsItsCpuLimitUnlessTheTemplateSaysHowMany) {
   api::TrainingJob job;
   const auto threads = [&job](bool pod_network) {
-    const WorkerLaunch launch{.hub_address = "h", .pod_network = pod_network};
+    const WorkerLaunch launch{.coordinator_address = "h", .pod_network = pod_network};
     const json pod = MakeWorkerPod(job, {}, launch);
     json found;  // of two with one name the later stands
     for (const auto& variable : pod["spec"]["containers"][0]["env"]) {
@@ -208,7 +210,7 @@ TEST(MakeWorkerPod, TellsAWorkerWhichGpusItRequests) {
     json& spec = job.spec.workers.pod_template["spec"];
     spec["containers"][0] = {{"name", "w"}, {"resources", resources}};
     spec["resourceClaims"] = claims;
-    const json pod = MakeWorkerPod(job, {}, {.hub_address = "h", .pod_network = true});
+    const json pod = MakeWorkerPod(job, {}, {.coordinator_address = "h", .pod_network = true});
     for (const auto& variable : pod["spec"]["containers"][0]["env"]) {
       if (variable["name"] == "GRAPEVINE_GPU") return variable["value"].get<std::string>();
     }
@@ -233,14 +235,14 @@ TEST(MakeWorkerPod, TellsAWorkerWhichGpusItRequests) {
 
 TEST(MakeWorkerPod, TheOperatorsImageHasNoRightsUnlessTheTemplateSpeaksOfThem) {
   api::TrainingJob job;
-  const WorkerLaunch launch{.hub_address = "h", .image = "i", .pod_network = true};
+  const WorkerLaunch launch{.coordinator_address = "h", .image = "i", .pod_network = true};
   const auto security = [&](const WorkerLaunch& how) {
     return MakeWorkerPod(job, {0, 0}, how)["spec"]["containers"][0].value("securityContext",
                                                                           json());
   };
   EXPECT_EQ(security(launch)["runAsNonRoot"], true);
   EXPECT_EQ(security(launch)["capabilities"]["drop"][0], "ALL");
-  EXPECT_TRUE(security({.hub_address = "h", .image = "i"}).is_null());
+  EXPECT_TRUE(security({.coordinator_address = "h", .image = "i"}).is_null());
   json& spec = job.spec.workers.pod_template["spec"];
   spec["containers"] = {{{"name", "w"}, {"image", "mine"}}};
   EXPECT_TRUE(security(launch).is_null());
@@ -260,7 +262,8 @@ TEST(MakeWorkerPod, AMalformedTemplateHarmsNobody) {
   api::TrainingJob job;
   job.metadata.name = "job";
   job.spec.workers.pod_template = {{"metadata", 3}, {"spec", {{"containers", {7}}}}};
-  EXPECT_EQ(MakeWorkerPod(job, {0, 0}, {.hub_address = "h"})["metadata"]["name"], "job-0-0");
+  EXPECT_EQ(MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h"})["metadata"]["name"],
+            "job-0-0");
 }
 
 }  // namespace

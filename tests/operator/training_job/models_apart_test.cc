@@ -31,36 +31,37 @@ class ModelsApartTest : public ::testing::Test {
     return *api::FindCondition(observed_.job.status.conditions,
                                ending.succeeded ? api::kSucceeded : api::kFailed);
   }
-  void TakeOver() { observed_.hub = Training({1, 2}).hub; }
+  void TakeOver() { observed_.coordinator = Training({1, 2}).coordinator; }
 
   Observed observed_ = Training({1, 2});
   int events_ = 0;
 };
 
 TEST_F(ModelsApartTest, WarnsWhileAllExchangesFail) {
-  observed_.hub.exchanges_failed = kFewestFailedExchanges - 1;
+  observed_.coordinator.exchanges_failed = kFewestFailedExchanges - 1;
   EXPECT_EQ(Reason(), "");
-  ++observed_.hub.exchanges_failed;
+  ++observed_.coordinator.exchanges_failed;
   EXPECT_EQ(Reason(), "NoExchange");
   TakeOver();
   EXPECT_EQ(Reason(), "NoExchange");
   EXPECT_EQ(events_, 1);
-  observed_.hub.exchanges_failed = 100;
-  observed_.hub.exchanges_completed = 1;
+  observed_.coordinator.exchanges_failed = 100;
+  observed_.coordinator.exchanges_completed = 1;
   EXPECT_EQ(Reason(), "");
 }
 
 TEST_F(ModelsApartTest, TheLastAverageDoesNotHideThatAllExchangesFailed) {
-  observed_.hub.ending.meeting = api::Meeting{.way = api::Meeting::Way::kTree};
+  observed_.coordinator.ending.meeting = api::Meeting{.way = api::Meeting::Way::kTree};
   EXPECT_EQ(Reason(), "") << "none was wanted";
-  observed_.hub.exchanges_failed = 1;
+  observed_.coordinator.exchanges_failed = 1;
   const api::Condition succeeded = End({true, "Completed", "done"});
   EXPECT_EQ(succeeded.reason, "ModelsApart");
   EXPECT_THAT(succeeded.message, HasSubstr("done; no exchange completed"));
 }
 
 TEST_F(ModelsApartTest, ANewLeaderKeepsThatMembersHadNotMet) {
-  observed_.hub.ending.meeting = api::Meeting{.seconds = 31, .apart = {"job-1-0", "job-2-0"}};
+  observed_.coordinator.ending.meeting =
+      api::Meeting{.seconds = 31, .apart = {"job-1-0", "job-2-0"}};
   EXPECT_EQ(Reason(), "NotMet");
   TakeOver();
   const api::Condition succeeded = End({true, "Completed", "done"});
@@ -71,15 +72,15 @@ TEST_F(ModelsApartTest, ANewLeaderKeepsThatMembersHadNotMet) {
 }
 
 TEST_F(ModelsApartTest, EndsWhenTheJobTrainsAgain) {
-  observed_.hub.ending.meeting = api::Meeting{.apart = {"job-1-0"}};
+  observed_.coordinator.ending.meeting = api::Meeting{.apart = {"job-1-0"}};
   EXPECT_EQ(Reason(), "NotMet");
-  observed_.hub.ending.meeting.reset();
-  observed_.hub.leases_out = true;
+  observed_.coordinator.ending.meeting.reset();
+  observed_.coordinator.leases_out = true;
   EXPECT_EQ(Reason(), "");
 }
 
 TEST_F(ModelsApartTest, DoesNotReplaceAnotherReason) {
-  observed_.hub.ending.meeting = api::Meeting{.apart = {"job-1-0"}};
+  observed_.coordinator.ending.meeting = api::Meeting{.apart = {"job-1-0"}};
   for (const Ending& ending : {Ending{true, api::kNotSaved, "a"}, Ending{false, "Stopped", "b"}}) {
     const api::Condition over = End(ending);
     EXPECT_EQ(over.reason, ending.reason);

@@ -22,9 +22,9 @@ std::vector<std::string> Told(News& news) {
 
 Observed ObservedJob(const std::vector<MemberId>& members = {}) {
   Observed observed;
-  observed.hub.graph = std::make_shared<const graph::Graph>();
+  observed.coordinator.graph = std::make_shared<const graph::Graph>();
   for (const MemberId id : members) {
-    topology::RegistrantView& view = observed.hub.registrants.emplace_back();
+    coordinator::RegistrantView& view = observed.coordinator.registrants.emplace_back();
     view.rules.id = id;
     view.rules.pod = "job-" + std::to_string(id) + "-0";
   }
@@ -43,17 +43,17 @@ TEST(News, WhoJoinsAndWhoLeavesIsToldTogether) {
   News news;
   Observed observed = ObservedJob({1, 2, 3, 4, 5});
   Decision decision;
-  decision.directives.publish = topology::Publication{.graph = Complete({1, 2, 3, 4, 5})};
+  decision.directives.publish = coordinator::Publication{.graph = Complete({1, 2, 3, 4, 5})};
   news.Note(observed, decision);
   EXPECT_THAT(Told(news),
               ElementsAre("MemberJoined: job-1-0, job-2-0, job-3-0 and 2 more joined: 5 now"));
-  observed.hub.graph = std::make_shared<const graph::Graph>(Complete({1, 2, 3, 4, 5}));
+  observed.coordinator.graph = std::make_shared<const graph::Graph>(Complete({1, 2, 3, 4, 5}));
   decision.directives.publish =
-      topology::Publication{.graph = Complete({1, 5}),
-                            .removed = {{2, "its stream is broken"},
-                                        {3, "its pod job-3-0 is being deleted"},
-                                        {4, "its pod job-4-0 is being deleted"}},
-                            .lost = {2}};
+      coordinator::Publication{.graph = Complete({1, 5}),
+                               .removed = {{2, "its stream is broken"},
+                                           {3, "its pod job-3-0 is being deleted"},
+                                           {4, "its pod job-4-0 is being deleted"}},
+                               .lost = {2}};
   news.Note(observed, decision);
   EXPECT_THAT(Told(news),
               ElementsAre("MemberLeft: job-3-0 and job-4-0 left, its pod is being deleted: 2 now",
@@ -65,9 +65,9 @@ TEST(News, WhoJoinsAndWhoLeavesIsToldTogether) {
 TEST(News, AWorkersWarningIsToldOnce) {
   News news;
   Observed observed = ObservedJob();
-  observed.hub.warnings = {{"SampleUnreadable", {1, "1 sample"}}};
+  observed.coordinator.warnings = {{"SampleUnreadable", {1, "1 sample"}}};
   news.Note(observed, Decision());
-  observed.hub.warnings = {{"SampleUnreadable", {1, "2 samples"}}};
+  observed.coordinator.warnings = {{"SampleUnreadable", {1, "2 samples"}}};
   news.Note(observed, Decision());
   EXPECT_THAT(Told(news), ElementsAre("! SampleUnreadable: 1 sample"));
 }
@@ -133,11 +133,11 @@ TEST(News, OrphansAreToldOnce) {
 TEST(News, CheckpointsAreToldInTheSameWordsAndNotThoseOfBefore) {
   News news;
   Observed observed = ObservedJob();
-  observed.hub.checkpoint = "/c/uid/samples-100.safetensors";
-  observed.hub.saving.written_at = Time(10s);
+  observed.coordinator.checkpoint = "/c/uid/samples-100.safetensors";
+  observed.coordinator.saving.written_at = Time(10s);
   news.Note(observed, Decision());
   EXPECT_THAT(Told(news), IsEmpty()) << "it was written before this one looked";
-  observed.hub.saving.written_at = Time(20s);
+  observed.coordinator.saving.written_at = Time(20s);
   for (int i = 0; i < 2; ++i) news.Note(observed, Decision());
   EXPECT_THAT(Told(news), ElementsAre("CheckpointWritten: a checkpoint was written to /c/uid"));
 }
@@ -149,7 +149,7 @@ TEST(News, BeginningAgainFromTheSeedIsAWarningOnceThereWasSomethingToLose) {
   decision.directives.start = membership::Start::kSeed;
   news.Note(observed, decision);
   EXPECT_THAT(Told(news), IsEmpty()) << "its first start";
-  observed.hub.samples = 320;
+  observed.coordinator.samples = 320;
   news.Note(observed, decision);
   EXPECT_THAT(
       Told(news),

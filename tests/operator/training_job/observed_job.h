@@ -15,7 +15,7 @@ inline Observed JobOf(int replicas) {
   observed.job.metadata.name = "job";
   observed.job.metadata.uid = "u";
   observed.job.spec.workers.replicas = replicas;
-  observed.hub.graph = std::make_shared<const graph::Graph>();
+  observed.coordinator.graph = std::make_shared<const graph::Graph>();
   observed.now = Time(1000s);
   observed.wall = api::WallTime(std::chrono::seconds(1'700'000'000));
   return observed;
@@ -47,12 +47,12 @@ inline WorkerPod Pod(int slot, int incarnation,
 inline Observed Training(const std::vector<MemberId>& members) {
   Observed observed = JobOf(static_cast<int>(members.size()));
   for (MemberId id : members) {
-    topology::RegistrantView& view = observed.hub.registrants.emplace_back();
+    coordinator::RegistrantView& view = observed.coordinator.registrants.emplace_back();
     view.rules.id = id;
     view.rules.pod = "job-" + std::to_string(id) + "-0";
     view.rules.member = view.connected = true;
   }
-  observed.hub.training_since = observed.now;
+  observed.coordinator.training_since = observed.now;
   return observed;
 }
 

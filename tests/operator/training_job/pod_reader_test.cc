@@ -22,7 +22,7 @@ json PodWith(const std::string& phase, const json& worker, const json& shipper) 
   api::TrainingJob job;
   job.metadata.name = "job";
   job.metadata.uid = "u";
-  json pod = MakeWorkerPod(job, {0, 0}, {.hub_address = "h", .pod_network = true});
+  json pod = MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h", .pod_network = true});
   pod["metadata"]["uid"] = "p";
   pod["status"] = {
       {"phase", phase},
@@ -252,7 +252,7 @@ TEST(ReadWorkerPod, AnEvictedPodEndedWhenItsConditionsLastChanged) {
 TEST(ReadWorkerPod, NumbersThatNoneOfOursHasAreNotRead) {
   api::TrainingJob job;
   job.metadata = {.name = "job", .uid = "u"};
-  json object = MakeWorkerPod(job, {2, 1}, {.hub_address = "hub:1"});
+  json object = MakeWorkerPod(job, {2, 1}, {.coordinator_address = "hub:1"});
   for (const char* label : {api::kSlotLabel, api::kIncarnationLabel}) {
     json& number = object["metadata"]["labels"][label];
     const std::string before = number;

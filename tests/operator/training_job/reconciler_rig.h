@@ -52,13 +52,14 @@ class ReconcilerRig : public ::testing::Test {
   ReconcilerRig() { Restart(); }
 
   void Restart() {
-    hub_ = std::make_unique<topology::Hub>(clock_, [](const topology::JobKey&) {});
+    coordinator_ =
+        std::make_unique<coordinator::Coordinator>(clock_, [](const coordinator::JobKey&) {});
     reconciler_ = std::make_unique<TrainingJobReconciler>(
         ReconcilerParts{.client = &client_,
                         .jobs = &jobs_,
                         .pods = &pods_,
                         .graphs = &graphs_,
-                        .hub = hub_.get(),
+                        .coordinator = coordinator_.get(),
                         .companions = true,
                         .template_name_space = "system",
                         .clock = &clock_,
@@ -67,7 +68,7 @@ class ReconcilerRig : public ::testing::Test {
                             [this](const auto&, const JobEvent& event) {
                               events_[event.reason].push_back(event.note);
                             }},
-        WorkerLaunch{.hub_address = "hub:1", .image = "chart:1", .pod_network = true});
+        WorkerLaunch{.coordinator_address = "hub:1", .image = "chart:1", .pod_network = true});
   }
 
   // Makes the job, or patches its spec. `spec` is YAML.
@@ -129,7 +130,7 @@ class ReconcilerRig : public ::testing::Test {
  private:
   controller::ObjectStore jobs_, graphs_;
   controller::ObjectStore pods_{api::kJobNameLabel};
-  std::unique_ptr<topology::Hub> hub_;
+  std::unique_ptr<coordinator::Coordinator> coordinator_;
   std::unique_ptr<TrainingJobReconciler> reconciler_;
 };
 

@@ -15,7 +15,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Not;
 using ::testing::SizeIs;
-using Unwritten = topology::SavingState::Unwritten;
+using Unwritten = coordinator::SavingState::Unwritten;
 
 Observed Saving(const std::vector<MemberId>& members) {
   Observed observed = Training(members);
@@ -25,15 +25,15 @@ Observed Saving(const std::vector<MemberId>& members) {
 
 // 0 for nobody.
 MemberId Asked(const Observed& observed) {
-  topology::Directives directives;
+  coordinator::Directives directives;
   Maintain(observed, directives);
   return directives.write_checkpoint ? directives.write_checkpoint->member : 0;
 }
 
 TEST(Saving, ACheckpointThatIsNotAnsweredIsAskedOfTheNext) {
   Observed observed = Saving({3, 5});
-  observed.hub.saving.tried_at = observed.now;
-  observed.hub.saving.request = topology::Pending{.member = 3, .since = observed.now};
+  observed.coordinator.saving.tried_at = observed.now;
+  observed.coordinator.saving.request = coordinator::Pending{.member = 3, .since = observed.now};
   observed.now += kCheckpointLimit - 1ms;
   EXPECT_EQ(Asked(observed), 0u);
   observed.now += 1ms;
@@ -42,7 +42,7 @@ TEST(Saving, ACheckpointThatIsNotAnsweredIsAskedOfTheNext) {
 
 TEST(Saving, AfterOneThatFailedTheNextIsAskedSoonAndEverLater) {
   Observed observed = Saving({3, 5});
-  observed.hub.saving.tried_at = observed.now;
+  observed.coordinator.saving.tried_at = observed.now;
   struct Case {
     MemberId failed;
     int32_t tries;
@@ -51,16 +51,16 @@ TEST(Saving, AfterOneThatFailedTheNextIsAskedSoonAndEverLater) {
   };
   for (const Case& each : {Case{3, 1, 10s, 5}, Case{5, 2, 20s, 3}, Case{3, 3, 40s, 5},
                            Case{9, 6, 300s, 3}, Case{3, 1'000'000, 300s, 5}}) {
-    observed.hub.saving.unwritten = Unwritten{.member = each.failed, .tries = each.tries};
-    observed.now = *observed.hub.saving.tried_at + each.pause - 1ms;
+    observed.coordinator.saving.unwritten = Unwritten{.member = each.failed, .tries = each.tries};
+    observed.now = *observed.coordinator.saving.tried_at + each.pause - 1ms;
     EXPECT_EQ(Asked(observed), 0u) << each.tries;
     observed.now += 1ms;
     EXPECT_EQ(Asked(observed), each.next) << each.tries;
   }
-  observed.hub.saving.unwritten.reset();
-  observed.hub.saving.written_by = 5;
+  observed.coordinator.saving.unwritten.reset();
+  observed.coordinator.saving.written_by = 5;
   EXPECT_EQ(Asked(observed), 5u) << "its disk is known to work";
-  observed.hub.saving.written_by = 4;
+  observed.coordinator.saving.written_by = 4;
   EXPECT_EQ(Asked(observed), 3u) << "that one is gone";
 }
 
@@ -74,20 +74,21 @@ TEST(Saving, WhatIsWrongIsToldByTheKindOfError) {
         std::pair{absl::StatusCode::kNotFound, "VolumeGone"},
         std::pair{absl::StatusCode::kDeadlineExceeded, "NoAnswer"},
         std::pair{absl::StatusCode::kUnknown, "WriteFailed"}}) {
-    observed.hub.saving.unwritten = Unwritten{.pod = "job-3-0", .why = absl::Status(code, "why")};
+    observed.coordinator.saving.unwritten =
+        Unwritten{.pod = "job-3-0", .why = absl::Status(code, "why")};
     EXPECT_EQ(reason(), expected);
     EXPECT_THAT(JudgeSaving(observed)->message,
                 HasSubstr("pod job-3-0 could not write a checkpoint to /c/u: why"));
   }
-  observed.hub.saving.unwritten.reset();
-  observed.hub.saving.tried_at = observed.now;
-  observed.hub.saving.request = topology::Pending{.member = 3, .since = observed.now};
+  observed.coordinator.saving.unwritten.reset();
+  observed.coordinator.saving.tried_at = observed.now;
+  observed.coordinator.saving.request = coordinator::Pending{.member = 3, .since = observed.now};
   EXPECT_FALSE(JudgeSaving(observed)) << "it is still being written";
   observed.now += kCheckpointLimit;
   EXPECT_EQ(reason(), "NoAnswer");
-  observed.hub.saving.request.reset();
+  observed.coordinator.saving.request.reset();
   EXPECT_FALSE(JudgeSaving(observed)) << "the writer has gone";
-  observed.hub.saving.written_at = observed.now;
+  observed.coordinator.saving.written_at = observed.now;
   EXPECT_EQ(reason(), "");
 }
 
@@ -102,7 +103,7 @@ TEST(Saving, WhatAnEarlierLeaderSaidStaysUntilMoreIsKnown) {
   };
   EXPECT_EQ(failing().status, "True");
   EXPECT_EQ(failing().message, "no room");
-  observed.hub.saving.written_at = observed.hub.saving.tried_at = observed.now;
+  observed.coordinator.saving.written_at = observed.coordinator.saving.tried_at = observed.now;
   EXPECT_EQ(failing().status, "False");
   EXPECT_EQ(Decide(observed).events.back().reason, "CheckpointRecovered");
 }
@@ -110,43 +111,44 @@ TEST(Saving, WhatAnEarlierLeaderSaidStaysUntilMoreIsKnown) {
 TEST(Saving, PodsGoOnceTheCheckpointIsWrittenOrWasTriedOften) {
   Observed observed = Saving({3, 5});
   observed.job.spec.suspend = true;
-  topology::Snapshot& hub = observed.hub;
+  coordinator::Snapshot& coordinator = observed.coordinator;
   const auto ready = [&] {
-    topology::Directives directives;
+    coordinator::Directives directives;
     const bool ready = ReadyToSuspend(observed, directives);
     return std::pair(ready, directives.write_checkpoint ? directives.write_checkpoint->member : 0);
   };
   EXPECT_EQ(ready(), std::pair(false, MemberId{0})) << "leases are not recalled yet";
-  hub.leases_recalled_since = observed.now;
-  hub.leases_out = true;
+  coordinator.leases_recalled_since = observed.now;
+  coordinator.leases_out = true;
   EXPECT_EQ(ready(), std::pair(false, MemberId{0})) << "more will be counted";
   observed.now += kRecallLimit;
   EXPECT_EQ(ready(), std::pair(false, MemberId{3})) << "a batch takes too long";
-  hub.leases_out = false;
-  hub.saving.tried_at = hub.saving.written_at = *hub.leases_recalled_since - 1s;
+  coordinator.leases_out = false;
+  coordinator.saving.tried_at = coordinator.saving.written_at =
+      *coordinator.leases_recalled_since - 1s;
   EXPECT_EQ(ready(), std::pair(false, MemberId{3}));
-  hub.saving.request = topology::Pending{.member = 3, .since = observed.now};
-  hub.saving.tried_at = observed.now;
+  coordinator.saving.request = coordinator::Pending{.member = 3, .since = observed.now};
+  coordinator.saving.tried_at = observed.now;
   EXPECT_EQ(ready(), std::pair(false, MemberId{0}));
   observed.now += kSuspendLimit;
   EXPECT_EQ(ready(), std::pair(false, MemberId{5})) << "it hangs";
-  hub.saving.unwritten = Unwritten{.member = 3, .tries = 1};
+  coordinator.saving.unwritten = Unwritten{.member = 3, .tries = 1};
   EXPECT_TRUE(ready().first) << "they both hang";
-  hub.saving.unwritten.reset();
-  hub.saving.request.reset();
-  hub.saving.unwritten = Unwritten{.member = 3, .tries = 1};
+  coordinator.saving.unwritten.reset();
+  coordinator.saving.request.reset();
+  coordinator.saving.unwritten = Unwritten{.member = 3, .tries = 1};
   EXPECT_EQ(ready(), std::pair(false, MemberId{5}));
-  hub.saving.unwritten->tries = kMostTries;
+  coordinator.saving.unwritten->tries = kMostTries;
   EXPECT_TRUE(ready().first);
-  hub.saving.unwritten.reset();
+  coordinator.saving.unwritten.reset();
   EXPECT_FALSE(ready().first) << "the writer has gone";
-  hub.registrants[0].connected = hub.registrants[1].connected = false;
+  coordinator.registrants[0].connected = coordinator.registrants[1].connected = false;
   EXPECT_FALSE(ready().first) << "they may come back";
-  hub.registrants[0].connected = true;
-  hub.saving.written_at = observed.now;
+  coordinator.registrants[0].connected = true;
+  coordinator.saving.written_at = observed.now;
   EXPECT_TRUE(ready().first);
-  hub.registrants.clear();
-  hub.saving.written_at.reset();
+  coordinator.registrants.clear();
+  coordinator.saving.written_at.reset();
   EXPECT_TRUE(ready().first) << "there is nobody to ask";
 }
 
@@ -154,14 +156,14 @@ TEST(Saving, PodsStayUntilTheMembersOfAnEarlierLeaderAreBack) {
   Observed observed = Saving({3});
   observed.job.spec.suspend = true;
   observed.pods.push_back({.name = "job-3-0", .uid = "uid-3", .state = WorkerPod::State::kRunning});
-  observed.hub.taken_over_at = observed.now;
-  topology::RegistrantView& member = observed.hub.registrants[0];
+  observed.coordinator.taken_over_at = observed.now;
+  coordinator::RegistrantView& member = observed.coordinator.registrants[0];
   member.connected = false;
   member.awaited = true;
   member.rules.last_report = observed.now;
   EXPECT_THAT(Decide(observed).remove, IsEmpty());
   observed.job.spec.checkpoint.path = "";
-  observed.hub.taken_over_at.reset();
+  observed.coordinator.taken_over_at.reset();
   EXPECT_THAT(Decide(observed).remove, SizeIs(1)) << "it has nothing to save";
 }
 
@@ -251,7 +253,7 @@ TEST_F(SavingJob, AJoinerThatMissesTheDataSetFailsAloneWhileOthersTrain) {
   proto::WorkerMessage message;
   message.mutable_unfit()->set_reason("InvalidDataset");
   message.mutable_unfit()->set_message("/data/x: no such file");
-  rig_->workers[1]->Say(rig_->hub, message);
+  rig_->workers[1]->Say(rig_->coordinator, message);
   rig_->workers[1]->paused = false;
   rig_->Run(100ms);
   EXPECT_TRUE(rig_->workers[1]->refused());
@@ -262,25 +264,25 @@ TEST_F(SavingJob, AJoinerThatMissesTheDataSetFailsAloneWhileOthersTrain) {
 TEST(Saving, OnlyMembersThatSeeTheFolderAreAsked) {
   Observed observed = Saving({3, 5});
   observed.now += 300s;
-  observed.hub.registrants[0].rules.lacks_checkpoints = true;
+  observed.coordinator.registrants[0].rules.lacks_checkpoints = true;
   EXPECT_EQ(Asked(observed), 5u);
-  observed.hub.registrants[1].rules.lacks_checkpoints = true;
+  observed.coordinator.registrants[1].rules.lacks_checkpoints = true;
   EXPECT_EQ(Asked(observed), 0u);
   EXPECT_THAT(JudgeSaving(observed)->message, HasSubstr("nothing is saved"));
 }
 
 TEST(Saving, AMemberThatSeesTheFolderFinalizesIfThereIsOne) {
   Observed observed = Saving({3, 5});
-  observed.hub.ending = {.finish_since = observed.now, .idle = true};
+  observed.coordinator.ending = {.finish_since = observed.now, .idle = true};
   const auto finalize = [&] {
-    topology::Directives directives;
+    coordinator::Directives directives;
     WindUp(observed, directives);
     return directives.finalize.value();
   };
-  observed.hub.registrants[0].rules.lacks_checkpoints = true;
+  observed.coordinator.registrants[0].rules.lacks_checkpoints = true;
   EXPECT_EQ(finalize().member, 5u);
   EXPECT_NE(finalize().path, "");
-  observed.hub.registrants[1].rules.lacks_checkpoints = true;
+  observed.coordinator.registrants[1].rules.lacks_checkpoints = true;
   EXPECT_EQ(finalize().path, "");
 }
 

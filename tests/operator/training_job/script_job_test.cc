@@ -50,7 +50,7 @@ TEST(ScriptJob, IsOverOnceTheScriptThatHasTheResultHasEnded) {
   ASSERT_TRUE(rig.RunUntil(20s, [&] { return Finalizer(rig) != nullptr; }));
   rig.Run(700s);  // longer than an evaluation may take: it saves files
   EXPECT_FALSE(Succeeded(rig));
-  EXPECT_EQ(rig.Stats().stage, topology::Stage::kFinalizing);
+  EXPECT_EQ(rig.Stats().stage, coordinator::Stage::kFinalizing);
   EXPECT_THAT(rig.Members(), SizeIs(3));
   for (const auto& worker : rig.workers) EXPECT_FALSE(worker->stopped());
   FakeWorker* const finalizer = Finalizer(rig);
@@ -69,7 +69,7 @@ TEST(ScriptJob, IsOverOnceTheScriptThatHasTheResultHasEnded) {
 TEST(ScriptJob, OfOneWorkerEndsWithIt) {
   JobRig rig(1, 2, /*scripted=*/true);
   ASSERT_TRUE(rig.RunUntil(20s, [&] { return Finalizer(rig) != nullptr; }));
-  Finalizer(rig)->Disconnect(&rig.hub);  // its worker ends before the script
+  Finalizer(rig)->Disconnect(&rig.coordinator);  // its worker ends before the script
   rig.workers[0]->paused = true;
   rig.Run(20s);
   EXPECT_FALSE(Succeeded(rig));
@@ -133,7 +133,7 @@ TEST(ScriptJob, AScriptThatLeavesIsReplaced) {
   ASSERT_TRUE(rig.RunUntil(5s, [&] { return rig.Members().size() == 2; }));
   proto::WorkerMessage leave;
   leave.mutable_leave()->set_script_left(true);
-  rig.workers[0]->Say(rig.hub, leave);
+  rig.workers[0]->Say(rig.coordinator, leave);
   rig.End(*rig.workers[0]);
   rig.Run(2s);
   EXPECT_EQ(rig.workers.size(), 3u);
@@ -152,9 +152,9 @@ TEST(ScriptJob, ANewLeaderDoesNotJudgeScriptsThatEndedBeforeIt) {
                     .finished = "2026-05-01T12:00:30Z"}};
   EXPECT_EQ(JudgeFailures(observed).ended_early, "job-0-0");
   observed.now = Time(1000s);
-  observed.hub.taken_over_at = observed.now - 20s;
+  observed.coordinator.taken_over_at = observed.now - 20s;
   EXPECT_EQ(JudgeFailures(observed).ended_early, "");
-  observed.hub.taken_over_at = observed.now - 70s;
+  observed.coordinator.taken_over_at = observed.now - 70s;
   EXPECT_EQ(JudgeFailures(observed).ended_early, "job-0-0");
   EXPECT_EQ(JudgeFailures(observed).restarts, 0);
 }
@@ -165,14 +165,15 @@ TEST(ScriptJob, ItsPodsHaveSharedMemoryUnlessTheirTemplateSaysWhich) {
   job.spec.scripted = true;
   job.spec.workers.pod_template = nlohmann::json::parse(
       R"({"spec": {"containers": [{"image": "mine", "command": ["python"]}]}})");
-  const WorkerLaunch cluster{.hub_address = "hub:1", .pod_network = true};
+  const WorkerLaunch cluster{.coordinator_address = "hub:1", .pod_network = true};
   const nlohmann::json pod = MakeWorkerPod(job, {0, 0}, cluster);
   EXPECT_EQ(
       pod["spec"]["volumes"],
       nlohmann::json::parse(R"([{"name": "grapevine-shm", "emptyDir": {"medium": "Memory"}}])"));
   EXPECT_EQ(pod["spec"]["containers"][0]["volumeMounts"],
             nlohmann::json::parse(R"([{"name": "grapevine-shm", "mountPath": "/dev/shm"}])"));
-  EXPECT_FALSE(MakeWorkerPod(job, {0, 0}, {.hub_address = "hub:1"})["spec"].contains("volumes"));
+  EXPECT_FALSE(
+      MakeWorkerPod(job, {0, 0}, {.coordinator_address = "hub:1"})["spec"].contains("volumes"));
   for (const char* path : {"/dev/shm", "/dev/shm/"}) {
     job.spec.workers.pod_template["spec"]["containers"][0]["volumeMounts"] = {
         {{"name", "own"}, {"mountPath", path}}};

@@ -58,9 +58,9 @@ class RefusingClient final : public controller::ForwardingClient {
   std::atomic<int> tries = 0;       // to make a pod; from several threads
 };
 
-class KeepingSink final : public topology::Sink {
+class KeepingSink final : public coordinator::Sink {
  public:
-  bool Send(const topology::HubMessage& message) override {
+  bool Send(const coordinator::HubMessage& message) override {
     if (message.has_spec_changed()) specs.push_back(message.spec_changed().spec_json());
     if (message.has_start()) start = message.start().from();
     if (message.has_view()) epochs.push_back(message.view().epoch());
@@ -81,7 +81,7 @@ class KeepingSink final : public topology::Sink {
 // do while they are behind is the point.
 class ReconcilerTest : public ::testing::Test {
  protected:
-  ReconcilerTest() : hub_(clock_, [](const topology::JobKey&) {}) {
+  ReconcilerTest() : coordinator_(clock_, [](const coordinator::JobKey&) {}) {
     api::TrainingJob job;
     job.metadata.name = "digits";
     job.metadata.uid = "u1";
@@ -102,11 +102,11 @@ class ReconcilerTest : public ::testing::Test {
             .jobs = &jobs_,
             .pods = &pods_,
             .graphs = &graphs_,
-            .hub = &hub_,
+            .coordinator = &coordinator_,
             .clock = &clock_,
             .wall = [] { return api::WallTime(std::chrono::seconds(1'700'000'000)); },
             .on_event = [this](auto&, const JobEvent& event) { events_.push_back(event.reason); }},
-        WorkerLaunch{.hub_address = "hub:1"});
+        WorkerLaunch{.coordinator_address = "hub:1"});
   }
 
   std::vector<nlohmann::json> ListOf(const controller::Resource& resource) {
@@ -120,20 +120,20 @@ class ReconcilerTest : public ::testing::Test {
     graphs_.Replace(ListOf(kCommunicationGraphs));
   }
   // The worker of `pod` registers and is ready for whatever it is told; the roster then has it.
-  topology::SessionId Join(const std::string& pod) { return Join(pod, *reconciler_); }
-  topology::SessionId Join(const std::string& pod, controller::Reconciler& by) {
-    topology::WorkerMessage message;
+  coordinator::SessionId Join(const std::string& pod) { return Join(pod, *reconciler_); }
+  coordinator::SessionId Join(const std::string& pod, controller::Reconciler& by) {
+    coordinator::WorkerMessage message;
     message.mutable_register_()->set_namespace_("default");
     message.mutable_register_()->set_job("digits");
     message.mutable_register_()->set_pod(pod);
     message.mutable_register_()->set_address(pod + ":1");
-    const topology::SessionId session = hub_.Connect(sink_);
-    hub_.OnMessage(session, message);
+    const coordinator::SessionId session = coordinator_.Connect(sink_);
+    coordinator_.OnMessage(session, message);
     message.mutable_built()->set_samples(100);
-    hub_.OnMessage(session, message);
+    coordinator_.OnMessage(session, message);
     (void)by.Reconcile(job_);
     message.mutable_ready()->set_from(sink_->start);
-    hub_.OnMessage(session, message);
+    coordinator_.OnMessage(session, message);
     clock_.Advance(membership::kJoinBatch);
     return session;
   }
@@ -143,7 +143,7 @@ class ReconcilerTest : public ::testing::Test {
     pods_.Replace(ListOf(kPods));
   }
   absl::Status Reconcile() { return reconciler_->Reconcile(job_).status(); }
-  topology::Snapshot Members() { return hub_.Observe({"default", "digits"}); }
+  coordinator::Snapshot Members() { return coordinator_.Observe({"default", "digits"}); }
 
   const controller::Request job_{"default", "digits"};
   ManualClock clock_;
@@ -151,7 +151,7 @@ class ReconcilerTest : public ::testing::Test {
   RefusingClient client_{server_};
   controller::ObjectStore jobs_, graphs_;
   controller::ObjectStore pods_{api::kJobNameLabel};
-  topology::Hub hub_;
+  coordinator::Coordinator coordinator_;
   std::vector<std::string> events_;
   const std::shared_ptr<KeepingSink> sink_ = std::make_shared<KeepingSink>();
   std::unique_ptr<TrainingJobReconciler> reconciler_;
@@ -398,7 +398,7 @@ TEST_F(ReconcilerTest, AGraphThatCouldNotBeWrittenIsWrittenLater) {
   Join("digits-0-0");
   client_.refused = kCommunicationGraphs;
   EXPECT_TRUE(absl::IsUnavailable(Reconcile()));
-  ASSERT_EQ(hub_.Observe({"default", "digits"}).epoch, 1u);
+  ASSERT_EQ(coordinator_.Observe({"default", "digits"}).epoch, 1u);
   client_.refused = {};
   Refresh();
   EXPECT_TRUE(Reconcile().ok());
@@ -409,21 +409,21 @@ TEST_F(ReconcilerTest, AGraphThatCouldNotBeWrittenIsWrittenLater) {
 TEST_F(ReconcilerTest, MembersFinishAsSoonAsAllIsTrainedOn) {
   ASSERT_TRUE(Reconcile().ok());
   Refresh();
-  const topology::SessionId session = Join("digits-0-0");
+  const coordinator::SessionId session = Join("digits-0-0");
   Refresh();
   ASSERT_TRUE(Reconcile().ok());  // writes the graph, and the clock stands still from here on
   Refresh();
   for (size_t i = 0; i < sink_->leases.size(); ++i) {  // each report brings another
     const topology::v1::Lease lease = sink_->leases[i];
-    topology::WorkerMessage message;
+    coordinator::WorkerMessage message;
     topology::v1::LeaseProgress& progress = *message.mutable_report()->add_leases();
     progress.set_lease(lease.lease());
     for (const topology::v1::BatchRange& range : lease.ranges()) {
       progress.set_batches_done(progress.batches_done() + range.end_batch() - range.first_batch());
     }
-    hub_.OnMessage(session, message);
+    coordinator_.OnMessage(session, message);
   }
-  ASSERT_TRUE(hub_.Observe({"default", "digits"}).samples_used_up);
+  ASSERT_TRUE(coordinator_.Observe({"default", "digits"}).samples_used_up);
   ASSERT_TRUE(Reconcile().ok());
   Refresh();
   ASSERT_TRUE(Reconcile().ok());
@@ -445,10 +445,10 @@ TEST_F(ReconcilerTest, ANewLeaderRepeatsNoEpochAndNoIdOfAnEarlierOne) {
   Join("digits-0-0");
   Refresh();
   ASSERT_TRUE(Reconcile().ok());
-  const topology::Snapshot hub = hub_.Observe({"default", "digits"});
-  EXPECT_EQ(hub.epoch, 108u);
-  ASSERT_THAT(hub.registrants, SizeIs(1));
-  EXPECT_EQ(hub.registrants[0].rules.id, 110u);
+  const coordinator::Snapshot coordinator = coordinator_.Observe({"default", "digits"});
+  EXPECT_EQ(coordinator.epoch, 108u);
+  ASSERT_THAT(coordinator.registrants, SizeIs(1));
+  EXPECT_EQ(coordinator.registrants[0].rules.id, 110u);
 }
 
 TEST_F(ReconcilerTest, AGraphThatAnEarlierJobOfThisNameLeftIsNotThisJobs) {
@@ -465,11 +465,11 @@ TEST_F(ReconcilerTest, AGraphThatAnEarlierJobOfThisNameLeftIsNotThisJobs) {
 
 TEST_F(ReconcilerTest, AJobThatIsGoneIsForgotten) {
   ASSERT_TRUE(Reconcile().ok());
-  ASSERT_TRUE(hub_.Observe({"default", "digits"}).known);
+  ASSERT_TRUE(coordinator_.Observe({"default", "digits"}).known);
   ASSERT_TRUE(server_.Delete(kTrainingJobs, "default", "digits", {}).ok());
   Refresh();
   ASSERT_TRUE(Reconcile().ok());
-  EXPECT_FALSE(hub_.Observe({"default", "digits"}).known);
+  EXPECT_FALSE(coordinator_.Observe({"default", "digits"}).known);
 }
 
 TEST_F(ReconcilerTest, PodsThatTheServerRefusesAreToldAndTriedAgainWithoutHaste) {

@@ -9,13 +9,13 @@ namespace {
 
 TEST(Upkeep, AnEvaluationWaitsUntilItCostsFivePercentAtMost) {
   Observed observed = Training({3, 5});
-  observed.hub.data_epochs_done = 1;
-  observed.hub.evaluation.by = 3;
-  topology::Directives directives;
+  observed.coordinator.data_epochs_done = 1;
+  observed.coordinator.evaluation.by = 3;
+  coordinator::Directives directives;
   Maintain(observed, directives);
   EXPECT_EQ(directives.evaluate, MemberId{5});
-  observed.hub.evaluation.ended_at = observed.now - 9s;
-  observed.hub.evaluation.took = 1s;  // 1 s of 2 members' 10 s
+  observed.coordinator.evaluation.ended_at = observed.now - 9s;
+  observed.coordinator.evaluation.took = 1s;  // 1 s of 2 members' 10 s
   directives = {};
   EXPECT_EQ(Maintain(observed, directives), Duration(1s));
   EXPECT_FALSE(directives.evaluate);
@@ -26,9 +26,10 @@ TEST(Upkeep, AnEvaluationWaitsUntilItCostsFivePercentAtMost) {
 
 TEST(Upkeep, AnEvaluationThatIsNotAnsweredIsAskedOfTheNext) {
   Observed observed = Training({3, 5});
-  observed.hub.evaluation.request = topology::Pending{.member = 5, .since = observed.now};
+  observed.coordinator.evaluation.request =
+      coordinator::Pending{.member = 5, .since = observed.now};
   const auto asked = [&] {
-    topology::Directives directives;
+    coordinator::Directives directives;
     Maintain(observed, directives);
     return directives.evaluate;
   };
@@ -36,11 +37,11 @@ TEST(Upkeep, AnEvaluationThatIsNotAnsweredIsAskedOfTheNext) {
   EXPECT_FALSE(asked());
   observed.now += 1ms;
   EXPECT_EQ(asked(), MemberId{3});
-  observed.hub.evaluation.took = kEvaluationLimit;
+  observed.coordinator.evaluation.took = kEvaluationLimit;
   EXPECT_FALSE(asked()) << "they take long";
   observed.now += kEvaluationLimit;
   EXPECT_EQ(asked(), MemberId{3});
-  observed.hub.registrants.front().connected = false;
+  observed.coordinator.registrants.front().connected = false;
   EXPECT_FALSE(asked()) << "there is nobody else";
 }
 

@@ -47,7 +47,7 @@ class WorkerGroupsTest : public ::testing::Test {
     for (MemberId id = 1; id <= count; ++id) {
       members.push_back({id, id % 2 == 1 ? graph::Side::kActive : graph::Side::kPassive});
     }
-    observed_.hub.graph =
+    observed_.coordinator.graph =
         std::make_shared<const graph::Graph>(*graph::Graph::MakeComplete(members));
   }
 

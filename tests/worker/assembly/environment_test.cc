@@ -26,7 +26,7 @@ class EnvironmentTest : public ::testing::Test {
 TEST_F(EnvironmentTest, ReadsWhatIsThereAndFillsInTheRest) {
   const auto found = ReadEnvironment();
   ASSERT_TRUE(found.ok()) << found.status();
-  EXPECT_EQ(found->hub, "127.0.0.1:9");
+  EXPECT_EQ(found->coordinator, "127.0.0.1:9");
   EXPECT_EQ(found->listen, "127.0.0.1:0");
   EXPECT_EQ(found->threads, 1);
 }

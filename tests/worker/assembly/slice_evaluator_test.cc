@@ -42,8 +42,8 @@ class Inbox {
   std::deque<SliceEvaluator::Work> work_ ABSL_GUARDED_BY(mutex_);
 };
 
-// A member with all its parts, on a network within the process, and its session with a hub that is
-// the test.
+// A member with all its parts, on a network within the process, and its session with a coordinator
+// that is the test.
 class Member {
  public:
   Member(transport::Switch& network, uint64_t id, int seed)
@@ -83,7 +83,7 @@ class Member {
     job->trainer->Stop();
   }
 
-  // As the hub asks, through the session.
+  // As the coordinator asks, through the session.
   void Ask(uint64_t id, uint64_t finalize, const Member& finalizer, uint64_t finalizer_id,
            int64_t first, int64_t end) {
     proto::HubMessage message;

@@ -1,2 +1,2 @@
-grapevine_test(worker_control_test SOURCES hub_host_test.cc relay.cc session_proof_test.cc session_test.cc topology_client_test.cc
+grapevine_test(worker_control_test SOURCES coordinator_host_test.cc relay.cc session_proof_test.cc session_test.cc topology_client_test.cc
   DEPS worker_control operator_grpc fmt::fmt)

@@ -10,8 +10,8 @@
 
 namespace grapevine::control {
 
-// Stands between a worker and its hub on this machine: passes bytes to `port` and back, until it is
-// told to break what is open or to let nobody through. Thread-safe.
+// Stands between a worker and its coordinator on this machine: passes bytes to `port` and back,
+// until it is told to break what is open or to let nobody through. Thread-safe.
 class Relay {
  public:
   explicit Relay(int port);

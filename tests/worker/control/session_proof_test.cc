@@ -104,7 +104,7 @@ TEST_F(ProvingTest, ProvesItselfAnewOnEachStream) {
   EXPECT_THAT(Proofs(), ElementsAre("1", "2"));
 }
 
-TEST_F(ProvingTest, WithoutATokenItRegistersAndTheHubJudges) {
+TEST_F(ProvingTest, WithoutATokenItRegistersAndTheCoordinatorJudges) {
   trouble_ = absl::NotFoundError("no token");
   proving_.OnConnected();
   EXPECT_THAT(Proofs(), ElementsAre(""));

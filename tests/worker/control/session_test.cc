@@ -106,7 +106,7 @@ TEST_F(SessionTest, WhoCannotLoadACheckpointSaysWhatItHasInsteadAndStays) {
   EXPECT_EQ(SentOne().ready().from(), proto::Start::FROM_CHECKPOINT);
 }
 
-TEST_F(SessionTest, ToAnotherHubItNamesTheCheckpointThatItHasInstead) {
+TEST_F(SessionTest, ToAnotherCoordinatorItNamesTheCheckpointThatItHasInstead) {
   built_.mutable_checkpoint()->set_path("/c/2");
   Build(7);
   session_.OnMessage(CheckpointMessage("/c/2"));
@@ -196,7 +196,7 @@ TEST_F(SessionTest, ANewStreamHearsNothingBeforeItHasSaidWhoThisIs) {
   EXPECT_THAT(Sent(), IsEmpty());
 }
 
-TEST_F(SessionTest, AnAnswerWaitsUntilTheHubAsksAgainOnANewStream) {
+TEST_F(SessionTest, AnAnswerWaitsUntilTheCoordinatorAsksAgainOnANewStream) {
   Admit(7);
   session_.OnMessage(EvaluateMessage(4));
   session_.OnDisconnected();
@@ -499,7 +499,7 @@ TEST_F(SessionTest, StopAndRefusalEndIt) {
   EXPECT_THAT(parts_.Take(), ElementsAre("stop: the job is over", "refused: another layout"));
 }
 
-TEST_F(SessionTest, AHubOfAnUnknownVersionIsLeft) {
+TEST_F(SessionTest, ACoordinatorOfAnUnknownVersionIsLeft) {
   session_.OnConnected();
   EXPECT_EQ(SentOne().register_().highest_version(), 1u);
   proto::HubMessage message = AssignMessage(7);

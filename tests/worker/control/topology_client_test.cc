@@ -7,21 +7,21 @@
 #include "base/log.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "operator/coordinator/coordinator.h"
 #include "operator/graph/planner.h"
 #include "operator/grpc/topology_service.h"
-#include "operator/topology/hub.h"
 #include "tests/worker/control/recording_parts.h"
 #include "tests/worker/control/relay.h"
 
 namespace grapevine::control {
 namespace {
 
+using coordinator::RegistrantView;
 using ::testing::Contains;
 using ::testing::Not;
-using topology::RegistrantView;
 
 constexpr Duration kPatience = 60s;
-const topology::JobKey kJob{"default", "digits"};
+const coordinator::JobKey kJob{"default", "digits"};
 
 // Does at once what it is asked, and lets others wait for it. The notes are thread-safe, the rest
 // lives on the control thread.
@@ -75,8 +75,8 @@ class WillingParts final : public RecordingParts {
 };
 
 struct Worker {
-  Worker(const std::string& hub, const std::string& pod, const Clock& clock)
-      : client({.hub_address = hub,
+  Worker(const std::string& coordinator, const std::string& pod, const Clock& clock)
+      : client({.coordinator_address = coordinator,
                 .session = {.name_space = kJob.name_space,
                             .job = kJob.name,
                             .pod = pod,
@@ -107,41 +107,42 @@ class ForwardClock final : public Clock {
   std::atomic<Duration> ahead_{};
 };
 
-// A worker's control thread, a real stream, and the hub of production; the reconciler's part is the
-// test's.
+// A worker's control thread, a real stream, and the coordinator of production; the reconciler's
+// part is the test's.
 class TopologyClientTest : public ::testing::Test {
  protected:
   void MakeJob() {
-    hub_.EnsureJob(kJob, {.uid = "u1", .spec_json = "{}", .batch_size = 10, .data_epochs = 1});
+    coordinator_.EnsureJob(kJob,
+                           {.uid = "u1", .spec_json = "{}", .batch_size = 10, .data_epochs = 1});
   }
 
-  // Waits for news from the hub until some registrant is as asked.
+  // Waits for news from the coordinator until some registrant is as asked.
   bool Eventually(const std::function<bool(const RegistrantView&)>& is) {
     const Time deadline = clock_.Now() + kPatience;
     MutexLock lock(mutex_);
-    while (std::ranges::none_of(hub_.Observe(kJob).registrants, is)) {
+    while (std::ranges::none_of(coordinator_.Observe(kJob).registrants, is)) {
       if (clock_.Now() >= deadline) return false;
       changed_.WaitUntil(mutex_, deadline);
     }
     return true;
   }
 
-  void Publish(const std::vector<topology::MemberId>& members,
+  void Publish(const std::vector<coordinator::MemberId>& members,
                const std::vector<membership::Removal>& removed = {}) {
     graph::Rng rng(1);
-    graph::PlanResult plan = graph::Plan(*hub_.Observe(kJob).graph, members, {}, rng);
-    topology::Directives directives;
-    directives.publish = topology::Publication{
+    graph::PlanResult plan = graph::Plan(*coordinator_.Observe(kJob).graph, members, {}, rng);
+    coordinator::Directives directives;
+    directives.publish = coordinator::Publication{
         .graph = plan.next, .changed = plan.edits.changed, .removed = removed};
-    hub_.Apply(kJob, directives);
+    coordinator_.Apply(kJob, directives);
   }
 
   // From registered to member, as the reconciler would decide it.
-  void Admit(topology::MemberId id) {
+  void Admit(coordinator::MemberId id) {
     ASSERT_TRUE(Eventually([id](const auto& view) { return view.rules.id == id; }));
-    topology::Directives directives;
+    coordinator::Directives directives;
     directives.assign = {{.id = id, .role = membership::Role::kSeed}};
-    hub_.Apply(kJob, directives);
+    coordinator_.Apply(kJob, directives);
     ASSERT_TRUE(Eventually(
         [id](const auto& view) { return view.rules.id == id && view.rules.ready_since; }));
     Publish({id});
@@ -150,12 +151,12 @@ class TopologyClientTest : public ::testing::Test {
   const RealClock clock_;
   Mutex mutex_;
   CondVar changed_;
-  topology::Hub hub_{clock_, [this](const topology::JobKey&) {
-                       MutexLock lock(mutex_);
-                       changed_.NotifyAll();
-                     }};
+  coordinator::Coordinator coordinator_{clock_, [this](const coordinator::JobKey&) {
+                                          MutexLock lock(mutex_);
+                                          changed_.NotifyAll();
+                                        }};
   const std::unique_ptr<grpc_service::TopologyServer> server_ =
-      grpc_service::TopologyServer::Start(hub_, {}).value();
+      grpc_service::TopologyServer::Start(coordinator_, {}).value();
   Relay relay_{server_->port()};
   ForwardClock workers_clock_;
   Worker worker_{relay_.address(), "p0", workers_clock_};
@@ -181,13 +182,13 @@ TEST_F(TopologyClientTest, AMemberWhoseStreamBreaksIsBackUnderItsId) {
     EXPECT_EQ(worker_.member(), 1u);
   }
   EXPECT_THAT(worker_.parts.notes(), Not(Contains("become 2")));
-  const topology::Snapshot snapshot = hub_.Observe(kJob);
+  const coordinator::Snapshot snapshot = coordinator_.Observe(kJob);
   ASSERT_EQ(snapshot.registrants.size(), 1u);
   EXPECT_TRUE(snapshot.registrants[0].connected);
   EXPECT_TRUE(snapshot.registrants[0].rules.member);
 }
 
-// While it backs off, it does not log again that the hub is away.
+// While it backs off, it does not log again that the coordinator is away.
 TEST_F(TopologyClientTest, OnlyAStreamThatLastedEndsTheBackoff) {
   ::testing::internal::CaptureStderr();
   ASSERT_TRUE(StartLog({}).ok());
@@ -219,7 +220,7 @@ TEST_F(TopologyClientTest, AMemberThatWasGivenUpMeanwhileComesBackAsAnother) {
   EXPECT_TRUE(worker_.parts.WaitFor("train", 2));
 }
 
-TEST_F(TopologyClientTest, AHubThatIsAwayIsTriedUntilItIsThere) {
+TEST_F(TopologyClientTest, ACoordinatorThatIsAwayIsTriedUntilItIsThere) {
   MakeJob();
   relay_.Close();
   worker_.client.Start();
@@ -228,7 +229,7 @@ TEST_F(TopologyClientTest, AHubThatIsAwayIsTriedUntilItIsThere) {
   EXPECT_TRUE(worker_.parts.WaitFor("become 1"));
 }
 
-TEST_F(TopologyClientTest, ASlowHubIsReachedAfterTwoQuickTries) {
+TEST_F(TopologyClientTest, ASlowCoordinatorIsReachedAfterTwoQuickTries) {
   MakeJob();
   relay_.SetLag(1500ms);  // longer than the longest pause between two tries
   worker_.client.Start();
@@ -243,11 +244,12 @@ TEST_F(TopologyClientTest, TextThatIsNotUtf8ArrivesRepaired) {
   worker_.client.Start();
   const Time deadline = clock_.Now() + kPatience;
   MutexLock lock(mutex_);
-  while (!hub_.Observe(kJob).unfit && clock_.Now() < deadline) {
+  while (!coordinator_.Observe(kJob).unfit && clock_.Now() < deadline) {
     changed_.WaitUntil(mutex_, deadline);
   }
-  ASSERT_TRUE(hub_.Observe(kJob).unfit);
-  EXPECT_EQ(hub_.Observe(kJob).unfit->message, "no pictures in caf\xef\xbf\xbd/ and caf\xc3\xa9/");
+  ASSERT_TRUE(coordinator_.Observe(kJob).unfit);
+  EXPECT_EQ(coordinator_.Observe(kJob).unfit->message,
+            "no pictures in caf\xef\xbf\xbd/ and caf\xc3\xa9/");
 }
 
 TEST_F(TopologyClientTest, AWorkerThatIsFasterThanItsJobComesAgain) {
@@ -274,7 +276,7 @@ TEST_F(TopologyClientTest, HearsThatTheJobIsGone) {
   MakeJob();
   worker_.client.Start();
   ASSERT_TRUE(worker_.parts.WaitFor("become 1"));
-  hub_.Forget(kJob, "the job was deleted");
+  coordinator_.Forget(kJob, "the job was deleted");
   EXPECT_TRUE(worker_.parts.WaitFor("stop: the job was deleted"));
 }
 
@@ -282,7 +284,8 @@ TEST_F(TopologyClientTest, AJobOfTheSameNameIsBuiltAnew) {
   MakeJob();
   worker_.client.Start();
   ASSERT_TRUE(worker_.parts.WaitFor("become 1"));
-  hub_.EnsureJob(kJob, {.uid = "u2", .spec_json = "{}", .batch_size = 10, .data_epochs = 1});
+  coordinator_.EnsureJob(kJob,
+                         {.uid = "u2", .spec_json = "{}", .batch_size = 10, .data_epochs = 1});
   relay_.Cut();
   EXPECT_TRUE(worker_.parts.WaitFor("build u2 as 1")) << "its id was of the old job";
   EXPECT_TRUE(worker_.parts.WaitFor("become 1", 2));

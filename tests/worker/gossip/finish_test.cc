@@ -26,7 +26,7 @@ class FinishTest : public ::testing::Test {
   Finish finish_;
 };
 
-TEST_F(FinishTest, WaitsForTheExchangeUnderWayAndThenForTheHub) {
+TEST_F(FinishTest, WaitsForTheExchangeUnderWayAndThenForTheCoordinator) {
   engine_.Step(kNow, StepsMade{1});
   finish_.Begin({.above = kPeer, .below = {9}}, false);
   EXPECT_EQ(StageAt(kNow), Stage::kHolds);

@@ -95,7 +95,7 @@ TEST(PeerSampler, RefusalsAndLossesBackOffFurtherEachTimeAndSuccessForgets) {
   EXPECT_EQ(Picked(sampler, now).size(), 1u);
 }
 
-TEST(PeerSampler, ATimeoutIsNotRepeatedBeforeTheHubHasJudged) {
+TEST(PeerSampler, ATimeoutIsNotRepeatedBeforeTheCoordinatorHasJudged) {
   PeerSampler sampler = SamplerOf(1);
   sampler.OnTimeout(1, kNow);
   sampler.OnLost(1, kNow);  // a shorter reason does not shorten it

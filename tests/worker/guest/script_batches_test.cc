@@ -57,7 +57,7 @@ TEST_F(ScriptBatchesTest, SkipsWhatIsLeft) {
   EXPECT_EQ(batches_.Skip().samples, 0);  // those drawn at random never end
 }
 
-TEST_F(ScriptBatchesTest, DrawsAtRandomWhileTheHubIsAway) {
+TEST_F(ScriptBatchesTest, DrawsAtRandomWhileTheCoordinatorIsAway) {
   EXPECT_EQ(batches_.Answer({.start = 1, .want = 1, .waits = true}), std::nullopt);
   leases_.SetConnected(false);
   const auto answer = batches_.Answer({.start = 1, .want = 2, .waits = true});

@@ -189,7 +189,7 @@ TEST(LeaseQueue, ARecordThatNeverComesCostsABoundedMemory) {
   EXPECT_EQ(claims.back().lease, 500u);
 }
 
-TEST(LeaseQueue, DrawsAtRandomOnlyWithoutHubAndWithoutLeases) {
+TEST(LeaseQueue, DrawsAtRandomOnlyWithoutCoordinatorAndWithoutLeases) {
   LeaseQueue queue(TenBatches());
   ASSERT_TRUE(queue.Add(1, {{3, 0, 1}}).ok());
   queue.SetConnected(false);
@@ -232,7 +232,7 @@ TEST(LeaseQueue, NextWaitsForALease) {
   EXPECT_EQ(next.get()->batch, 2);
 }
 
-TEST(LeaseQueue, NextWakesWhenTheHubGoesAway) {
+TEST(LeaseQueue, NextWakesWhenTheCoordinatorGoesAway) {
   LeaseQueue queue(TenBatches());
   auto next = std::async(std::launch::async, [&] { return queue.Next(); });
   queue.SetConnected(false);

@@ -223,7 +223,7 @@ TEST(Trainer, EvaluationLeavesTrainingAsItWas) {
   EXPECT_EQ(weights[0], weights[1]);
 }
 
-TEST(Trainer, TrainsAtRandomWhileTheHubIsAway) {
+TEST(Trainer, TrainsAtRandomWhileTheCoordinatorIsAway) {
   Steps steps;
   TrainingRig rig(Small(steps.Counter()));
   rig.GrantDataEpochs(1);

@@ -14,7 +14,7 @@
 
 namespace grapevine::train {
 
-// One member without a hub or peers: what a trainer needs around it, from a seed.
+// One member without a coordinator or peers: what a trainer needs around it, from a seed.
 struct TrainingRig {
   struct Options {
     dataset::Source source = {.name = "digits"};

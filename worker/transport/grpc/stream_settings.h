@@ -16,10 +16,10 @@ void ConfigurePeerServer(grpc::ServerBuilder& builder);
 void KeepFreedMemory();
 
 // Makes each thread that waits for gRPC wait only for its own connections. By default one thread
-// waits for all connections and wakes the others: the thread of the stream to the hub then took
-// part in each exchange, which cost a quarter of the exchange's time. Applies to the whole process,
-// unless it was started with another GRPC_POLL_STRATEGY. REQUIRES: nothing else of gRPC was called
-// before.
+// waits for all connections and wakes the others: the thread of the stream to the coordinator then
+// took part in each exchange, which cost a quarter of the exchange's time. Applies to the whole
+// process, unless it was started with another GRPC_POLL_STRATEGY. REQUIRES: nothing else of gRPC
+// was called before.
 void WaitApart();
 
 }  // namespace grapevine::transport

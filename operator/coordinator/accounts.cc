@@ -1,0 +1,227 @@
+#include "operator/coordinator/accounts.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+
+#include "api/training_job.h"
+#include "base/text.h"
+
+namespace grapevine::coordinator {
+namespace {
+
+void Add(const ExchangeTotals& from, ExchangeTotals& to) {
+  to.completed += from.completed;
+  to.busy += from.busy;
+  to.refused += from.refused;
+  to.timed_out += from.timed_out;
+  to.torn += from.torn;
+  for (int b = 0; b < api::kExchangeBuckets; ++b) to.seconds[b] += from.seconds[b];
+  to.seconds_max = std::max(to.seconds_max, from.seconds_max);
+}
+
+// More than a member can reach (a thousand a second for thirty years), and small enough that the
+// sum over millions of members does not overflow.
+constexpr int64_t kMostCounted = 1'000'000'000'000;
+
+// How many of each member's last exchanges make up ExchangeStatus::every_steps.
+constexpr double kRecentModels = 8;
+
+int64_t Count(int64_t reported) { return std::clamp<int64_t>(reported, 0, kMostCounted); }
+
+ExchangeTotals ToTotals(const topology::v1::Report& report) {
+  ExchangeTotals totals{.completed = Count(report.exchanges().completed()),
+                        .busy = Count(report.exchanges().busy()),
+                        .refused = Count(report.exchanges().refused()),
+                        .timed_out = Count(report.exchanges().timed_out()),
+                        .torn = Count(report.exchanges().torn()),
+                        .seconds_max = report.exchange_seconds_max()};
+  const int buckets = std::min(report.exchange_seconds_buckets_size(), api::kExchangeBuckets);
+  for (int b = 0; b < buckets; ++b) {
+    totals.seconds[b] = std::min<uint64_t>(report.exchange_seconds_buckets(b), kMostCounted);
+  }
+  return totals;
+}
+
+void AddPartners(const topology::v1::Partners& reported, MemberStats& stats) {
+  if (!stats.partners) stats.partners.emplace();
+  std::vector<MemberStats::Partner>& partners = *stats.partners;
+  const int count = std::min({reported.members_size(), reported.exchanges_size(),
+                              static_cast<int>(MemberStats::kMostPartners)});
+  for (int i = 0; i < count; ++i) {
+    auto partner = std::ranges::find(partners, reported.members(i), &MemberStats::Partner::member);
+    if (partner == partners.end()) {
+      if (partners.size() == MemberStats::kMostPartners) partners.erase(partners.begin());
+      partner =
+          partners.insert(partners.end(), MemberStats::Partner{.member = reported.members(i)});
+    }
+    partner->exchanges += reported.exchanges(i);
+  }
+}
+
+}  // namespace
+
+std::string_view StageName(Stage stage) {
+  switch (stage) {
+    case Stage::kWaiting:
+      return "waiting";
+    case Stage::kTraining:
+      return "training";
+    case Stage::kFinishing:
+      return "finishing";
+    case Stage::kFinalizing:
+      return "finalizing";
+    case Stage::kDone:
+      return "done";
+  }
+  return "";
+}
+
+void Accounts::Admit(MemberId id, const std::string& pod, double copy_seconds) {
+  MemberStats& stats = accounts_[id].stats;
+  stats.id = id;
+  stats.pod = pod;
+  stats.alive = true;
+  stats.copy_seconds = copy_seconds;
+  stats.loss = std::numeric_limits<double>::quiet_NaN();
+  ++joined_;
+  ++alive_;
+}
+
+void Accounts::SetDevice(MemberId id, std::string_view device) {
+  constexpr size_t kMostBytes = 100;
+  const auto it = accounts_.find(id);
+  if (it != accounts_.end()) it->second.stats.device = Beginning(device, kMostBytes);
+}
+
+void Accounts::Report(MemberId id, const topology::v1::Report& report) {
+  auto it = accounts_.find(id);
+  if (it == accounts_.end()) return;
+  MemberStats& stats = it->second.stats;
+  NoteLink(report, it->second);
+  stats.steps = report.steps();
+  stats.samples = report.samples();
+  stats.samples_per_second = report.samples_per_second();
+  stats.loss = report.loss();
+  stats.mean_staleness_steps =
+      report.steps() > 0 ? report.staleness_sum() / static_cast<double>(report.steps()) : 0;
+  stats.trainer_seconds = report.trainer_seconds();
+  stats.blocked_seconds = report.blocked_seconds();
+  stats.exchanges = report.seen_exchanges();
+  const int64_t averages = Count(report.averages());
+  averages_ += static_cast<double>(averages - stats.averages) /
+               static_cast<double>(std::max<size_t>(alive_, 1));
+  stats.averages = averages;
+  stats.missed_averages = Count(report.missed_averages());
+  stats.bytes_sent = report.bytes_sent();
+  stats.bytes_received = report.bytes_received();
+  if (report.has_partners()) AddPartners(report.partners(), stats);
+  const ExchangeTotals totals = ToTotals(report);
+  const ExchangeTotals& before = it->second.exchanges;
+  exchanges_completed_ += totals.completed - before.completed;
+  exchanges_failed_ += totals.timed_out + totals.torn - before.timed_out - before.torn;
+  it->second.exchanges = totals;
+  std::optional<double>& distance = it->second.peer_distance;
+  if (report.equal_members() > 0 && report.equal_members() >= alive_) {
+    distance = 0;
+  } else if (stats.exchanges > 0 && std::isfinite(report.peer_distance())) {
+    distance = report.peer_distance();
+  }
+}
+
+// REQUIRES: the account has the steps of the report before.
+void Accounts::NoteLink(const topology::v1::Report& report, Account& account) {
+  const bool named = std::ranges::any_of(api::kEncodings, [&](api::Encoding each) {
+    return report.link().encoding() == api::ToString(each);
+  });
+  account.link = named ? std::optional(report.link()) : std::nullopt;
+  if (named) last_link_ = account.link;
+  const auto steps = static_cast<double>(Count(report.steps()) - Count(account.stats.steps));
+  if (steps <= 0 || !(report.seen_models() > 0 && report.seen_models() >= account.models)) return;
+  // At most one for a step: a member that does not train exchanges back to back.
+  const double models = std::min(steps, report.seen_models() - account.models);
+  account.models = std::min<double>(report.seen_models(), kMostCounted);
+  const double kept = std::exp(-models / (kRecentModels * static_cast<double>(alive_ + 1)));
+  recent_steps_ = kept * recent_steps_ + steps;
+  recent_models_ = kept * recent_models_ + models;
+}
+
+std::optional<api::ExchangeStatus> Accounts::Exchange() const {
+  const auto speed = [](const topology::v1::Link& link) {
+    return link.bytes_per_second() > 0 ? link.bytes_per_second() : HUGE_VAL;
+  };
+  const topology::v1::Link* slowest = nullptr;
+  for (const auto& [id, account] : accounts_) {
+    if (!account.stats.alive || !account.link) continue;
+    if (slowest == nullptr || speed(*account.link) < speed(*slowest)) slowest = &*account.link;
+  }
+  if (slowest == nullptr && last_link_) slowest = &*last_link_;
+  if (slowest == nullptr || recent_models_ == 0) return std::nullopt;
+  const double tenths = std::clamp(std::round(slowest->bytes_per_second() * 8e-5), 1.0, 1e9);
+  const double every = std::clamp(recent_steps_ / recent_models_, 1.0, 1e9);
+  return api::ExchangeStatus{
+      .encoding = slowest->encoding(),
+      .megabits_per_second = slowest->bytes_per_second() > 0 ? tenths / 10 : 0,
+      .every_steps = std::llround(every)};
+}
+
+void Accounts::Leave(MemberId id, bool lost) {
+  auto it = accounts_.find(id);
+  if (it == accounts_.end() || !it->second.stats.alive) return;
+  it->second.stats.alive = false;
+  it->second.stats.partners.reset();
+  --alive_;
+  ++(lost ? lost_ : left_);
+  if (accounts_.size() - alive_ <= kMaxDeparted) return;
+  auto oldest =
+      std::ranges::find_if(accounts_, [](const auto& a) { return !a.second.stats.alive; });
+  Add(oldest->second.exchanges, forgotten_);
+  accounts_.erase(oldest);
+}
+
+void Accounts::AddChange(RosterChange change) {
+  changes_.push_back(std::move(change));
+  if (changes_.size() > JobStats::kMaxChanges) changes_.pop_front();
+}
+
+void Accounts::Fill(JobStats& stats) const {
+  stats.joined = joined_;
+  stats.left = left_;
+  stats.lost = lost_;
+  stats.exchanges = forgotten_;
+  stats.changes.assign(changes_.begin(), changes_.end());
+  for (const auto& [id, account] : accounts_) {
+    stats.members.push_back(account.stats);
+    Add(account.exchanges, stats.exchanges);
+  }
+  stats.loss = Loss();
+  stats.consensus_distance = ConsensusDistance();
+  stats.exchange = Exchange();
+}
+
+double Accounts::Loss() const {
+  double loss = 0;
+  int64_t losses = 0;
+  for (const auto& [id, account] : accounts_) {
+    if (!account.stats.alive || !std::isfinite(account.stats.loss)) continue;
+    loss += account.stats.loss;
+    ++losses;
+  }
+  return losses > 0 ? loss / static_cast<double>(losses) : std::numeric_limits<double>::quiet_NaN();
+}
+
+std::optional<double> Accounts::ConsensusDistance() const {
+  if (alive_ == 1) return 0;
+  double sum = 0;
+  int64_t known = 0;
+  for (const auto& [id, account] : accounts_) {
+    if (!account.stats.alive || !account.peer_distance) continue;
+    sum += *account.peer_distance * *account.peer_distance;
+    ++known;
+  }
+  if (known == 0) return std::nullopt;
+  const auto n = static_cast<double>(alive_);
+  return std::sqrt(sum / static_cast<double>(known) * (n - 1) / (2 * n));
+}
+
+}  // namespace grapevine::coordinator

@@ -1,0 +1,517 @@
+#include "operator/coordinator/job.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "api/versions.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "fmt/format.h"
+#include "operator/coordinator/plan.h"
+#include "operator/graph/star.h"
+
+namespace grapevine::coordinator {
+namespace {
+
+constexpr Duration kProgressInterval = 1s;
+constexpr Duration kRateInterval = 1s;
+// Ids and epochs count up by one, so none that was issued is above this, and later ones do not
+// overflow.
+constexpr uint64_t kMostClaimed = uint64_t{1} << 62;
+constexpr size_t kLongestReason = 64;
+constexpr size_t kLongestMessage = 4096;
+constexpr size_t kLongestWarning = 1000;
+constexpr size_t kMostWarnings = 8;
+constexpr size_t kMostSaid = 16 << 10;  // it goes to each member
+
+// True if the API server accepts `text` as the reason of a condition.
+bool IsReason(const std::string& text) {
+  return !text.empty() && text.size() <= kLongestReason &&
+         std::ranges::all_of(text, absl::ascii_isalpha);
+}
+
+membership::Holds HoldsAfter(topology::v1::Start::From from) {
+  switch (from) {
+    case topology::v1::Start::FROM_SEED:
+      return membership::Holds::kSeed;
+    case topology::v1::Start::FROM_CHECKPOINT:
+      return membership::Holds::kCheckpoint;
+    case topology::v1::Start::FROM_COPY:
+      return membership::Holds::kCopy;
+    case topology::v1::Start::FROM_HELD:
+      return membership::Holds::kState;
+    default:
+      return membership::Holds::kNothing;
+  }
+}
+
+HubMessage RefusedMessage(std::string reason) {
+  HubMessage message;
+  message.mutable_refused()->set_reason(std::move(reason));
+  return message;
+}
+
+// The version to use with a worker.
+absl::StatusOr<uint32_t> VersionWith(const topology::v1::Register& registration) {
+  return api::CommonVersion({.lowest = std::max(1u, registration.lowest_version()),
+                             .highest = std::max(1u, registration.highest_version())},
+                            api::kTopologyVersions);
+}
+
+// Workers of 0.2 can average over a tree, but would not wait for their script's last step.
+bool AveragesAtOnce(const topology::v1::Register& registration, const JobConfig& config) {
+  return registration.averages_at_once() && (!config.scripted || registration.awaits_script());
+}
+
+const std::string& SpecFor(const Registrant& registrant, const JobConfig& config) {
+  const std::string& older =
+      registrant.knows_deltas ? config.spec_json_for_0_3 : config.spec_json_for_0_2;
+  return registrant.plans_exchanges || older.empty() ? config.spec_json : older;
+}
+
+absl::Status CheckClaims(const topology::v1::Register& registration) {
+  if (auto version = VersionWith(registration); !version.ok()) return version.status();
+  const std::pair<const char*, uint64_t> claims[] = {{"member", registration.member()},
+                                                     {"view.epoch", registration.view().epoch()}};
+  const auto refuse = [](const char* field, uint64_t claimed) {
+    return absl::InvalidArgumentError(
+        fmt::format("register.{}: found {}, allowed is 0 to {}", field, claimed, kMostClaimed));
+  };
+  for (const auto& [field, claimed] : claims) {
+    if (claimed > kMostClaimed) return refuse(field, claimed);
+  }
+  for (const topology::v1::LeaseClaim& claim : registration.leases()) {
+    if (claim.lease() > kMostClaimed) return refuse("leases", claim.lease());
+  }
+  return absl::OkStatus();
+}
+
+// Whether `registration` comes from `member`, back on a new stream. `job_uid`: that of this job.
+bool MayResume(const Registrant& member, const topology::v1::Register& registration,
+               const std::string& job_uid) {
+  if (member.awaited && !registration.has_built()) return false;  // a member has built its model
+  return member.standing == Standing::kMember && registration.job_uid() == job_uid &&
+         registration.pod() == member.rules.pod &&
+         (registration.pod_uid() == member.pod_uid || member.awaited) &&
+         registration.address() == member.address;
+}
+
+}  // namespace
+
+topology::v1::Start::From FromOf(membership::Role role) {
+  switch (role) {
+    case membership::Role::kSeed:
+      return topology::v1::Start::FROM_SEED;
+    case membership::Role::kCheckpoint:
+      return topology::v1::Start::FROM_CHECKPOINT;
+    case membership::Role::kKeep:
+      return topology::v1::Start::FROM_HELD;
+    case membership::Role::kCopy:
+      return topology::v1::Start::FROM_COPY;
+    case membership::Role::kUnassigned:
+      break;
+  }
+  return topology::v1::Start::FROM_UNSPECIFIED;
+}
+
+Job::Job(const JobConfig& config, const JobRecord& before, uint64_t first_request, Time now)
+    : config_(config),
+      registrants_{.next_request = first_request},
+      graph_(std::make_shared<const graph::Graph>()),
+      made_at_(now) {
+  TakeOver(before, now);
+}
+
+void Job::SetConfig(const JobConfig& config) {
+  const bool changed = config.spec_json != config_.spec_json;
+  config_ = config;
+  if (!changed || stopped_) return;
+  for (auto& [id, registrant] : registrants_.by_id) {
+    HubMessage message;
+    message.mutable_spec_changed()->set_spec_json(SpecFor(registrant, config_));
+    Send(registrant, message);
+  }
+}
+
+absl::StatusOr<MemberId> Job::OnRegister(const topology::v1::Register& registration,
+                                         std::shared_ptr<Sink> sink, Time now) {
+  if (absl::Status status = CheckClaims(registration); !status.ok()) {
+    sink->Send(RefusedMessage(std::string(status.message())));
+    return status;
+  }
+  if (registration.job_uid() == config_.uid) {
+    next_member_ = std::max(next_member_, registration.member() + 1);
+    epoch_ = std::max(epoch_, registration.view().epoch());
+    record_is_old_ |= registration.view().epoch() > epoch_before_ && taken_over_at_;
+  }
+  if (IsNewerThanRecord(registration, now)) AddMissing(registration, now);
+  if (Registrant* known = registrants_.Find(registration.member())) {
+    if (MayResume(*known, registration, config_.uid)) {
+      if (known->sink) known->sink->Close();
+      known->sink = std::move(sink);
+      if (absl::Status status = Resume(*known, registration, now); !status.ok()) return status;
+      return known->id;
+    }
+    if (known->standing == Standing::kWaiting && known->pod_uid == registration.pod_uid()) {
+      Erase(known->id, now);
+    }
+  }
+  const MemberId id = next_member_++;
+  Registrant& registrant = registrants_.by_id[id];
+  registrant.id = id;
+  registrant.pod_uid = registration.pod_uid();
+  registrant.address = registration.address();
+  registrant.sink = std::move(sink);
+  registrant.averages_at_once = AveragesAtOnce(registration, config_);
+  registrant.rules.pod = registration.pod();
+  registrant.rules.last_report = now;
+  if (registration.holds_state() && registration.job_uid() == config_.uid) {
+    registrant.rules.holds = membership::Holds::kState;
+  }
+  if (stopped_) {
+    HubMessage message;
+    message.mutable_stop()->set_reason("the job is over");
+    Send(registrant, message);
+    return id;
+  }
+  SendAssign(registrant, registration);
+  return id;
+}
+
+void Job::SendAssign(Registrant& registrant, const topology::v1::Register& registration) {
+  HubMessage message;
+  topology::v1::Assign& assign = *message.mutable_assign();
+  assign.set_member(registrant.id);
+  assign.set_job_uid(config_.uid);
+  registrant.knows_deltas = registration.knows_deltas();
+  registrant.plans_exchanges = registration.plans_exchanges();
+  registrant.rules.lacks_checkpoints = registration.lacks_checkpoints();
+  assign.set_spec_json(SpecFor(registrant, config_));
+  assign.set_version(*VersionWith(registration));
+  Send(registrant, message);
+}
+
+absl::Status Job::Resume(Registrant& member, const topology::v1::Register& registration, Time now) {
+  const bool awaited = std::exchange(member.awaited, false);
+  if (awaited) {
+    --awaited_;
+    member.pod_uid = registration.pod_uid();
+    LogInfo("member {} of pod {} is back", member.id, member.rules.pod);
+    if (absl::Status status = TakeBuilt(member, registration.built()); !status.ok()) return status;
+    if (desk_) desk_->Adopt(member.id, registration);
+  }
+  member.averages_at_once = AveragesAtOnce(registration, config_);
+  member.has_heard = false;
+  member.rules.broken_since.reset();
+  member.rules.last_report = now;
+  SendAssign(member, registration);
+  SendView(member);
+  if (desk_) desk_->OnResume(member.id, registration, now);
+  SendPending(member);
+  return absl::OkStatus();
+}
+
+// Requests may have been lost with the old stream, so they are sent again. The worker recognises
+// the ids of those that it has done.
+void Job::SendPending(Registrant& member) {
+  if (stopped_) {  // while it was disconnected
+    HubMessage message;
+    message.mutable_stop()->set_reason("the job is over");
+    return Send(member, message);
+  }
+  if (ending_.state().finish_since) Send(member, tree_.FinishMessage(member.id));
+  ending_.SendPending(member.id);
+  if (IsAsked(evaluation_.request, member.id)) Send(member, evaluate_);
+  saving_.SendPending(member.id);
+}
+
+bool Job::OnBroken(MemberId id, const Sink* sink, Time now) {
+  Registrant* registrant = registrants_.Find(id);
+  if (registrant == nullptr || registrant->sink.get() != sink) return false;
+  registrant->sink.reset();
+  registrant->rules.broken_since = now;
+  if (desk_) desk_->RemoveMember(id);
+  if (registrant->standing == Standing::kDeparted ||
+      (registrant->standing == Standing::kWaiting && !registrant->built)) {
+    Erase(id, now);
+    return false;
+  }
+  return true;
+}
+
+absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, Time now) {
+  Registrant* registrant = registrants_.Find(id);
+  if (registrant == nullptr) return absl::NotFoundError("no such member");
+  registrant->rules.last_report = now;
+  switch (message.kind_case()) {
+    case WorkerMessage::kBuilt:
+      if (absl::Status status = TakeBuilt(*registrant, message.built()); !status.ok())
+        return status;
+      return true;
+    case WorkerMessage::kUnfit:
+      return OnUnfit(*registrant, message.unfit());
+    case WorkerMessage::kReady:
+      return OnReady(*registrant, message.ready(), now);
+    case WorkerMessage::kUnreadable:
+      if (!saving_.OnUnreadable(*registrant, message.unreadable())) return false;
+      saving_.GiveUpUnreadable(unfit_);
+      return true;
+    case WorkerMessage::kReport:
+      return OnReport(*registrant, message.report(), now);
+    case WorkerMessage::kLeaseReturn:
+      if (desk_) desk_->OnReturn(id, message.lease_return(), now);
+      return ProgressIsNews();
+    case WorkerMessage::kEvaluated:
+      return OnEvaluated(*registrant, message.evaluated(), now);
+    case WorkerMessage::kCheckpointWritten: {
+      const auto path = saving_.OnWritten(id, message.checkpoint_written(), now);
+      if (path) ending_.OnCheckpoint(*registrant, *path, now);
+      return path.has_value();
+    }
+    case WorkerMessage::kFinalized:
+      return ending_.OnFinalized(*registrant, message.finalized(), now);
+    case WorkerMessage::kSliceEvaluated:
+      return ending_.OnSliceEvaluated(*registrant, message.slice_evaluated(), now);
+    case WorkerMessage::kLeave:
+      registrant->rules.leaving = std::string(Beginning(message.leave().reason(), kLongestMessage));
+      if (message.leave().script_left()) ending_.ReleaseScript(registrant->rules.pod);
+      return true;
+    case WorkerMessage::KIND_NOT_SET:
+      return false;  // from a newer worker, of an unknown kind
+    case WorkerMessage::kRegister:
+    case WorkerMessage::kRenew:  // answered by the gRPC service
+      break;
+  }
+  return absl::InvalidArgumentError("the hub does not expect this message");
+}
+
+std::string Job::WhyUnlike(const topology::v1::Built& built) const {
+  if (config_.scripted && !built.has_script()) {
+    return "this worker trains a built-in model, but the job runs a script";
+  }
+  if (!config_.scripted && built.has_script()) {
+    return "this worker runs a script, but the job's spec.training names a built-in model";
+  }
+  if (layout_hash_ && built.layout_hash() != *layout_hash_) {
+    if (built.parameters() == parameters_) {
+      return "the model's tensors have other names or shapes than the job's";
+    }
+    return fmt::format("the model has {} parameters, the job's has {}", built.parameters(),
+                       parameters_);
+  }
+  return coordinator::WhyUnlike(built, desk_ ? &desk_->ledger().options() : nullptr);
+}
+
+absl::Status Job::TakeBuilt(Registrant& registrant, const topology::v1::Built& built) {
+  if (const std::string refusal = WhyUnlike(built); !refusal.empty()) {
+    LogWarn("member {} of pod {} is refused: {}", registrant.id, registrant.rules.pod, refusal);
+    Send(registrant, RefusedMessage(refusal));
+    return absl::FailedPreconditionError(refusal);
+  }
+  registrant.device = built.device();
+  accounts_.SetDevice(registrant.id, registrant.device);  // for one that was taken over
+  if (!desk_) {
+    layout_hash_ = built.layout_hash();
+    parameters_ = built.parameters();
+    const progress::LedgerOptions plan =
+        PlanOf(config_, built, progress_before_ ? progress_before_->batching : api::Batching());
+    if (plan.batch_size > 0) OpenDesk(plan);
+  }
+  if (desk_) desk_->SetStep(registrant.id, built.script().step_samples());
+  saving_.Note(built.checkpoint());
+  registrant.built = true;
+  return absl::OkStatus();
+}
+
+void Job::OpenDesk(const progress::LedgerOptions& plan) {
+  desk_ = std::make_unique<LeaseDesk>(plan, [this](MemberId member, const HubMessage& message) {
+    registrants_.Send(member, message);
+  });
+  TakeOverProgress();
+  if (config_.has_centre) desk_->SetCentre(graph::CentreOf(*graph_), Time{});
+  // The desk has no members yet, so this grants nothing.
+  desk_->SetGranting(granting_, Time{});
+}
+
+absl::StatusOr<bool> Job::OnUnfit(Registrant& registrant, const topology::v1::Unfit& unfit) {
+  if (!IsReason(unfit.reason())) {
+    return absl::InvalidArgumentError("unfit.reason: allowed are only letters");
+  }
+  if (members_ > 0) {
+    // The members have what this worker lacks, so the fault is in its pod, which ends and is
+    // replaced.
+    const std::string why = fmt::format("{}: {}", unfit.reason(), unfit.message());
+    LogWarn("pod {} is refused: {}", registrant.rules.pod, why);
+    Send(registrant, RefusedMessage(why));
+    return false;
+  }
+  if (!unfit_) {
+    unfit_ = {registrant.rules.pod, unfit.reason(),
+              std::string(Beginning(unfit.message(), kLongestMessage))};
+  }
+  return true;
+}
+
+absl::StatusOr<bool> Job::OnReady(Registrant& registrant, const topology::v1::Ready& ready,
+                                  Time now) {
+  if (!registrant.built || registrant.rules.assigned == membership::Role::kUnassigned) {
+    return absl::InvalidArgumentError("ready before it was told how to start");
+  }
+  // An answer to an earlier Start; the one to the current Start is still to come.
+  if (registrant.standing != Standing::kWaiting ||
+      ready.from() != FromOf(registrant.rules.assigned)) {
+    return false;
+  }
+  registrant.rules.holds = HoldsAfter(ready.from());
+  registrant.rules.held_checkpoint = registrant.rules.assigned_checkpoint;
+  registrant.rules.ready_since = now;
+  registrant.copy_seconds = ready.copy_seconds();
+  return true;
+}
+
+bool Job::OnReport(Registrant& registrant, const topology::v1::Report& report, Time now) {
+  if (registrant.standing == Standing::kWaiting) return false;
+  accounts_.Report(registrant.id, report);
+  if (desk_) desk_->OnReport(registrant.id, report, now);
+  registrant.last_report = report.number();
+  bool news = ProgressIsNews();
+  for (const topology::v1::Warning& warning : report.warnings())
+    news |= NoteWarning(registrant.id, warning);
+  if (registrant.id == Speaker()) Hear(report.says(), now);
+  if (ending_.state().finish_since && registrant.standing == Standing::kMember) {
+    const bool equal = report.equal_members() == 0 || report.equal_members() >= members_;
+    news |= report.settled() && equal && !registrant.settled;
+    registrant.settled = report.settled() && equal;
+    registrant.settled_by_tree = report.equal_members() > 0;
+    ending_.NoteReceived(registrant.id, report.bytes_received(), parameters_, now);
+  }
+  return news;
+}
+
+// Each reason is taken from one member only: others would repeat it in other words each second.
+bool Job::NoteWarning(MemberId id, const topology::v1::Warning& warning) {
+  if (!IsReason(warning.reason())) return false;
+  const auto known = warnings_.find(warning.reason());
+  const bool fresh = known == warnings_.end();
+  if (fresh ? warnings_.size() >= kMostWarnings : known->second.member != id) return false;
+  std::string message(Beginning(warning.message(), kLongestWarning));
+  if (!fresh && known->second.message == message) return false;
+  warnings_[warning.reason()] = {id, std::move(message)};
+  return true;
+}
+
+bool Job::ProgressIsNews() {
+  if (!desk_) return false;
+  const bool used_up = desk_->ledger().Finished();
+  const int64_t done = desk_->ledger().data_epochs_done();
+  const bool all_recalled = leases_recalled_since_ && desk_->ledger().leases_out() == 0;
+  const bool news =
+      used_up != news_used_up_ || done != news_data_epochs_ || all_recalled != news_all_recalled_;
+  news_used_up_ = used_up;
+  news_data_epochs_ = done;
+  news_all_recalled_ = all_recalled;
+  return news;
+}
+
+bool Job::OnEvaluated(const Registrant& registrant, const topology::v1::Evaluated& evaluated,
+                      Time now) {
+  if (!IsAsked(evaluation_.request, registrant.id) || evaluate_.evaluate().id() != evaluated.id()) {
+    return false;
+  }
+  const Pending asked = *std::exchange(evaluation_.request, std::nullopt);
+  evaluation_.ended_at = now;
+  if (!evaluated.error().empty()) {
+    LogError("member {} could not evaluate: {}", registrant.id, evaluated.error());
+    return true;
+  }
+  evaluation_.took = now - asked.since;
+  evaluations_.push_back({.member = registrant.id,
+                          .data_epochs = evaluate_at_,
+                          .loss = evaluated.loss(),
+                          .accuracy = evaluated.accuracy(),
+                          .samples = evaluated.samples(),
+                          .at = now});
+  if (evaluations_.size() > JobStats::kMaxEvaluations) evaluations_.pop_front();
+  return true;
+}
+
+void Job::Hear(const std::string& words, Time now) {
+  if (words.empty() || words == said_) return;
+  if (words.size() > kMostSaid) {
+    LogWarn("the speaker says {} bytes, of which others would not get more than {}", words.size(),
+            kMostSaid);
+    return;
+  }
+  said_ = words;
+  for (auto& [id, registrant] : registrants_.by_id) registrant.has_heard = false;
+  BroadcastProgress(now);
+}
+
+// The member with the lowest id, which is also the one that finalizes. The next one follows when it
+// leaves the roster. Members that see the checkpoints come first: a script saves beside them.
+MemberId Job::Speaker() const {
+  if (!config_.scripted) return 0;
+  MemberId first = 0;
+  for (const auto& [id, registrant] : registrants_.by_id) {
+    if (registrant.standing != Standing::kMember) continue;
+    if (!registrant.rules.lacks_checkpoints) return id;
+    if (first == 0) first = id;
+  }
+  return first;
+}
+
+void Job::BroadcastProgress(Time now) {
+  progress_told_ = now;
+  HubMessage message;
+  topology::v1::Progress& progress = *message.mutable_progress();
+  progress.set_members(static_cast<uint32_t>(members_));
+  progress.set_speaker(Speaker());
+  if (desk_) {
+    progress.set_data_epochs(desk_->ledger().ScheduleFraction());
+    progress.set_fraction(desk_->ledger().percent() / 100);
+    const auto [opener, data_epoch] = desk_->opened();
+    const Registrant* const has_turn = registrants_.Find(opener);
+    const bool lost = has_turn == nullptr || has_turn->standing != Standing::kMember;
+    if (config_.scripted && opener != 0 && lost) progress.set_inherited_turn(data_epoch + 1);
+  }
+  for (auto& [id, registrant] : registrants_.by_id) {
+    if (registrant.standing != Standing::kMember) continue;
+    progress.set_recorded_report(registrant.recorded_report);
+    progress.set_said(std::exchange(registrant.has_heard, true) ? "" : said_);
+    Send(registrant, message);
+  }
+}
+
+void Job::Tick(Time now) {
+  AwaitMembers(now);
+  if (members_ > 0) had_members_at_ = now;
+  if (desk_) desk_->Tick(now);
+  if (!rates_noted_ || now - *rates_noted_ >= kRateInterval) {
+    rates_noted_ = now;
+    if (desk_) samples_rate_.Note(now, desk_->ledger().samples_done());
+    if (JustTakenOver(now)) exchanges_rate_.Clear();  // members report their totals
+    exchanges_rate_.Note(
+        now, config_.averages_at_once ? accounts_.averages() : accounts_.exchanges_completed());
+    if (desk_) {
+      loss_watch_.Note(accounts_.Loss(), config_.guessing_loss, desk_->ledger().samples_done());
+    }
+  }
+  if (!progress_told_ || now - *progress_told_ >= kProgressInterval) BroadcastProgress(now);
+}
+
+void Job::Forgive(Duration pause) {
+  for (auto& [id, registrant] : registrants_.by_id) {
+    registrant.rules.last_report += pause;
+    if (registrant.rules.broken_since) *registrant.rules.broken_since += pause;
+  }
+  Postpone(evaluation_.request, pause);
+  saving_.Forgive(pause);
+  ending_.Forgive(pause);
+  if (taken_over_at_) *taken_over_at_ += pause;
+  if (had_members_at_) *had_members_at_ += pause;
+  if (desk_) desk_->Forgive(pause);
+}
+
+}  // namespace grapevine::coordinator

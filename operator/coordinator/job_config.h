@@ -1,0 +1,32 @@
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <string>
+
+namespace grapevine::coordinator {
+
+struct JobKey {
+  std::string name_space;
+  std::string name;
+
+  auto operator<=>(const JobKey&) const = default;
+};
+
+struct JobConfig {
+  std::string uid;
+  std::string spec_json;  // the part that workers see, as in Assign
+  // The same for workers of earlier releases, which refuse fields and values that they do not know.
+  // Empty: they get spec_json.
+  std::string spec_json_for_0_3;
+  std::string spec_json_for_0_2;
+  // The job runs a script: the next two come from the first worker's Built instead.
+  bool scripted = false;
+  int64_t batch_size = 0;         // of one member
+  int64_t data_epochs = 0;        // of the whole job
+  bool averages_at_once = false;  // after each step, over a tree of all members
+  bool has_centre = false;        // the lowest member id does not train, if there are others
+  double guessing_loss = 0;  // from this loss up, members learned nothing; 0 or infinity: unknown
+};
+
+}  // namespace grapevine::coordinator

@@ -1,0 +1,80 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "operator/coordinator/final_evaluation.h"
+#include "operator/coordinator/job_config.h"
+#include "operator/coordinator/job_saving.h"
+#include "operator/coordinator/job_stats.h"
+
+namespace grapevine::coordinator {
+
+// The end of a job's training: idle, finalize, the evaluation that the members share, and the final
+// checkpoint. A result of true tells the reconciler to look. Thread-compatible.
+class Ending {
+ public:
+  // Weights move while a member receives kLeastMove more bytes, until it has received kMostModels
+  // models. The tree needs three at most; if it fails, exchanges need many more.
+  static constexpr int64_t kLeastMove = 1 << 20;
+  static constexpr int kMostModels = 32;
+
+  // `data_epochs`: how many are done now.
+  Ending(const JobConfig& config, Registrants& registrants, Saving& saving,
+         std::function<double()> data_epochs)
+      : config_(config),
+        registrants_(registrants),
+        saving_(saving),
+        data_epochs_(std::move(data_epochs)) {}
+
+  const EndState& state() const { return state_; }
+  const std::optional<Evaluation>& result() const { return result_; }  // the last successful one
+
+  void Begin(Time now) { state_.finish_since = now; }
+  void Cancel();  // training goes on
+  // Notes whether weights move since Begin. `bytes`: the member's total, as it reports it.
+  void NoteReceived(MemberId member, int64_t bytes, int64_t parameters, Time now);
+  void SendIdle();
+  void SetSettled(bool settled, Time now);
+  void ReleaseScript(const std::string& pod) { state_.scripts_released.insert(pod); }
+  void AskToFinalize(const Directives::ToMember& asked, Time now);
+  bool OnFinalized(const Registrant& registrant, const topology::v1::Finalized& finalized,
+                   Time now);
+  bool OnSliceEvaluated(const Registrant& registrant, const topology::v1::SliceEvaluated& evaluated,
+                        Time now);
+  // `path` is empty if the checkpoint could not be written.
+  void OnCheckpoint(const Registrant& writer, const std::string& path, Time now);
+  void OnGone(MemberId member);
+  void SendPending(MemberId member);
+  void Forgive(Duration pause);
+
+ private:
+  // A member's received bytes. Not integers, since a worker may report any number.
+  struct Received {
+    double first = 0;  // in its first report since Begin: a new coordinator knows no earlier one
+    double moved = 0;  // when weights last moved
+  };
+
+  bool TakeScriptResult(const Registrant& registrant, const topology::v1::ScriptResult& result,
+                        Time now);
+  // REQUIRES: final_evaluation_.
+  void ServeSlices();
+  bool FailFinalize(const std::string& error);
+  // Sets the final result once the checkpoint is written. REQUIRES: final_evaluation_ is finished.
+  bool EndFinalize(Time now);
+  void ForgetFinalize();
+
+  const JobConfig& config_;
+  Registrants& registrants_;
+  Saving& saving_;
+  const std::function<double()> data_epochs_;
+  EndState state_;
+  std::map<MemberId, Received> received_;
+  HubMessage finalize_;
+  std::string path_;                                 // of the final checkpoint; empty for none
+  std::optional<FinalEvaluation> final_evaluation_;  // once finalize_ is answered
+  std::map<MemberId, HubMessage> slices_;            // unanswered requests of final_evaluation_
+  std::optional<Evaluation> result_;
+};
+
+}  // namespace grapevine::coordinator

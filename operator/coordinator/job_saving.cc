@@ -1,0 +1,118 @@
+#include "operator/coordinator/job_saving.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "fmt/format.h"
+
+namespace grapevine::coordinator {
+namespace {
+
+// More than can be reported between a decision to start from one of them and its Apply.
+constexpr size_t kCheckpointsKnown = 8;
+
+// The worker's error; kUnknown if it gives no code.
+absl::Status ErrorOf(const topology::v1::CheckpointWritten& written) {
+  const auto code = static_cast<absl::StatusCode>(written.code());
+  const bool known = code > absl::StatusCode::kOk && code <= absl::StatusCode::kUnauthenticated;
+  return {known ? code : absl::StatusCode::kUnknown, written.error()};
+}
+
+}  // namespace
+
+void Saving::Ask(const Directives::ToMember& asked, Time now) {
+  GiveUp();
+  topology::v1::WriteCheckpoint& request = *message_.mutable_write_checkpoint();
+  request.set_id(registrants_.next_request++);
+  request.set_path(asked.path);
+  *request.mutable_progress() = progress_();
+  state_.tried_at = now;
+  state_.request = {.member = asked.member, .since = now};
+  SendPending(asked.member);
+}
+
+std::optional<std::string> Saving::OnWritten(MemberId member,
+                                             const topology::v1::CheckpointWritten& written,
+                                             Time now) {
+  const topology::v1::WriteCheckpoint& asked = message_.write_checkpoint();
+  if (!IsAsked(state_.request, member) || asked.id() != written.id()) return std::nullopt;
+  Drop();
+  if (!written.error().empty()) {
+    NoteUnwritten(member, ErrorOf(written));
+    return "";
+  }
+  state_.unwritten.reset();
+  state_.written_at = now;
+  state_.written_by = member;
+  topology::v1::Checkpoint checkpoint;
+  checkpoint.set_path(asked.path());
+  *checkpoint.mutable_progress() = asked.progress();
+  Note(checkpoint);
+  return asked.path();
+}
+
+void Saving::NoteUnwritten(MemberId member, absl::Status why) {
+  const Registrant* registrant = registrants_.Find(member);
+  const std::string pod = registrant == nullptr ? "" : registrant->rules.pod;
+  LogError("member {} of pod {} could not write a checkpoint: {}", member, pod, why.ToString());
+  const int32_t tries = state_.unwritten ? state_.unwritten->tries : 0;
+  state_.unwritten = {.member = member, .pod = pod, .why = std::move(why), .tries = tries + 1};
+}
+
+void Saving::GiveUp() {
+  if (!state_.request) return;
+  const MemberId member = std::exchange(state_.request, std::nullopt)->member;
+  NoteUnwritten(member, absl::DeadlineExceededError("no answer"));
+}
+
+bool Saving::OnUnreadable(Registrant& registrant, const topology::v1::Unreadable& unreadable) {
+  const membership::Registrant& rules = registrant.rules;
+  if (registrant.standing != Standing::kWaiting ||
+      rules.assigned != membership::Role::kCheckpoint ||
+      rules.assigned_checkpoint != unreadable.checkpoint_path()) {
+    return false;  // it has been assigned something else since
+  }
+  LogWarn("pod {} cannot load a checkpoint: {}", rules.pod, unreadable.reason());
+  registrant.unreadable = unreadable.reason();
+  Note(unreadable.instead());
+  return true;
+}
+
+void Saving::Note(const topology::v1::Checkpoint& checkpoint) {
+  if (checkpoint.path().empty()) return;
+  const auto is_it = [&](const auto& known) { return known.path() == checkpoint.path(); };
+  const auto was_it = [&](const auto& known) { return known.checkpoint == checkpoint.path(); };
+  if (std::ranges::any_of(checkpoints_, is_it) || std::ranges::any_of(state_.unreadable, was_it)) {
+    return;
+  }
+  const auto samples = [](const topology::v1::Checkpoint& known) {
+    return known.progress().samples();
+  };
+  checkpoints_.insert(
+      std::ranges::lower_bound(checkpoints_, samples(checkpoint), std::less<>(), samples),
+      checkpoint);
+  if (checkpoints_.size() > kCheckpointsKnown) checkpoints_.erase(checkpoints_.begin());
+}
+
+void Saving::GiveUpUnreadable(std::optional<Snapshot::Unfit>& unfit) {
+  if (checkpoints_.empty()) return;
+  const std::string path = checkpoints_.back().path();
+  const Registrant* failed = nullptr;
+  for (const auto& [id, registrant] : registrants_.by_id) {
+    if (registrant.standing != Standing::kWaiting ||
+        registrant.rules.assigned != membership::Role::kCheckpoint ||
+        registrant.rules.assigned_checkpoint != path) {
+      continue;
+    }
+    if (!registrant.unreadable) return;  // it is loading the checkpoint or has loaded it
+    failed = &registrant;
+  }
+  if (failed == nullptr) return;
+  checkpoints_.pop_back();
+  state_.unreadable.push_back({path, *failed->unreadable});
+  if (!checkpoints_.empty() || unfit) return;
+  unfit = {failed->rules.pod, "InvalidCheckpoint",
+           fmt::format("no checkpoint can be loaded, the last: {}", *failed->unreadable)};
+}
+
+}  // namespace grapevine::coordinator

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "operator/coordinator/directives.h"
+#include "operator/coordinator/registrant.h"
+#include "operator/coordinator/snapshot.h"
+
+namespace grapevine::coordinator {
+
+// The checkpoints of a job: requests to write them, the answers, and which can be loaded.
+// Thread-compatible.
+class Saving {
+ public:
+  // `progress`: what a checkpoint would record now.
+  Saving(Registrants& registrants, std::function<topology::v1::JobProgress()> progress)
+      : registrants_(registrants), progress_(std::move(progress)) {}
+
+  const SavingState& state() const { return state_; }
+  // The newest ones reported, sorted by samples.
+  const std::vector<topology::v1::Checkpoint>& checkpoints() const { return checkpoints_; }
+
+  void Ask(const Directives::ToMember& asked, Time now);
+  // Returns the path of the checkpoint, empty if it failed; nullopt if the answer is not awaited.
+  std::optional<std::string> OnWritten(MemberId member,
+                                       const topology::v1::CheckpointWritten& written, Time now);
+  void GiveUp();  // drops an unanswered request, and counts it as failed
+  void Drop() { state_.request.reset(); }
+  // Counts failures anew, since there is more to lose than before.
+  void ResetTries() {
+    if (state_.unwritten) state_.unwritten->tries = 0;
+  }
+  void SendPending(MemberId member) {
+    if (IsAsked(state_.request, member)) registrants_.Send(member, message_);
+  }
+  void Forgive(Duration pause) { Postpone(state_.request, pause); }
+
+  void Note(const topology::v1::Checkpoint& checkpoint);
+  // False if the registrant was not to load that checkpoint.
+  bool OnUnreadable(Registrant& registrant, const topology::v1::Unreadable& unreadable);
+  // Drops the newest checkpoint once every registrant that was to load it has failed. If none is
+  // left then, it sets `unfit`, unless that is set.
+  void GiveUpUnreadable(std::optional<Snapshot::Unfit>& unfit);
+
+ private:
+  void NoteUnwritten(MemberId member, absl::Status why);
+
+  Registrants& registrants_;
+  const std::function<topology::v1::JobProgress()> progress_;
+  SavingState state_;
+  HubMessage message_;  // of the request
+  std::vector<topology::v1::Checkpoint> checkpoints_;
+};
+
+}  // namespace grapevine::coordinator

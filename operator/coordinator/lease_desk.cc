@@ -1,0 +1,235 @@
+#include "operator/coordinator/lease_desk.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "base/log.h"
+#include "operator/coordinator/plan.h"
+
+namespace grapevine::coordinator {
+namespace {
+
+void WriteRange(const progress::BatchRange& range, topology::v1::BatchRange* out) {
+  out->set_data_epoch(range.data_epoch);
+  out->set_first_batch(range.first_batch);
+  out->set_end_batch(range.end_batch);
+}
+
+std::vector<progress::BatchRange> FromProto(
+    const google::protobuf::RepeatedPtrField<topology::v1::BatchRange>& ranges) {
+  std::vector<progress::BatchRange> found;
+  for (const topology::v1::BatchRange& range : ranges) {
+    found.push_back({range.data_epoch(), range.first_batch(), range.end_batch()});
+  }
+  return found;
+}
+
+HubMessage ToMessage(const progress::Lease& lease) {
+  HubMessage message;
+  message.mutable_lease()->set_lease(lease.id);
+  for (const progress::BatchRange& range : lease.ranges) {
+    WriteRange(range, message.mutable_lease()->add_ranges());
+  }
+  return message;
+}
+
+HubMessage RecallMessage(uint64_t lease) {
+  HubMessage message;
+  message.mutable_recall()->set_lease(lease);
+  return message;
+}
+
+}  // namespace
+
+LeaseDesk::LeaseDesk(const progress::LedgerOptions& options,
+                     std::function<void(MemberId, const HubMessage&)> send)
+    : send_(std::move(send)), ledger_(options) {
+  ledger_.SetSuspended(true);
+}
+
+bool LeaseDesk::HasEnough(MemberId member) const {
+  const progress::Ledger::Held& held = ledger_.HeldBy(member);
+  if (held.leases.size() >= kMostLeases) return true;
+  const std::optional<double> seconds = ledger_.SecondsFor(member, held.unreported);
+  const int64_t step = ledger_.BatchesInStep(member);
+  if (held.unreported < step) return false;
+  if (ledger_.options().by_data_epoch && ledger_.NextDataEpochBegins(member)) {
+    return held.unreported > kLastOfDataEpoch * step &&
+           seconds.value_or(1) > ToSeconds(kNearlyDone);
+  }
+  return seconds ? *seconds > ToSeconds(kEnough)
+                 : 2 * held.unreported > progress::Ledger::kFirstSteps * step;
+}
+
+// Grants one lease at a time, so that members share the last batches and the first to ask does not
+// get them all.
+void LeaseDesk::Serve(MemberId member, Time now) {
+  hungry_.erase(member);
+  if (!members_.contains(member) || hung_.contains(member) || member == centre_) return;
+  if (HasEnough(member)) return;
+  if (std::optional<progress::Lease> lease = ledger_.Grant(member, members_.size())) {
+    for (const progress::BatchRange& range : lease->ranges) {
+      if (range.first_batch == 0 && range.data_epoch >= opened_.data_epoch) {
+        opened_ = {member, range.data_epoch};
+      }
+    }
+    send_(member, ToMessage(*lease));
+    return;
+  }
+  hungry_.insert(member);
+  if (ledger_.HeldBy(member).leases.empty()) Recall(member, now);
+}
+
+// Recalls only if another member needs longer for all its remaining batches than `idle` for a step.
+// Otherwise two idle members would pass the last batches back and forth.
+void LeaseDesk::Recall(MemberId idle, Time now) {
+  const double one_step = ledger_.SecondsFor(idle, ledger_.BatchesInStep(idle)).value_or(0);
+  const bool worth_it = std::ranges::any_of(ledger_.held(), [&](const auto& entry) {
+    const auto& [owner, held] = entry;
+    const std::optional<double> rest = ledger_.SecondsFor(owner, held.unreported);
+    return owner != idle && (!rest || *rest > one_step);
+  });
+  auto last = recalled_at_.find(idle);
+  if (!worth_it || (last != recalled_at_.end() && now - last->second < kRecallPause)) return;
+  std::optional<progress::RecallRequest> recall = ledger_.Recall(idle, now);
+  if (!recall) return;
+  recalled_at_[idle] = now;
+  send_(recall->owner, RecallMessage(recall->lease));
+}
+
+// Members with the fewest batches come first. `last`, which has just returned some, comes last.
+void LeaseDesk::ServeHungry(Time now, MemberId last) {
+  if (ledger_.NothingFree()) return;
+  std::vector<MemberId> hungry(hungry_.begin(), hungry_.end());
+  std::ranges::sort(hungry, {}, [&](MemberId id) {
+    return std::tuple(id == last, ledger_.HeldBy(id).unreported, id);
+  });
+  for (MemberId member : hungry) Serve(member, now);
+}
+
+void LeaseDesk::AddMember(MemberId member, Time now) {
+  members_.insert(member);
+  Serve(member, now);
+}
+
+void LeaseDesk::RemoveMember(MemberId member) {
+  members_.erase(member);
+  hungry_.erase(member);
+  recalled_at_.erase(member);
+  hung_.erase(member);
+}
+
+void LeaseDesk::Release(MemberId member, Time now) {
+  steps_.erase(member);
+  ledger_.Release(member);
+  ServeHungry(now);
+}
+
+void LeaseDesk::Credit(MemberId member, uint64_t lease, int64_t batches_done, Time now) {
+  // Fails if another member owns the lease by now. This is why each sample counts only once.
+  ledger_.Report(member, lease, batches_done, now).IgnoreError();
+}
+
+void LeaseDesk::OnReport(MemberId member, const topology::v1::Report& report, Time now) {
+  if (report.samples_per_second() > 0) {
+    ledger_.SetRate(member, report.samples_per_second());
+  }
+  for (const topology::v1::LeaseProgress& lease : report.leases()) {
+    Credit(member, lease.lease(), lease.batches_done(), now);
+  }
+  int64_t& steps = steps_[member];
+  if (report.steps() != steps) hung_.erase(member);
+  steps = report.steps();
+  Serve(member, now);
+}
+
+void LeaseDesk::OnReturn(MemberId member, const topology::v1::LeaseReturn& answer, Time now) {
+  // NotFound: the lease has expired or is done, so there is nothing left to free.
+  ledger_.Return(member, answer.lease(), answer.batches_done(), answer.first_unused(), now)
+      .IgnoreError();
+  ServeHungry(now, member);
+}
+
+void LeaseDesk::Adopt(MemberId member, const topology::v1::Register& registration) {
+  for (const topology::v1::LeaseClaim& claim : registration.leases()) {
+    const progress::Lease lease{
+        .id = claim.lease(), .owner = member, .ranges = FromProto(claim.ranges())};
+    const absl::StatusOr<bool> out = ledger_.Adopt(lease, claim.batches_done());
+    if (!out.ok()) {
+      LogWarn("member {} claims an impossible lease: {}", member,
+              std::string(out.status().message()));
+    }
+  }
+}
+
+void LeaseDesk::OnResume(MemberId member, const topology::v1::Register& registration, Time now) {
+  std::set<uint64_t> has;
+  std::set<uint64_t> unfinished;
+  for (const topology::v1::LeaseClaim& claim : registration.leases()) {
+    Credit(member, claim.lease(), claim.batches_done(), now);
+    has.insert(claim.lease());
+    if (!claim.finished()) unfinished.insert(claim.lease());
+  }
+  std::set<uint64_t> owned;
+  for (const progress::Lease& lease : ledger_.LeasesOf(member)) {
+    owned.insert(lease.id);
+    if (!has.contains(lease.id)) send_(member, ToMessage(lease));
+  }
+  for (uint64_t lease : unfinished) {
+    if (!owned.contains(lease)) send_(member, RecallMessage(lease));
+  }
+  AddMember(member, now);
+}
+
+void LeaseDesk::SetCentre(std::optional<MemberId> member, Time now) {
+  if (member == centre_) return;
+  const auto before = std::exchange(centre_, member);
+  if (member) {
+    hungry_.erase(*member);
+    SendRecalls(ledger_.RecallAll(now, member));
+  }
+  if (before) Serve(*before, now);
+}
+
+void LeaseDesk::SetGranting(bool granting, Time now) {
+  if (ledger_.suspended() == !granting) return;
+  ledger_.SetSuspended(!granting);
+  if (!granting) return;
+  for (MemberId member : std::set<MemberId>(members_)) Serve(member, now);
+}
+
+void LeaseDesk::RecallAll(Time now) { SendRecalls(ledger_.RecallAll(now)); }
+
+void LeaseDesk::SendRecalls(const std::vector<progress::RecallRequest>& recalls) {
+  for (const progress::RecallRequest& recall : recalls) {
+    send_(recall.owner, RecallMessage(recall.lease));
+  }
+}
+
+void LeaseDesk::Tick(Time now) {
+  for (const progress::Lease& lease : ledger_.Expire(now)) {
+    hungry_.erase(lease.owner);
+    hung_.insert(lease.owner);
+  }
+  ServeHungry(now);
+}
+
+topology::v1::JobProgress LeaseDesk::Progress() const {
+  const progress::Progress now = ledger_.Snapshot();
+  topology::v1::JobProgress progress;
+  progress.set_samples(now.samples);
+  progress.set_data_epoch(now.data_epoch);
+  *progress.mutable_batching() = ToProto(now.batching);
+  for (const progress::BatchRange& range : now.done) WriteRange(range, progress.add_done());
+  return progress;
+}
+
+absl::Status LeaseDesk::Restore(const topology::v1::JobProgress& progress) {
+  return Restore(progress::Progress{.samples = progress.samples(),
+                                    .data_epoch = progress.data_epoch(),
+                                    .done = FromProto(progress.done())});
+}
+
+}  // namespace grapevine::coordinator

@@ -1,0 +1,102 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "api/topology.pb.h"
+#include "base/clock.h"
+#include "operator/coordinator/sink.h"
+#include "operator/progress/ledger.h"
+
+namespace grapevine::coordinator {
+
+using api::MemberId;
+
+// Keeps every member supplied with batches: grants more before the last lease runs out, recalls
+// leases when nothing is left to grant, and grants again what comes back. The ledger knows what is
+// done and who owns what. Thread-compatible.
+class LeaseDesk {
+ public:
+  // `send` sends a message to a member, if it has a stream.
+  LeaseDesk(const progress::LedgerOptions& options,
+            std::function<void(MemberId, const HubMessage&)> send);
+
+  // See Ledger::SetStep. Call it before AddMember.
+  void SetStep(MemberId member, int64_t samples) { ledger_.SetStep(member, samples); }
+  // From now on `member` may be granted leases. REQUIRES: it has a stream.
+  void AddMember(MemberId member, Time now);
+  // `member` keeps its leases, but gets no more.
+  void RemoveMember(MemberId member);
+  // Frees the batches that `member` holds and has not reported as done.
+  void Release(MemberId member, Time now);
+
+  // Credits the batches done, and grants more if the member has too few left.
+  void OnReport(MemberId member, const topology::v1::Report& report, Time now);
+  // Handles an answer to Recall, or the leases that a leaving member hands back.
+  void OnReturn(MemberId member, const topology::v1::LeaseReturn& answer, Time now);
+  // Takes over the leases that a member of an earlier coordinator registers with, except those that
+  // another member has. Call OnResume next.
+  void Adopt(MemberId member, const topology::v1::Register& registration);
+  // A member is back on a new stream, with these leases. Sends again those that it lacks, and
+  // recalls those that it no longer owns.
+  void OnResume(MemberId member, const topology::v1::Register& registration, Time now);
+
+  // `member` does not train: it gets no leases, and those that it has are recalled. nullopt: all
+  // do.
+  void SetCentre(std::optional<MemberId> member, Time now);
+
+  void SetGranting(bool granting, Time now);
+  // Recalls all leases: every member stops after its current batch.
+  void RecallAll(Time now);
+  void Tick(Time now);
+  void Forgive(Duration pause) { ledger_.Forgive(pause); }
+
+  // Sets progress to zero, or to `progress`, and drops all leases.
+  void Reset() { ledger_.Reset(); }
+  absl::Status Restore(const topology::v1::JobProgress& progress);
+  absl::Status Restore(const progress::Progress& progress) { return ledger_.Restore(progress); }
+
+  topology::v1::JobProgress Progress() const;
+  const progress::Ledger& ledger() const { return ledger_; }
+
+  // Who got the first batch of the latest data epoch.
+  struct Opened {
+    MemberId member = 0;  // 0: not known, or no data epoch has begun
+    int64_t data_epoch = 0;
+  };
+  const Opened& opened() const { return opened_; }
+
+  // A member with less work left than this is granted more: twice the interval of reports.
+  static constexpr Duration kEnough = 2s;
+  static constexpr size_t kMostLeases = 8;  // held by one member
+  // With `by_data_epoch`, a member with no more work than one of these may begin the next data
+  // epoch.
+  static constexpr int64_t kLastOfDataEpoch = 2;  // steps
+  static constexpr Duration kNearlyDone = 100ms;
+  static constexpr Duration kRecallPause = 100ms;  // between recalls for the same idle member
+
+ private:
+  bool HasEnough(MemberId member) const;
+  void Credit(MemberId member, uint64_t lease, int64_t batches_done, Time now);
+  void Serve(MemberId member, Time now);
+  void Recall(MemberId idle, Time now);
+  void SendRecalls(const std::vector<progress::RecallRequest>& recalls);
+  void ServeHungry(Time now, MemberId last = 0);
+
+  const std::function<void(MemberId, const HubMessage&)> send_;
+  progress::Ledger ledger_;
+  std::set<MemberId> members_;
+  std::optional<MemberId> centre_;
+  Opened opened_;
+  std::set<MemberId> hungry_;          // those in members_ for which nothing was free
+  std::map<MemberId, int64_t> steps_;  // as last reported
+  std::set<MemberId> hung_;  // a lease of theirs expired, and no step since: they get no more
+  std::map<MemberId, Time> recalled_at_;  // by idle member
+};
+
+}  // namespace grapevine::coordinator

@@ -1,0 +1,136 @@
+#include "operator/coordinator/plan.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+
+#include "fmt/format.h"
+
+namespace grapevine::coordinator {
+namespace {
+
+// Batch normalisation needs two samples, except in a script with batches of one. The upper limit
+// keeps the number of batches in all data epochs within 63 bits.
+constexpr int64_t kFewestSamples = 2;
+constexpr int64_t kMostSamples = 1'000'000'000;
+// Larger values are a mistake.
+constexpr int64_t kMostBatchSize = 1'000'000;
+constexpr int64_t kMostDataEpochs = 100'000;
+
+api::Batching ReadBatching(const topology::v1::Batching& batching) {
+  return {.samples = batching.samples(), .batch_size = batching.batch_size()};
+}
+
+api::Batching OwnBatching(const topology::v1::Built& built) {
+  return {.samples = built.samples(), .batch_size = built.script().batch_size()};
+}
+
+// Whether a script can cut these batches into its own. With another batch size, each of the two may
+// have rounded the number of samples to whole batches.
+bool CanCut(const topology::v1::Built& built, const api::Batching& job) {
+  const api::Batching own = OwnBatching(built);
+  if (job.batch_size == own.batch_size) return job.samples == own.samples;
+  return built.script().step_samples() > 0 && job.batch_size >= 1 &&
+         job.batch_size <= kMostBatchSize && job.samples >= 1 &&
+         std::abs(job.samples - own.samples) < job.batch_size + own.batch_size;
+}
+
+// The number of the job's batches that are as much as so many of a script's own.
+int64_t InBatchesOf(const api::Batching& job, const topology::v1::Built& built, int64_t batches) {
+  const api::Batching own = OwnBatching(built);
+  const int64_t per_epoch = progress::BatchesPerEpoch(own);
+  batches = std::clamp<int64_t>(batches, 0, per_epoch * built.script().data_epochs());
+  const int64_t rest = (batches % per_epoch * own.batch_size + job.batch_size - 1) / job.batch_size;
+  const int64_t jobs_per_epoch = progress::BatchesPerEpoch(job);
+  return batches / per_epoch * jobs_per_epoch + std::min(rest, jobs_per_epoch);
+}
+
+std::string WhyOutOfBounds(const topology::v1::Built& built) {
+  const topology::v1::Script& script = built.script();
+  const int64_t fewest = script.batch_size() == 1 ? 1 : kFewestSamples;
+  if (built.samples() < fewest || built.samples() > kMostSamples) {
+    return fmt::format("built.samples: found {}, allowed is {} to {}", built.samples(), fewest,
+                       kMostSamples);
+  }
+  if (!built.has_script()) return "";
+  if (script.batch_size() < 1 || script.batch_size() > kMostBatchSize) {
+    return fmt::format("the script's batch size: found {}, allowed is 1 to {}", script.batch_size(),
+                       kMostBatchSize);
+  }
+  if (script.step_samples() < 0 || script.step_samples() > kMostSamples) {
+    return fmt::format("the script's samples in a step: found {}, allowed is 0 to {}",
+                       script.step_samples(), kMostSamples);
+  }
+  if (script.data_epochs() < 1 || script.data_epochs() > kMostDataEpochs) {
+    return fmt::format("the script's epochs: found {}, allowed is 1 to {}", script.data_epochs(),
+                       kMostDataEpochs);
+  }
+  return "";
+}
+
+std::string WhyOtherScript(const topology::v1::Built& built, const progress::LedgerOptions& plan) {
+  const topology::v1::Script& script = built.script();
+  if (script.batch_size() != plan.batch_size && script.step_samples() == 0) {
+    return fmt::format(
+        "the script's batch size is {}, the job's is {}; a newer release of the "
+        "Python package can train with its own",
+        script.batch_size(), plan.batch_size);
+  }
+  if (script.has_job_batching() && ReadBatching(script.job_batching()) != plan.batching()) {
+    return fmt::format("its leases count batches of {} samples, the job's of {}",
+                       script.job_batching().batch_size(), plan.batch_size);
+  }
+  if (script.data_epochs() != plan.data_epochs) {
+    return fmt::format("the script trains {} epochs, the job {}", script.data_epochs(),
+                       plan.data_epochs);
+  }
+  // Exactly, since a new coordinator takes the number from any member.
+  if (InBatchesOf(plan.batching(), built, script.batches()) != plan.batches) {
+    return fmt::format(
+        "the script trains on {} batches of {} samples, the job on {} of {}; if "
+        "members differ in size, give a number of epochs and not of steps",
+        script.batches(), script.batch_size(), plan.batches, plan.batch_size);
+  }
+  return "";
+}
+
+}  // namespace
+
+progress::LedgerOptions PlanOf(const JobConfig& config, const topology::v1::Built& built,
+                               const api::Batching& recorded) {
+  if (!config.scripted) {
+    return {.samples_per_epoch = built.samples(),
+            .batch_size = config.batch_size,
+            .data_epochs = config.data_epochs};
+  }
+  const topology::v1::Script& script = built.script();
+  const std::array known{recorded, ReadBatching(script.job_batching()),
+                         ReadBatching(built.checkpoint().progress().batching()),
+                         OwnBatching(built)};
+  const api::Batching batching =
+      *std::ranges::find_if(known, [&](const api::Batching& each) { return CanCut(built, each); });
+  return {.samples_per_epoch = batching.samples,
+          .batch_size = batching.batch_size,
+          .data_epochs = script.data_epochs(),
+          .batches = InBatchesOf(batching, built, script.batches()),
+          .batches_before = InBatchesOf(batching, built, script.batches_before()),
+          .by_data_epoch = script.by_data_epoch()};
+}
+
+std::string WhyUnlike(const topology::v1::Built& built, const progress::LedgerOptions* plan) {
+  if (std::string why = WhyOutOfBounds(built); !why.empty() || plan == nullptr) return why;
+  if (built.samples() != plan->samples_per_epoch && !CanCut(built, plan->batching())) {
+    return fmt::format("the training set has {} samples, the job's has {}", built.samples(),
+                       plan->samples_per_epoch);
+  }
+  return built.has_script() ? WhyOtherScript(built, *plan) : "";
+}
+
+topology::v1::Batching ToProto(const api::Batching& batching) {
+  topology::v1::Batching written;
+  written.set_samples(batching.samples);
+  written.set_batch_size(batching.batch_size);
+  return written;
+}
+
+}  // namespace grapevine::coordinator

@@ -1,0 +1,23 @@
+#pragma once
+
+#include <string>
+
+#include "api/topology.pb.h"
+#include "operator/coordinator/job_config.h"
+#include "operator/progress/ledger.h"
+
+namespace grapevine::coordinator {
+
+// How much a job trains. `built` is from its first worker. batch_size is 0 if that is not known.
+// A script's job keeps the batching that its progress is counted in: `recorded` by an earlier
+// coordinator, or else one that `built` knows of. REQUIRES: WhyUnlike(built, nullptr) is empty.
+progress::LedgerOptions PlanOf(const JobConfig& config, const topology::v1::Built& built,
+                               const api::Batching& recorded);
+
+// Why a worker cannot take part that trains like this; empty if it can. `plan`: the job's; null for
+// its first worker.
+std::string WhyUnlike(const topology::v1::Built& built, const progress::LedgerOptions* plan);
+
+topology::v1::Batching ToProto(const api::Batching& batching);
+
+}  // namespace grapevine::coordinator

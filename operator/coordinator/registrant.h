@@ -1,0 +1,91 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "operator/coordinator/sink.h"
+#include "operator/membership/roster.h"
+
+namespace grapevine::coordinator {
+
+using api::MemberId;
+
+// Whether a registrant is in the roster. In the table, (none) is one that the job does not know, or
+// has dropped; the rest of its leases is then free for others.
+//
+// clang-format off
+//   standing  what happens                        next      what it does
+//   --------  ----------------------------------  --------  ---------------------------------------
+//   (none)    Register                            Waiting   send Assign
+//   (none)    an earlier coordinator's record lists it,   Member    wait for it to register
+//             or it registers with a newer view
+//   Waiting   Built                               Waiting   from now on Observe shows it
+//   Waiting   Directives::assign                  Waiting   send Start
+//   Waiting   Ready                               Waiting   note what it holds
+//   Waiting   a graph with it is published        Member    send its view and leases
+//   Waiting   its stream breaks before Built      (none)
+//   Waiting   its stream breaks later             Waiting   leave it to Directives::forget
+//   Waiting   its pod registers again             (none)    the new registrant gets another id
+//   Waiting   Directives::forget                  (none)    close its stream
+//   Member    its stream breaks                   Member    keep its leases, grant no more
+//   Member    Register                            Member    send again all that it may lack
+//   Member    a graph without it is published     Departed  send a view without neighbours
+//   Departed  it has no stream, or that breaks    (none)
+//   Departed  Directives::forget                  (none)    close its stream
+// clang-format on
+enum class Standing : uint8_t {
+  kWaiting,
+  kMember,
+  kDeparted,  // left the roster; its stream is still open and may hand back leases
+};
+
+// A worker that has registered with a job of the coordinator.
+struct Registrant {
+  MemberId id = 0;
+  Standing standing = Standing::kWaiting;
+  std::string pod_uid;
+  std::string address;
+  std::string device;          // as reported in Built
+  std::shared_ptr<Sink> sink;  // null while the stream is broken
+  bool built = false;
+  bool averages_at_once = false;  // it can take part in the last average of this job
+  bool knows_deltas = false;
+  bool plans_exchanges = false;
+  bool settled = false;
+  bool settled_by_tree = false;
+  bool has_heard = false;  // what the job's speaker said last
+  bool awaited =
+      false;  // a member from an earlier coordinator that has not registered with this one yet
+  double copy_seconds = 0;
+  std::optional<std::string> unreadable;  // why it could not load its assigned checkpoint
+  uint64_t last_report = 0;               // number of the last one
+  uint64_t recorded_report = 0;           // the last one whose leases are in a written record
+  membership::Registrant rules;           // Observe sets `id`, `member` and `dials_only`
+};
+
+inline void Send(Registrant& registrant, const HubMessage& message) {
+  if (!registrant.sink || registrant.sink->Send(message)) return;
+  LogWarn("member {} does not read its messages, so its stream is closed", registrant.id);
+  registrant.sink->Close();
+}
+
+// The registrants of one job.
+struct Registrants {
+  Registrant* Find(MemberId id) {
+    const auto found = by_id.find(id);
+    return found == by_id.end() ? nullptr : &found->second;
+  }
+  void Send(MemberId id, const HubMessage& message) {
+    if (Registrant* registrant = Find(id)) coordinator::Send(*registrant, message);
+  }
+
+  std::map<MemberId, Registrant> by_id;
+  uint64_t next_request = 0;  // the id of the next request to any of them
+};
+
+}  // namespace grapevine::coordinator

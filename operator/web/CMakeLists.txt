@@ -1,0 +1,16 @@
+# What browsers get is compiled in. uplot/ is that library as npm has it, version 1.6.32.
+set(files charts.js feed.js graph.js icon.svg index.html page.css page.js text.js
+  uplot/uPlot.iife.min.js uplot/uPlot.min.css)
+set(texts ${CMAKE_CURRENT_BINARY_DIR}/static_files.inc)
+add_custom_command(OUTPUT ${texts}
+  COMMAND ${CMAKE_COMMAND} -D "FILES=${files}" -D OUTPUT=${texts} -P embed.cmake
+  DEPENDS embed.cmake ${files}
+  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+  VERBATIM)
+set_source_files_properties(static_files.cc PROPERTIES
+  INCLUDE_DIRECTORIES ${CMAKE_CURRENT_BINARY_DIR} OBJECT_DEPENDS ${texts})
+
+grapevine_library(operator_web
+  SOURCES chronicle.cc feed.cc figures.cc history.cc job_json.cc merge_patch.cc page.cc static_files.cc
+  DEPS api base operator_coordinator nlohmann_json::nlohmann_json
+  PRIVATE_DEPS fmt::fmt)

@@ -1,0 +1,137 @@
+#include "operator/coordinator/coordinator.h"
+
+#include <thread>
+#include <vector>
+
+#include "gtest/gtest.h"
+#include "tests/operator/coordinator/noting_sink.h"
+
+namespace grapevine::coordinator {
+namespace {
+
+WorkerMessage RegisterMessage(const std::string& pod) {
+  WorkerMessage message;
+  message.mutable_register_()->set_namespace_("default");
+  message.mutable_register_()->set_job("digits");
+  message.mutable_register_()->set_pod(pod);
+  message.mutable_register_()->set_pod_uid("uid-" + pod);
+  return message;
+}
+
+WorkerMessage BuiltWithLayout(uint64_t layout_hash) {
+  WorkerMessage message;
+  message.mutable_built()->set_layout_hash(layout_hash);
+  message.mutable_built()->set_samples(100);
+  return message;
+}
+
+const JobKey kJob{"default", "digits"};
+
+class CoordinatorTest : public ::testing::Test {
+ protected:
+  void MakeJob() {
+    coordinator_.EnsureJob(kJob,
+                           {.uid = "u1", .spec_json = "{}", .batch_size = 10, .data_epochs = 1});
+  }
+  SessionId Register(const std::shared_ptr<NotingSink>& sink, const std::string& pod) {
+    const SessionId session = coordinator_.Connect(sink);
+    coordinator_.OnMessage(session, RegisterMessage(pod));
+    return session;
+  }
+
+  RealClock clock_;
+  std::atomic<int> changes_ = 0;
+  Coordinator coordinator_{clock_, [this](const JobKey&) { ++changes_; }};
+};
+
+TEST_F(CoordinatorTest, ClosesTheStreamOfAWorkerWhoseJobItDoesNotKnow) {
+  const auto sink = std::make_shared<NotingSink>();
+  Register(sink, "a");
+  EXPECT_TRUE(sink->closed());
+}
+
+TEST_F(CoordinatorTest, ClosesAStreamThatSpeaksBeforeItRegisters) {
+  MakeJob();
+  const auto sink = std::make_shared<NotingSink>();
+  coordinator_.OnMessage(coordinator_.Connect(sink), BuiltWithLayout(1));
+  EXPECT_TRUE(sink->closed());
+}
+
+TEST_F(CoordinatorTest, RefusesIdsAndEpochsThatCannotHaveBeenGiven) {
+  MakeJob();
+  const auto refusal = [this](uint64_t member, uint64_t epoch) {
+    const auto sink = std::make_shared<NotingSink>();
+    WorkerMessage message = RegisterMessage("a");
+    message.mutable_register_()->set_job_uid("u1");
+    message.mutable_register_()->set_member(member);
+    message.mutable_register_()->mutable_view()->set_epoch(epoch);
+    coordinator_.OnMessage(coordinator_.Connect(sink), message);
+    EXPECT_TRUE(sink->closed());
+    return sink->sent().at(0).refused().reason();
+  };
+  EXPECT_EQ(refusal(18446744073709551614u, 0),
+            "register.member: found 18446744073709551614, allowed is 0 to 4611686018427387904");
+  EXPECT_EQ(refusal(0, 18446744073709551615u),
+            "register.view.epoch: found 18446744073709551615, allowed is 0 to "
+            "4611686018427387904");
+  const auto next = std::make_shared<NotingSink>();
+  Register(next, "b");
+  EXPECT_EQ(next->sent().at(0).assign().member(), 1u);
+  EXPECT_EQ(coordinator_.Observe(kJob).epoch, 0u);
+}
+
+TEST_F(CoordinatorTest, UsesAVersionThatTheWorkerSpeaks) {
+  MakeJob();
+  const auto answer = [this](uint32_t lowest, uint32_t highest) {
+    const auto sink = std::make_shared<NotingSink>();
+    WorkerMessage message = RegisterMessage("a");
+    message.mutable_register_()->set_lowest_version(lowest);
+    message.mutable_register_()->set_highest_version(highest);
+    coordinator_.OnMessage(coordinator_.Connect(sink), message);
+    return sink->sent().at(0);
+  };
+  EXPECT_EQ(answer(0, 0).assign().version(), 1u);  // a worker that names none
+  EXPECT_EQ(answer(1, 2).assign().version(), 1u);
+  EXPECT_EQ(answer(2, 3).refused().reason(), "protocol version 2 to 3, this end speaks 1");
+}
+
+TEST_F(CoordinatorTest, RefusesAnotherLayoutThanTheJobs) {
+  MakeJob();
+  const auto first = std::make_shared<NotingSink>();
+  const auto second = std::make_shared<NotingSink>();
+  coordinator_.OnMessage(Register(first, "a"), BuiltWithLayout(1));
+  coordinator_.OnMessage(Register(second, "b"), BuiltWithLayout(2));
+  ASSERT_FALSE(second->sent().empty());
+  EXPECT_TRUE(second->sent().back().has_refused());
+  EXPECT_TRUE(second->closed());
+  EXPECT_FALSE(first->closed());
+}
+
+TEST_F(CoordinatorTest, AnUnknownJobIsObservedAsAnEmptyOne) {
+  const Snapshot snapshot = coordinator_.Observe(kJob);
+  EXPECT_FALSE(snapshot.known);
+  ASSERT_NE(snapshot.graph, nullptr);
+  EXPECT_EQ(coordinator_.Stats(kJob).joined, 0);
+}
+
+TEST_F(CoordinatorTest, ServesManyThreadsAtOnce) {
+  MakeJob();
+  std::vector<std::thread> workers;
+  for (int i = 0; i < 4; ++i) {
+    workers.emplace_back([this, i] {
+      for (int round = 0; round < 50; ++round) {
+        const auto sink = std::make_shared<NotingSink>();
+        const SessionId session = Register(sink, "pod-" + std::to_string(i));
+        coordinator_.OnMessage(session, BuiltWithLayout(1));
+        coordinator_.Tick();
+        coordinator_.OnDisconnect(session);
+      }
+    });
+  }
+  for (int i = 0; i < 200; ++i) coordinator_.Observe(kJob);
+  for (std::thread& worker : workers) worker.join();
+  EXPECT_GT(changes_, 0);
+}
+
+}  // namespace
+}  // namespace grapevine::coordinator

@@ -1,0 +1,107 @@
+#include "tests/operator/coordinator/job_fixture.h"
+
+namespace grapevine::coordinator {
+namespace {
+
+using ::testing::IsEmpty;
+using ::testing::SizeIs;
+
+TEST_F(JobTest, CountsFailedCheckpointsUntilThereIsMoreToLose) {
+  const Worker member = Admit(1)[0];
+  for (int32_t tries = 1; tries <= 2; ++tries) {
+    Apply({.write_checkpoint = Directives::ToMember{member.id, "/c/1"}});
+    WorkerMessage answer;
+    topology::v1::CheckpointWritten& written = *answer.mutable_checkpoint_written();
+    written.set_id(member.Last(HubMessage::kWriteCheckpoint).write_checkpoint().id());
+    written.set_error("the disk is full");
+    EXPECT_TRUE(Tell(member, answer).value());
+    EXPECT_EQ(job_->Observe().saving.unwritten->tries, tries);
+  }
+  Apply({.write_checkpoint = Directives::ToMember{member.id, "/c/1"}});
+  Apply({.write_checkpoint = Directives::ToMember{member.id, "/c/1"}});
+  EXPECT_EQ(job_->Observe().saving.unwritten->tries, 3);
+  EXPECT_EQ(job_->Observe().saving.unwritten->why.code(), absl::StatusCode::kDeadlineExceeded);
+  Apply({.recall_leases = true});
+  EXPECT_EQ(job_->Observe().saving.unwritten->tries, 0);
+}
+
+TEST_F(JobTest, ARosterBeginsAtTheProgressOfTheCheckpointThatItLoaded) {
+  const auto name = [this](const std::string& path, int64_t batches) {
+    WorkerMessage message = BuiltMessage();
+    *message.mutable_built()->mutable_checkpoint() = Named(path, batches);
+    EXPECT_TRUE(Tell(Register(path), message).ok());
+  };
+  name("/c/20", 2);
+  const Directives begin{.start = membership::Start::kCheckpoint,
+                         .start_checkpoint = job_->Observe().checkpoint};
+  name("/c/30", 3);
+  Apply(begin);
+  EXPECT_EQ(begin.start_checkpoint, "/c/20");
+  EXPECT_EQ(job_->Observe().samples, 20);
+  EXPECT_EQ(job_->Observe().checkpoint, "/c/30");
+  EXPECT_EQ(job_->Stats().samples_before, 20);
+  Apply({.start = membership::Start::kCheckpoint, .start_checkpoint = "/c/unknown"});
+  EXPECT_EQ(job_->Observe().samples, 0);
+  EXPECT_EQ(job_->Stats().samples_before, 20);
+}
+
+class UnreadableTest : public JobTest {
+ protected:
+  // Adds a waiting worker that has found the checkpoint `path`, and tells it to load that.
+  Worker Loads(const std::string& pod, const std::string& path, int64_t batches) {
+    Worker worker = Register(pod);
+    WorkerMessage message = BuiltMessage();
+    *message.mutable_built()->mutable_checkpoint() = Named(path, batches);
+    EXPECT_TRUE(Tell(worker, message).ok());
+    Apply({.assign = {{worker.id, membership::Role::kCheckpoint, path, ""}}});
+    return worker;
+  }
+  void Fails(const Worker& worker, const std::string& path,
+             const topology::v1::Checkpoint& instead = {}) {
+    WorkerMessage message;
+    message.mutable_unreadable()->set_checkpoint_path(path);
+    message.mutable_unreadable()->set_reason(path + " ends at byte 9");
+    *message.mutable_unreadable()->mutable_instead() = instead;
+    EXPECT_TRUE(Tell(worker, message).ok());
+  }
+};
+
+TEST_F(UnreadableTest, AnOlderOneIsNextOnceNobodyIsAboutToLoadTheNewest) {
+  const Worker first = Loads("a", "/c/30", 3);
+  const Worker second = Loads("b", "/c/30", 3);
+  Fails(first, "/c/30", Named("/c/20", 2));
+  EXPECT_EQ(job_->Observe().checkpoint, "/c/30") << "the other may be able to";
+  EXPECT_THAT(job_->Observe().saving.unreadable, IsEmpty());
+  Fails(second, "/c/30", Named("/c/20", 2));
+  EXPECT_EQ(job_->Observe().checkpoint, "/c/20");
+  ASSERT_THAT(job_->Observe().saving.unreadable, SizeIs(1));
+  EXPECT_EQ(job_->Observe().saving.unreadable[0].checkpoint, "/c/30");
+  EXPECT_EQ(job_->Observe().saving.unreadable[0].reason, "/c/30 ends at byte 9");
+  EXPECT_FALSE(job_->Observe().unfit);
+  Loads("c", "/c/30", 3);
+  EXPECT_EQ(job_->Observe().checkpoint, "/c/20") << "it is not named again";
+}
+
+TEST_F(UnreadableTest, ItIsNextTooWhenTheLastThatWasAboutToLoadItIsGone) {
+  const Worker first = Loads("a", "/c/30", 3);
+  const Worker second = Loads("b", "/c/30", 3);
+  Fails(first, "/c/30", Named("/c/20", 2));
+  Apply({.forget = {{second.id, "its pod is gone"}}});
+  EXPECT_EQ(job_->Observe().checkpoint, "/c/20");
+}
+
+TEST_F(UnreadableTest, TheJobCannotGoOnWhenNoneIsLeft) {
+  const Worker only = Loads("a", "/c/30", 3);
+  Fails(only, "/c/20");
+  EXPECT_EQ(job_->Observe().checkpoint, "/c/30") << "nobody was told to load that one";
+  Fails(only, "/c/30");
+  ASSERT_TRUE(job_->Observe().unfit);
+  EXPECT_EQ(job_->Observe().unfit->reason, "InvalidCheckpoint");
+  EXPECT_EQ(job_->Observe().unfit->message,
+            "no checkpoint can be loaded, the last: /c/30 ends at byte 9");
+}
+
+// --- the end of training ---
+
+}  // namespace
+}  // namespace grapevine::coordinator

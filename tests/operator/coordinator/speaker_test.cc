@@ -1,0 +1,101 @@
+// Tests how one member speaks for a script's job, and who follows it.
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gtest/gtest.h"
+#include "operator/coordinator/job.h"
+#include "tests/manual_clock.h"
+#include "tests/operator/coordinator/noting_sink.h"
+
+namespace grapevine::coordinator {
+namespace {
+
+struct Member {
+  MemberId id = 0;
+  std::shared_ptr<NotingSink> sink = std::make_shared<NotingSink>();
+
+  topology::v1::Progress progress() const {
+    topology::v1::Progress last;
+    for (const HubMessage& message : sink->sent()) {
+      if (message.has_progress()) last = message.progress();
+    }
+    return last;
+  }
+  // What the speaker has said last. It is told once.
+  std::string said() const {
+    std::string last;
+    for (const HubMessage& message : sink->sent()) {
+      if (!message.progress().said().empty()) last = message.progress().said();
+    }
+    return last;
+  }
+};
+
+class SpeakerTest : public ::testing::Test {
+ protected:
+  // Three members of a script's job.
+  SpeakerTest() : job_({.uid = "u", .scripted = true}, {}, /*first_request=*/1, clock_.Now()) {
+    for (Member& member : members_) {
+      topology::v1::Register registration;
+      registration.set_pod(std::string(1, static_cast<char>('a' + (&member - members_.data()))));
+      member.id = job_.OnRegister(registration, member.sink, clock_.Now()).value();
+      WorkerMessage built;
+      built.mutable_built()->set_samples(1000);
+      built.mutable_built()->mutable_script()->set_batch_size(10);
+      built.mutable_built()->mutable_script()->set_data_epochs(1);
+      EXPECT_TRUE(job_.OnMessage(member.id, built, clock_.Now()).ok());
+    }
+    job_.Apply({.grant_leases = true}, clock_);
+    Publish({0, 1, 2});
+  }
+
+  void Publish(const std::vector<size_t>& members, std::vector<membership::Removal> removed = {}) {
+    std::vector<graph::Member> sides;
+    for (const size_t member : members) {
+      sides.push_back({members_[member].id,
+                       sides.size() % 2 == 0 ? graph::Side::kActive : graph::Side::kPassive});
+    }
+    Publication publication{.graph = *graph::Graph::MakeComplete(sides),
+                            .removed = std::move(removed)};
+    job_.Apply({.publish = std::move(publication)}, clock_);
+  }
+  void Say(const Member& member, const std::string& words) {
+    WorkerMessage message;
+    message.mutable_report()->set_says(words);
+    EXPECT_TRUE(job_.OnMessage(member.id, message, clock_.Now()).ok());
+  }
+
+  ManualClock clock_;
+  Job job_;
+  std::vector<Member> members_{3};
+};
+
+TEST_F(SpeakerTest, TheFirstMemberSpeaksAndAllHearIt) {
+  for (const Member& member : members_) {
+    EXPECT_EQ(member.progress().speaker(), members_[0].id);
+  }
+  Say(members_[0], "loss 1");
+  Say(members_[1], "something else");
+  for (const Member& member : members_) EXPECT_EQ(member.said(), "loss 1");
+}
+
+TEST_F(SpeakerTest, ASpeakerThatIsLostHasASuccessorAtOnce) {
+  Say(members_[0], "loss 1");
+  Publish({1, 2}, {{.id = members_[0].id, .reason = "lost"}});
+  EXPECT_EQ(members_[2].progress().speaker(), members_[1].id);
+  EXPECT_EQ(members_[2].said(), "loss 1");
+  Say(members_[0], "a late word");
+  Say(members_[1], "loss 0.5");
+  EXPECT_EQ(members_[2].said(), "loss 0.5");
+}
+
+TEST_F(SpeakerTest, TheTurnOfALostMemberIsInherited) {
+  EXPECT_EQ(members_[1].progress().inherited_turn(), 0);
+  Publish({1, 2}, {{.id = members_[0].id, .reason = "lost"}});  // it had the first batch
+  EXPECT_EQ(members_[1].progress().inherited_turn(), 1);
+}
+
+}  // namespace
+}  // namespace grapevine::coordinator

@@ -1,3 +1,0 @@
-grapevine_test(operator_page_test
-  SOURCES chronicle_test.cc feed_test.cc history_test.cc job_json_test.cc merge_patch_test.cc page_test.cc
-  DEPS operator_page fmt::fmt)

@@ -1,0 +1,182 @@
+#include "operator/web/job_json.h"
+
+#include <limits>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+
+namespace grapevine::web {
+namespace {
+
+using nlohmann::json;
+
+constexpr Time kNow{100s};
+
+// Three members, and a fourth worker that copies its model.
+JobNow Digits() {
+  JobNow now{.at = kNow};
+  now.job.metadata = {.name = "digits", .name_space = "ml", .uid = "u"};
+  now.job.spec.workers.replicas = 4;
+  now.job.status.conditions = {{.type = api::kFailed, .status = "False"},
+                               {.type = api::kRunning, .status = "True"},
+                               {.type = api::kInitialized, .status = "True"}};
+  now.coordinator.known = true;
+  now.coordinator.epoch = 7;
+  now.coordinator.graph = std::make_shared<const graph::Graph>(
+      *graph::Graph::Make({{.id = 1, .side = graph::Side::kActive},
+                           {.id = 2, .side = graph::Side::kPassive},
+                           {.id = 3, .side = graph::Side::kActive}},
+                          std::vector<graph::Edge>{{.active = 1, .passive = 2}}));
+  now.stats.stage = coordinator::Stage::kTraining;
+  now.stats.graph_members = 3;
+  for (const api::MemberId id : {1, 2, 3, 4}) {
+    const std::string pod = "digits-" + std::to_string(id);
+    now.coordinator.registrants.push_back(
+        {.rules = {.id = id, .pod = pod, .assigned = membership::Role::kCopy},
+         .address = "10.0.0.1:7071"});
+    if (id == 4) continue;
+    now.stats.members.push_back(
+        {.id = id, .pod = pod, .alive = true, .steps = 10, .samples_per_second = 1000.0 / id});
+  }
+  return now;
+}
+
+TEST(JobJson, ShowsEachMemberWithItsStateAndFigures) {
+  const json members = JobJson(Digits())["members"];
+  ASSERT_EQ(members.size(), 4u);
+  EXPECT_EQ(members["1"], json({{"pod", "digits-1"},
+                                {"address", "10.0.0.1:7071"},
+                                {"side", "active"},
+                                {"state", "training"},
+                                {"steps", 10},
+                                {"exchanges", 0},
+                                {"samplesPerSecond", 1000.0},
+                                {"loss", 0.0},
+                                {"staleness", 0.0}}));
+  EXPECT_EQ(members["4"],
+            json({{"pod", "digits-4"}, {"address", "10.0.0.1:7071"}, {"state", "copying"}}));
+}
+
+TEST(JobJson, SaysWithWhomAMemberExchangedIfItsWorkerDoes) {
+  JobNow now = Digits();
+  now.stats.members[0].partners.emplace().push_back({.member = 2, .exchanges = 7});
+  now.stats.members[1].partners.emplace();
+  const json members = JobJson(now)["members"];
+  EXPECT_EQ(members["1"]["exchangedWith"], json({{"2", 7}}));
+  EXPECT_EQ(members["2"]["exchangedWith"], json::object());
+  EXPECT_FALSE(members["3"].contains("exchangedWith"));
+}
+
+TEST(JobJson, SlowedIsLessThanAThirdAsFastAsTheMedian) {
+  JobNow now = Digits();
+  now.stats.members[2].samples_per_second = 166;
+  const json members = JobJson(now)["members"];
+  EXPECT_EQ(members["1"]["state"], "training");
+  EXPECT_EQ(members["3"]["state"], "slowed");
+}
+
+TEST(JobJson, SlowedIsWhoWasSlowedDownWhereThatIsKnown) {
+  JobNow now = Digits();
+  now.stats.members[2].samples_per_second = 1;
+  now.slowed = {"digits-1"};
+  const json members = JobJson(now)["members"];
+  EXPECT_EQ(members["1"]["state"], "slowed");
+  EXPECT_EQ(members["3"]["state"], "training");
+}
+
+TEST(JobJson, WhoLeftStaysForAWhile) {
+  JobNow now = Digits();
+  now.stats.changes = {
+      {.member = 7, .pod = "digits-7", .joined = true, .noticed = kNow},
+      {.member = 8, .pod = "digits-8", .lost = true, .noticed = kNow - kFarewell - 1ns},
+      {.member = 9, .pod = "digits-9", .lost = true, .noticed = kNow - kFarewell},
+      {.member = 10, .pod = "digits-10", .noticed = kNow}};
+  const json members = JobJson(now)["members"];
+  EXPECT_EQ(members.size(), 6u);
+  EXPECT_EQ(members["9"], json({{"pod", "digits-9"}, {"state", "lost"}}));
+  EXPECT_EQ(members["10"]["state"], "left");
+}
+
+TEST(JobJson, EdgesAreListedUnlessTheGraphIsComplete) {
+  JobNow now = Digits();
+  json job = JobJson(now);
+  EXPECT_EQ(job["complete"], false);
+  EXPECT_EQ(job["edges"], json::parse("[[1, 2]]"));
+  EXPECT_EQ(job["epoch"], 7);
+  now.coordinator.graph = std::make_shared<const graph::Graph>(
+      *graph::Graph::MakeComplete({{.id = 1, .side = graph::Side::kActive}}));
+  job = JobJson(now);
+  EXPECT_EQ(job["complete"], true);
+  EXPECT_FALSE(job.contains("edges"));
+}
+
+TEST(SummaryJson, TheStateIsTheFirstTrueCondition) {
+  JobNow now = Digits();
+  const auto state = [&] { return SummaryJson(now)["state"]; };
+  EXPECT_EQ(state(), "Running");
+  now.stats.stage = coordinator::Stage::kFinalizing;
+  EXPECT_EQ(state(), "Finishing");
+  now.job.status.conditions[0] = {
+      .type = api::kFailed, .status = "True", .reason = "Stopped", .message = "by the user"};
+  EXPECT_EQ(state(), "Stopped");
+  EXPECT_EQ(SummaryJson(now)["message"], "by the user");
+  now.job.status.conditions[0].reason = "BackoffLimitExceeded";
+  EXPECT_EQ(state(), "Failed");
+  now.job.status.conditions.clear();
+  EXPECT_EQ(state(), "Starting");
+}
+
+TEST(SummaryJson, NamesTheAlgorithm) {
+  JobNow now = Digits();
+  now.job.spec.algorithm = api::Algorithm::kDPsgd;
+  EXPECT_EQ(SummaryJson(now)["algorithm"], "DPSGD");
+}
+
+TEST(SummaryJson, SaysWhatKeepsAJobFromRunning) {
+  JobNow now = Digits();
+  now.job.status.conditions[1] = {
+      .type = api::kRunning, .status = "True", .message = "3 members, 1 needed"};
+  EXPECT_FALSE(SummaryJson(now).contains("message"));
+  now.job.status.conditions[1].status = "False";
+  now.job.status.conditions[1].message = "0 members, 1 needed; digits-0-0 waits: no such image";
+  const json job = SummaryJson(now);
+  EXPECT_EQ(job["state"], "Starting");
+  EXPECT_EQ(job["message"], "0 members, 1 needed; digits-0-0 waits: no such image");
+}
+
+TEST(SummaryJson, ListsWarnings) {
+  JobNow now = Digits();
+  EXPECT_FALSE(SummaryJson(now).contains("warnings"));
+  now.job.status.conditions.push_back(
+      {.type = api::kCheckpointFailing, .status = "True", .message = "the disk is full"});
+  EXPECT_EQ(SummaryJson(now)["warnings"], json::parse(R"(["the disk is full"])"));
+}
+
+TEST(SummaryJson, LeavesOutWhatIsNotKnownAndRoundsTheRest) {
+  JobNow now = Digits();
+  json job = SummaryJson(now);
+  for (const char* name : {"loss", "accuracy", "samplesPerSecond", "remainingSeconds"}) {
+    EXPECT_FALSE(job.contains(name)) << name;
+  }
+  now.stats.loss = 0.0123456;
+  now.stats.samples_per_second = 123456;
+  now.stats.evaluations = {{.accuracy = 0.98765}};
+  job = SummaryJson(now);
+  EXPECT_EQ(job["loss"], 0.01235);
+  EXPECT_EQ(job["samplesPerSecond"], 123500);
+  EXPECT_EQ(job["accuracy"], 0.9877);
+  now.stats.result = {.accuracy = std::numeric_limits<double>::quiet_NaN()};
+  EXPECT_FALSE(SummaryJson(now).contains("accuracy"));
+}
+
+TEST(SummaryJson, OfAJobThatTheCoordinatorDoesNotKnowTheStatusSaysHowItEnded) {
+  JobNow now{.coordinator = {.graph = std::make_shared<const graph::Graph>()}};
+  now.job.status.progress.percent = 50;
+  now.job.status.result = {.accuracy = 0.5};
+  const json job = SummaryJson(now);
+  EXPECT_EQ(job["progress"], 0.5);
+  EXPECT_EQ(job["accuracy"], 0.5);
+}
+
+}  // namespace
+}  // namespace grapevine::web

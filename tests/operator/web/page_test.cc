@@ -1,0 +1,167 @@
+#include "operator/web/page.h"
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+
+namespace grapevine::web {
+namespace {
+
+using nlohmann::json;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using ::testing::StartsWith;
+
+JobNow Named(const std::string& name) {
+  JobNow now;
+  now.job.metadata = {.name = name, .name_space = "ml"};
+  now.coordinator.graph = std::make_shared<const graph::Graph>();
+  return now;
+}
+
+JobSource TwoJobs() {
+  return {.list =
+              [] {
+                return std::vector{Named("digits").job.metadata, Named("\xff").job.metadata};
+              },
+          .stats = [](const coordinator::JobKey&) { return coordinator::JobStats(); },
+          .job = [](const coordinator::JobKey& key) -> std::optional<JobNow> {
+            if (key.name != "digits" && key.name != "\xff") return std::nullopt;
+            return Named(key.name);
+          }};
+}
+
+HttpAnswer Get(Page& page, const std::string& path,
+               const std::map<std::string, std::string>& headers = {}) {
+  return page.Answer({.method = "GET", .path = path, .headers = headers});
+}
+
+TEST(Page, ListsTheJobs) {
+  Page page({.source = TwoJobs()});
+  const HttpAnswer answer = Get(page, "/api/jobs");
+  EXPECT_EQ(answer.type, "application/json");
+  const json state = json::parse(answer.body);
+  EXPECT_EQ(state["jobs"]["ml/digits"]["name"], "digits");
+  EXPECT_TRUE(state["jobs"].contains("ml/\uFFFD")) << "what is not UTF-8 is replaced";
+  EXPECT_EQ(state["buttons"], false);
+}
+
+TEST(Page, ShowsOneJobWithItsPast) {
+  Page page({.source = TwoJobs()});
+  page.Note({"ml", "digits"}, true, "a member left");
+  const json job = json::parse(Get(page, "/api/jobs/ml/digits").body);
+  EXPECT_EQ(job["namespace"], "ml");
+  EXPECT_EQ(job["events"][0]["text"], "a member left");
+  EXPECT_THAT(job["history"]["seconds"], IsEmpty());
+  EXPECT_EQ(job["seconds"], 0);
+  for (const char* path : {"/api/jobs/", "/api/jobs/ml", "/api/jobs/ml/other",
+                           "/api/jobs/ml/digits/more", "/api/jobs/ml/digits/a/b/c"}) {
+    EXPECT_EQ(Get(page, path).status, 404) << path;
+  }
+}
+
+TEST(Page, StreamsToWhoAsksForIt) {
+  Page page({.source = TwoJobs()});
+  const HttpAnswer answer = Get(page, "/api/jobs/ml/digits", {{"accept", "text/event-stream"}});
+  EXPECT_EQ(answer.type, "text/event-stream");
+  ASSERT_TRUE(answer.stream);
+  EXPECT_THAT(answer.stream(), HasSubstr("event: state\ndata: {"));
+  EXPECT_EQ(answer.stream(), "");
+  EXPECT_EQ(Get(page, "/api/jobs/ml/no", {{"accept", "text/event-stream"}}).status, 404);
+}
+
+TEST(Page, ServesItsFilesUnderAStrictPolicy) {
+  Page page({.source = TwoJobs()});
+  const HttpAnswer index = Get(page, "/");
+  EXPECT_THAT(index.type, StartsWith("text/html"));
+  EXPECT_THAT(index.headers.at("Content-Security-Policy"), StartsWith("default-src 'none'"));
+  for (const char* file : {"page.js", "page.css", "icon.svg", "uplot/uPlot.iife.min.js"}) {
+    EXPECT_THAT(index.body, HasSubstr(file));
+    EXPECT_EQ(Get(page, "/" + std::string(file)).status, 200) << file;
+  }
+  EXPECT_EQ(Get(page, "/../page.h").status, 404);
+}
+
+TEST(Page, ServesTheModulesThatItsScriptImports) {
+  Page page({.source = TwoJobs()});
+  const HttpAnswer script = Get(page, "/page.js");
+  for (const char* path : {"/charts.js", "/feed.js", "/graph.js", "/text.js"}) {
+    EXPECT_THAT(script.body, HasSubstr(path));
+    EXPECT_THAT(Get(page, path).type, StartsWith("text/javascript")) << path;
+  }
+}
+
+TEST(Page, AnOperatorWithoutJobsSaysWhereTheyAre) {
+  std::string elsewhere = "other leads";
+  Page page({.source = TwoJobs(), .elsewhere = [&] { return elsewhere; }});
+  EXPECT_EQ(Get(page, "/").status, 200);
+  const HttpAnswer answer = Get(page, "/api/jobs");
+  EXPECT_EQ(answer.status, 503);
+  EXPECT_EQ(answer.body, "other leads");
+  elsewhere.clear();
+  EXPECT_EQ(Get(page, "/api/jobs").status, 200);
+}
+
+class ButtonsTest : public ::testing::Test {
+ protected:
+  int Post(const std::string& path, const std::string& host, const std::string& origin) {
+    return page_
+        .Answer({.method = "POST", .path = path, .headers = {{"host", host}, {"origin", origin}}})
+        .status;
+  }
+
+  std::vector<std::string> pressed_;
+  Page page_{{.source = TwoJobs(), .press = [this](char key, const std::string& pod) {
+                pressed_.push_back(key + pod);
+              }}};
+};
+
+TEST_F(ButtonsTest, StandForTheKeysOfTheTerminal) {
+  const std::string job = "/api/jobs/ml/digits/";
+  for (const char* verb : {"more", "fewer", "kill/digits-0-0", "slow", "stop"}) {
+    EXPECT_EQ(Post(job + verb, "127.0.0.1:99", "http://127.0.0.1:99"), 202) << verb;
+  }
+  EXPECT_THAT(pressed_, ElementsAre("+", "-", "kdigits-0-0", "s", "q"));
+  EXPECT_EQ(Post(job + "dance", "127.0.0.1:99", "http://127.0.0.1:99"), 404);
+  EXPECT_EQ(Post("/api/jobs/ml/other/kill", "127.0.0.1:99", "http://127.0.0.1:99"), 404);
+  EXPECT_EQ(Post("/", "127.0.0.1:99", "http://127.0.0.1:99"), 405);
+}
+
+TEST_F(ButtonsTest, CannotBePressedByAnotherSite) {
+  const std::string kill = "/api/jobs/ml/digits/kill";
+  EXPECT_EQ(Post(kill, "localhost:99", ""), 403);
+  EXPECT_EQ(Post(kill, "localhost:99", "null"), 403);
+  EXPECT_EQ(Post(kill, "localhost:99", "http://localhost:98"), 403);
+  EXPECT_EQ(Post(kill, "localhost:99", "http://example.org"), 403);
+  EXPECT_EQ(Post(kill, "example.org:99", "http://example.org:99"), 403) << "whose name leads here";
+  const HttpAnswer refusal = Get(page_, "/", {{"host", "example.org"}});
+  EXPECT_EQ(refusal.status, 403);
+  EXPECT_THAT(refusal.body, HasSubstr("start the run with --metrics 0.0.0.0:0")) << "the way out";
+  EXPECT_EQ(Get(page_, "/api/jobs", {{"host", "example.org"}}).status, 403);
+  EXPECT_EQ(Get(page_, "/api/jobs", {{"host", "localhost"}}).status, 200);
+  EXPECT_THAT(pressed_, IsEmpty());
+}
+
+TEST(Buttons, AreNotThereOnACluster) {
+  Page page({.source = TwoJobs()});
+  EXPECT_EQ(Get(page, "/api/jobs", {{"host", "example.org"}}).status, 200);
+  EXPECT_EQ(page.Answer({.method = "POST",
+                         .path = "/api/jobs/ml/digits/kill",
+                         .headers = {{"host", "localhost"}, {"origin", "http://localhost"}}})
+                .status,
+            403);
+}
+
+TEST(IsLoopback, KnowsThisMachine) {
+  for (const char* own :
+       {"localhost", "localhost:80", "127.0.0.1:0", "127.1.2.3", "[::1]:80", "[::1]"}) {
+    EXPECT_TRUE(IsLoopback(own)) << own;
+  }
+  for (const char* other : {"", ":80", "0.0.0.0:80", "127.0.0.1.example.org", "example.org:80",
+                            "localhost.example.org", "[::]:80", "10.0.0.1:80"}) {
+    EXPECT_FALSE(IsLoopback(other)) << other;
+  }
+}
+
+}  // namespace
+}  // namespace grapevine::web
