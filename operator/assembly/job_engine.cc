@@ -9,9 +9,9 @@
 #include "base/log.h"
 #include "base/tcp_address.h"
 #include "operator/training_job/apply.h"
-#include "operator/training_job/learning.h"
-#include "operator/training_job/lost_nodes.h"
-#include "operator/training_job/pod_reader.h"
+#include "operator/training_job/pods/lost_nodes.h"
+#include "operator/training_job/pods/pod_reader.h"
+#include "operator/training_job/status/learning.h"
 
 namespace grapevine::assembly {
 

@@ -1,7 +1,9 @@
 grapevine_library(operator_training_job
-  SOURCES adoption.cc apply.cc claims.cc companions.cc completion.cc creation_pause.cc decide.cc
-    disruption_tally.cc elasticity.cc failure_policy.cc giving_way.cc graph_record.cc hindrances.cc job_status.cc
-    learning.cc lost_nodes.cc make_pod.cc models_apart.cc named_templates.cc news.cc node_patience.cc pod_group.cc
-    pod_reader.cc saving.cc training_job_reconciler.cc turns.cc upkeep.cc view_reconciler.cc
+  SOURCES apply.cc decide.cc pods/adoption.cc pods/claims.cc pods/companions.cc pods/creation_pause.cc
+    pods/lost_nodes.cc pods/make_pod.cc pods/named_templates.cc pods/node_timeout.cc pods/pod_group.cc
+    pods/pod_reader.cc policy/completion.cc policy/disruption_tally.cc policy/elasticity.cc policy/failure_policy.cc
+    policy/gang_admission.cc policy/gang_queue.cc policy/saving.cc policy/upkeep.cc status/convergence.cc
+    status/graph_record.cc status/job_events.cc status/job_status.cc status/learning.cc status/pod_problems.cc
+    training_job_reconciler.cc view_reconciler.cc
   DEPS base api operator_graph operator_membership operator_controller operator_coordinator
   PRIVATE_DEPS fmt::fmt)

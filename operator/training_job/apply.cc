@@ -10,8 +10,8 @@
 #include "api/labels.h"
 #include "base/mutex.h"
 #include "fmt/format.h"
-#include "operator/training_job/make_pod.h"
-#include "operator/training_job/pod_reader.h"
+#include "operator/training_job/pods/make_pod.h"
+#include "operator/training_job/pods/pod_reader.h"
 
 namespace grapevine::training_job {
 namespace {

@@ -8,7 +8,7 @@
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/decide.h"
-#include "operator/training_job/make_pod.h"
+#include "operator/training_job/pods/make_pod.h"
 
 namespace grapevine::training_job {
 

@@ -11,14 +11,14 @@
 #include "fmt/format.h"
 #include "operator/graph/planner.h"
 #include "operator/membership/roster.h"
-#include "operator/training_job/completion.h"
-#include "operator/training_job/elasticity.h"
-#include "operator/training_job/failure_policy.h"
-#include "operator/training_job/giving_way.h"
-#include "operator/training_job/job_status.h"
-#include "operator/training_job/pod_group.h"
-#include "operator/training_job/saving.h"
-#include "operator/training_job/upkeep.h"
+#include "operator/training_job/pods/pod_group.h"
+#include "operator/training_job/policy/completion.h"
+#include "operator/training_job/policy/elasticity.h"
+#include "operator/training_job/policy/failure_policy.h"
+#include "operator/training_job/policy/gang_admission.h"
+#include "operator/training_job/policy/saving.h"
+#include "operator/training_job/policy/upkeep.h"
+#include "operator/training_job/status/job_status.h"
 
 namespace grapevine::training_job {
 namespace {

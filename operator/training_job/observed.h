@@ -12,9 +12,9 @@
 #include "base/clock.h"
 #include "operator/controller/reconciler.h"
 #include "operator/coordinator/snapshot.h"
-#include "operator/training_job/claims.h"
-#include "operator/training_job/named_templates.h"
-#include "operator/training_job/node_patience.h"
+#include "operator/training_job/pods/claims.h"
+#include "operator/training_job/pods/named_templates.h"
+#include "operator/training_job/pods/node_timeout.h"
 
 namespace grapevine::training_job {
 

@@ -9,11 +9,11 @@
 #include "api/validation.h"
 #include "base/log.h"
 #include "fmt/format.h"
-#include "operator/training_job/adoption.h"
 #include "operator/training_job/apply.h"
-#include "operator/training_job/graph_record.h"
-#include "operator/training_job/job_status.h"
-#include "operator/training_job/pod_group.h"
+#include "operator/training_job/pods/adoption.h"
+#include "operator/training_job/pods/pod_group.h"
+#include "operator/training_job/status/graph_record.h"
+#include "operator/training_job/status/job_status.h"
 
 namespace grapevine::training_job {
 namespace {

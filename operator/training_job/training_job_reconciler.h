@@ -9,7 +9,7 @@
 #include "operator/controller/reconciler.h"
 #include "operator/coordinator/coordinator.h"
 #include "operator/training_job/decide.h"
-#include "operator/training_job/make_pod.h"
+#include "operator/training_job/pods/make_pod.h"
 #include "operator/training_job/view_reconciler.h"
 
 namespace grapevine::training_job {

@@ -11,10 +11,10 @@
 #include "operator/graph/invariants.h"
 #include "operator/graph/mixing.h"
 #include "operator/graph/planner.h"
-#include "operator/training_job/giving_way.h"
-#include "operator/training_job/learning.h"
-#include "operator/training_job/lost_nodes.h"
-#include "operator/training_job/pod_reader.h"
+#include "operator/training_job/pods/lost_nodes.h"
+#include "operator/training_job/pods/pod_reader.h"
+#include "operator/training_job/policy/gang_admission.h"
+#include "operator/training_job/status/learning.h"
 
 namespace grapevine::training_job {
 namespace {

@@ -18,12 +18,12 @@
 #include "operator/controller/object_store.h"
 #include "operator/controller/reconciler.h"
 #include "operator/coordinator/coordinator.h"
-#include "operator/training_job/companions.h"
-#include "operator/training_job/creation_pause.h"
 #include "operator/training_job/decide.h"
-#include "operator/training_job/disruption_tally.h"
-#include "operator/training_job/news.h"
-#include "operator/training_job/turns.h"
+#include "operator/training_job/pods/companions.h"
+#include "operator/training_job/pods/creation_pause.h"
+#include "operator/training_job/policy/disruption_tally.h"
+#include "operator/training_job/policy/gang_queue.h"
+#include "operator/training_job/status/job_events.h"
 
 namespace grapevine::training_job {
 

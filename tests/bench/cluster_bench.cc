@@ -17,7 +17,7 @@
 #include "fmt/format.h"
 #include "operator/kube/http_api_client.h"
 #include "operator/training_job/apply.h"
-#include "operator/training_job/make_pod.h"
+#include "operator/training_job/pods/make_pod.h"
 #include "tests/bench/bench_plane.h"
 #include "tests/cluster/control_plane.h"
 #include "tests/e2e/operator_process.h"

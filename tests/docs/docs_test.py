@@ -12,7 +12,7 @@ PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 
 # Who names reasons of conditions and events. Those left out name only what is Kubernetes' own.
 SPEAKERS = ["api/meeting.h", "operator/assembly/job_engine.cc", "operator/coordinator/*.cc",
-            "operator/training_job/*.cc", "operator/training_job/giving_way.h", "worker/assembly/*.cc"]
+            "operator/training_job/*.cc", "operator/training_job/policy/gang_admission.h", "worker/assembly/*.cc"]
 OTHERS = {"claims.cc", "companions.cc", "hindrances.cc", "lost_nodes.cc", "make_pod.cc", "node_patience.cc",
           "pod_group.cc", "pod_reader.cc"}
 

@@ -2,9 +2,9 @@
 #include <vector>
 
 #include "api/object_fields.h"
-#include "operator/training_job/hindrances.h"
-#include "operator/training_job/lost_nodes.h"
-#include "operator/training_job/pod_reader.h"
+#include "operator/training_job/pods/lost_nodes.h"
+#include "operator/training_job/pods/pod_reader.h"
+#include "operator/training_job/status/pod_problems.h"
 #include "tests/fuzz/mutator.h"
 #include "tests/fuzz/require.h"
 #include "tests/fuzz/targets.h"

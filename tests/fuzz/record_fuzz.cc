@@ -2,7 +2,7 @@
 
 #include "api/communication_graph.h"
 #include "operator/coordinator/coordinator.h"
-#include "operator/training_job/graph_record.h"
+#include "operator/training_job/status/graph_record.h"
 #include "tests/fuzz/mutator.h"
 #include "tests/fuzz/require.h"
 #include "tests/fuzz/targets.h"

@@ -6,7 +6,7 @@
 #include "operator/controller/object_store.h"
 #include "operator/kube/list_decoder.h"
 #include "operator/kube/watch_decoder.h"
-#include "operator/training_job/pod_reader.h"
+#include "operator/training_job/pods/pod_reader.h"
 #include "tests/fuzz/mutator.h"
 #include "tests/fuzz/require.h"
 #include "tests/fuzz/targets.h"

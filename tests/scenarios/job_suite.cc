@@ -9,8 +9,8 @@
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "operator/training_job/apply.h"
-#include "operator/training_job/claims.h"
-#include "operator/training_job/companions.h"
+#include "operator/training_job/pods/claims.h"
+#include "operator/training_job/pods/companions.h"
 #include "tests/scenarios/scenario.h"
 #include "tests/simulation/scripted_cluster.h"
 

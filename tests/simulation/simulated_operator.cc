@@ -4,8 +4,8 @@
 
 #include "api/labels.h"
 #include "operator/training_job/apply.h"
-#include "operator/training_job/lost_nodes.h"
-#include "operator/training_job/pod_reader.h"
+#include "operator/training_job/pods/lost_nodes.h"
+#include "operator/training_job/pods/pod_reader.h"
 
 namespace grapevine::simulation {
 

@@ -9,8 +9,8 @@
 #include "operator/coordinator/coordinator.h"
 #include "operator/graph/invariants.h"
 #include "operator/training_job/decide.h"
-#include "operator/training_job/learning.h"
-#include "operator/training_job/make_pod.h"
+#include "operator/training_job/pods/make_pod.h"
+#include "operator/training_job/status/learning.h"
 #include "tests/manual_clock.h"
 #include "tests/simulation/in_process_worker.h"
 

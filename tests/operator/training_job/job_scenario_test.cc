@@ -4,8 +4,8 @@
 #include "api/labels.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/training_job/completion.h"
 #include "operator/training_job/decide.h"
+#include "operator/training_job/policy/completion.h"
 #include "tests/operator/training_job/job_rig.h"
 
 namespace grapevine::training_job {

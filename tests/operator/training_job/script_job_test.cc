@@ -3,8 +3,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/training_job/decide.h"
-#include "operator/training_job/failure_policy.h"
-#include "operator/training_job/make_pod.h"
+#include "operator/training_job/pods/make_pod.h"
+#include "operator/training_job/policy/failure_policy.h"
 #include "tests/operator/training_job/job_rig.h"
 #include "tests/operator/training_job/observed_job.h"
 

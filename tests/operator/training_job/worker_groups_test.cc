@@ -2,11 +2,11 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "operator/training_job/adoption.h"
-#include "operator/training_job/companions.h"
-#include "operator/training_job/elasticity.h"
-#include "operator/training_job/make_pod.h"
-#include "operator/training_job/pod_reader.h"
+#include "operator/training_job/pods/adoption.h"
+#include "operator/training_job/pods/companions.h"
+#include "operator/training_job/pods/make_pod.h"
+#include "operator/training_job/pods/pod_reader.h"
+#include "operator/training_job/policy/elasticity.h"
 #include "tests/operator/training_job/job_rig.h"
 #include "tests/operator/training_job/observed_job.h"
 

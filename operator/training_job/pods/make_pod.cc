@@ -1,0 +1,356 @@
+#include "operator/training_job/pods/make_pod.h"
+
+#include <algorithm>
+#include <cmath>
+#include <optional>
+
+#include "api/decimal.h"
+#include "api/identity.h"
+#include "api/labels.h"
+#include "api/object_fields.h"
+#include "base/check.h"
+#include "fmt/format.h"
+#include "operator/training_job/pods/claims.h"
+#include "operator/training_job/pods/node_timeout.h"
+#include "operator/training_job/pods/pod_reader.h"
+#include "operator/training_job/policy/elasticity.h"
+
+namespace grapevine::training_job {
+namespace {
+
+using nlohmann::json;
+
+constexpr char kMetricsPortName[] = "metrics";
+constexpr int kWorkerMetricsPort = 8080;  // of a template that names no other
+
+json FromField(const char* name, const char* path) {
+  return {{"name", name}, {"valueFrom", {{"fieldRef", {{"fieldPath", path}}}}}};
+}
+
+// The API server may have accepted any type here in a template.
+json& Mapping(json& object, const char* key) {
+  json& child = object[key];
+  if (!child.is_object()) child = json::object();
+  return child;
+}
+
+json& List(json& object, const char* key) {
+  json& child = object[key];
+  if (!child.is_array()) child = json::array();
+  return child;
+}
+
+// Sets what a namespace with Pod Security "restricted" requires, except what the template sets for
+// the pod. If the template has a securityContext for the container, only that one applies.
+void Restrict(const json& spec, json& container) {
+  if (container.contains("securityContext")) return;
+  json rights = {{"runAsNonRoot", true},
+                 {"readOnlyRootFilesystem", true},
+                 {"allowPrivilegeEscalation", false},
+                 {"capabilities", {{"drop", {"ALL"}}}},
+                 {"seccompProfile", {{"type", "RuntimeDefault"}}}};
+  const json& of_pod = api::Child(spec, "securityContext");
+  if (!api::Child(of_pod, "runAsNonRoot").is_null() || api::Child(of_pod, "runAsUser") == 0) {
+    rights.erase("runAsNonRoot");
+  }
+  if (!api::Child(of_pod, "seccompProfile").is_null()) rights.erase("seccompProfile");
+  container["securityContext"] = std::move(rights);
+}
+
+// A scheduler does not know for which architecture an image is built. The worker's image is built
+// together with the operator's.
+void KeepToArchitecture(json& spec) {
+#if defined(__aarch64__)
+  constexpr char kArchitecture[] = "arm64";
+#else
+  constexpr char kArchitecture[] = "amd64";
+#endif
+  json& selector = Mapping(spec, "nodeSelector");
+  selector.emplace("kubernetes.io/os", "linux");
+  selector.emplace("kubernetes.io/arch", kArchitecture);
+}
+
+bool IsOnHostNetwork(const json& spec) { return api::Child(spec, "hostNetwork") == true; }
+
+// Not on the node's own network, where all workers would need the same port.
+void NameMetricsPort(const json& spec, json& container) {
+  if (IsOnHostNetwork(spec)) return;
+  json& ports = List(container, "ports");
+  json port = kWorkerMetricsPort;
+  const auto named = std::find_if(ports.begin(), ports.end(), [](const json& each) {
+    return each.is_object() && each.contains("name") && each["name"] == kMetricsPortName;
+  });
+  if (named != ports.end()) {
+    port = named->value("containerPort", json());
+  } else {
+    ports.push_back({{"name", kMetricsPortName}, {"containerPort", port}});
+  }
+  json& variables = container["env"];
+  variables.insert(variables.begin(), json({{"name", "GRAPEVINE_METRICS"},
+                                            {"value", fmt::format("0.0.0.0:{}", port.dump())}}));
+}
+
+constexpr char kHostname[] = "kubernetes.io/hostname";
+
+constexpr char kRequired[] = "requiredDuringSchedulingIgnoredDuringExecution";
+
+// True if the template has its own rules for which pods share a node.
+bool SpeaksOfNodes(const json& spec) {
+  for (const char* kind : {"podAffinity", "podAntiAffinity"}) {
+    const json& rules = api::Child(api::Child(spec, "affinity"), kind);
+    if (!api::Entry(rules, kRequired, "topologyKey", kHostname).is_null()) return true;
+  }
+  return false;
+}
+
+// Selects the job's pods that mount `claim`.
+json PodsWithClaim(const api::TrainingJob& job, const std::string& claim) {
+  json selector = {{"matchLabels", {{api::kJobUidLabel, job.metadata.uid}}}};
+  const auto mounts = [&](const api::WorkerGroup& group) {
+    return std::ranges::count(ClaimsOf(group.pod_template), claim, &SharedClaim::name) > 0;
+  };
+  // Pods of spec.workers have no label of a group: NotIn selects them, and In does not.
+  const std::vector<api::WorkerGroup> groups = api::GroupsOf(job.spec);
+  const bool of_workers = mounts(groups.front());
+  json others = json::array();
+  for (const api::WorkerGroup& group : groups) {
+    if (mounts(group) != of_workers) others.push_back(group.name);
+  }
+  if (others.empty()) return selector;
+  selector["matchExpressions"].push_back({{"key", api::kWorkerGroupLabel},
+                                          {"operator", of_workers ? "NotIn" : "In"},
+                                          {"values", std::move(others)}});
+  return selector;
+}
+
+// The first pod may go anywhere: a scheduler ignores an affinity to pods with the pod's own labels
+// while there are none.
+void KeepBeside(const json& selector, json& spec) {
+  if (SpeaksOfNodes(spec)) return;
+  List(Mapping(Mapping(spec, "affinity"), "podAffinity"), kRequired)
+      .push_back({{"topologyKey", kHostname}, {"labelSelector", selector}});
+}
+
+constexpr char kTokenVolume[] = "grapevine-token";
+constexpr char kTokenFolder[] = "/var/run/secrets/grapevine.dev";
+constexpr char kTokenFile[] = "token";
+constexpr int kTokenSeconds = 3600;  // the kubelet renews it earlier; at least 600
+
+// Adds a token of the pod's service account. It is only valid for the coordinator, and only while
+// the pod exists.
+void AddToken(json& spec, json& container) {
+  const json token = {{"path", kTokenFile},
+                      {"audience", api::kTopologyAudience},
+                      {"expirationSeconds", kTokenSeconds}};
+  List(spec, "volumes")
+      .push_back({{"name", kTokenVolume},
+                  {"projected", {{"sources", {{{"serviceAccountToken", token}}}}}}});
+  List(container, "volumeMounts")
+      .push_back({{"name", kTokenVolume}, {"mountPath", kTokenFolder}, {"readOnly", true}});
+  List(container, "env")
+      .push_back(
+          {{"name", "GRAPEVINE_TOKEN"}, {"value", fmt::format("{}/{}", kTokenFolder, kTokenFile)}});
+}
+
+constexpr char kSharedMemory[] = "/dev/shm";
+constexpr char kSharedMemoryVolume[] = "grapevine-shm";
+
+// The default is 64 MiB, which is too little for PyTorch's data loaders.
+void AddSharedMemory(json& spec, json& container) {
+  json& mounts = List(container, "volumeMounts");
+  const bool mounted = std::ranges::any_of(mounts, [](const json& mount) {
+    const std::string path = api::Text(mount, "mountPath");
+    return path == kSharedMemory || path == std::string(kSharedMemory) + "/";
+  });
+  if (mounted) return;
+  mounts.push_back({{"name", kSharedMemoryVolume}, {"mountPath", kSharedMemory}});
+  List(spec, "volumes")
+      .push_back({{"name", kSharedMemoryVolume}, {"emptyDir", {{"medium", "Memory"}}}});
+}
+
+// A claim may be for any device; only what it and its parts are called tells which.
+bool IsGpuClaim(const json& spec, const json& claim) {
+  const json& source = api::Entry(spec, "resourceClaims", "name", api::Text(claim, "name"));
+  const std::string names[] = {api::Text(claim, "name"), api::Text(claim, "request"),
+                               api::Text(source, "resourceClaimName"),
+                               api::Text(source, "resourceClaimTemplateName")};
+  return std::ranges::any_of(names, [](const std::string& name) {
+    return name.find("gpu") != std::string::npos || name.starts_with("mig-");
+  });
+}
+
+// By what a container requests GPUs; empty if it requests none.
+std::string GpuResource(const json& spec, const json& container) {
+  const json& resources = api::Child(container, "resources");
+  const json& limits = api::Child(resources, "limits");
+  if (limits.is_object()) {
+    for (const auto& [name, count] : limits.items()) {
+      const bool gpu = name.starts_with("nvidia.com/gpu") || name.starts_with("nvidia.com/mig-");
+      if (gpu && count != 0 && count != "0") return name;
+    }
+  }
+  for (const json& claim : api::Child(resources, "claims")) {
+    if (IsGpuClaim(spec, claim)) return "a GPU by claim " + api::Text(claim, "name");
+  }
+  return "";
+}
+
+// As a worker takes it; nullopt if `cpus`, a quantity such as 2, "2.5" or "2500m", says nothing.
+std::optional<std::string> ThreadsFor(const json& cpus) {
+  std::string text = cpus.is_string() ? cpus.get<std::string>() : cpus.dump();
+  const bool thousandths = text.ends_with('m');
+  if (thousandths) text.pop_back();
+  const std::optional<double> number = api::ParseDecimal(text);
+  if (!number || *number <= 0) return std::nullopt;
+  constexpr double kMost = 1024;
+  return fmt::format("{:.0f}", std::min(kMost, std::ceil(*number / (thousandths ? 1000 : 1))));
+}
+
+// The number of threads by the limit of the container, or else of the whole pod; null: no limit.
+json ThreadsOf(const json& spec, const json& container) {
+  json variable = {{"name", "GRAPEVINE_THREADS"}};
+  if (container.contains("/resources/limits/cpu"_json_pointer)) {  // which is rounded up
+    variable["valueFrom"] = {{"resourceFieldRef", {{"resource", "limits.cpu"}}}};
+    return variable;
+  }
+  // For such a container, the field above has the CPUs of the node on older kubelets.
+  const json& limits = api::Child(api::Child(spec, "resources"), "limits");
+  const auto threads = ThreadsFor(api::Child(limits, "cpu"));
+  if (!threads) return nullptr;
+  variable["value"] = *threads;
+  return variable;
+}
+
+// If two variables have the same name, the later one counts.
+void AddEnvironment(const json& spec, const std::string& job, const WorkerLaunch& launch,
+                    json& container) {
+  json& variables = List(container, "env");
+  if (launch.pod_network) {
+    // These go to the front, so that the template can override the address and the number of
+    // threads.
+    variables.insert(variables.begin(), {{{"name", "GRAPEVINE_LISTEN"}, {"value", "0.0.0.0:0"}},
+                                         FromField("GRAPEVINE_ADVERTISE", "status.podIP")});
+    if (const json threads = ThreadsOf(spec, container); !threads.is_null()) {
+      variables.insert(variables.begin(), threads);
+    }
+    if (const std::string gpu = GpuResource(spec, container); !gpu.empty()) {
+      variables.push_back({{"name", "GRAPEVINE_GPU"}, {"value", gpu}});
+    }
+  }
+  variables.push_back({{"name", "GRAPEVINE_HUB"}, {"value", launch.coordinator_address}});
+  variables.push_back({{"name", "GRAPEVINE_JOB"}, {"value", job}});
+  variables.push_back(FromField("GRAPEVINE_NAMESPACE", "metadata.namespace"));
+  variables.push_back(FromField("GRAPEVINE_POD", "metadata.name"));
+  variables.push_back(FromField("GRAPEVINE_POD_UID", "metadata.uid"));
+}
+
+}  // namespace
+
+std::string PodName(const std::string& job, const PodToCreate& pod) {
+  return fmt::format("{}{}{}-{}-{}", job, pod.group.empty() ? "" : "-", pod.group, pod.slot,
+                     pod.incarnation);
+}
+
+std::string ServiceName(const std::string& job) {
+  const bool begins_with_digit = !job.empty() && job.front() >= '0' && job.front() <= '9';
+  return begins_with_digit ? "job-" + job : job;
+}
+
+std::string WhyNoImage(const api::TrainingJobSpec& spec) {
+  if (!spec.scripted) return "";
+  constexpr char kImage[] = "/spec/containers/0/image";
+  const std::vector<api::WorkerGroup> groups = api::GroupsOf(spec);
+  for (size_t i = 0; i < groups.size(); ++i) {
+    const json image = groups[i].pod_template.value(json::json_pointer(kImage), json());
+    if ((image.is_string() && image != "") || !groups[i].template_from.empty()) continue;
+    return api::PathOfGroup(i) +
+           ".template.spec.containers[0].image: found nothing, allowed is an image with the "
+           "training script, PyTorch and the package grapevine-train";
+  }
+  return "";
+}
+
+json OwnerReference(const api::TrainingJob& job) {
+  return {{"apiVersion", api::kApiVersion},
+          {"kind", api::kTrainingJobKind},
+          {"name", job.metadata.name},
+          {"uid", job.metadata.uid},
+          {"controller", true},
+          {"blockOwnerDeletion", true}};
+}
+
+json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
+                   const WorkerLaunch& launch) {
+  const std::vector<api::WorkerGroup> groups = api::GroupsOf(job.spec);
+  const auto group = std::ranges::find(groups, pod.group, &api::WorkerGroup::name);
+  GRAPEVINE_CHECK(group != groups.end());
+  json object = group->pod_template;
+  if (!object.is_object()) object = json::object();
+  object["apiVersion"] = "v1";
+  object["kind"] = "Pod";
+  json& metadata = Mapping(object, "metadata");
+  json& labels = Mapping(metadata, "labels");
+  metadata["name"] = PodName(job.metadata.name, pod);
+  metadata["namespace"] = job.metadata.name_space;
+  for (const char* queue : {api::kQueueNameLabel, api::kQueuePriorityLabel}) {
+    const auto of_job = job.metadata.labels.find(queue);
+    // If the template names another queue, that one counts.
+    if (of_job != job.metadata.labels.end()) labels.emplace(queue, of_job->second);
+  }
+  labels[api::kJobNameLabel] = job.metadata.name;
+  labels[api::kJobUidLabel] = job.metadata.uid;
+  labels.erase(api::kWorkerGroupLabel);
+  if (!pod.group.empty()) labels[api::kWorkerGroupLabel] = pod.group;
+  labels[api::kSlotLabel] = std::to_string(pod.slot);
+  labels[api::kIncarnationLabel] = std::to_string(pod.incarnation);
+  const api::WorkerGroup written =
+      api::GroupsAsWritten(job.spec)[static_cast<size_t>(group - groups.begin())];
+  Mapping(metadata, "annotations")[api::kTemplateHashAnnotation] =
+      TemplateHash(written.pod_template, written.template_from);
+  metadata["ownerReferences"] = json::array({OwnerReference(job)});
+  json& spec = Mapping(object, "spec");
+  spec["restartPolicy"] = "Never";
+  if (!pod.pod_group.empty()) spec["schedulingGroup"] = {{"podGroupName", pod.pod_group}};
+  json& containers = spec["containers"];
+  if (!containers.is_array() || containers.empty()) {
+    containers = json::array({{{"name", "worker"}}});
+  }
+  if (!containers[0].is_object()) containers[0] = {{"name", "worker"}};
+  if (!launch.image.empty() && !containers[0].contains("image")) {
+    containers[0]["image"] = launch.image;
+    if (launch.pod_network) {
+      Restrict(spec, containers[0]);
+      KeepToArchitecture(spec);
+    }
+  }
+  if (const std::string name = api::Text(containers[0], "name"); !name.empty()) {
+    metadata["annotations"][kWorkerContainerAnnotation] = name;
+  }
+  if (!containers[0].contains("terminationMessagePolicy")) {
+    containers[0]["terminationMessagePolicy"] = "FallbackToLogsOnError";
+  }
+  if (launch.pod_network) {
+    AddTolerations(spec);
+    // Together with the Service of companions.h, this gives the pod a DNS name.
+    spec["hostname"] = metadata["name"];
+    spec["subdomain"] = ServiceName(job.metadata.name);
+    // The node's own DNS does not know the coordinator's name.
+    if (IsOnHostNetwork(spec)) spec.emplace("dnsPolicy", "ClusterFirstWithHostNet");
+    if (!pod.one_node_claim.empty()) KeepBeside(PodsWithClaim(job, pod.one_node_claim), spec);
+    if (job.spec.scripted) {
+      AddSharedMemory(spec, containers[0]);
+      json& variables = List(containers[0], "env");  // to the front: the template may say otherwise
+      variables.insert(variables.begin(), json({{"name", "PYTHONUNBUFFERED"}, {"value", "1"}}));
+    }
+  }
+  AddEnvironment(spec, job.metadata.name, launch, containers[0]);
+  if (launch.pod_network) NameMetricsPort(spec, containers[0]);
+  if (launch.trusted) {
+    List(containers[0], "env")
+        .push_back({{"name", "GRAPEVINE_TRUSTED"}, {"value", launch.trusted()}});
+    if (job.spec.exchange.encryption == api::Encryption::kMutualTls) AddToken(spec, containers[0]);
+  }
+  return object;
+}
+
+}  // namespace grapevine::training_job

@@ -1,0 +1,362 @@
+#include "operator/training_job/pods/pod_reader.h"
+
+#include <algorithm>
+#include <charconv>
+#include <string_view>
+
+#include "api/labels.h"
+#include "api/object_fields.h"
+#include "api/object_meta.h"
+#include "base/text.h"
+#include "fmt/format.h"
+#include "operator/training_job/status/pod_problems.h"
+
+namespace grapevine::training_job {
+namespace {
+
+using nlohmann::json;
+
+// Limit for slots and incarnations: ours never come near it, and the next number does not overflow.
+constexpr int64_t kMostNumbered = 1'000'000'000;
+
+std::optional<int64_t> ToInt(const std::map<std::string, std::string>& map, const char* key) {
+  auto it = map.find(key);
+  if (it == map.end()) return std::nullopt;
+  int64_t value = 0;
+  const char* end = it->second.data() + it->second.size();
+  auto [parsed, error] = std::from_chars(it->second.data(), end, value);
+  if (error != std::errc() || parsed != end) return std::nullopt;
+  return value;
+}
+
+// The conditions that a cached pod has.
+bool IsKeptWithTime(const json& condition) {
+  const std::string type = api::Text(condition, "type");
+  return type == "Ready" || type == api::kDisruptionTargetCondition;
+}
+bool IsKept(const json& condition) {
+  return IsKeptWithTime(condition) || (api::Text(condition, "type") == "PodScheduled" &&
+                                       api::Text(condition, "status") != "True");
+}
+
+bool HasCondition(const json& status, const char* type) {
+  for (const json& condition : api::Child(status, "conditions")) {
+    if (api::Text(condition, "type") == type && api::Text(condition, "status") == "True")
+      return true;
+  }
+  return false;
+}
+
+bool HasStarted(const json& status) {
+  for (const char* containers : {"initContainerStatuses", "containerStatuses"}) {
+    for (const json& container : api::Child(status, containers)) {
+      const json& state = api::Child(container, "state");
+      const json& terminated = api::Child(state, "terminated");
+      // The kubelet reports this for a container that it does not find.
+      const bool unknown = api::Text(terminated, "reason") == "ContainerStatusUnknown";
+      if (state.contains("running") || (terminated.is_object() && !unknown)) return true;
+    }
+  }
+  return false;
+}
+
+// True if a kubelet refused the pod. There are as many reasons for it as there are resources, and
+// more with each release, so all count but those that are the pod's own fault.
+bool IsRefused(const json& status) {
+  // The pod asks for something that no kubelet allows.
+  constexpr std::string_view kOwnFault[] = {"DeadlineExceeded", "SysctlForbidden"};
+  const std::string reason = api::Text(status, "reason");
+  return api::Text(status, "phase") == "Failed" && !reason.empty() && !HasStarted(status) &&
+         !HasCondition(status, api::kDisruptionTargetCondition) &&
+         std::ranges::find(kOwnFault, reason) == std::end(kOwnFault);
+}
+
+// True if the cluster took or refused the pod: by its condition, or else by the kubelet's reason.
+// An eviction without the condition is a failure: the pod has used more storage than it may.
+bool IsDisrupted(const json& status) {
+  constexpr std::string_view kEnded[] = {"Preempting", "NodeLost", "NodeShutdown", "Shutdown",
+                                         "Terminated"};
+  return HasCondition(status, api::kDisruptionTargetCondition) ||
+         std::ranges::find(kEnded, api::Text(status, "reason")) != std::end(kEnded) ||
+         IsRefused(status);
+}
+
+bool IsControlledBy(const json& metadata, const std::string& uid) {
+  for (const json& owner : api::Child(metadata, "ownerReferences")) {
+    if (api::Text(owner, "uid") == uid && api::Child(owner, "controller") == true) return true;
+  }
+  return false;
+}
+
+// Null if the kubelet has not reported it yet, or if the pod is older than the annotation.
+const json& WorkerContainer(const json& pod) {
+  static const json kNone;
+  const json& annotations = api::Child(api::Child(pod, "metadata"), "annotations");
+  const std::string name = api::Text(annotations, kWorkerContainerAnnotation);
+  if (name.empty()) return kNone;
+  return api::Entry(api::Child(pod, "status"), "containerStatuses", "name", name);
+}
+
+const json& EndOfContainer(const json& container) {
+  return api::Child(api::Child(container, "state"), "terminated");
+}
+
+bool EndedByOperator(const json& pod) {
+  return api::Child(api::Child(pod, "spec"), "activeDeadlineSeconds") == kEndPodSeconds;
+}
+
+// Why the kubelet ended or refused the whole pod; empty when its containers ended by themselves.
+std::string ReasonOf(const json& pod) {
+  return EndedByOperator(pod) ? "" : api::Text(api::Child(pod, "status"), "reason");
+}
+
+WorkerPod::State StateOf(const api::ObjectMeta& metadata, const json& pod) {
+  // However it ended: a failure stays counted when the pod is deleted.
+  if (!metadata.deletion_timestamp.empty()) return WorkerPod::State::kTerminating;
+  const std::string phase = api::Text(api::Child(pod, "status"), "phase");
+  if (phase == "Failed" && !ReasonOf(pod).empty()) return WorkerPod::State::kFailed;
+  if (const json& end = EndOfContainer(WorkerContainer(pod)); end.is_object()) {
+    return api::Child(end, "exitCode") == 0 ? WorkerPod::State::kSucceeded
+                                            : WorkerPod::State::kFailed;
+  }
+  if (phase == "Failed") return WorkerPod::State::kFailed;
+  if (phase == "Succeeded") return WorkerPod::State::kSucceeded;
+  return phase == "Running" ? WorkerPod::State::kRunning : WorkerPod::State::kPending;
+}
+
+// True if the worker has ended, but other containers keep the pod's resources.
+bool Lingers(const json& pod) {
+  if (!EndOfContainer(WorkerContainer(pod)).is_object() || EndedByOperator(pod)) return false;
+  const json& containers = api::Child(api::Child(pod, "status"), "containerStatuses");
+  return std::ranges::any_of(
+      containers, [](const json& container) { return !EndOfContainer(container).is_object(); });
+}
+
+// The end of the worker's container, if it is known; else that of the first container that failed;
+// else that of the first one that ended.
+const json& Terminated(const json& pod) {
+  static const json kNone;
+  const json* first = &kNone;
+  if (const json& worker = EndOfContainer(WorkerContainer(pod)); worker.is_object()) return worker;
+  for (const json& container : api::Child(api::Child(pod, "status"), "containerStatuses")) {
+    const json& terminated = EndOfContainer(container);
+    if (!terminated.is_object()) continue;
+    if (const json& code = api::Child(terminated, "exitCode"); code.is_number() && code != 0) {
+      return terminated;
+    }
+    if (first->is_null()) first = &terminated;
+  }
+  return *first;
+}
+
+// The line of a Python traceback that names the exception: the first one after its frames that is
+// not indented. Empty if there is no traceback, or that line is cut off.
+std::string_view ExceptionIn(std::string_view text) {
+  const size_t frame = text.rfind("\n  File \"");  // of a long traceback, the beginning is cut off
+  if (frame == std::string_view::npos) return "";
+  text.remove_prefix(frame + 1);
+  for (size_t end = text.find('\n'); end != std::string_view::npos; end = text.find('\n')) {
+    text.remove_prefix(end + 1);
+    if (!text.empty() && text.front() != ' ' && text.front() != '\n') {
+      return text.substr(0, text.find_first_of("\r\n"));
+    }
+  }
+  return "";
+}
+
+std::string Replaced(std::string_view text, std::string_view part, std::string_view instead) {
+  std::string result;
+  for (size_t at; (at = text.find(part)) != text.npos; text.remove_prefix(at + part.size())) {
+    result.append(text.substr(0, at)).append(instead);
+  }
+  return result.append(text);
+}
+
+// The first word of a field in torchrun's summary: "  rank      : 1 (local_rank: 1)".
+std::string_view FieldIn(std::string_view summary, std::string_view name) {
+  const size_t colon = summary.find(": ", summary.find(name));
+  if (colon == summary.npos) return "";
+  summary.remove_prefix(colon + 2);
+  return summary.substr(0, summary.find_first_of(" \n"));
+}
+
+// Why the first rank failed, if `text` ends with torchrun's own traceback and its summary. The
+// rank's exception is in the summary if the script recorded it, or else before torchrun's.
+std::string FailureOfRank(std::string_view text) {
+  const size_t root = text.rfind("\nRoot Cause (first observed failure):");
+  if (root == text.npos) return "";
+  const std::string_view summary = text.substr(root);
+  const std::string_view rank = FieldIn(summary, "\n  rank ");
+  const std::string_view code = FieldIn(summary, "\n  exitcode ");
+  if (code.starts_with('-')) return fmt::format("rank {} got signal {}", rank, code.substr(1));
+  const size_t own = text.rfind("\nTraceback (most recent call last):", root);
+  const std::string_view before = text.substr(0, own == text.npos ? 0 : own);
+  for (const std::string& traceback :
+       {Replaced(summary, "\n  ", "\n"), Replaced(before, fmt::format("[rank{}]: ", rank), "")}) {
+    const std::string_view exception = ExceptionIn(traceback);
+    if (!exception.empty()) return fmt::format("rank {}: {}", rank, exception);
+  }
+  return fmt::format("rank {} ended with exit code {}", rank, code);
+}
+
+// The last line that is not from our own log at level info or warn.
+std::string_view LastLine(std::string_view text) {
+  while (!text.empty()) {
+    const size_t begin = text.rfind('\n') + 1;  // 0 for the first line
+    const std::string_view line = text.substr(begin);
+    const auto has = [line](const char* level) { return line.find(level) != line.npos; };
+    if (!line.empty() && !has("Z info ") && !has("Z warn ")) return line;
+    text = text.substr(0, begin > 0 ? begin - 1 : 0);
+  }
+  return "";
+}
+
+// The reason for a program's end, from the end of its log: the exception that ended a rank or a
+// script; else the last error in our own log, without the time and the fields; else the last line.
+std::string LastWords(std::string_view text) {
+  constexpr size_t kMost = 400;
+  if (const std::string failure = FailureOfRank(text); !failure.empty()) {
+    return std::string(Beginning(failure, kMost));
+  }
+  if (const auto exception = ExceptionIn(text); !exception.empty()) {
+    return std::string(Beginning(exception, kMost));
+  }
+  constexpr std::string_view kError = "Z error ";
+  while (!text.empty() && std::string_view("\n\r ").find(text.back()) != std::string_view::npos) {
+    text.remove_suffix(1);
+  }
+  if (const size_t error = text.rfind(kError); error != std::string_view::npos) {
+    text.remove_prefix(error + kError.size());
+    text = text.substr(0, std::min(text.find('\n'), text.find(" job=")));
+  } else {
+    text = LastLine(text);
+  }
+  return std::string(Beginning(text, kMost));
+}
+
+// When the pod ended; empty if unknown.
+std::string EndOf(const json& pod) {
+  std::string end = api::Text(Terminated(pod), "finishedAt");
+  if (!end.empty()) return end;
+  // A kubelet that evicts or refuses a pod may not report how its containers ended.
+  for (const json& condition : api::Child(api::Child(pod, "status"), "conditions")) {
+    if (!IsKeptWithTime(condition)) continue;
+    end = std::max(end, api::Text(condition, "lastTransitionTime"));
+  }
+  return end;
+}
+
+void TrimContainer(json& container) {
+  api::Keep(container, {"name", "state"});
+  json* state = api::Inner(container, "state");
+  if (state == nullptr || !state->is_object()) return;
+  TrimWaiting(*state);
+  json* terminated = api::Inner(*state, "terminated");
+  if (terminated == nullptr || !terminated->is_object()) return;
+  const std::string words = LastWords(api::Text(*terminated, "message"));
+  if (!words.empty()) (*terminated)["message"] = words;
+}
+
+std::string CauseOf(const json& pod) {
+  const json& terminated = Terminated(pod);
+  std::string cause;
+  const auto add = [&](const std::string& more) {
+    if (!more.empty()) cause += (cause.empty() ? "" : ": ") + more;
+  };
+  add(ReasonOf(pod));  // Evicted, NodeLost
+  if (const std::string reason = api::Text(terminated, "reason"); reason != "Error") add(reason);
+  const json& code = api::Child(terminated, "exitCode");
+  if (code.is_number_integer()) add(fmt::format("exit code {}", code.get<int64_t>()));
+  add(LastWords(api::Text(terminated, "message")));
+  return cause;
+}
+
+}  // namespace
+
+std::optional<WorkerPod> ReadWorkerPod(const json& object, const std::string& job_uid) {
+  if (!IsControlledBy(api::Child(object, "metadata"), job_uid)) return std::nullopt;
+  const api::ObjectMeta metadata = api::MetadataOf(object);
+  const auto slot = ToInt(metadata.labels, api::kSlotLabel);
+  const auto incarnation = ToInt(metadata.labels, api::kIncarnationLabel);
+  const auto is_ours = [](std::optional<int64_t> number) {
+    return number && *number >= 0 && *number <= kMostNumbered;
+  };
+  if (!is_ours(slot) || !is_ours(incarnation)) return std::nullopt;
+  const json& spec = api::Child(object, "spec");
+  const json& status = api::Child(object, "status");
+  WorkerPod pod{
+      .name = metadata.name,
+      .uid = metadata.uid,
+      .group =
+          api::Text(api::Child(api::Child(object, "metadata"), "labels"), api::kWorkerGroupLabel),
+      .slot = static_cast<int32_t>(*slot),
+      .incarnation = static_cast<int32_t>(*incarnation),
+      .state = StateOf(metadata, object),
+      .assigned = !api::Text(spec, "nodeName").empty(),
+      .ready = HasCondition(status, "Ready"),
+      .lingers = Lingers(object),
+      .disrupted = IsDisrupted(status),
+      .deletion_cost = ToInt(metadata.annotations, api::kPodDeletionCostAnnotation).value_or(0),
+      .created = metadata.creation_timestamp,
+      .pod_group = api::Text(api::Child(spec, "schedulingGroup"), "podGroupName"),
+      .node = api::Text(spec, "nodeName"),
+      .patience = ReadPatience(spec)};
+  auto hash = metadata.annotations.find(api::kTemplateHashAnnotation);
+  if (hash != metadata.annotations.end()) pod.template_hash = hash->second;
+  if (pod.finished_by_itself()) pod.finished = EndOf(object);
+  if (pod.state == WorkerPod::State::kPending) pod.hindrance = ReadHindrance(status);
+  if (pod.state == WorkerPod::State::kFailed) {
+    pod.cause = CauseOf(object);
+    if (IsRefused(status)) pod.hindrance = ReadRefusal(status);
+  }
+  return pod;
+}
+
+void TrimWorkerPod(json& pod) {
+  if (!pod.is_object()) return;
+  api::Keep(pod, {"metadata", "spec", "status"});
+  if (json* metadata = api::Inner(pod, "metadata")) {
+    api::Keep(*metadata, {"name", "namespace", "uid", "resourceVersion", "creationTimestamp",
+                          "deletionTimestamp", "labels", "annotations", "ownerReferences"});
+    if (json* labels = api::Inner(*metadata, "labels")) {
+      api::Keep(*labels, {api::kJobNameLabel, api::kJobUidLabel, api::kWorkerGroupLabel,
+                          api::kSlotLabel, api::kIncarnationLabel});
+    }
+    if (json* annotations = api::Inner(*metadata, "annotations")) {
+      api::Keep(*annotations, {api::kPodDeletionCostAnnotation, api::kTemplateHashAnnotation,
+                               kWorkerContainerAnnotation});
+    }
+    if (json* owners = api::Inner(*metadata, "ownerReferences")) {
+      for (json& owner : *owners) api::Keep(owner, {"uid", "controller"});
+    }
+  }
+  if (json* spec = api::Inner(pod, "spec")) {
+    api::Keep(*spec, {"nodeName", "tolerations", "activeDeadlineSeconds", "schedulingGroup"});
+    TrimTolerations(*spec);
+  }
+  json* status = api::Inner(pod, "status");
+  if (status == nullptr) return;
+  api::Keep(*status, {"phase", "reason", "message", "conditions", "containerStatuses",
+                      "initContainerStatuses"});
+  if (IsRefused(*status)) {
+    TrimMessage(*status);
+  } else if (status->is_object()) {
+    status->erase("message");
+  }
+  if (json* conditions = api::Inner(*status, "conditions"); conditions && conditions->is_array()) {
+    std::erase_if(conditions->get_ref<json::array_t&>(),
+                  [](const json& condition) { return !IsKept(condition); });
+    for (json& condition : *conditions) {
+      const bool scheduling = api::Text(condition, "type") == "PodScheduled";
+      scheduling ? api::Keep(condition, {"type", "status", "reason", "message"})
+                 : api::Keep(condition, {"type", "status", "lastTransitionTime"});
+    }
+  }
+  for (const char* name : {"containerStatuses", "initContainerStatuses"}) {
+    json* containers = api::Inner(*status, name);
+    if (containers == nullptr || !containers->is_array()) continue;
+    for (json& container : *containers) TrimContainer(container);
+  }
+}
+
+}  // namespace grapevine::training_job

@@ -1,0 +1,73 @@
+#include "operator/training_job/policy/gang_admission.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "operator/training_job/policy/completion.h"
+#include "operator/training_job/policy/saving.h"
+#include "operator/training_job/status/job_status.h"
+#include "operator/training_job/status/pod_problems.h"
+
+namespace grapevine::training_job {
+namespace {
+
+bool WouldLoseTraining(const Observed& observed) {
+  if (observed.coordinator.samples == 0 && observed.job.status.progress.samples == 0) return false;
+  const auto& saving = observed.coordinator.saving;
+  const bool hangs = saving.request && observed.now - saving.request->since >= kSuspendLimit;
+  // A worker that is cut off from the operator may still have the model, and cannot be asked to
+  // save.
+  const bool cut_off = observed.coordinator.unsaved_at && observed.coordinator.graph->size() == 0 &&
+                       std::ranges::any_of(observed.pods, [](const WorkerPod& pod) {
+                         return pod.active() && pod.state == WorkerPod::State::kRunning;
+                       });
+  return observed.job.spec.checkpoint.path.empty() || saving.unwritten || hangs || cut_off;
+}
+
+}  // namespace
+
+std::optional<Need> NeedOf(const Observed& observed) {
+  const api::TrainingJob& job = observed.job;
+  if (job.spec.suspend || IsOver(job.status) || observed.coordinator.ending.finish_since ||
+      StopRequested(observed) || ScriptRunsOn(observed)) {
+    return std::nullopt;
+  }
+  Need need{.created = job.metadata.creation_timestamp, .minimum = job.spec.workers.min_replicas};
+  // Pods without a node hold a part of the quota too.
+  const bool lacks_quota =
+      std::ranges::count_if(observed.pods, &WorkerPod::active) < need.minimum &&
+      std::ranges::any_of(observed.refusals, [](const auto& refusal) {
+        return refusal.second.reason == "QuotaExceeded";
+      });
+  bool no_room = lacks_quota;
+  bool lacks_nodes = false;
+  int32_t unjudged = 0;  // pods that the scheduler has not tried yet
+  for (const WorkerPod& pod : observed.pods) {
+    if (pod.assigned && pod.state == WorkerPod::State::kTerminating) ++need.leaving;
+    if (!pod.active()) continue;
+    if (pod.assigned || lacks_quota) {
+      ++need.held;
+    } else if (pod.hindrance.reason == kUnschedulable || pod.hindrance.reason == kSchedulingGated) {
+      no_room = true;
+      lacks_nodes |= pod.hindrance.reason == kUnschedulable;
+    } else {
+      ++unjudged;
+    }
+  }
+  // A job that has got nothing of its queue or quota only waits in line.
+  need.stuck = no_room && need.held + unjudged < need.minimum && (need.held > 0 || lacks_nodes);
+  need.trains = need.held >= need.minimum &&
+                observed.coordinator.graph->size() >= static_cast<size_t>(need.minimum);
+  need.can_give = need.minimum > 1 && !WouldLoseTraining(observed);
+  return need;
+}
+
+std::string DescribeGivingWay(const Observed& observed) {
+  if (!observed.gives_way_to) return "";
+  // Who may read this job may have no right to know the jobs of other namespaces.
+  const bool near = observed.gives_way_to->name_space == observed.job.metadata.name_space;
+  return fmt::format("the job gives its pods back until {} trains: there is no room for both",
+                     near ? "job " + observed.gives_way_to->name : "a job of another namespace");
+}
+
+}  // namespace grapevine::training_job

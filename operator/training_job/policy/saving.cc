@@ -1,0 +1,175 @@
+#include "operator/training_job/policy/saving.h"
+
+#include <algorithm>
+
+#include "api/checkpoint_file.h"
+#include "base/text.h"
+#include "fmt/format.h"
+#include "operator/training_job/policy/completion.h"
+
+namespace grapevine::training_job {
+namespace {
+
+constexpr size_t kMostSaid = 300;  // bytes of a worker's message
+
+// False if the last one asked for was not written, for example because the member left.
+bool LastIsWritten(const coordinator::Snapshot& coordinator) {
+  return coordinator.saving.written_at &&
+         coordinator.saving.written_at >= coordinator.saving.tried_at;
+}
+
+int32_t TriesInVain(const coordinator::Snapshot& coordinator) {
+  return coordinator.saving.unwritten ? coordinator.saving.unwritten->tries : 0;
+}
+
+Duration PauseBetween(const Observed& observed) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  const Duration regular = observed.job.spec.checkpoint.every_seconds * 1s;
+  if (!coordinator.saving.unwritten && !coordinator.saving.request) return regular;
+  const int doublings = std::clamp(TriesInVain(coordinator) - 1, 0, 20);
+  return std::min<Duration>(regular, kFirstRetry * (1 << doublings));
+}
+
+// The time limit for a member that writes a checkpoint.
+Duration WriteLimit(const Observed& observed) {
+  return observed.pausing() ? kSuspendLimit : kCheckpointLimit;
+}
+
+// nullopt while a member writes one and is not late.
+std::optional<MemberId> CheckpointWriterNow(const Observed& observed,
+                                            const std::vector<MemberId>& members) {
+  const std::optional<coordinator::Pending>& pending = observed.coordinator.saving.request;
+  if (!pending) return CheckpointWriter(observed.coordinator, members);
+  return WhoInstead(*pending, WriteLimit(observed), members, observed.now);
+}
+
+std::string PodOf(const coordinator::Snapshot& coordinator, MemberId id) {
+  const auto found = std::ranges::find(coordinator.registrants, id,
+                                       [](const auto& registrant) { return registrant.rules.id; });
+  return found == coordinator.registrants.end() ? fmt::format("member {}", id) : found->rules.pod;
+}
+
+SavingTrouble Describe(const std::string& pod, const std::string& folder, const absl::Status& why) {
+  const auto trouble = [&](const char* reason, const char* remedy) {
+    return SavingTrouble{reason,
+                         fmt::format("pod {} could not write a checkpoint to {}: {}{}", pod, folder,
+                                     Beginning(std::string(why.message()), kMostSaid), remedy)};
+  };
+  switch (why.code()) {
+    case absl::StatusCode::kResourceExhausted:
+      return trouble("VolumeFull",
+                     "; enlarge the volume or lower checkpoint.keep: there must be room for one "
+                     "more, because an old one is only deleted once the new one is complete");
+    case absl::StatusCode::kPermissionDenied:
+      return trouble("VolumeNotWritable",
+                     "; mount a volume there that the workers' user may write to: see readOnly "
+                     "and securityContext.fsGroup in the template");
+    case absl::StatusCode::kNotFound:
+      return trouble("VolumeGone", "");
+    case absl::StatusCode::kDeadlineExceeded:
+      return trouble("NoAnswer", "; the volume may hang");
+    default:
+      return trouble("WriteFailed", "");
+  }
+}
+
+}  // namespace
+
+std::string CheckpointPath(const Observed& observed) {
+  const std::string& path = observed.job.spec.checkpoint.path;
+  if (path.empty()) return "";
+  return api::CheckpointFile(path, observed.job.metadata.uid, observed.coordinator.samples);
+}
+
+std::string FinalCheckpointPath(const Observed& observed) {
+  // A late one is about to count as a failed try.
+  const int32_t late = observed.coordinator.saving.request ? 1 : 0;
+  return TriesInVain(observed.coordinator) + late < kMostTries ? CheckpointPath(observed) : "";
+}
+
+std::vector<MemberId> Savers(const coordinator::Snapshot& coordinator,
+                             std::vector<MemberId> members) {
+  for (const coordinator::RegistrantView& view : coordinator.registrants) {
+    if (view.rules.lacks_checkpoints) std::erase(members, view.rules.id);
+  }
+  return members;
+}
+
+MemberId CheckpointWriter(const coordinator::Snapshot& coordinator,
+                          const std::vector<MemberId>& members) {
+  if (!coordinator.saving.unwritten) {
+    // The last writer, because its disk is known to work.
+    return std::ranges::binary_search(members, coordinator.saving.written_by)
+               ? coordinator.saving.written_by
+               : members.front();
+  }
+  const auto next = std::ranges::upper_bound(members, coordinator.saving.unwritten->member);
+  return next == members.end() ? members.front() : *next;
+}
+
+std::optional<Duration> SaveWhileTraining(const Observed& observed,
+                                          const std::vector<MemberId>& members,
+                                          coordinator::Directives& directives) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  if (observed.job.spec.checkpoint.path.empty() || !coordinator.training_since) return std::nullopt;
+  const std::vector<MemberId> savers = Savers(coordinator, members);
+  if (savers.empty()) return std::nullopt;
+  const std::optional<MemberId> writer = CheckpointWriterNow(observed, savers);
+  if (!writer) return std::nullopt;
+  Time last = *coordinator.training_since;
+  if (coordinator.saving.tried_at) last = std::max(last, *coordinator.saving.tried_at);
+  const Duration left = last + PauseBetween(observed) - observed.now;
+  if (left > 0s) return left;
+  directives.write_checkpoint = {.member = *writer, .path = CheckpointPath(observed)};
+  return std::nullopt;
+}
+
+bool ReadyToSuspend(const Observed& observed, coordinator::Directives& directives) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  const bool nobody = std::ranges::none_of(
+      coordinator.registrants, [](const auto& registrant) { return registrant.rules.member; });
+  if (nobody || observed.job.spec.checkpoint.path.empty()) return true;
+  const std::vector<MemberId> members = ConnectedMembers(coordinator);
+  if (members.empty()) return false;  // they come back, or leave the roster soon
+  // Batches done after the checkpoint would be lost with the pods, and trained on again.
+  directives.recall_leases = true;
+  if (!coordinator.leases_recalled_since) return false;
+  const Time recalled = *coordinator.leases_recalled_since;
+  if (coordinator.leases_out && observed.now - recalled < kRecallLimit) return false;
+  if (coordinator.saving.request) {
+    const bool hangs = observed.now - coordinator.saving.request->since >= kSuspendLimit;
+    const bool last =
+        TriesInVain(coordinator) + 1 >= std::min<int64_t>(kMostTries, std::ssize(members));
+    if (hangs && last) return true;
+  } else if (coordinator.saving.unwritten) {
+    if (coordinator.saving.unwritten->tries >= kMostTries) return true;
+  } else if (coordinator.saving.tried_at >= recalled && LastIsWritten(coordinator)) {
+    return true;
+  }
+  if (const auto writer = CheckpointWriterNow(observed, members)) {
+    directives.write_checkpoint = {.member = *writer, .path = CheckpointPath(observed)};
+  }
+  return false;
+}
+
+std::optional<SavingTrouble> JudgeSaving(const Observed& observed) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  const api::TrainingJob& job = observed.job;
+  if (job.spec.checkpoint.path.empty()) return SavingTrouble{};
+  const std::string folder = fmt::format("{}/{}", job.spec.checkpoint.path, job.metadata.uid);
+  const std::vector<MemberId> members = ConnectedMembers(coordinator);
+  if (!members.empty() && Savers(coordinator, members).empty()) {
+    return SavingTrouble{"VolumeGone",
+                         fmt::format("nothing is saved: no member's machine sees {}", folder)};
+  }
+  if (coordinator.saving.request &&
+      observed.now - coordinator.saving.request->since >= WriteLimit(observed)) {
+    return Describe(PodOf(coordinator, coordinator.saving.request->member), folder,
+                    absl::DeadlineExceededError("no answer"));
+  }
+  if (coordinator.saving.unwritten)
+    return Describe(coordinator.saving.unwritten->pod, folder, coordinator.saving.unwritten->why);
+  return LastIsWritten(coordinator) ? std::optional(SavingTrouble{}) : std::nullopt;
+}
+
+}  // namespace grapevine::training_job

@@ -1,0 +1,56 @@
+#include "operator/training_job/status/learning.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+
+#include "fmt/format.h"
+
+namespace grapevine::training_job {
+namespace {
+
+constexpr double kGuessingShare = 0.98;
+constexpr double kMostByGuessing = 1.5;  // times as many right answers as by chance
+constexpr char kRemedies[] =
+    "training has diverged or makes no progress; a lower learningRate, a number for "
+    "maxGradientNorm, learningRateScaling Sqrt or a longer warm-up may help";
+
+bool PatienceIsOver(const Observed& observed) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  if (!coordinator.guessing_for) return false;
+  const int64_t samples = *coordinator.guessing_for;
+  const int64_t members = std::max<int64_t>(1, static_cast<int64_t>(coordinator.graph->size()));
+  return samples >= kPatienceSteps * members * observed.job.spec.training.batch_size &&
+         static_cast<double>(samples) >=
+             kPatienceShare * static_cast<double>(coordinator.samples_total);
+}
+
+}  // namespace
+
+double GuessingLoss(const api::TrainingJobSpec& spec) {
+  const int32_t classes = spec.scripted ? 0 : api::ClassesOf(spec.training.dataset);
+  if (classes == 0) return std::numeric_limits<double>::infinity();  // only workers can tell
+  return kGuessingShare * std::log(classes);
+}
+
+std::optional<std::string> JudgeLearning(const Observed& observed) {
+  if (observed.job.spec.scripted) return std::nullopt;
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  const api::Training& training = observed.job.spec.training;
+  const int32_t classes = api::ClassesOf(training.dataset);
+  bool guessing = PatienceIsOver(observed);
+  if (const auto& result = coordinator.ending.final_result; result && result->error.empty()) {
+    if (!result->loss || !std::isfinite(*result->loss)) {
+      return fmt::format("the final loss is not a finite number: {}", kRemedies);
+    }
+    // A model that is too sure of itself has such a loss too, but it is right more often.
+    const bool guesses = result->accuracy.value_or(0) * classes < kMostByGuessing;
+    guessing |=
+        (coordinator.guessing_for || guesses) && *result->loss >= GuessingLoss(observed.job.spec);
+  }
+  if (!guessing) return std::nullopt;
+  return fmt::format("the loss is no better than guessing among {} classes ({:.2f}): {}", classes,
+                     std::log(classes), kRemedies);
+}
+
+}  // namespace grapevine::training_job

@@ -1,0 +1,136 @@
+#include "operator/training_job/status/pod_problems.h"
+
+#include "api/labels.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "operator/training_job/decide.h"
+#include "operator/training_job/pods/pod_reader.h"
+#include "tests/operator/training_job/observed_job.h"
+
+namespace grapevine::training_job {
+namespace {
+
+using ::testing::EndsWith;
+
+WorkerPod PodOfStatus(const std::string& status, const char* phase = "Pending") {
+  nlohmann::json pod = PodObject(nlohmann::json::parse(status));
+  pod["status"]["phase"] = phase;
+  const Hindrance untrimmed = ReadWorkerPod(pod, "u")->hindrance;
+  TrimWorkerPod(pod);
+  WorkerPod read = *ReadWorkerPod(pod, "u");
+  EXPECT_EQ(read.hindrance, untrimmed) << status;
+  return read;
+}
+
+TEST(Hindrances, AreWhatTheSchedulerAndTheKubeletSay) {
+  struct Case {
+    const char* status;
+    const char* reason;
+    const char* message;
+  };
+  for (const Case& each :
+       {Case{"{}", "", ""},
+        Case{R"({"containerStatuses":[{"state":{"waiting":{"reason":"ContainerCreating"}}}]})", "",
+             ""},
+        Case{R"({"initContainerStatuses":[{"state":{"waiting":{"reason":"CreateContainerError",
+                 "message":"no such file"}}}],
+                 "containerStatuses":[{"state":{"waiting":{"reason":"PodInitializing"}}}]})",
+             "CreateContainerError", "no such file"},
+        Case{R"({"containerStatuses":[{"state":{"running":{}}},
+                 {"state":{"waiting":{"reason":"ErrImagePull","message":"not found"}}}]})",
+             "ImagePullBackOff", "not found"},
+        Case{R"({"containerStatuses":[{"state":{"waiting":{"reason":"InvalidImageName"}}}]})",
+             "InvalidImageName", ""},
+        Case{R"({"conditions":[{"type":"PodScheduled","status":"False","reason":"Unschedulable",
+                 "message":"0/3 nodes are available"}]})",
+             "Unschedulable", "0/3 nodes are available"},
+        Case{R"({"conditions":[{"type":"PodScheduled","status":"False",
+                 "reason":"SchedulingGated"}]})",
+             "SchedulingGated", ""},
+        Case{R"({"conditions":[{"type":"PodScheduled","status":"True","reason":"x"}]})", "", ""},
+        Case{R"({"conditions":[7], "containerStatuses":[7, {"state":7}, {"state":{"waiting":7}}]})",
+             "", ""}}) {
+    const WorkerPod pod = PodOfStatus(each.status);
+    EXPECT_EQ(pod.hindrance.reason, each.reason) << each.status;
+    EXPECT_EQ(pod.hindrance.message, each.message) << each.status;
+    EXPECT_TRUE(pod.active()) << "it counts as pending";
+  }
+  const char* const kWaits =
+      R"({"containerStatuses":[{"state":{"waiting":{"reason":"ErrImagePull"}}}]})";
+  EXPECT_EQ(PodOfStatus(kWaits, "Running").hindrance.reason, "");
+}
+
+TEST(Hindrances, ALongMessageIsCutBetweenCharacters) {
+  std::string words = "x";
+  for (int i = 0; i < 300; ++i) words += "ä";
+  const WorkerPod pod = PodOfStatus(
+      R"({"containerStatuses":[{"state":{"waiting":{"reason":"CreateContainerError","message":")" +
+      words + R"("}}}]})");
+  EXPECT_THAT(pod.hindrance.message, EndsWith("ä..."));
+  EXPECT_LE(pod.hindrance.message.size(), 300u);
+}
+
+Observed Waiting(std::vector<std::string> reasons) {
+  Observed observed = JobOf(static_cast<int>(reasons.size()));
+  for (size_t i = 0; i < reasons.size(); ++i) {
+    observed.pods.push_back({.name = "job-" + std::to_string(i) + "-0",
+                             .uid = "u" + std::to_string(i),
+                             .slot = static_cast<int32_t>(i),
+                             .hindrance = {.reason = reasons[i], .message = "why"}});
+  }
+  return observed;
+}
+
+TEST(Hindrances, AreToldInOneLine) {
+  EXPECT_EQ(DescribeHindrances(Waiting({"", ""})), "");
+  EXPECT_EQ(DescribeHindrances(Waiting({"", "Unschedulable"})), "pod job-1-0 waits: Unschedulable");
+  Observed observed = Waiting({"A", "B", "", "A"});
+  EXPECT_EQ(DescribeHindrances(observed), "pod job-0-0 waits: A, and 2 more");
+  observed.refusals[""] = {.reason = "QuotaExceeded", .message = "exceeded quota", .left = 3s};
+  EXPECT_EQ(DescribeHindrances(observed),
+            "pod job-0-0 waits: A, and 2 more; pods are refused: exceeded quota");
+  observed.pods.clear();
+  EXPECT_EQ(DescribeHindrances(observed), "pods are refused: exceeded quota");
+}
+
+WorkerPod Refused(int slot, int incarnation, const char* reason = "OutOfcpu") {
+  WorkerPod pod = Pod(slot, incarnation, WorkerPod::State::kFailed);
+  pod.node = "n1";
+  pod.disrupted = true;
+  pod.hindrance = {.reason = reason, .message = "no room"};
+  return pod;
+}
+
+TEST(Hindrances, WhyAKubeletRefusedAPodIsKnownUntilAnotherOfItsSlotStarts) {
+  using State = WorkerPod::State;
+  const std::string told = "node n1 refused pod job-0-1: OutOfcpu: no room";
+  struct Case {
+    const char* what;
+    std::vector<WorkerPod> pods;
+    std::string told;
+  };
+  for (const Case& each :
+       {Case{"the slot waits for its next pod", {Refused(0, 0, "X"), Refused(0, 1)}, told},
+        Case{"the next pod is pending", {Refused(0, 1), Pod(0, 2, State::kPending)}, told},
+        Case{"the next pod runs", {Refused(0, 1), Pod(0, 2)}, ""},
+        Case{"the next pod has failed", {Refused(0, 1), Pod(0, 2, State::kFailed)}, ""},
+        Case{"the next pod has run and is gone", {Refused(0, 1), Pod(0, 3, State::kPending)}, ""},
+        Case{"another slot has its pod", {Refused(0, 1), Pod(1, 0)}, told},
+        Case{"the job has all its pods", {Refused(0, 1), Pod(1, 0), Pod(2, 0)}, ""}}) {
+    Observed observed = JobOf(2);
+    observed.pods = each.pods;
+    EXPECT_EQ(DescribeHindrances(observed), each.told) << each.what;
+    observed.job.spec.suspend = true;
+    EXPECT_EQ(DescribeHindrances(observed), "") << each.what;
+  }
+}
+
+TEST(Hindrances, StandInTheConditionsOfTheJob) {
+  const Decision decision = Decide(Waiting({"ImagePullBackOff"}));
+  const api::Condition* running = api::FindCondition(decision.status.conditions, api::kRunning);
+  ASSERT_NE(running, nullptr);
+  EXPECT_EQ(running->message, "0 members, 1 needed; pod job-0-0 waits: ImagePullBackOff");
+}
+
+}  // namespace
+}  // namespace grapevine::training_job
