@@ -24,7 +24,7 @@
 #include "worker/control/topology_client.h"
 #include "worker/metrics/profile.h"
 #include "worker/metrics/worker_metrics.h"
-#include "worker/train/evaluation.h"
+#include "worker/train/evaluation_result.h"
 #include "worker/train/trainer.h"
 #include "worker/transport/transport.h"
 

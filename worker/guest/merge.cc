@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <atomic>
 
-#include "worker/train/host_learner.h"
+#include "worker/train/finite.h"
 
 namespace grapevine::guest {
 

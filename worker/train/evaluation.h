@@ -8,14 +8,9 @@
 #include "absl/status/statusor.h"
 #include "worker/dataset/dataset.h"
 #include "worker/nn/model.h"
+#include "worker/train/evaluation_result.h"
 
 namespace grapevine::train {
-
-struct Evaluation {
-  double loss = 0;      // mean over the samples
-  double accuracy = 0;  // a fraction
-  int64_t samples = 0;
-};
 
 // How an evaluation goes through the samples; `batch_size` is at most the model's.
 struct Pass {
@@ -28,18 +23,6 @@ struct Pass {
 // inference mode. `weights` must live until the model is given others.
 absl::StatusOr<Evaluation> Evaluate(nn::Model& model, const dataset::Dataset& dataset,
                                     std::span<const float> weights, const Pass& pass);
-
-// Samples [first, end) of the test set.
-struct Slice {
-  int64_t first = 0;
-  int64_t end = 0;
-};
-
-// The sums over all slices of the test set add up to those of the whole set.
-struct SliceSums {
-  double loss = 0;
-  int64_t correct = 0;
-};
 
 // Like Evaluate, for one slice. InvalidArgument if it is empty or reaches beyond the test set.
 absl::StatusOr<SliceSums> EvaluateSlice(nn::Model& model, const dataset::Dataset& dataset,

@@ -1,22 +1,14 @@
 #include "worker/train/host_learner.h"
 
-#include <bit>
 #include <cmath>
 #include <cstdint>
 #include <span>
 
+#include "worker/train/finite.h"
+
 namespace grapevine::train {
 
 // The loop has no branch and no sum of floats, so it becomes vector instructions.
-bool AllFinite(std::span<const float> values) {
-  constexpr uint32_t kExponent = 0x7f800000;
-  uint32_t found = 0;
-  for (const float value : values) {
-    found |= (std::bit_cast<uint32_t>(value) & kExponent) == kExponent ? 1 : 0;
-  }
-  return found == 0;
-}
-
 HostLearner::HostLearner(const LearnerOptions& options, nn::Model& model, store::HostStore& store)
     : options_(options),
       model_(model),

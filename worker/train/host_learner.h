@@ -10,8 +10,6 @@
 
 namespace grapevine::train {
 
-bool AllFinite(std::span<const float> values);
-
 // Weights and gradients in host memory, whatever backend the model has. Borrows model and store.
 //
 // Lives on the trainer thread.

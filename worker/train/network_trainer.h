@@ -7,6 +7,7 @@
 #include "worker/dataset/dataset.h"
 #include "worker/nn/model.h"
 #include "worker/optimizer/schedule.h"
+#include "worker/train/evaluation.h"
 #include "worker/train/learner.h"
 #include "worker/train/lease_queue.h"
 #include "worker/train/trainer.h"

@@ -13,7 +13,7 @@
 #include "api/exchange_histogram.h"
 #include "base/clock.h"
 #include "worker/store/parameter_store.h"
-#include "worker/train/evaluation.h"
+#include "worker/train/evaluation_result.h"
 
 namespace grapevine::train {
 
