@@ -12,13 +12,13 @@
 int main(int argc, char** argv) {
   using namespace grapevine;
   // Before any thread is started, so that only the main thread gets them.
-  const sigset_t signals = assembly::BlockSignals();
+  const sigset_t signals = worker::BlockSignals();
   CLI::App app("Trains one copy of a model and averages it with its neighbours.",
                "grapevine-worker");
   app.set_version_flag("--version", "grapevine-worker " GRAPEVINE_VERSION);
   std::string format = "text";
   app.add_option("--log-format", format, "text or json")->check(CLI::IsMember({"text", "json"}));
-  assembly::WorkOptions options;
+  worker::WorkOptions options;
   app.add_option("--profile", options.profile,
                  "write what it does and when to this file, for ui.perfetto.dev")
       ->envname("GRAPEVINE_PROFILE");
@@ -27,5 +27,5 @@ int main(int argc, char** argv) {
   CLI11_PARSE(app, argc, argv);
   RaiseOpenFilesLimit();
   if (format == "json") options.log_format = LogFormat::kJson;
-  return assembly::Work(options, signals);
+  return worker::Work(options, signals);
 }

@@ -1,14 +1,14 @@
 add_executable(average_bench average_bench.cc)
-target_link_libraries(average_bench PRIVATE worker_driver worker_guest worker_store worker_wire
+target_link_libraries(average_bench PRIVATE worker_driver worker_script worker_store worker_wire
   benchmark::benchmark_main)
 
 add_executable(nn_bench nn_bench.cc)
-target_link_libraries(nn_bench PRIVATE worker_nn worker_optimizer worker_backend_onednn DNNL::dnnl
+target_link_libraries(nn_bench PRIVATE worker_builtin_nn worker_builtin_optimizer worker_builtin_backend_onednn DNNL::dnnl
   benchmark::benchmark_main)
 
 add_executable(learner_bench learner_bench.cc)
 target_link_libraries(learner_bench PRIVATE
-  grapevine_flags worker_train worker_train_cuda_card worker_backend_onednn CLI11::CLI11 fmt::fmt)
+  grapevine_flags worker_builtin_train worker_builtin_train_cuda_card worker_builtin_backend_onednn CLI11::CLI11 fmt::fmt)
 
 add_executable(coordinator_bench coordinator_bench.cc)
 target_link_libraries(coordinator_bench PRIVATE operator_training_job grapevine_flags)
@@ -16,8 +16,8 @@ target_link_libraries(coordinator_bench PRIVATE operator_training_job grapevine_
 if(GRAPEVINE_GRPC)
   add_executable(exchange_bench exchange_bench.cc raw_duplex.cc watched_transport.cc)
   target_link_libraries(exchange_bench PRIVATE
-    grapevine_flags api base_tls base_tls_link worker_train_cuda_card worker_driver
-    worker_links worker_store worker_train worker_transport_grpc CLI11::CLI11 fmt::fmt)
+    grapevine_flags api base_tls base_tls_link worker_builtin_train_cuda_card worker_driver
+    worker_links worker_store worker_builtin_train worker_transport_grpc CLI11::CLI11 fmt::fmt)
 
   add_executable(many_bench many_bench.cc)
   target_link_libraries(many_bench PRIVATE

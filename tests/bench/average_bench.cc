@@ -5,7 +5,7 @@
 #include "benchmark/benchmark.h"
 #include "worker/driver/chunk_mixer.h"
 #include "worker/gossip/exchange.h"
-#include "worker/guest/merge.h"
+#include "worker/script/merge.h"
 #include "worker/store/host_store.h"
 #include "worker/wire/average.h"
 
@@ -148,8 +148,8 @@ void BM_HandOver(benchmark::State& state) {
   const auto store = MakeStore(state.range(0));
   std::vector<float> shared = Model(Encoding::kFloat32).x;
   for (auto _ : state) {
-    guest::AddUpdate(*store, shared);
-    guest::WriteChanges(*store, shared, /*lookahead=*/0.4f, shared.size());
+    script::AddUpdate(*store, shared);
+    script::WriteChanges(*store, shared, /*lookahead=*/0.4f, shared.size());
     state.PauseTiming();
     store->Read(shared);  // as the script does, so that no value grows
     state.ResumeTiming();

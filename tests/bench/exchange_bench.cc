@@ -31,11 +31,11 @@
 #include "tests/bench/watched_transport.h"
 #include "tests/worker/transport/apart_transport.h"
 #include "tests/worker/transport/test_authority.h"
+#include "worker/builtin/train/compute.h"
+#include "worker/builtin/train/cuda/cuda_compute.h"
 #include "worker/driver/driver.h"
 #include "worker/links/host_link.h"
 #include "worker/store/host_store.h"
-#include "worker/train/compute.h"
-#include "worker/train/cuda/cuda_compute.h"
 #include "worker/transport/grpc/grpc_transport.h"
 
 namespace grapevine::bench {

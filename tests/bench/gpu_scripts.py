@@ -16,7 +16,7 @@ FILES = ("tests/bench/gpu_scripts.py", "tests/bench/gpu_large_model.py", "tests/
          "tests/bench/pytorch_workload.py", "tests/python/box_test.py", "tests/python/single.py",
          *(f"tests/python/scripts/{name}.py"
            for name in ("digits", "cuda_task", "cuda_loop", "cuda_trainer", "cuda_lightning")),
-         "python/grapevine", "worker/dataset/digits_samples.inc")
+         "python/grapevine", "worker/builtin/dataset/digits_samples.inc")
 # What each is called, its script, the libraries that it needs, and its environment.
 LOOPS: tuple[tuple[str, str, str, dict[str, str]], ...] = (
     ("digits", "digits.py", "torch", {}),

@@ -15,9 +15,9 @@
 #include <string>
 #include <vector>
 
-#include "worker/backend/onednn/onednn_backend.h"
-#include "worker/train/compute.h"
-#include "worker/train/cuda/cuda_compute.h"
+#include "worker/builtin/backend/onednn/onednn_backend.h"
+#include "worker/builtin/train/compute.h"
+#include "worker/builtin/train/cuda/cuda_compute.h"
 
 namespace grapevine::bench {
 namespace {

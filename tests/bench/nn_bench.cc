@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "base/check.h"
-#include "worker/backend/onednn/onednn_backend.h"
-#include "worker/nn/model.h"
-#include "worker/optimizer/sgd.h"
+#include "worker/builtin/backend/onednn/onednn_backend.h"
+#include "worker/builtin/nn/model.h"
+#include "worker/builtin/optimizer/sgd.h"
 
 // Samples per second of a whole training step (weights in, gradients out, SGD), one thread; and
 // beside ResNet-20's, what its convolutions alone take oneDNN.

@@ -15,7 +15,7 @@ import torchvision
 
 import grapevine
 
-SAMPLES = pathlib.Path(__file__).parents[2] / "worker/dataset/digits_samples.inc"
+SAMPLES = pathlib.Path(__file__).parents[2] / "worker/builtin/dataset/digits_samples.inc"
 workload, batch_size, steps = os.environ["WORKLOAD"], int(os.environ["BATCH"]), int(os.environ["STEPS"])
 began = float(os.environ["BEGAN"])  # by time.time()
 device = os.environ.get("DEVICE", "cpu")

@@ -5,22 +5,22 @@ grapevine_cluster_test(conformance_api_client_kube_test
 add_library(tests_link_conformance STATIC link_conformance.cc)
 target_link_libraries(tests_link_conformance PUBLIC grapevine_flags worker_links worker_store GTest::gtest)
 # The kernels for the CPU, where an imitated card runs them.
-set(cuda ${PROJECT_SOURCE_DIR}/worker/backend/cuda)
-set(kernels ${cuda}/exchange_kernels.cu ${cuda}/kernels.cu ${PROJECT_SOURCE_DIR}/worker/train/cuda/training_kernels.cu)
+set(cuda ${PROJECT_SOURCE_DIR}/worker/builtin/backend/cuda)
+set(kernels ${cuda}/exchange_kernels.cu ${cuda}/kernels.cu ${PROJECT_SOURCE_DIR}/worker/builtin/train/cuda/training_kernels.cu)
 set_source_files_properties(${kernels} PROPERTIES LANGUAGE CXX SKIP_PRECOMPILE_HEADERS ON)
 add_library(tests_imitated_card OBJECT imitated_card.cc ${kernels})  # an archive would have to come before and after
-target_link_libraries(tests_imitated_card PUBLIC worker_backend_cuda)
+target_link_libraries(tests_imitated_card PUBLIC worker_builtin_backend_cuda)
 grapevine_test(conformance_backend_test SINGLE_THREADED
   SOURCES backend_conformance.cc backend_test.cc
-  DEPS worker_nn worker_backend_reference worker_backend_onednn worker_backend_cuda tests_imitated_card)
+  DEPS worker_builtin_nn worker_builtin_backend_reference worker_builtin_backend_onednn worker_builtin_backend_cuda tests_imitated_card)
 grapevine_test(conformance_computes_test
   SOURCES compute_conformance.cc computes_test.cc
-  DEPS worker_train worker_nn worker_driver worker_links worker_transport worker_backend_reference worker_train_cuda
+  DEPS worker_builtin_train worker_builtin_nn worker_driver worker_links worker_transport worker_builtin_backend_reference worker_builtin_train_cuda
     tests_imitated_card)
 if(GRAPEVINE_CUDA)
   grapevine_test(conformance_backend_cuda_test SINGLE_THREADED LABELS cuda
     SOURCES backend_conformance.cc backend_cuda_test.cc compute_conformance.cc cudnn_plans_test.cc imitated_card.cc
-    DEPS worker_train worker_nn worker_backend_reference worker_train_cuda_card)
+    DEPS worker_builtin_train worker_builtin_nn worker_builtin_backend_reference worker_builtin_train_cuda_card)
 endif()
 grapevine_test(conformance_transport_in_process_test
   SOURCES transport_conformance.cc transport_in_process_test.cc DEPS worker_transport)

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "worker/backend/reference/reference_backend.h"
+#include "worker/builtin/backend/reference/reference_backend.h"
 
 // The operation under test always has a convolution before it, so that its input has a gradient and
 // an error in it shows in the convolution's.

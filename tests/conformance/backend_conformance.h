@@ -7,8 +7,8 @@
 #include <string>
 
 #include "gtest/gtest.h"
-#include "worker/backend/backend.h"
-#include "worker/nn/network.h"
+#include "worker/builtin/backend/backend.h"
+#include "worker/builtin/nn/network.h"
 
 namespace grapevine::backend {
 

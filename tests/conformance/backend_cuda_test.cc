@@ -1,6 +1,6 @@
 #include "tests/conformance/backend_conformance.h"
 #include "tests/conformance/compute_conformance.h"
-#include "worker/train/cuda/cuda_compute.h"
+#include "worker/builtin/train/cuda/cuda_compute.h"
 
 // On a real card, with the vendor's libraries; skipped where there is none.
 namespace grapevine {

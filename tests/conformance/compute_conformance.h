@@ -6,7 +6,7 @@
 #include <string>
 
 #include "gtest/gtest.h"
-#include "worker/train/compute.h"
+#include "worker/builtin/train/compute.h"
 
 namespace grapevine::train {
 

@@ -12,11 +12,11 @@
 #include "tests/eventually.h"
 #include "tests/short_tests.h"
 #include "tests/worker/store/mix.h"
-#include "worker/backend/reference/reference_backend.h"
+#include "worker/builtin/backend/reference/reference_backend.h"
+#include "worker/builtin/train/cuda/cuda_compute.h"
 #include "worker/driver/driver.h"
 #include "worker/links/host_link.h"
 #include "worker/store/host_store.h"
-#include "worker/train/cuda/cuda_compute.h"
 #include "worker/transport/in_process.h"
 
 namespace grapevine::train {

@@ -5,9 +5,9 @@
 #include "fmt/format.h"
 #include "gtest/gtest.h"
 #include "tests/conformance/imitated_card.h"
-#include "worker/backend/cuda/cuda_backend.h"
-#include "worker/backend/cuda/cuda_device.h"
-#include "worker/nn/model.h"
+#include "worker/builtin/backend/cuda/cuda_backend.h"
+#include "worker/builtin/backend/cuda/cuda_device.h"
+#include "worker/builtin/nn/model.h"
 
 // cuDNN plans for a card that is not there: so a model that it cannot compute is found without one.
 namespace grapevine::backend::cuda {

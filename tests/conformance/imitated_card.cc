@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/mutex.h"
-#include "worker/backend/element.h"
+#include "worker/builtin/backend/element.h"
 
 namespace grapevine::backend::cuda {
 namespace {

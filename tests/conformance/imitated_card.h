@@ -6,8 +6,8 @@
 #include <memory>
 
 #include "base/mutex.h"
-#include "worker/backend/cuda/device.h"
-#include "worker/backend/cuda/host_stream.h"
+#include "worker/builtin/backend/cuda/device.h"
+#include "worker/builtin/backend/cuda/host_stream.h"
 
 namespace grapevine::backend::cuda {
 

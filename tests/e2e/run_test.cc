@@ -25,8 +25,8 @@
 #include "tests/read_file.h"
 #include "tests/short_tests.h"
 #include "tests/temporary_folder.h"
-#include "tests/worker/dataset/png_file.h"
-#include "tests/worker/dataset/test_folder.h"
+#include "tests/worker/builtin/dataset/png_file.h"
+#include "tests/worker/builtin/dataset/test_folder.h"
 
 namespace grapevine::e2e {
 namespace {

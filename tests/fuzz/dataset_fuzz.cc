@@ -11,8 +11,8 @@
 #include "tests/fuzz/mutator.h"
 #include "tests/fuzz/require.h"
 #include "tests/fuzz/targets.h"
-#include "worker/dataset/cifar10.h"
-#include "worker/dataset/mnist.h"
+#include "worker/builtin/dataset/cifar10.h"
+#include "worker/builtin/dataset/mnist.h"
 
 namespace grapevine::fuzz {
 namespace {

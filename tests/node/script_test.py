@@ -68,6 +68,6 @@ class ScriptTest(JobTest):
         zipfile.ZipFile(WHEELS[-1]).extractall(folder)
         for program in (folder / "grapevine/bin").iterdir():
             program.chmod(0o755)  # a zip file's modes are lost
-        for file in (SCRIPT, "worker/dataset/digits_samples.inc"):
+        for file in (SCRIPT, "worker/builtin/dataset/digits_samples.inc"):
             (folder / file).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / file, folder / file)

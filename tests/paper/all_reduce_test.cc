@@ -6,7 +6,7 @@
 #include "gtest/gtest.h"
 #include "operator/graph/planner.h"
 #include "tests/simulation/job_world.h"
-#include "worker/optimizer/sgd.h"
+#include "worker/builtin/optimizer/sgd.h"
 
 namespace grapevine::gossip {
 namespace {

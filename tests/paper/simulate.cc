@@ -22,12 +22,12 @@
 #include "tests/simulation/in_process_worker.h"
 #include "tests/simulation/job_world.h"
 #include "worker/assembly/spec_options.h"
-#include "worker/backend/onednn/onednn_backend.h"
-#include "worker/dataset/permutation.h"
-#include "worker/nn/model.h"
-#include "worker/optimizer/clip.h"
-#include "worker/train/evaluation.h"
-#include "worker/train/sgd_step.h"
+#include "worker/builtin/backend/onednn/onednn_backend.h"
+#include "worker/builtin/nn/model.h"
+#include "worker/builtin/optimizer/clip.h"
+#include "worker/builtin/train/evaluation.h"
+#include "worker/builtin/train/sgd_step.h"
+#include "worker/train/permutation.h"
 
 namespace grapevine {
 namespace {
@@ -73,14 +73,14 @@ graph::Graph GraphByOperator(const api::TrainingJobSpec& spec) {
 class Trainers {
  public:
   Trainers(const api::TrainingJobSpec& spec, nn::Model& model, const dataset::Dataset& dataset)
-      : options_(assembly::TrainerOptionsOf(spec)),
+      : options_(worker::TrainerOptionsOf(spec)),
         members_(spec.workers.replicas),
         model_(model),
         dataset_(dataset),
         samples_(dataset.size(dataset::Split::kTrain)),
-        batches_(dataset::BatchesPerDataEpoch(samples_, options_.batch_size)),
+        batches_(train::BatchesPerDataEpoch(samples_, options_.batch_size)),
         total_(batches_ * spec.training.epochs),
-        learner_(assembly::LearnerOptionsOf(spec.training, samples_)),
+        learner_(worker::LearnerOptionsOf(spec.training, samples_)),
         gradient_(model.layout().trained_size),
         statistics_(model.layout().size - model.layout().trained_size),
         images_(options_.batch_size * dataset.shape().elements()),
@@ -102,8 +102,8 @@ class Trainers {
     const int64_t data_epoch = steps_ / batches_, batch = steps_ % batches_;
     const double rate = trainer.schedule.NextRate(
         static_cast<double>(steps_++) / static_cast<double>(batches_), members_, store.mixes());
-    if (batch == 0) order_ = dataset::Permutation(options_.seed, data_epoch, samples_);
-    const int64_t n = dataset::BatchSamples(batch, samples_, options_.batch_size);
+    if (batch == 0) order_ = train::Permutation(options_.seed, data_epoch, samples_);
+    const int64_t n = train::BatchSamples(batch, samples_, options_.batch_size);
     const size_t elements = dataset_.shape().elements();
     for (int64_t i = 0; i < n; ++i) {
       labels_[i] =
@@ -145,9 +145,9 @@ class Trainers {
 };
 
 absl::StatusOr<nlohmann::json> Run(const nlohmann::json& run) {
-  const auto spec = assembly::ParseSpec(run.at("spec").dump());
+  const auto spec = worker::ParseSpec(run.at("spec").dump());
   if (!spec.ok()) return spec.status();
-  const auto dataset = dataset::Open(assembly::SourceOf(spec->training.dataset));
+  const auto dataset = dataset::Open(worker::SourceOf(spec->training.dataset));
   if (!dataset.ok()) return dataset.status();
   const dataset::Shape& shape = (*dataset)->shape();
   const auto backend = backend::onednn::MakeBackend(/*threads=*/1);
@@ -165,7 +165,7 @@ absl::StatusOr<nlohmann::json> Run(const nlohmann::json& run) {
   const size_t elements = (*model)->layout().size;
   JobWorld world({.seed = seed,
                   .grid = {.elements = elements, .chunk_elements = wire::kChunkElements},
-                  .policy = assembly::ExchangePolicyOf(*spec),
+                  .policy = worker::ExchangePolicyOf(*spec),
                   .trainer_waits = true,
                   .most_delay = 200us});
   world.SetGraph(GraphByOperator(*spec));

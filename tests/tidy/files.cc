@@ -68,7 +68,8 @@ Findings CheckBuilt(const SourceTree& tree) {
 
 // Shipped twins of what the binaries use, for tests and simulations: the oracle and the loopback.
 bool IsTwin(std::string_view path) {
-  return path.starts_with("worker/backend/reference/") || path == "worker/transport/in_process.h";
+  return path.starts_with("worker/builtin/backend/reference/") ||
+         path == "worker/transport/in_process.h";
 }
 
 Findings CheckHeadersUsed(const SourceTree& tree) {

@@ -27,7 +27,7 @@ TEST(LayersTest, ThisProjectKeepsTheOutsideInItsRooms) {
 TEST(LayersTest, LowerFloorsAndTheOwnFolderMayBeIncluded) {
   EXPECT_THAT(IncludeOf("operator/coordinator/coordinator.h", "operator/graph/graph.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("operator/graph/planner.h", "operator/graph/graph.h"), IsEmpty());
-  EXPECT_THAT(IncludeOf("worker/train/trainer.cc", "worker/nn/model.h"), IsEmpty());
+  EXPECT_THAT(IncludeOf("worker/train/trainer.cc", "worker/builtin/nn/model.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("worker/train/trainer.cc", "vector"), IsEmpty());
 }
 
@@ -40,15 +40,16 @@ TEST(LayersTest, HigherFloorsMayNot) {
 TEST(LayersTest, TheOwnFloorIsGrantedOneByOne) {
   EXPECT_THAT(IncludeOf("operator/graph/planner.cc", "operator/progress/ledger.h"),
               ElementsAre(HasSubstr("not granted on F1")));
-  EXPECT_THAT(IncludeOf("worker/nn/layer.h", "worker/backend/backend.h"), IsEmpty());
+  EXPECT_THAT(IncludeOf("worker/builtin/nn/layer.h", "worker/builtin/backend/backend.h"),
+              IsEmpty());
 }
 
 TEST(LayersTest, LowerFloorsMayNotWhereTheyStandAbove) {
   EXPECT_THAT(IncludeOf("worker/transport/transport.h", "worker/gossip/view.h"),
               ElementsAre("worker/transport/transport.h:3: includes worker/gossip/view.h: "
                           "worker/gossip stands above worker/transport"));
-  EXPECT_THAT(IncludeOf("worker/backend/cuda/memory.h", "worker/nn/model.h"),
-              ElementsAre(HasSubstr("worker/nn stands above worker/backend/cuda")));
+  EXPECT_THAT(IncludeOf("worker/builtin/backend/cuda/memory.h", "worker/builtin/nn/model.h"),
+              ElementsAre(HasSubstr("worker/builtin/nn stands above worker/builtin/backend/cuda")));
   EXPECT_THAT(IncludeOf("worker/transport/transport.h", "worker/wire/message.h"), IsEmpty());
 }
 
@@ -59,7 +60,7 @@ TEST(LayersTest, AdaptersNeverIncludeEachOther) {
 
 TEST(LayersTest, OnlyTheAssemblyNamesAdapters) {
   EXPECT_THAT(IncludeOf("operator/main.cc", "operator/metrics/exposer.h"), IsEmpty());
-  EXPECT_THAT(IncludeOf("worker/train/trainer.h", "worker/backend/onednn/memory.h"),
+  EXPECT_THAT(IncludeOf("worker/train/trainer.h", "worker/builtin/backend/onednn/memory.h"),
               ElementsAre(HasSubstr("F2 must not look up to F3")));
 }
 
@@ -67,7 +68,7 @@ TEST(LayersTest, OperatorAndWorkerMeetInApiAndBaseAlone) {
   EXPECT_THAT(IncludeOf("worker/control/client.h", "api/member.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("worker/main.cc", "operator/graph/graph.h"),
               ElementsAre(HasSubstr("only api and base")));
-  EXPECT_THAT(IncludeOf("operator/main.cc", "worker/nn/model.h"),
+  EXPECT_THAT(IncludeOf("operator/main.cc", "worker/builtin/nn/model.h"),
               ElementsAre(HasSubstr("nothing of the worker")));
 }
 

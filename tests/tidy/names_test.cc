@@ -23,7 +23,8 @@ TEST(NamesTest, BannedWordsAreFoundInFileNames) {
   EXPECT_THAT(CheckNames({{"operator/graph/graph_utils.h", ""}}),
               ElementsAre("operator/graph/graph_utils.h:1: 'utils' names nothing"));
   EXPECT_THAT(CheckNames({{"worker/data.cc", ""}}), ElementsAre(HasSubstr("'data'")));
-  EXPECT_THAT(CheckNames({{"worker/dataset.cc", ""}, {"worker/data_epoch.cc", ""}}), IsEmpty());
+  EXPECT_THAT(CheckNames({{"worker/builtin/dataset.cc", ""}, {"worker/data_epoch.cc", ""}}),
+              IsEmpty());
 }
 
 TEST(NamesTest, BannedWordsAreFoundInTypes) {
@@ -47,8 +48,8 @@ TEST(NamesTest, AFileNameIsThereOnce) {
               ElementsAre("worker/b/x.h:1: operator/a/x.h is there already"));
   EXPECT_THAT(CheckUniqueFiles({{"operator/main.cc", ""},
                                 {"worker/main.cc", ""},
-                                {"worker/backend/onednn/linear.cc", ""},
-                                {"worker/backend/reference/linear.cc", ""}}),
+                                {"worker/builtin/backend/onednn/linear.cc", ""},
+                                {"worker/builtin/backend/reference/linear.cc", ""}}),
               IsEmpty());
 }
 

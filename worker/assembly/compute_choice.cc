@@ -5,10 +5,10 @@
 #include "api/validation.h"
 #include "base/log.h"
 #include "fmt/format.h"
-#include "worker/backend/onednn/onednn_backend.h"
-#include "worker/train/cuda/cuda_compute.h"
+#include "worker/builtin/backend/onednn/onednn_backend.h"
+#include "worker/builtin/train/cuda/cuda_compute.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 absl::Status Refusal(const char* field, const char* found, std::string allowed) {
@@ -66,4 +66,4 @@ absl::StatusOr<ComputeChoice> ChooseCompute(const api::Training& training, int t
   return choice;
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

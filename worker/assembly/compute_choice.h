@@ -5,9 +5,9 @@
 
 #include "absl/status/statusor.h"
 #include "api/training_job.h"
-#include "worker/train/compute.h"
+#include "worker/builtin/train/compute.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 struct ComputeChoice {
   std::unique_ptr<train::Compute> compute;
@@ -21,4 +21,4 @@ struct ComputeChoice {
 absl::StatusOr<ComputeChoice> ChooseCompute(const api::Training& training, int threads,
                                             const std::string& gpu = {});
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -6,7 +6,7 @@
 
 #include "fmt/format.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 absl::StatusOr<Environment> ReadEnvironment() {
   const auto get = [](const char* name, const char* fallback) {
@@ -53,4 +53,4 @@ absl::StatusOr<Environment> ReadEnvironment() {
   return found;
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

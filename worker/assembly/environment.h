@@ -4,7 +4,7 @@
 
 #include "absl/status/statusor.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 // Settings from the environment, which operator/training_job/make_pod and operator/assembly set.
 struct Environment {
@@ -30,4 +30,4 @@ struct Environment {
 // allowed.
 absl::StatusOr<Environment> ReadEnvironment();
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

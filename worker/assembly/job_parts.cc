@@ -7,12 +7,12 @@
 #include "fmt/format.h"
 #include "worker/assembly/compute_choice.h"
 #include "worker/assembly/spec_options.h"
-#include "worker/dataset/permutation.h"
+#include "worker/builtin/nn/models.h"
+#include "worker/builtin/train/network_trainer.h"
 #include "worker/links/host_link.h"
-#include "worker/nn/models.h"
-#include "worker/train/network_trainer.h"
+#include "worker/train/permutation.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 constexpr uint64_t kLeaseSeedFactor = 0x9e3779b97f4a7c15;
@@ -78,7 +78,7 @@ std::optional<Unfit> MakeModel(const JobPartsOptions& options, JobParts& job) {
 void MakeLeases(uint64_t own_seed, int64_t batch_size, const JobPartsOptions& options,
                 JobParts& job) {
   job.leases = std::make_unique<train::LeaseQueue>(train::LeaseQueueOptions{
-      .batches_per_data_epoch = dataset::BatchesPerDataEpoch(job.samples, batch_size),
+      .batches_per_data_epoch = train::BatchesPerDataEpoch(job.samples, batch_size),
       .seed = own_seed,
       .on_starved = [&job, on_news = options.on_news](bool starved) {
         job.driver->SetStarved(starved);
@@ -115,9 +115,9 @@ void MakeTraining(const JobPartsOptions& options, JobParts& job) {
 // The same for all members of a job, and different for each job.
 uint64_t SeedOf(const std::string& uid) { return Fnv1a(uid); }
 
-void MakeGuest(const JobPartsOptions& options, store::HostStore& store, JobParts& job) {
-  auto trainer = std::make_unique<guest::GuestTrainer>(
-      guest::GuestOptions{
+void MakeScriptTrainer(const JobPartsOptions& options, store::HostStore& store, JobParts& job) {
+  auto trainer = std::make_unique<script::ScriptTrainer>(
+      script::ScriptTrainerOptions{
           .seed = SeedOf(job.uid),
           .on_hand_over = std::bind_front(&gossip::Driver::HandOver, job.driver.get()),
           .on_last_step = [driver = job.driver.get()] { driver->NoteLastStep(); },
@@ -198,11 +198,11 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
   const int64_t batch_size = job.script ? job.script->batch_size : job.spec.training.batch_size;
   MakeLeases(own_seed, batch_size, options, job);
   if (host_store != nullptr) {
-    MakeGuest(options, *host_store, job);
+    MakeScriptTrainer(options, *host_store, job);
   } else {
     MakeTraining(options, job);
   }
   return std::nullopt;
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -13,27 +13,27 @@
 #include "api/training_job.h"
 #include "base/clock.h"
 #include "worker/assembly/partners.h"
-#include "worker/dataset/dataset.h"
+#include "worker/builtin/dataset/dataset.h"
+#include "worker/builtin/nn/model.h"
+#include "worker/builtin/train/compute.h"
 #include "worker/driver/driver.h"
-#include "worker/guest/guest_trainer.h"
 #include "worker/links/link_maker.h"
 #include "worker/metrics/profile.h"
-#include "worker/nn/model.h"
+#include "worker/script/script_trainer.h"
 #include "worker/store/parameter_layout.h"
 #include "worker/store/parameter_store.h"
-#include "worker/train/compute.h"
 #include "worker/train/lease_queue.h"
 #include "worker/train/trainer.h"
 #include "worker/transport/transport.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 // Everything that is made for one job. The members are declared in the order in which they depend
 // on each other, so that they are destroyed in the reverse order.
 struct JobParts {
   std::string uid;
   api::TrainingJobSpec spec;     // as it was assigned
-  int32_t checkpoints_kept = 1;  // by the current spec; used only by errands once all is made
+  int32_t checkpoints_kept = 1;  // by the current spec; used only by tasks once all is made
   store::ParameterLayout layout;
   int64_t samples = 0;     // of the training set
   std::string device;      // the GPU that computes; empty for a CPU
@@ -50,9 +50,9 @@ struct JobParts {
   std::unique_ptr<train::Learner> learner;
   std::unique_ptr<train::Trainer> trainer;
   // Null where a built-in model is trained.
-  std::shared_ptr<const guest::ScriptModel> script;
-  guest::GuestTrainer* guest = nullptr;  // the trainer
-  std::atomic<uint64_t> member = 0;      // the current id; the script may ask for it
+  std::shared_ptr<const script::ScriptModel> script;
+  script::ScriptTrainer* guest = nullptr;  // the trainer
+  std::atomic<uint64_t> member = 0;        // the current id; the script may ask for it
 
   // What the job's user should know of, as the reports tell it to the coordinator.
   std::vector<dataset::Warning> Warnings() const;
@@ -71,8 +71,8 @@ struct JobPartsOptions {
   transport::Transport* transport = nullptr;
   const Clock* clock = nullptr;
   metrics::Profile* profile = nullptr;  // null: none is wanted
-  guest::ScriptLink* link = nullptr;    // to the script that trains; null: there is none
-  std::shared_ptr<const guest::ScriptModel> script;  // what it trains
+  script::ScriptLink* link = nullptr;   // to the script that trains; null: there is none
+  std::shared_ptr<const script::ScriptModel> script;  // what it trains
   // Called on threads of the parts:
   std::function<void()> on_news;  // the coordinator may be waiting for a report
   std::function<void(const absl::Status&)> on_failure;  // training can never go on
@@ -83,4 +83,4 @@ struct JobPartsOptions {
 std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
                                   const JobPartsOptions& options, JobParts& job);
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -8,7 +8,7 @@
 #include "fmt/format.h"
 #include "worker/checkpoint/checkpoint.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 namespace proto = topology::v1;
@@ -102,9 +102,9 @@ void LoadStart(const proto::Start& start, JobParts& job, std::function<void(absl
     job.guest->LoadOwnStart();
     return done(absl::OkStatus());
   }
-  std::shared_ptr<guest::MappedFile> state;
+  std::shared_ptr<script::MappedFile> state;
   const absl::Status status = checkpoint::LoadScript(start.checkpoint_path(), [&](size_t bytes) {
-    state = guest::MappedFile::Make(bytes);
+    state = script::MappedFile::Make(bytes);
     return state ? state->bytes() : std::span<std::byte>();
   });
   if (!status.ok()) return done(status);
@@ -135,4 +135,4 @@ absl::Status WriteCheckpoint(const JobParts& job, const std::string& path,
   return status;
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

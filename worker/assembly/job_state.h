@@ -11,7 +11,7 @@
 #include "worker/assembly/job_parts.h"
 #include "worker/checkpoint/retention.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 // Loads a job's weights, other than from a donor, and writes its checkpoints.
 
@@ -36,4 +36,4 @@ absl::Status WriteCheckpoint(const JobParts& job, const std::string& path,
                              const absl::StatusOr<gossip::SharedBytes>& script_state,
                              const std::set<std::string>& unreadable);
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -7,7 +7,7 @@
 #include "base/certificate.h"
 #include "fmt/format.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 constexpr size_t kMaxTokenBytes = 16 << 10;
@@ -79,4 +79,4 @@ std::shared_ptr<const TlsIdentity> MemberCredentials::identity() const {
   return identity_;
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -10,7 +10,7 @@
 #include "base/mutex.h"
 #include "base/tls_link.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 // What a worker shows to its peers and to the coordinator, and whom it trusts. Keys are never
 // written to disk. Thread-safe.
@@ -40,4 +40,4 @@ class MemberCredentials {
   std::shared_ptr<const TlsIdentity> identity_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -4,7 +4,7 @@
 
 #include "worker/assembly/spec_options.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 namespace proto = topology::v1;
@@ -67,4 +67,4 @@ void FillReport(const PartCounts& counts, const proto::Report& baseline, proto::
   report.set_bytes_received(counts.traffic.bytes_received - baseline.bytes_received());
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

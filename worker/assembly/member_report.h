@@ -5,7 +5,7 @@
 #include "worker/train/trainer.h"
 #include "worker/transport/transport.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 // What a worker's parts have counted since it started, under all of its member ids.
 struct PartCounts {
@@ -19,4 +19,4 @@ struct PartCounts {
 void FillReport(const PartCounts& counts, const topology::v1::Report& baseline,
                 topology::v1::Report& report);
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -9,7 +9,7 @@
 #include "base/mutex.h"
 #include "worker/gossip/exchange.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 // Counts the exchanges that this member began, by neighbour, from one report to the next.
 // Thread-safe.
@@ -39,4 +39,4 @@ class Partners {
   std::map<gossip::MemberId, uint32_t> exchanges_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

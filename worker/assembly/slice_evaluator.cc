@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "worker/store/host_store.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 namespace proto = topology::v1;
 
@@ -68,4 +68,4 @@ void SliceEvaluator::Begin(const proto::EvaluateSlice& request,
       });
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -10,7 +10,7 @@
 #include "worker/assembly/job_parts.h"
 #include "worker/control/session.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 // This member's part in the final evaluation: evaluates slices of the test set with the finalizer's
 // weights. If it is not the finalizer itself, it first copies the finalizer's state to a second
@@ -45,4 +45,4 @@ class SliceEvaluator : public std::enable_shared_from_this<SliceEvaluator> {
   topology::v1::EvaluateSlice waiting_;  // waits for the copy, while copying_
 };
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

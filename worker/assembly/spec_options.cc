@@ -4,7 +4,7 @@
 #include "api/validation.h"
 #include "nlohmann/json.hpp"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 wire::TransportChoice ChoiceOf(api::Transport transport) {
@@ -98,7 +98,7 @@ wire::Encoding WireEncoding(api::Encoding encoding) {
   return wire::Encoding::kFloat32;
 }
 
-guest::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec) {
+script::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec) {
   const std::optional<api::LearningRateScaling>& scaling = spec.script.learning_rate_scaling;
   return {.exchanges = {.every = spec.exchange.every_steps, .per_step = spec.exchange.per_step},
           .lr_scale = scaling ? absl::AsciiStrToLower(api::ToString(*scaling)) : ""};
@@ -119,4 +119,4 @@ wire::ExchangePolicy ExchangePolicyOf(const api::TrainingJobSpec& spec) {
           .transport = ChoiceOf(spec.exchange.transport)};
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -4,13 +4,13 @@
 
 #include "absl/status/statusor.h"
 #include "api/training_job.h"
-#include "worker/dataset/dataset.h"
-#include "worker/guest/guest_trainer.h"
-#include "worker/train/learner.h"
-#include "worker/train/network_trainer.h"
+#include "worker/builtin/dataset/dataset.h"
+#include "worker/builtin/train/learner.h"
+#include "worker/builtin/train/network_trainer.h"
+#include "worker/script/script_trainer.h"
 #include "worker/wire/exchange_policy.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 // Parses the spec of Assign or SpecChanged. InvalidArgument lists all violations.
 absl::StatusOr<api::TrainingJobSpec> ParseSpec(const std::string& spec_json);
@@ -19,8 +19,8 @@ absl::StatusOr<api::TrainingJobSpec> ParseSpec(const std::string& spec_json);
 dataset::Source SourceOf(const api::Dataset& spec);
 train::LearnerOptions LearnerOptionsOf(const api::Training& training, int64_t samples);
 train::TrainerOptions TrainerOptionsOf(const api::TrainingJobSpec& spec);
-guest::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec);
+script::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec);
 wire::Encoding WireEncoding(api::Encoding encoding);
 wire::ExchangePolicy ExchangePolicyOf(const api::TrainingJobSpec& spec);
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

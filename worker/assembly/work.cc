@@ -11,12 +11,12 @@
 #include "worker/assembly/member_credentials.h"
 #include "worker/assembly/worker.h"
 #include "worker/control/topology_client.h"
-#include "worker/guest/script_link.h"
 #include "worker/metrics/profile.h"
 #include "worker/metrics/worker_metrics.h"
+#include "worker/script/script_link.h"
 #include "worker/transport/grpc/grpc_transport.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 constexpr Duration kPartLimit = 15s;      // for a last exchange; with the next two, less than 30 s
@@ -33,8 +33,8 @@ int Fail(const absl::Status& status) {
 
 // Memory where the script finds the last log message of this process if it dies. Null if the system
 // has none.
-std::shared_ptr<guest::MappedFile> ShareLastMessage() {
-  auto memory = guest::MappedFile::Make(kLongestMessage);
+std::shared_ptr<script::MappedFile> ShareLastMessage() {
+  auto memory = script::MappedFile::Make(kLongestMessage);
   if (memory) {
     KeepLastMessage({reinterpret_cast<char*>(memory->bytes().data()), kLongestMessage}, memory);
   }
@@ -42,7 +42,7 @@ std::shared_ptr<guest::MappedFile> ShareLastMessage() {
 }
 
 // Tells the script that there will be no more answers. `how`: "over", "refused" or "failed".
-void Dismiss(guest::ScriptLink& script, const char* how, const std::string& reason) {
+void Dismiss(script::ScriptLink& script, const char* how, const std::string& reason) {
   script.Send({{"kind", "stopped"}, {"how", how}, {"reason", reason}});
 }
 
@@ -58,7 +58,7 @@ sigset_t EndingSignals(const sigset_t& signals, bool has_script) {
 }
 
 absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& profile_path,
-                           const LogOptions& log, guest::ScriptLink* script,
+                           const LogOptions& log, script::ScriptLink* script,
                            const sigset_t& signals) {
   const RealClock clock;
   std::unique_ptr<metrics::Profile> profile;
@@ -117,8 +117,9 @@ absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& pr
   // Before the leases are handed back, since a member without a lease exchanges back to back.
   worker.WindDown();
   if (signal != kSignalDone) {
-    const auto farewell = script != nullptr ? script->farewell()
-                                            : guest::ScriptLink::Farewell{.reason = "asked to end"};
+    const auto farewell = script != nullptr
+                              ? script->farewell()
+                              : script::ScriptLink::Farewell{.reason = "asked to end"};
     client.Post(
         [farewell](control::Session& session) { session.Leave(farewell.reason, farewell.left); });
   }
@@ -148,7 +149,7 @@ int Work(const WorkOptions& options, const sigset_t& signals) {
   LogOptions log{.format = options.log_format};
   if (environment.ok()) log.job = environment->name_space + "/" + environment->job;
   StartLog(log).IgnoreError();
-  std::optional<guest::ScriptLink> script;
+  std::optional<script::ScriptLink> script;
   if (options.guest >= 0) {
     const auto last_message = ShareLastMessage();  // before the link's thread logs
     script.emplace(options.guest, [] { kill(getpid(), kSignalScriptGone); });
@@ -162,4 +163,4 @@ int Work(const WorkOptions& options, const sigset_t& signals) {
   return Fail(exit.status());
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 // Blocks, in the calling thread and in those that it makes, the signals that Work waits for.
 sigset_t BlockSignals();
@@ -24,4 +24,4 @@ struct WorkOptions {
 // `signals` are those of BlockSignals, and are blocked in every thread.
 int Work(const WorkOptions& options, const sigset_t& signals);
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

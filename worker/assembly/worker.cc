@@ -9,7 +9,7 @@
 #include "worker/assembly/job_state.h"
 #include "worker/assembly/spec_options.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 namespace proto = topology::v1;
 
@@ -96,8 +96,8 @@ void Worker::SayUnfit(const std::string& job_uid, const Unfit& unfit) {
 
 // From any thread. `script`: null where there is none.
 void Worker::BuildParts(const proto::Assign& assign,
-                        absl::StatusOr<std::shared_ptr<const guest::ScriptModel>> script) {
-  errands_.Post([this, assign, script = std::move(script), unreadable = unreadable_] {
+                        absl::StatusOr<std::shared_ptr<const script::ScriptModel>> script) {
+  tasks_.Post([this, assign, script = std::move(script), unreadable = unreadable_] {
     if (!script.ok()) {
       return SayUnfit(assign.job_uid(), {"InvalidModel", std::string(script.status().message())});
     }
@@ -148,7 +148,7 @@ void Worker::BecomeMember(uint64_t member) {
   job_->leases->Clear();
   job_->member = member;
   baseline_.Clear();
-  assembly::FillReport(CountsOf(*job_), /*baseline=*/{}, baseline_);
+  worker::FillReport(CountsOf(*job_), /*baseline=*/{}, baseline_);
   job_->driver->SetIdentity(
       {.job_uid = job_->uid, .member = member, .layout_hash = job_->layout.hash});
   slices_ =
@@ -218,7 +218,7 @@ void Worker::SetSpec(const std::string& spec_json) {
           Counted(keep, "checkpoint"));
   job_->driver->SetPolicy(ExchangePolicyOf(*spec));
   if (job_->guest != nullptr) job_->guest->SetOverrides(ScriptOverridesOf(*spec));
-  errands_.Post([job = job_, keep] { job->checkpoints_kept = keep; });
+  tasks_.Post([job = job_, keep] { job->checkpoints_kept = keep; });
 }
 
 void Worker::SetView(const gossip::View& view) {
@@ -284,7 +284,7 @@ void Worker::WriteCheckpointInTurn(const std::shared_ptr<JobParts>& job,
                                    absl::StatusOr<gossip::SharedBytes> script_state,
                                    const std::set<std::string>& unreadable) {
   const bool is_final = job->guest != nullptr && job->guest->finalized();
-  errands_.Post([this, job, request, state = std::move(script_state), unreadable, is_final] {
+  tasks_.Post([this, job, request, state = std::move(script_state), unreadable, is_final] {
     // A slow disk has delayed this request, and a newer one has replaced it.
     if (request.id() != checkpoint_asked_) return;
     proto::CheckpointWritten written;
@@ -292,7 +292,7 @@ void Worker::WriteCheckpointInTurn(const std::shared_ptr<JobParts>& job,
     written.set_path(request.path());
     const Time begun = clock_.Now();
     const absl::Status status =
-        assembly::WriteCheckpoint(*job, request.path(), request.progress(), state, unreadable);
+        worker::WriteCheckpoint(*job, request.path(), request.progress(), state, unreadable);
     if (options_.profile != nullptr) {
       options_.profile->OnCheckpoint(begun, clock_.Now(), status.ok());
     }
@@ -327,7 +327,7 @@ void Worker::EvaluateSlice(const proto::EvaluateSlice& request) { slices_->Evalu
 
 void Worker::FillReport(proto::Report& report) {
   if (!job_) return;
-  assembly::FillReport(CountsOf(*job_), baseline_, report);
+  worker::FillReport(CountsOf(*job_), baseline_, report);
   if (job_->guest != nullptr) report.set_says(job_->guest->says());
   *report.mutable_partners() = job_->partners.Take();
   for (dataset::Warning& warning : job_->Warnings()) {
@@ -393,7 +393,7 @@ void Worker::Shutdown(Time deadline) {
     LogInfo("trained on {} samples in {} steps; {} of these samples without a lease",
             counts.samples, counts.steps, counts.unleased_samples);
   }
-  errands_.Stop();
+  tasks_.Stop();
 }
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

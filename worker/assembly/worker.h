@@ -15,11 +15,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mutex.h"
-#include "worker/assembly/errands.h"
 #include "worker/assembly/job_parts.h"
 #include "worker/assembly/member_credentials.h"
 #include "worker/assembly/member_report.h"
 #include "worker/assembly/slice_evaluator.h"
+#include "worker/assembly/task_queue.h"
 #include "worker/control/session.h"
 #include "worker/control/topology_client.h"
 #include "worker/metrics/profile.h"
@@ -28,7 +28,7 @@
 #include "worker/train/trainer.h"
 #include "worker/transport/transport.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 
 struct WorkerOptions {
   int threads = 1;                           // of the compute backend
@@ -39,11 +39,11 @@ struct WorkerOptions {
   std::function<void()> on_stopped;          // called when the session is over
   MemberCredentials* credentials = nullptr;  // null where members have none; must outlive it
   metrics::Profile* profile = nullptr;       // null where none is wanted; must outlive it
-  guest::ScriptLink* script = nullptr;       // null unless a script trains; must outlive it
+  script::ScriptLink* script = nullptr;      // null unless a script trains; must outlive it
 };
 
 // The worker's parts for one job, controlled by its session with the coordinator. Slow work runs on
-// two other threads, the trainer's and that of the errands. Lives on the control thread, except
+// two other threads, the trainer's and that of the tasks. Lives on the control thread, except
 // where a method says otherwise.
 class Worker final : public control::Parts {
  public:
@@ -90,7 +90,7 @@ class Worker final : public control::Parts {
   // Lets the step and the exchange under way end and begins no others. From any thread.
   void WindDown();
 
-  // Ends training, the exchange and the errand under way. REQUIRES: the control thread has ended,
+  // Ends training, the exchange and the task under way. REQUIRES: the control thread has ended,
   // and the client still exists, since all of them post to it.
   void Shutdown(Time deadline);
 
@@ -100,7 +100,7 @@ class Worker final : public control::Parts {
   PartCounts CountsOf(const JobParts& job) const;
   JobPartsOptions PartsOptions();
   void BuildParts(const topology::v1::Assign& assign,
-                  absl::StatusOr<std::shared_ptr<const guest::ScriptModel>> script);
+                  absl::StatusOr<std::shared_ptr<const script::ScriptModel>> script);
   void SayUnfit(const std::string& job_uid, const Unfit& unfit);
   void OnBuilt(const std::shared_ptr<JobParts>& job, const topology::v1::Built& built,
                control::Session& session);
@@ -127,13 +127,13 @@ class Worker final : public control::Parts {
   std::atomic<uint64_t> checkpoint_asked_ = 0;  // id of the last request
   std::shared_ptr<JobParts> job_;               // the control thread's own reference to current_
   std::shared_ptr<SliceEvaluator> slices_;      // of the present member id
-  std::optional<guest::Introduction> introduction_;  // of the script, where there is one
+  std::optional<script::Introduction> introduction_;  // of the script, where there is one
 
   mutable Mutex mutex_;
   std::shared_ptr<JobParts> current_ ABSL_GUARDED_BY(mutex_);
   train::Evaluation last_evaluation_ ABSL_GUARDED_BY(mutex_);
 
-  Errands errands_;  // last: its errands use the rest
+  TaskQueue tasks_;  // last: its tasks use the rest
 };
 
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -13,7 +13,7 @@
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
 
-namespace grapevine::metrics {
+namespace grapevine::worker::metrics {
 namespace {
 
 using train::Activity;
@@ -176,4 +176,4 @@ void Profile::CloseLocked() {
   file_ = -1;
 }
 
-}  // namespace grapevine::metrics
+}  // namespace grapevine::worker::metrics

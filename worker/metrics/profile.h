@@ -12,7 +12,7 @@
 #include "worker/gossip/exchange.h"
 #include "worker/train/trainer.h"
 
-namespace grapevine::metrics {
+namespace grapevine::worker::metrics {
 
 // Writes what one worker does and when to a file for chrome://tracing and ui.perfetto.dev, with a
 // row for each kind of work. Times are microseconds of the wall clock, so that the files of several
@@ -65,4 +65,4 @@ class Profile {
   size_t bytes_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
-}  // namespace grapevine::metrics
+}  // namespace grapevine::worker::metrics

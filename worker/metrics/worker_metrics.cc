@@ -11,7 +11,7 @@
 
 #include "api/exchange_histogram.h"
 
-namespace grapevine::metrics {
+namespace grapevine::worker::metrics {
 namespace {
 
 using prometheus::ClientMetric;
@@ -166,4 +166,4 @@ WorkerMetrics::WorkerMetrics(std::unique_ptr<MetricsExposer> exposer)
 
 int WorkerMetrics::port() const { return exposer_->port(); }
 
-}  // namespace grapevine::metrics
+}  // namespace grapevine::worker::metrics

@@ -6,12 +6,12 @@
 
 #include "absl/status/statusor.h"
 #include "base/metrics_exposer.h"
+#include "worker/builtin/train/compute.h"
 #include "worker/gossip/gossip_counts.h"
-#include "worker/train/compute.h"
 #include "worker/train/trainer.h"
 #include "worker/transport/transport.h"
 
-namespace grapevine::metrics {
+namespace grapevine::worker::metrics {
 
 // All that the metrics show, as of one scrape.
 struct WorkerCounts {
@@ -42,4 +42,4 @@ class WorkerMetrics {
   std::unique_ptr<MetricsExposer> exposer_;
 };
 
-}  // namespace grapevine::metrics
+}  // namespace grapevine::worker::metrics

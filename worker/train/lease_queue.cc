@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "worker/dataset/random_stream.h"
+#include "worker/train/random_stream.h"
 
 namespace grapevine::train {
 namespace {
@@ -234,7 +234,7 @@ std::optional<Draw> LeaseQueue::NextLeasedLocked() {
 }
 
 Draw LeaseQueue::RandomDrawLocked() {
-  dataset::RandomStream random(options_.seed, random_draws_++);
+  RandomStream random(options_.seed, random_draws_++);
   return {.data_epoch = data_epoch_,
           .batch = random.Below(static_cast<uint64_t>(batches_per_data_epoch_))};
 }

@@ -9,12 +9,11 @@
 #include "absl/status/status.h"
 #include "api/batch_range.h"
 #include "base/mutex.h"
-#include "worker/dataset/draw.h"
+#include "worker/train/draw.h"
 
 namespace grapevine::train {
 
 using api::BatchRange;
-using dataset::Draw;
 
 struct LeaseProgress {
   uint64_t lease = 0;

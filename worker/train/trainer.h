@@ -62,7 +62,7 @@ struct Finalized {
 };
 
 // Trains on the batches of a lease queue and changes the weights in a store: with a built-in model
-// (NetworkTrainer), or by way of a user's script (guest::GuestTrainer).
+// (NetworkTrainer), or by way of a user's script (script::ScriptTrainer).
 //
 // Starts paused. No callback may call Pause or Stop. Thread-safe.
 class Trainer {

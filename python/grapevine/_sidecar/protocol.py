@@ -1,4 +1,4 @@
-"""Messages on a Unix socket: JSON with a "kind", and files with it. worker/guest/script_link.h lists the worker's."""
+"""Messages on a Unix socket: JSON with a "kind", and files with it. worker/script/script_link.h lists the worker's."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .._errors import Error
 
 Message = dict[str, Any]
 
-_MOST_BYTES = 64 << 10  # of one message; as in worker/guest/script_link.h
+_MOST_BYTES = 64 << 10  # of one message; as in worker/script/script_link.h
 _ONE_FILE = socket.CMSG_LEN(array.array("i").itemsize)
 
 

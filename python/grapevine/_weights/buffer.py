@@ -17,7 +17,7 @@ from .._sidecar.ranks import has_process_group
 from . import shards as _shards
 from .stage import BlockingStage, CudaStage, Part, Stage, pin, views
 
-MOST_DRAWS = 16  # batches whose samples fit into the order; as in worker/guest/script_model.h
+MOST_DRAWS = 16  # batches whose samples fit into the order; as in worker/script/script_model.h
 
 
 # As safetensors names them.
@@ -92,7 +92,7 @@ def needs_stage(device: torch.device) -> bool:
 
 
 class Box:
-    """As worker/guest/guest_trainer.h tells. Its methods touch it only while this member's script owns it.
+    """As worker/script/script_trainer.h tells. Its methods touch it only while this member's script owns it.
 
     It holds the whole model. Each process of the member reads the parts that it has. Where several have the same part,
     the first one writes it.

@@ -18,7 +18,7 @@ _TIMED_STEPS = 16
 
 
 class ExchangePlan(NamedTuple):
-    """What the sidecar has planned from the costs that it measures: see worker/guest/exchange_plan.h."""
+    """What the sidecar has planned from the costs that it measures: see worker/script/exchange_plan.h."""
 
     every: int = 1
     fetches: int = 0

@@ -11,7 +11,7 @@ import grapevine
 EPOCHS = int(os.environ.get("EPOCHS", "20"))
 DEVICE = os.environ.get("DEVICE", "cpu")
 ENOUGH = pathlib.Path(os.environ.get("ENOUGH", "enough"))  # training ends where there is such a file
-SAMPLES = pathlib.Path(__file__).parents[3] / "worker/dataset/digits_samples.inc"
+SAMPLES = pathlib.Path(__file__).parents[3] / "worker/builtin/dataset/digits_samples.inc"
 
 lines = [line[1:66] for line in SAMPLES.read_text().splitlines()]
 images = torch.tensor([[int(pixel, 17) for pixel in line[:64]] for line in lines], dtype=torch.float32) / 16

@@ -4,7 +4,7 @@
 #include "worker/assembly/job_parts.h"
 #include "worker/transport/in_process.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 using api::Device;
@@ -73,4 +73,4 @@ TEST_F(ComputeChoiceTest, AJobThatCannotBeComputedHereIsUnfit) {
 }
 
 }  // namespace
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -5,7 +5,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 using ::testing::HasSubstr;
@@ -59,4 +59,4 @@ TEST_F(EnvironmentTest, ATokenIsForAnOperatorThatIsKnown) {
 }
 
 }  // namespace
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

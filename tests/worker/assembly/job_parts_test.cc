@@ -3,7 +3,7 @@
 #include "fmt/format.h"
 #include "gtest/gtest.h"
 #include "tests/conformance/imitated_card.h"
-#include "worker/train/cuda/cuda_compute.h"
+#include "worker/builtin/train/cuda/cuda_compute.h"
 #include "worker/transport/in_process.h"
 
 // In place of the one that looks for GPUs.
@@ -16,7 +16,7 @@ absl::StatusOr<std::unique_ptr<grapevine::train::Compute>> grapevine::train::cud
       precision);
 }
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 std::optional<Unfit> WhyUnfit(int batch_size) {
@@ -42,4 +42,4 @@ TEST(JobParts, ABatchThatIsTooMuchForTheGpuIsNamed) {
 }
 
 }  // namespace
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

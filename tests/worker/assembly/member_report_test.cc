@@ -2,7 +2,7 @@
 
 #include "gtest/gtest.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 using topology::v1::Report;
@@ -108,4 +108,4 @@ TEST(MemberReport, CountsFromWhereTheMemberBegan) {
 }
 
 }  // namespace
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

@@ -2,7 +2,7 @@
 
 #include "gmock/gmock.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 using gossip::Exchange;
@@ -35,4 +35,4 @@ TEST(Partners, CountsCompletedExchangesUntilTheyAreTaken) {
 }
 
 }  // namespace
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

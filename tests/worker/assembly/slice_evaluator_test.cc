@@ -10,7 +10,7 @@
 #include "worker/assembly/job_state.h"
 #include "worker/transport/in_process.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 namespace proto = topology::v1;
@@ -177,4 +177,4 @@ TEST(SliceEvaluator, ASliceThatIsNoneIsAnError) {
 }
 
 }  // namespace
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

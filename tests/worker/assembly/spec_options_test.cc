@@ -6,7 +6,7 @@
 
 #include "gtest/gtest.h"
 
-namespace grapevine::assembly {
+namespace grapevine::worker {
 namespace {
 
 TEST(SpecOptions, EachPartGetsWhatTheSpecSays) {
@@ -124,4 +124,4 @@ TEST(SpecOptions, WithApsgdAllExchangeWithOneMember) {
 }
 
 }  // namespace
-}  // namespace grapevine::assembly
+}  // namespace grapevine::worker

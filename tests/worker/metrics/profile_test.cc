@@ -16,7 +16,7 @@
 
 #include "tests/read_file.h"
 
-namespace grapevine::metrics {
+namespace grapevine::worker::metrics {
 namespace {
 
 using gossip::Exchange;
@@ -196,4 +196,4 @@ TEST_F(ProfileTest, SaysWhyAFileCannotBeWritten) {
 }
 
 }  // namespace
-}  // namespace grapevine::metrics
+}  // namespace grapevine::worker::metrics

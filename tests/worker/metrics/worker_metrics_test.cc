@@ -11,7 +11,7 @@
 
 #include "tests/operator/metrics/scrape.h"
 
-namespace grapevine::metrics {
+namespace grapevine::worker::metrics {
 namespace {
 
 using testing::HasSubstr;
@@ -116,4 +116,4 @@ TEST(WorkerMetrics, NothingIsReadAfterItsEnd) {
 }
 
 }  // namespace
-}  // namespace grapevine::metrics
+}  // namespace grapevine::worker::metrics

@@ -1,0 +1,3 @@
+grapevine_test(worker_builtin_backend_test
+  SOURCES batch_norm_test.cc direct_convolution_test.cc kernels_test.cc output_shapes_test.cc threads_test.cc
+  DEPS worker_builtin_backend worker_builtin_backend_onednn)

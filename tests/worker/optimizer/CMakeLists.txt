@@ -1,2 +1,0 @@
-grapevine_test(worker_optimizer_test SINGLE_THREADED
-  SOURCES clip_test.cc schedule_test.cc sgd_test.cc DEPS worker_optimizer)

@@ -1,0 +1,84 @@
+#include "worker/script/merge.h"
+
+#include <cmath>
+#include <limits>
+#include <numeric>
+#include <vector>
+
+#include "gtest/gtest.h"
+
+namespace grapevine::script {
+namespace {
+
+constexpr size_t kMergedElements = 1003;
+
+std::vector<float> WeightsIn(const store::HostStore& store) {
+  std::vector<float> weights(store.elements());
+  store.Read(weights);
+  return weights;
+}
+
+void AddToAll(std::vector<float>& values, float addend) {
+  for (float& value : values) value += addend;
+}
+
+TEST(MergeTest, CountsEachChangeOnceWheneverAPeerMakesIt) {
+  for (const int threads : {1, 3}) {
+    store::HostStore store(kMergedElements, 10);
+    store.SetThreads(threads);
+    const auto peer_adds = [&store](float change) {
+      std::vector<float> weights = WeightsIn(store);
+      AddToAll(weights, change);
+      store.Load(weights);
+    };
+    std::vector<float> expected(kMergedElements), script(kMergedElements);
+    std::iota(expected.begin(), expected.end(), 0.0f);
+    store.Load(expected);
+    WriteWeights(store, script);
+    for (int round = 0; round < 3; ++round) {
+      AddToAll(script, 1);
+      peer_adds(2);
+      std::vector<float> box = script;
+      ASSERT_TRUE(AddUpdate(store, box));
+      peer_adds(4);
+      WriteChanges(store, box, 0, kMergedElements);
+      EXPECT_EQ(box, std::vector<float>(kMergedElements, 6));
+      AddToAll(script, 6);
+      AddToAll(expected, 7);
+      EXPECT_EQ(WeightsIn(store), expected);
+      EXPECT_EQ(script, expected);
+    }
+  }
+}
+
+TEST(MergeTest, TheLookaheadReachesOnlyTrainedWeightsOfTheScriptAndNeverTheStore) {
+  store::HostStore store(5, 2);
+  std::vector<float> script(5);
+  WriteWeights(store, script);
+  const auto step = [&](float update, float lookahead) {
+    AddToAll(script, update);
+    std::vector<float> box = script;
+    ASSERT_TRUE(AddUpdate(store, box));
+    WriteChanges(store, box, lookahead, 3);
+    for (size_t i = 0; i < box.size(); ++i) script[i] += box[i];
+  };
+  step(4, 0.5f);
+  EXPECT_EQ(script, (std::vector<float>{6, 6, 6, 4, 4}));
+  step(2, 0.5f);
+  EXPECT_EQ(script, (std::vector<float>{7, 7, 7, 6, 6}));
+  step(0, 0);
+  EXPECT_EQ(script, std::vector<float>(5, 6));
+  EXPECT_EQ(WeightsIn(store), script);
+}
+
+TEST(MergeTest, AddsNothingThatIsNotFinite) {
+  store::HostStore store(kMergedElements, 10);
+  store.SetThreads(3);
+  std::vector<float> box(kMergedElements, 1);
+  box.back() = std::numeric_limits<float>::infinity();
+  EXPECT_FALSE(AddUpdate(store, box));
+  for (const float weight : WeightsIn(store)) ASSERT_TRUE(std::isfinite(weight));
+}
+
+}  // namespace
+}  // namespace grapevine::script

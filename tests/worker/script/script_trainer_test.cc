@@ -1,0 +1,374 @@
+#include "worker/script/script_trainer.h"
+
+#include <future>
+#include <limits>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "tests/worker/script/imitated_script.h"
+#include "worker/train/permutation.h"
+
+namespace grapevine::script {
+namespace {
+
+using nlohmann::json;
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+constexpr int64_t kSamples = 10;
+constexpr int64_t kBatch = 4;  // 4, 4 and 2 samples
+constexpr uint64_t kSeed = 5;
+
+// A script with three weights, and what is around its trainer.
+class ScriptTrainerTest : public testing::Test {
+ protected:
+  explicit ScriptTrainerTest(size_t elements = 3) : store_(elements, elements - 1) {
+    auto model = std::make_shared<ScriptModel>();
+    model->layout =
+        store::MakeParameterLayout({{.name = "weight", .shape = {static_cast<int64_t>(elements)}}});
+    model->samples = model->dataset_samples = kSamples;
+    model->batch_size = kBatch;
+    model->data_epochs = 2;
+    model->shuffled = true;
+    model->box = MappedFile::Make(elements * sizeof(float) + kMostDraws * kBatch * sizeof(int32_t));
+    model_ = model;
+    SetBox({1, 2, 3});
+    trainer_ = std::make_unique<ScriptTrainer>(
+        ScriptTrainerOptions{.seed = kSeed,
+                             .on_hand_over =
+                                 [this](const gossip::HandedOver&, std::function<void()> done) {
+                                   ++steps_;
+                                   holds_ ? exchanged_.push_back(std::move(done)) : done();
+                                 },
+                             .on_last_step = [this] { last_steps_.push_back(Store()); },
+                             .on_failure = [this](const absl::Status& why) { failure_ = why; }},
+        *script_.link, model_, store_, leases_);
+    trainer_->Start();
+  }
+  ~ScriptTrainerTest() override { trainer_->Stop(); }
+
+  void SetBox(const std::vector<float>& values) {
+    std::ranges::copy(values, model_->weights().begin());
+  }
+  std::vector<float> Box() const { return {model_->weights().begin(), model_->weights().end()}; }
+  std::vector<float> Store() const {
+    std::vector<float> values(store_.elements());
+    store_.Read(values);
+    return values;
+  }
+  // It becomes a member with the weights that the script began with.
+  void Begin() {
+    trainer_->LoadOwnStart();
+    trainer_->TakeWeights();
+    trainer_->Resume();
+    EXPECT_EQ(script_.Receive()["add"], false);
+  }
+  json Ask(const json& request) {
+    script_.Send(request);
+    return script_.Receive();
+  }
+
+  // Hands over these weights. The exchanges that follow do not end yet.
+  void HandOverAndHold(const std::vector<float>& weights) {
+    holds_ = true;
+    SetBox(weights);
+    script_.Send({{"kind", "post"}, {"due", true}});
+    EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status");
+  }
+  void EndExchanges(size_t hand_over) {
+    script_.link->Do([&] { exchanged_.at(hand_over)(); });
+  }
+
+  ImitatedScript script_;
+  std::shared_ptr<const ScriptModel> model_;
+  store::HostStore store_;
+  train::LeaseQueue leases_{{.batches_per_data_epoch = 3}};
+  std::atomic<int> steps_ = 0;
+  std::atomic<bool> holds_ = false;               // exchanges end only when the test says so
+  std::vector<std::function<void()>> exchanged_;  // for each such hand-over; on the link's thread
+  std::vector<std::vector<float>> last_steps_;    // the store at each; on the link's thread
+  absl::Status failure_;
+  std::unique_ptr<ScriptTrainer> trainer_;
+};
+
+TEST_F(ScriptTrainerTest, BeginsWithTheScriptsOwnWeights) {
+  Begin();
+  EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
+  EXPECT_THAT(Box(), ElementsAre(1, 2, 3));
+}
+
+TEST_F(ScriptTrainerTest, CountsTheScriptsWorkAndThePeersOnce) {
+  Begin();
+  store_.LoadWeights(0, std::vector<float>{2, 2});  // a peer has moved the first weight by 1
+  SetBox({1.5, 2, 4});                              // and the script two others
+  const json back = Ask({{"kind", "post"}, {"due", true}, {"steps", 3}, {"loss", 0.5}});
+  EXPECT_EQ(back["add"], true);
+  EXPECT_THAT(Store(), ElementsAre(2.5, 2, 4));
+  EXPECT_THAT(Box(), ElementsAre(1, 0, 0));  // what the script has to add
+  EXPECT_EQ(steps_, 1);
+  EXPECT_EQ(trainer_->counts().steps, 3);
+  EXPECT_EQ(trainer_->counts().loss, 0.5);
+}
+
+TEST_F(ScriptTrainerTest, HandsBackWhatTheExchangesAfterAHandOverHaveChanged) {
+  Begin();
+  HandOverAndHold({3, 2, 3});
+  EXPECT_THAT(Store(), ElementsAre(3, 2, 3));
+  store_.LoadWeights(0, std::vector<float>{2, 2});
+  EndExchanges(0);
+  EXPECT_EQ(script_.Receive()["add"], true);
+  EXPECT_THAT(Box(), ElementsAre(-1, 0, 0));
+  HandOverAndHold({2, 2, 3});
+  EXPECT_THAT(Store(), ElementsAre(2, 2, 3)) << "no change counts twice";
+}
+
+TEST_F(ScriptTrainerTest, LooksAheadOnlyAfterAnExchange) {
+  trainer_->SetProgress(4, 0);
+  Begin();
+  SetBox({3, 2, 3});
+  Ask({{"kind", "post"}, {"due", true}, {"steps", 1}});
+  EXPECT_THAT(Box(), ElementsAre(0, 0, 0));
+  store_.CountExchange();
+  SetBox({5, 2, 3});
+  Ask({{"kind", "next"}, {"want", 1}, {"steps", 1}});
+  Ask({{"kind", "post"}, {"due", true}, {"steps", 1}});
+  EXPECT_THAT(Box(), ElementsAre(testing::FloatNear(Lookahead(4, 1), 1e-6f), 0, 0));
+  EXPECT_GT(Box()[0], 0);
+  EXPECT_THAT(Store(), ElementsAre(5, 2, 3));
+}
+
+TEST_F(ScriptTrainerTest, HandsBackAtOnceToAScriptThatAsks) {
+  Begin();
+  HandOverAndHold({3, 2, 3});
+  EXPECT_EQ(Ask({{"kind", "box"}})["add"], true);
+  script_.Send({{"kind", "box"}});  // has crossed the answer
+  HandOverAndHold({4, 2, 3});
+  EndExchanges(0);
+  EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status") << "these were of the hand-over before";
+  EndExchanges(1);
+  EXPECT_EQ(script_.Receive()["add"], true);
+}
+
+TEST_F(ScriptTrainerTest, LosesNoStepIfTheJobEndsWhileExchangesAreAwaited) {
+  Begin();
+  HandOverAndHold({3, 2, 3});
+  trainer_->Finish();
+  EXPECT_EQ(script_.Receive()["kind"], "box");
+  EXPECT_EQ(script_.Receive()["kind"], "post");
+  SetBox({3, 5, 3});
+  EXPECT_EQ(Ask({{"kind", "post"}, {"due", true}})["kind"], "box");
+  EXPECT_THAT(Store(), ElementsAre(3, 5, 3));
+}
+
+TEST_F(ScriptTrainerTest, GivesTheScriptWeightsThatHaveReplacedItsOwnWhileExchangesAreAwaited) {
+  Begin();
+  HandOverAndHold({3, 2, 3});
+  trainer_->Pause();
+  store_.Load(std::vector<float>{7, 8, 9});
+  EndExchanges(0);
+  trainer_->TakeWeights();
+  trainer_->Resume();
+  EXPECT_EQ(script_.Receive()["add"], false);
+  EXPECT_THAT(Box(), ElementsAre(7, 8, 9));
+}
+
+class LargeScriptTrainerTest : public ScriptTrainerTest {
+ protected:
+  LargeScriptTrainerTest() : ScriptTrainerTest(BackgroundPass::kLeastElements) {}
+};
+
+TEST_F(LargeScriptTrainerTest, AnswersRequestsForBatchesWhileItMerges) {
+  Begin();
+  SetBox({5});
+  store_.Apply([this](size_t offset, std::span<float>, std::span<float>) {
+    if (offset > 0) return;
+    // The merge cannot get past this chunk meanwhile.
+    script_.Send({{"kind", "post"}, {"due", true}});
+    EXPECT_EQ(Ask({{"kind", "next"}, {"want", 1}})["kind"], "next");
+  });
+  EXPECT_EQ(script_.Receive()["add"], true);
+  EXPECT_EQ(Store()[0], 5);
+  EXPECT_EQ(Box()[0], 0);
+}
+
+TEST_F(LargeScriptTrainerTest, LosesNoStepIfTheJobEndsDuringAMerge) {
+  Begin();
+  SetBox({5});
+  script_.Send({{"kind", "post"}, {"due", true}});
+  script_.Send({{"kind", "finish"}});
+  EXPECT_EQ(script_.Receive()["kind"], "box");
+  EXPECT_EQ(script_.Receive()["kind"], "post");
+  SetBox({6, 2, 3});
+  script_.Send({{"kind", "post"}});
+  Ask({{"kind", "status"}});
+  script_.link->Do([this] {
+    ASSERT_EQ(last_steps_.size(), 1u);
+    EXPECT_EQ(last_steps_[0][0], 6);
+  });
+}
+
+TEST_F(ScriptTrainerTest, TellsTheScriptWhatTheJobOverrides) {
+  Begin();
+  trainer_->SetOverrides({.exchanges = {.every = 7}, .lr_scale = "linear"});
+  const json plan = Ask({{"kind", "next"}, {"want", 1}})["plan"];
+  EXPECT_EQ(plan["every"], 7);
+  EXPECT_EQ(plan["lr_scale"], "linear");
+}
+
+TEST_F(ScriptTrainerTest, TellsAScriptThatListensOfAnExchangeOnceAndItsFetchOwesNone) {
+  Begin();
+  Ask({{"kind", "post"}, {"due", true}});
+  trainer_->NoteExchange(1ms, 1);
+  EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status") << "it does not listen";
+  SetBox({1, 2, 3});
+  Ask({{"kind", "post"}, {"due", true}, {"listens", true}});
+  store_.LoadWeights(0, std::vector<float>{2, 2});
+  trainer_->NoteExchange(1ms, 1);
+  trainer_->NoteExchange(1ms, 1);
+  EXPECT_EQ(script_.Receive()["kind"], "mixed");
+  SetBox({1, 2, 4});
+  EXPECT_EQ(Ask({{"kind", "post"}})["kind"], "box");
+  EXPECT_THAT(Box(), ElementsAre(1, 0, 0));
+  EXPECT_THAT(Store(), ElementsAre(2, 2, 4));
+  EXPECT_EQ(steps_, 2);
+}
+
+TEST_F(ScriptTrainerTest, KeepsSoundWeightsFromAScriptThatHasLostIts) {
+  Begin();
+  SetBox({1, std::numeric_limits<float>::quiet_NaN(), 3});
+  EXPECT_EQ(Ask({{"kind", "post"}, {"due", true}})["add"], false);
+  EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
+  EXPECT_THAT(Box(), ElementsAre(1, 2, 3));
+  EXPECT_EQ(steps_, 0);
+  EXPECT_EQ(trainer_->counts().skipped_steps, 1);
+  for (int i = 0; i < 19; ++i) {
+    SetBox({std::numeric_limits<float>::infinity(), 0, 0});
+    EXPECT_TRUE(failure_.ok());
+    Ask({{"kind", "post"}});
+  }
+  EXPECT_FALSE(failure_.ok());
+}
+
+TEST_F(ScriptTrainerTest, NamesTheSamplesOfEachBatch) {
+  Begin();
+  ASSERT_TRUE(leases_.Add(1, {{.data_epoch = 1, .first_batch = 1, .end_batch = 3}}).ok());
+  const json answer = Ask({{"kind", "next"}, {"want", 5}, {"start", 1}, {"wait", true}});
+  EXPECT_EQ(answer["drawn"], json::parse("[[1, 4, 4, true], [1, 8, 2, true]]"));
+  EXPECT_EQ(answer["started"], json::parse("[true]"));
+  const std::vector<int32_t> order = train::Permutation(kSeed, 1, kSamples);
+  const std::span<const int32_t> told = model_->order();
+  EXPECT_TRUE(std::ranges::equal(told.subspan(0, 4), std::span(order).subspan(4, 4)));
+  EXPECT_TRUE(std::ranges::equal(told.subspan(kBatch, 2), std::span(order).subspan(8, 2)));
+}
+
+TEST_F(ScriptTrainerTest, DoesNotStartWhatWasTakenBack) {
+  Begin();
+  ASSERT_TRUE(leases_.Add(1, {{.data_epoch = 0, .first_batch = 0, .end_batch = 3}}).ok());
+  Ask({{"kind", "next"}, {"want", 3}, {"start", 1}});
+  EXPECT_EQ(leases_.Recall(1).first_unused, 1);
+  EXPECT_EQ(Ask({{"kind", "next"}, {"done", 1}, {"start", 2}})["started"],
+            json::parse("[false, false]"));
+  EXPECT_EQ(trainer_->counts().samples, kBatch);
+  EXPECT_EQ(leases_.Progress()[0].batches_done, 1);
+}
+
+TEST_F(ScriptTrainerTest, WaitsForABatchAndForTheEnd) {
+  Begin();
+  EXPECT_THAT(Ask({{"kind", "next"}, {"want", 1}, {"start", 1}})["drawn"], IsEmpty());
+  script_.Send({{"kind", "next"}, {"want", 1}, {"start", 1}, {"wait", true}});
+  ASSERT_TRUE(leases_.Add(1, {{.data_epoch = 0, .first_batch = 0, .end_batch = 1}}).ok());
+  trainer_->Wake();
+  EXPECT_EQ(script_.Receive()["drawn"].size(), 1u);
+  script_.Send({{"kind", "next"}, {"done", 1}, {"want", 1}, {"start", 1}, {"wait", true}});
+  Ask({{"kind", "status"}});  // the first message has arrived, too
+  trainer_->Finish();
+  EXPECT_EQ(script_.Receive()["over"], true);
+}
+
+TEST_F(ScriptTrainerTest, SkipsTheRestForAScriptThatStopsEarly) {
+  Begin();
+  script_.Send({{"kind", "next"}, {"skip", true}});
+  Ask({{"kind", "status"}});  // the first message has arrived, too
+  ASSERT_TRUE(leases_.Add(1, {{.data_epoch = 0, .first_batch = 0, .end_batch = 3}}).ok());
+  trainer_->Wake();
+  script_.link->Do([] {});
+  EXPECT_EQ(leases_.Progress()[0].batches_done, 3);
+  trainer_->Finish();
+  EXPECT_EQ(script_.Receive()["kind"], "post");
+  EXPECT_EQ(script_.Receive()["over"], true);
+}
+
+TEST_F(ScriptTrainerTest, TakesTheStepsAtTheEndAndTellsOfTheLastOne) {
+  Begin();
+  trainer_->Finish();
+  EXPECT_EQ(script_.Receive()["kind"], "post");
+  SetBox({2, 2, 3});
+  EXPECT_EQ(Ask({{"kind", "post"}})["kind"], "box");
+  EXPECT_THAT(Store(), ElementsAre(2, 2, 3));
+  EXPECT_EQ(Ask({{"kind", "finish"}})["kind"], "post");
+  script_.link->Do([this] { EXPECT_THAT(last_steps_, IsEmpty()); });
+  SetBox({2, 5, 3});  // with the gradients that it had accumulated
+  script_.Send({{"kind", "post"}});
+  Ask({{"kind", "status"}});
+  trainer_->Finish();  // again, under a new member id
+  script_.link->Do([this] {
+    EXPECT_THAT(last_steps_, ElementsAre(ElementsAre(2, 5, 3), ElementsAre(2, 5, 3)));
+  });
+}
+
+TEST_F(ScriptTrainerTest, TellsTheScriptWhoSpeaksAndOnceWhatWasSaid) {
+  Begin();
+  const json request = {{"kind", "next"}, {"want", 1}};
+  EXPECT_EQ(Ask(request)["speaks"], false);
+  trainer_->SetVoice({.speaks = true, .said = "loss 1", .inherited_turn = 3});
+  json answer = Ask(request);
+  EXPECT_EQ(answer["speaks"], true);
+  EXPECT_EQ(answer["said"], "loss 1");
+  EXPECT_EQ(answer["inherited_turn"], 3);
+  EXPECT_FALSE(Ask(request).contains("said"));
+  script_.Send({{"kind", "say"}, {"text", "loss 0.5"}});
+  Ask(request);
+  EXPECT_EQ(trainer_->says(), "loss 0.5");
+}
+
+TEST_F(ScriptTrainerTest, TakesTheFinalWeightsFromTheScriptThatEvaluates) {
+  Begin();
+  trainer_->Finish();
+  EXPECT_EQ(script_.Receive()["kind"], "post");
+  std::promise<absl::StatusOr<train::Finalized>> found;
+  trainer_->Finalize(
+      [&](absl::StatusOr<train::Finalized> result) { found.set_value(std::move(result)); });
+  script_.Send({{"kind", "post"}});
+  script_.Receive();
+  SetBox({1, 2, 3});
+  script_.Send({{"kind", "post"}});
+  script_.Receive();
+  script_.Send({{"kind", "finish"}});
+  // It had the box: it gives it back with what it has done.
+  EXPECT_EQ(script_.Receive()["kind"], "post");
+  script_.Send({{"kind", "post"}});
+  EXPECT_EQ(script_.Receive()["kind"], "finalize");
+  SetBox({7, 8, 9});
+  EXPECT_EQ(
+      Ask({{"kind", "finalized"}, {"accuracy", 0.5}, {"metrics", {{"recall", 0.25}}}})["kind"],
+      "saved");
+  const auto result = found.get_future().get();
+  ASSERT_TRUE(result.ok());
+  EXPECT_EQ(result->result->accuracy, 0.5);
+  EXPECT_EQ(result->result->metrics.at("recall"), 0.25);
+  EXPECT_THAT(Store(), ElementsAre(7, 8, 9));
+}
+
+TEST_F(ScriptTrainerTest, AsksTheScriptForTheStateThatAJoinerNeeds) {
+  Begin();
+  EXPECT_EQ(trainer_->StateForJoiner(), std::nullopt);
+  EXPECT_EQ(trainer_->StateForJoiner(), std::nullopt);  // asks once
+  EXPECT_EQ(script_.Receive()["kind"], "state");
+  script_.Send({{"kind", "state"}, {"whole", false}}, {FileOf("optimiser")});
+  script_.link->Do([] {});
+  while (!trainer_->StateForJoiner()) continue;
+  EXPECT_EQ(trainer_->StateForJoiner()->bytes.size(), 9u);
+}
+
+}  // namespace
+}  // namespace grapevine::script

@@ -1,0 +1,5 @@
+add_subdirectory(backend)
+add_subdirectory(nn)
+add_subdirectory(optimizer)
+add_subdirectory(dataset)
+add_subdirectory(train)

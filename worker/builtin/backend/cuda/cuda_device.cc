@@ -1,0 +1,346 @@
+#include "worker/builtin/backend/cuda/cuda_device.h"
+
+#include <chrono>
+#include <cstdlib>
+
+#include "absl/strings/escaping.h"
+#include "base/log.h"
+#include "fmt/format.h"
+#include "worker/builtin/backend/cuda/libraries.h"
+#include "worker/builtin/backend/cuda/operations.h"
+#include "worker/links/host_link.h"
+
+namespace grapevine::backend::cuda {
+namespace {
+
+// Whether this thread is recording, and whether something could not be recorded: no GPU failure.
+thread_local bool recording = false;
+thread_local bool refused = false;
+
+constexpr int kOldestCard = 80;  // compute capability 8.0: the first with BFloat16
+// A wait spins if the last one was shorter. Sleeping leaves the processor to others, but waking up
+// takes some 50 µs.
+constexpr std::chrono::milliseconds kLongWait{4};
+// A GPU with less free memory fails mostly for that reason: libraries load their code, up to some
+// hundred MiB, when it is first used.
+constexpr size_t kFull = size_t{512} << 20;
+
+std::string Version(int number) {  // as CUDA counts: 13000 is 13.0
+  return fmt::format("{}.{}", number / 1000, number % 1000 / 10);
+}
+
+// Thread-compatible.
+class RecordedGraph final : public Recording {
+ public:
+  RecordedGraph(cudaGraphExec_t steps, Stream stream, int card)
+      : steps_(steps), stream_(stream), card_(card) {}
+  ~RecordedGraph() override { cudaGraphExecDestroy(steps_); }
+  RecordedGraph(const RecordedGraph&) = delete;
+  RecordedGraph& operator=(const RecordedGraph&) = delete;
+
+  void Play() override {
+    MustWork(cudaSetDevice(card_), "turning to it");
+    MustWork(cudaGraphLaunch(steps_, stream_), "starting a step");
+  }
+
+ private:
+  const cudaGraphExec_t steps_;
+  const Stream stream_;
+  const int card_;
+};
+
+// Thread-compatible.
+class Card final : public Device {
+ public:
+  // `number` counts the GPUs that this process may use. Throws OutOfMemory, since the first device
+  // of a process takes some memory for itself.
+  explicit Card(int number) : number_(number), workspace_(*this) {
+    cudaError_t error = cudaSetDevice(number_);
+    if (error == cudaSuccess) error = cudaStreamCreateWithFlags(&stream_, cudaStreamNonBlocking);
+    if (error == cudaErrorMemoryAllocation) {
+      cudaGetLastError();  // clears the error: a full GPU is not a broken one
+      throw OutOfMemory("the GPU's memory is full");
+    }
+    if (error == cudaErrorDevicesUnavailable) {
+      cudaGetLastError();
+      throw LibraryError("the GPU is busy: its compute mode keeps other processes out");
+    }
+    MustWork(error, "beginning to use it");
+    for (Milestone& mark : marks_) {
+      MustWork(cudaEventCreateWithFlags(&mark.spinning, cudaEventDisableTiming), "making a mark");
+      MustWork(
+          cudaEventCreateWithFlags(&mark.sleeping, cudaEventDisableTiming | cudaEventBlockingSync),
+          "making a mark");
+    }
+  }
+  ~Card() override {
+    cudaSetDevice(number_);
+    cudnn_.reset();
+    cublaslt_.reset();
+    workspace_.Release();
+    for (const Milestone& mark : marks_) {
+      cudaEventDestroy(mark.spinning);
+      cudaEventDestroy(mark.sleeping);
+    }
+    cudaStreamDestroy(stream_);
+  }
+
+  void* Allocate(size_t bytes) override {
+    TurnTo();
+    void* memory = nullptr;
+    const cudaError_t error = cudaMalloc(&memory, bytes);
+    if (error == cudaErrorMemoryAllocation) {
+      cudaGetLastError();  // clears the error: a full GPU is not a broken one
+      const auto [free, total] = Memory();
+      throw OutOfMemory(fmt::format("the GPU has {} MiB free of {} MiB, {} MiB more are needed",
+                                    free >> 20, total >> 20, (bytes >> 20) + 1));
+    }
+    MustWork(error, "allocating memory");
+    return memory;
+  }
+  // Destructors call the functions that free memory, so these report no error: one that lasts also
+  // meets the next call.
+  void Free(void* memory) override {
+    Finish();
+    MutexLock lock(card_memory);
+    cudaFree(memory);
+  }
+
+  bool Holds(const void* memory) override { return KindOf(memory) == cudaMemoryTypeDevice; }
+
+  std::pair<size_t, size_t> Memory() const override {
+    TurnTo();
+    size_t free = 0, total = 0;
+    MustWork(cudaMemGetInfo(&free, &total), "asking for its memory");
+    return {free, total};
+  }
+
+  std::string LocationOf(void* memory) override {
+    TurnTo();
+    cudaIpcMemHandle_t handle{};
+    if (cudaIpcGetMemHandle(&handle, memory) != cudaSuccess) {
+      cudaGetLastError();  // clears the error
+      return {};
+    }
+    return Name() + absl::BytesToHexString({handle.reserved, sizeof handle.reserved});
+  }
+  void* Reach(const std::string& location) override {
+    TurnTo();
+    const std::string here = Name();
+    cudaIpcMemHandle_t handle{};
+    if (!location.starts_with(here) ||
+        location.size() != here.size() + 2 * sizeof handle.reserved) {
+      return nullptr;
+    }
+    absl::HexStringToBytes(location.substr(here.size()))
+        .copy(handle.reserved, sizeof handle.reserved);
+    void* memory = nullptr;
+    if (cudaIpcOpenMemHandle(&memory, handle, cudaIpcMemLazyEnablePeerAccess) != cudaSuccess) {
+      cudaGetLastError();
+      return nullptr;
+    }
+    return memory;
+  }
+  void Leave(void* reached) override {
+    Finish();
+    MutexLock lock(card_memory);
+    if (cudaIpcCloseMemHandle(reached) != cudaSuccess) cudaGetLastError();  // its process has died
+  }
+
+  std::unique_ptr<CardLink> Invite(std::string& invitation) override {
+    TurnTo();
+    return InviteOverNccl(invitation);
+  }
+  std::unique_ptr<CardLink> Join(const std::string& invitation) override {
+    TurnTo();
+    return JoinOverNccl(invitation);
+  }
+
+  void* AllocatePinned(size_t bytes) override {
+    TurnTo();
+    void* memory = nullptr;
+    const cudaError_t error = cudaMallocHost(&memory, bytes);
+    if (error == cudaErrorMemoryAllocation) {
+      cudaGetLastError();
+      throw OutOfMemory(
+          fmt::format("the host has no {} KiB to pin for the GPU", (bytes >> 10) + 1));
+    }
+    MustWork(error, "allocating pinned memory");
+    return memory;
+  }
+  void FreePinned(void* memory) override {
+    MutexLock lock(card_memory);
+    cudaFreeHost(memory);
+  }
+
+  void Copy(const void* from, void* to, size_t bytes) override {
+    TurnTo();
+    MustWork(cudaMemcpyAsync(to, from, bytes, cudaMemcpyDefault, stream_), "copying");
+    if (KindOf(from) == cudaMemoryTypeUnregistered || KindOf(to) == cudaMemoryTypeUnregistered) {
+      Wait();
+    }
+  }
+  void Wait() override {
+    Mark(kOwnMark);
+    Await(kOwnMark);
+  }
+  void Mark(int mark) override {
+    TurnTo();
+    MustWork(cudaGetLastError(), "starting work");
+    Milestone& made = marks_[mark];
+    made.latest = last_wait_ < kLongWait ? made.spinning : made.sleeping;
+    MustWork(cudaEventRecord(made.latest, stream_), "its work");
+  }
+  void Await(int mark) override {
+    using Clock = std::chrono::steady_clock;
+    TurnTo();
+    const Clock::time_point begin = Clock::now();
+    MustWork(cudaEventSynchronize(marks_[mark].latest), "its work");
+    last_wait_ = Clock::now() - begin;
+  }
+  void GoFirst() override {
+    TurnTo();
+    cudaStreamDestroy(stream_);
+    stream_ = nullptr;
+    MustWork(MakeUrgentStream(&stream_), "making a stream");
+  }
+  Stream stream() override {
+    TurnTo();
+    return stream_;
+  }
+
+  std::unique_ptr<Recording> Record(const std::function<void()>& work) override {
+    TurnTo();
+    workspace_.KeepForRecorded();
+    // Other threads may go on using the GPU.
+    MustWork(cudaStreamBeginCapture(stream_, cudaStreamCaptureModeThreadLocal), "recording");
+    recording = true;
+    refused = false;
+    work();
+    recording = false;
+    cudaGraph_t graph = nullptr;
+    cudaGraphExec_t steps = nullptr;
+    cudaError_t error = cudaStreamEndCapture(stream_, &graph);
+    if (error == cudaSuccess && !refused) error = cudaGraphInstantiate(&steps, graph, 0);
+    if (graph != nullptr) cudaGraphDestroy(graph);
+    if (steps != nullptr) return std::make_unique<RecordedGraph>(steps, stream_, number_);
+    LogWarn("steps are not recorded, and slower for it: {}", cudaGetErrorString(error));
+    cudaGetLastError();  // clears the error
+    return nullptr;
+  }
+
+  std::unique_ptr<Products> MakeConvolution(const ProductsOptions& options) override {
+    TurnTo();
+    if (cudnn_ == nullptr) cudnn_ = StartCudnn(*this, workspace_);
+    return cudnn_->MakeConvolution(options);
+  }
+  std::unique_ptr<Products> MakeLinear(const ProductsOptions& options) override {
+    TurnTo();
+    if (cublaslt_ == nullptr) cublaslt_ = StartCublasLt(stream_, workspace_);
+    return cublaslt_->MakeLinear(options);
+  }
+
+ private:
+  static constexpr int kOwnMark = 2;
+  struct Milestone {  // two events: whoever waits for one spins or sleeps
+    cudaEvent_t spinning = nullptr, sleeping = nullptr, latest = nullptr;
+  };
+
+  void TurnTo() const { MustWork(cudaSetDevice(number_), "turning to it"); }
+  void Finish() const {
+    cudaSetDevice(number_);
+    cudaStreamSynchronize(stream_);
+  }
+
+  // The same in every process of this machine, whichever GPUs each may use.
+  std::string Name() const {
+    char address[32] = {};
+    MustWork(cudaDeviceGetPCIBusId(address, sizeof address, number_), "asking for its address");
+    return fmt::format("{}/{}/", links::BootId(), address);
+  }
+
+  static cudaMemoryType KindOf(const void* memory) {
+    cudaPointerAttributes found{};
+    MustWork(cudaPointerGetAttributes(&found, memory), "looking at memory");
+    return found.type;
+  }
+
+  const int number_;
+  Stream stream_ = nullptr;
+  Milestone marks_[3];
+  std::chrono::steady_clock::duration last_wait_{};
+  Workspace workspace_;
+  std::unique_ptr<Cudnn> cudnn_;
+  std::unique_ptr<CublasLt> cublaslt_;
+};
+
+absl::Status NoAnswer(cudaError_t error) {
+  return absl::FailedPreconditionError(
+      fmt::format("the GPU does not answer: {}", cudaGetErrorString(error)));
+}
+
+}  // namespace
+
+void EndForFailedCard(std::string_view what, std::string_view why) {
+  if (recording) {
+    refused = true;
+    return;
+  }
+  if (making > 0 && cudaDeviceSynchronize() == cudaSuccess) {
+    size_t free = 0, total = 0;
+    cudaMemGetInfo(&free, &total);
+    const std::string refusal = fmt::format("the GPU, with {} MiB free of {} MiB, refused {}: {}",
+                                            free >> 20, total >> 20, what, why);
+    cudaGetLastError();  // clears the error, so that the next call is not blamed for it
+    if (free < kFull) throw OutOfMemory(refusal);
+    throw LibraryError(refusal);
+  }
+  LogError("the GPU failed in {}: {}", what, why);
+  std::_Exit(kCardFailed);  // destructors would call the GPU again
+}
+
+cudaError_t MakeUrgentStream(Stream* stream) {
+  int least = 0, greatest = 0;
+  cudaDeviceGetStreamPriorityRange(&least, &greatest);
+  return cudaStreamCreateWithPriority(stream, cudaStreamNonBlocking, greatest);
+}
+
+void MustWork(cudaError_t error, std::string_view what) {
+  if (error != cudaSuccess) EndForFailedCard(what, cudaGetErrorString(error));
+}
+
+absl::StatusOr<Cards> FindCards() {
+  MakeRoomInStacks();
+  int cards = 0;
+  const cudaError_t error = cudaGetDeviceCount(&cards);
+  if (error == cudaErrorInsufficientDriver) {
+    int driver = 0;
+    cudaDriverGetVersion(&driver);
+    if (driver == 0) return absl::NotFoundError("no GPU: found no NVIDIA driver");
+    return absl::FailedPreconditionError(
+        fmt::format("the GPU's driver is too old: it knows CUDA {}, needed is {}", Version(driver),
+                    Version(CUDART_VERSION)));
+  }
+  if (error == cudaErrorNoDevice || (error == cudaSuccess && cards == 0)) {
+    return absl::NotFoundError("no GPU: the driver shows this process none");
+  }
+  if (error != cudaSuccess) return NoAnswer(error);
+  Cards found{.group = GroupByNccl};
+  for (int number = cards - 1; number >= 0; --number) {  // the first one gives the name
+    cudaDeviceProp card{};
+    if (const cudaError_t unread = cudaGetDeviceProperties(&card, number); unread != cudaSuccess) {
+      return NoAnswer(unread);
+    }
+    if (card.major * 10 + card.minor < kOldestCard) {
+      return absl::FailedPreconditionError(
+          fmt::format("the GPU is too old: {} has compute capability {}.{}, needed is {}.{}",
+                      card.name, card.major, card.minor, kOldestCard / 10, kOldestCard % 10));
+    }
+    found.name = fmt::format("{}, {} GiB", card.name, (card.totalGlobalMem + (1 << 29)) >> 30);
+    found.open.insert(found.open.begin(), [number] { return std::make_unique<Card>(number); });
+  }
+  if (cards > 1) found.name = fmt::format("{} x {}", cards, found.name);
+  return found;
+}
+
+}  // namespace grapevine::backend::cuda

@@ -1,0 +1,17 @@
+#include <utility>
+
+#include "base/log.h"
+#include "worker/builtin/backend/cuda/operations.h"
+#include "worker/builtin/train/cuda/cuda_compute.h"
+
+// Separate from cuda_compute.cc, which tests link without the code that finds GPUs.
+namespace grapevine::train::cuda {
+
+absl::StatusOr<std::unique_ptr<Compute>> OpenCompute(backend::cuda::Precision precision) {
+  absl::StatusOr<backend::cuda::Cards> cards = backend::cuda::FindCards();
+  if (!cards.ok()) return cards.status();
+  LogInfo("computing on {}", cards->name);
+  return backend::cuda::Made<Compute>([&] { return MakeCompute(*std::move(cards), precision); });
+}
+
+}  // namespace grapevine::train::cuda

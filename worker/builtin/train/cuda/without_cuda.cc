@@ -1,0 +1,10 @@
+#include "worker/builtin/train/cuda/cuda_compute.h"
+
+// Replaces open_compute.cc in a build without CUDA.
+namespace grapevine::train::cuda {
+
+absl::StatusOr<std::unique_ptr<Compute>> OpenCompute(backend::cuda::Precision) {
+  return absl::NotFoundError("this grapevine-worker was built without CUDA");
+}
+
+}  // namespace grapevine::train::cuda

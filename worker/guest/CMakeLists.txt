@@ -1,5 +1,0 @@
-grapevine_library(worker_guest
-  SOURCES background_pass.cc exchange_plan.cc exchange_planner.cc guest_trainer.cc idle_cores.cc mapped_file.cc
-    merge.cc script_batches.cc script_link.cc script_model.cc
-  DEPS api worker_driver worker_gossip worker_train worker_store worker_dataset base
-  PRIVATE_DEPS fmt::fmt nlohmann_json::nlohmann_json)

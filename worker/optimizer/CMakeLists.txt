@@ -1,1 +1,0 @@
-grapevine_library(worker_optimizer SOURCES clip.cc schedule.cc sgd.cc DEPS base)

@@ -1,0 +1,140 @@
+#include "worker/script/exchange_plan.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "fmt/format.h"
+
+namespace grapevine::script {
+namespace {
+
+// Shares of the time of the script's steps.
+constexpr double kCostShare = 0.15;
+constexpr double kWaitShare = 0.1;    // a part of kCostShare
+constexpr double kAloneShare = 0.01;  // for hand-overs that no exchange follows
+// Of the time until the next hand-over. The rest allows for steps that are shorter than usual.
+constexpr double kHoldShare = 0.75;
+// More would not make the weights in a long exchange much more recent.
+constexpr double kMostHandOversPerExchange = 4;
+// With fewer steps between exchanges, the next hand-over brings a change as soon as a fetch would.
+constexpr int64_t kLeastToFetch = 4;
+constexpr int kMostExchanges = 8;
+constexpr float kLookaheadSteps = 0.8f;  // with many members
+
+// The part of this process's processor time that training loses.
+double Contention(const ExchangeCosts& costs) {
+  return std::clamp((0.5 - costs.idle_cores) / 0.3, 0.0, 1.0);
+}
+
+int64_t StepsFor(double cost, double share, double step) {
+  if (step <= 0) return 1;
+  return static_cast<int64_t>(std::clamp(std::ceil(cost / (share * step)), 1.0, 1e6));
+}
+
+double HandOverCost(const ExchangeCosts& costs) {
+  return costs.copy + Contention(costs) * costs.merge_cpu;
+}
+
+double ExchangeCost(const ExchangeCosts& costs) { return Contention(costs) * costs.exchange_cpu; }
+
+// The fewest steps between hand-overs that are affordable, if an exchange follows each.
+int64_t AffordablePeriod(const ExchangeCosts& costs) {
+  const double hand_over = HandOverCost(costs);
+  const int64_t steps = StepsFor(hand_over + ExchangeCost(costs), kCostShare, costs.step);
+  if (costs.exchange <= 0) return steps;
+  // Exchanges that run back to back cost the same, however many hand-overs there are.
+  const double left = kCostShare - Contention(costs) * costs.exchange_cpu / costs.exchange;
+  return left > 0 ? std::min(steps, StepsFor(hand_over, left, costs.step)) : steps;
+}
+
+int64_t ChosenPeriod(const ExchangeCosts& costs) {
+  const double useful =
+      costs.step > 0 ? costs.exchange / (kMostHandOversPerExchange * costs.step) : 0;
+  return std::max(AffordablePeriod(costs), static_cast<int64_t>(std::min(useful, 1e6)));
+}
+
+// How many exchanges each member may begin or ask for in each step; perhaps none. For each of them,
+// it takes part in about one more that another member wants.
+int AffordableExchanges(const ExchangeCosts& costs) {
+  const double left = kCostShare * costs.step - HandOverCost(costs);
+  if (left < 0) return 0;
+  if (ExchangeCost(costs) == 0) return costs.exchange > 0 ? kMostExchanges : 1;
+  return static_cast<int>(std::clamp<double>(left / (2 * ExchangeCost(costs)), 0, kMostExchanges));
+}
+
+std::string Seconds(double seconds) {
+  return seconds < 1 ? fmt::format("{:.3g} ms", std::min(1000 * seconds, 999.0))
+                     : fmt::format("{:.1f} s", seconds);
+}
+
+std::string Bottleneck(const ExchangeCosts& costs) {
+  const double period = static_cast<double>(AffordablePeriod(costs)) * costs.step;
+  const bool exchanges_limit = std::max(costs.exchange, costs.merge) >= period;
+  if (exchanges_limit && costs.exchange >= std::max(costs.merge, 2 * costs.exchange_cpu)) {
+    return fmt::format(
+        "link: an exchange takes {}, and a step {}. Use a faster network, or train fewer "
+        "parameters",
+        Seconds(costs.exchange), Seconds(costs.step));
+  }
+  const double cpu = costs.merge_cpu + costs.exchange_cpu;
+  if (exchanges_limit || Contention(costs) * cpu > costs.copy) {
+    return fmt::format(
+        "processor: an exchange needs {} of processor time, and a step takes {}. Give each worker "
+        "more cores than its script uses",
+        Seconds(cpu), Seconds(costs.step));
+  }
+  return fmt::format(
+      "copy: copying the weights out of the script and back stops it for {}, and a step takes {}. "
+      "Train fewer parameters, or on a GPU leave memory free for a copy of them",
+      Seconds(costs.copy), Seconds(costs.step));
+}
+
+}  // namespace
+
+ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& settings,
+                           uint32_t members) {
+  ExchangePlan plan{.step = costs.step * static_cast<double>(settings.every.value_or(1))};
+  if (members < 2 || settings.per_step == 0) {
+    plan.every =
+        settings.every.value_or(StepsFor(costs.copy + costs.merge_cpu, kAloneShare, costs.step));
+    return plan;
+  }
+  plan.every = settings.every.value_or(ChosenPeriod(costs));
+  if (settings.every >= kLeastToFetch) {
+    // Two neighbours may come in one period, whatever a hand-over costs.
+    plan.fetches =
+        std::max<int64_t>(2, plan.every / StepsFor(HandOverCost(costs), kCostShare, costs.step));
+  }
+  if (!settings.every && !settings.per_step) {
+    // A second exchange for the same hand-overs gains less than more frequent hand-overs do.
+    const int affordable = AffordableExchanges(costs);
+    plan.exchanges = std::max(1, affordable);
+    plan.asks = affordable > 0;
+  }
+
+  const double wait = std::min(kWaitShare * costs.step, kCostShare * costs.step - costs.copy);
+  if (costs.exchange > 0 && costs.merge + costs.exchange <= wait) plan.wait = wait;
+  const double until = plan.wait > 0 ? wait : static_cast<double>(plan.every) * costs.step;
+  plan.hold = std::max(0.0, kHoldShare * (until - costs.merge));
+  return plan;
+}
+
+float Lookahead(uint32_t members, int64_t steps) {
+  if (members < 2 || steps < 1) return 0;
+  return kLookaheadSteps * (1 - 1 / static_cast<float>(members)) / static_cast<float>(steps);
+}
+
+double LeastStepsApart(const ExchangeCosts& costs) {
+  const double busy = costs.step > 0 ? std::max(costs.exchange, costs.merge) / costs.step : 0;
+  return std::max(static_cast<double>(AffordablePeriod(costs)), busy);
+}
+
+std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps) {
+  return fmt::format(
+      "exchanges are {:.0f} steps apart, so workers may learn less from their steps than with "
+      "DistributedDataParallel. The bottleneck is the {}. Longer steps help too: a larger batch, "
+      "or gradient accumulation",
+      std::ceil(steps), Bottleneck(costs));
+}
+
+}  // namespace grapevine::script

@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace grapevine::script {
+
+// How often a script exchanges, from what exchanges cost. The aim is the time to a given loss:
+// workers learn much less from their steps if exchanges are rare or late, so these may take 15 % of
+// the training time. Pure functions; the structs are thread-compatible.
+
+// Recent measurements, in seconds. 0: not measured yet.
+struct ExchangeCosts {
+  double step = 0;          // of the script, without hand-overs
+  double copy = 0;          // for which a hand-over stops the script: weights out, changes in
+  double merge = 0;         // for which this process works on a hand-over
+  double merge_cpu = 0;     // the processor time of that
+  double exchange = 0;      // from its offer to its end
+  double exchange_cpu = 0;  // the processor time of that, at this end
+  double idle_cores = 0;    // not seconds; see IdleCores
+};
+
+// What the script or its job has set.
+struct ExchangeSettings {
+  std::optional<int64_t> every;     // steps from one hand-over to the next
+  std::optional<int32_t> per_step;  // exchanges of an active member for each hand-over
+};
+
+struct ExchangePlan {
+  int64_t every = 1;             // steps from one hand-over to the next
+  int64_t fetches = 0;           // how often the script may fetch the changes of peers in between
+  double wait = 0;               // for how long it waits for the changes after a hand-over, at most
+  double hold = 0;               // for how long this process awaits exchanges before it hands back
+  double step = 0;               // see gossip::HandedOver
+  std::optional<int> exchanges;  // the same
+  bool asks = true;              // the same
+};
+
+// `members`: of the job, with this one.
+ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& settings,
+                           uint32_t members);
+
+// How far a script's next weights are ahead of the averaged ones, as a share of its last update,
+// which was made in `steps` steps.
+//
+// Other workers move the averaged weights on while a gradient is computed, by about half a step
+// more than with DistributedDataParallel. Together with momentum, this delay makes training
+// unstable at learning rates that are fine otherwise. So the gradient is computed where the weights
+// are going, as with Nesterov momentum. The lookahead never enters the average.
+float Lookahead(uint32_t members, int64_t steps);
+
+// The fewest steps between exchanges that these costs allow.
+double LeastStepsApart(const ExchangeCosts& costs);
+
+// For a user whose exchanges are `steps` apart although nothing is set: the bottleneck, and what
+// would help.
+std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps);
+
+}  // namespace grapevine::script

@@ -1,0 +1,65 @@
+#include "worker/script/exchange_planner.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace grapevine::script {
+namespace {
+
+// A window has at least this time, these steps and one exchange.
+constexpr Duration kWindowTime = 5s;
+constexpr int64_t kWindowSteps = 20;
+
+}  // namespace
+
+double RecentMedian::Add(double value) {
+  values_[added_++ % values_.size()] = value;
+  auto sorted = values_;
+  const size_t count = std::min(added_, sorted.size());
+  std::sort(sorted.begin(), sorted.begin() + static_cast<ptrdiff_t>(count));
+  return sorted[(count - 1) / 2];
+}
+
+void ExchangePlanner::NoteSteps(int64_t steps, double seconds) {
+  costs_.step = seconds;
+  if (window_) window_->steps += steps;
+}
+
+void ExchangePlanner::NoteMerge(double seconds, double cpu_seconds) {
+  costs_.merge = merge_.Add(seconds);
+  costs_.merge_cpu = merge_cpu_.Add(cpu_seconds);
+}
+
+void ExchangePlanner::NoteExchange(double seconds, double cpu_seconds, double share) {
+  costs_.exchange = exchange_.Add(seconds);
+  costs_.exchange_cpu = exchange_cpu_.Add(cpu_seconds);
+  exchanged_share_ = share_.Add(share);
+  if (window_) window_->models += share;
+}
+
+void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
+  if (members < 2 || settings_.every || settings_.per_step == 0 || !warning_.empty()) {
+    were_rare_ = false;
+    return window_.reset();
+  }
+  if (window_) {
+    ++window_->hand_overs;
+    if (now - window_->since < kWindowTime || window_->steps < kWindowSteps ||
+        window_->models <= 0) {
+      return;
+    }
+    const double apart = static_cast<double>(window_->steps) /
+                         std::min(window_->models, static_cast<double>(window_->hand_overs));
+    ExchangeCosts of_whole_model = costs_;
+    of_whole_model.exchange /= exchanged_share_;
+    of_whole_model.exchange_cpu /= exchanged_share_;
+    // If the costs would allow far more exchanges, this worker only has slower neighbours.
+    const bool rare = apart > kRareSteps && LeastStepsApart(of_whole_model) > kRareSteps / 2;
+    if (std::exchange(were_rare_, rare) && rare) {
+      warning_ = ExplainRareExchanges(of_whole_model, apart);
+    }
+  }
+  window_ = Window{.since = now};
+}
+
+}  // namespace grapevine::script

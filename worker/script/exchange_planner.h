@@ -1,0 +1,66 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "base/clock.h"
+#include "worker/script/exchange_plan.h"
+
+namespace grapevine::script {
+
+// The median of the last few values, so that a single stall changes nothing. Thread-compatible.
+class RecentMedian {
+ public:
+  // Returns the new median; of an even number of values, the lower one.
+  double Add(double value);
+
+ private:
+  std::array<double, 7> values_{};
+  size_t added_ = 0;
+};
+
+// Measures what a script's exchanges cost and how far apart they are. It reads no clock.
+//
+// Thread-compatible.
+class ExchangePlanner {
+ public:
+  // With more steps between exchanges, the user is warned.
+  static constexpr double kRareSteps = 4;
+
+  void Set(const ExchangeSettings& settings) { settings_ = settings; }
+
+  // The script has made `steps` more steps, and a step now takes `seconds`.
+  void NoteSteps(int64_t steps, double seconds);
+  void NoteCopy(double seconds) { costs_.copy = copy_.Add(seconds); }
+  void NoteMerge(double seconds, double cpu_seconds);
+  // `share`: the part of the model that it has covered.
+  void NoteExchange(double seconds, double cpu_seconds, double share);
+  void NoteIdleCores(double cores) { costs_.idle_cores = cores; }
+  // The script has handed over its weights as planned.
+  void NoteHandOver(Time now, uint32_t members);
+
+  ExchangePlan Plan(uint32_t members) const { return PlanExchanges(costs_, settings_, members); }
+  // Empty until exchanges have been rare for two windows of time in a row. Then it never changes.
+  const std::string& warning() const { return warning_; }
+
+ private:
+  struct Window {
+    Time since{};
+    int64_t steps = 0;
+    int64_t hand_overs = 0;
+    double models = 0;  // exchanged
+  };
+
+  ExchangeSettings settings_;
+  ExchangeCosts costs_;
+  RecentMedian copy_, merge_, merge_cpu_, exchange_, exchange_cpu_, share_;
+  double exchanged_share_ = 1;
+  std::optional<Window> window_;
+  bool were_rare_ = false;  // in the window before
+  std::string warning_;
+};
+
+}  // namespace grapevine::script

@@ -1,0 +1,152 @@
+#include "worker/script/script_batches.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "worker/train/permutation.h"
+
+namespace grapevine::script {
+namespace {
+
+constexpr size_t kOrdersKept = 2;  // the next data epoch opens while the last one ends
+
+}  // namespace
+
+void ScriptBatches::SetBatching(const api::Batching& job) {
+  job_ = job;
+  leases_.SetBatchesPerDataEpoch(
+      std::max<int64_t>(train::BatchesPerDataEpoch(job.samples, job.batch_size), 1));
+}
+
+std::optional<nlohmann::json> ScriptBatches::Answer(const Request& request) {
+  nlohmann::json drawn = nlohmann::json::array();
+  nlohmann::json started = nlohmann::json::array();
+  for (int64_t place = 0; place < std::min(request.want, kMostDraws); ++place) {
+    Batch batch = Cut(/*even_short=*/request.waits && place == 0);
+    if (batch.empty()) break;
+    drawn.push_back(WriteOrder(batch, place));
+    drawn_.push_back(std::move(batch));
+  }
+  for (int64_t i = 0; i < request.start && !drawn_.empty(); ++i) started.push_back(Start());
+  if (request.waits && drawn.empty() && started.empty()) return std::nullopt;
+  return nlohmann::json{{"drawn", std::move(drawn)}, {"started", std::move(started)}};
+}
+
+std::optional<ScriptBatches::Piece> ScriptBatches::NextPiece() {
+  while (!uncut_.empty()) {
+    const Piece piece = uncut_.front();
+    uncut_.pop_front();
+    if (leases_.MayStart(piece.draw)) return piece;
+  }
+  const auto draw = leases_.TryNext();
+  if (!draw) return std::nullopt;
+  const int64_t first = draw->batch * job_.batch_size;
+  const int64_t end = first + train::BatchSamples(draw->batch, job_.samples, job_.batch_size);
+  // The job may count more samples than there are, if it has rounded them up to whole batches.
+  const int64_t own_end = std::max(model_.samples, model_.dataset_samples);
+  return Piece{
+      .draw = *draw, .first = first, .end = first < own_end ? std::min(end, own_end) : end};
+}
+
+// A short batch waits for the next lease, unless its data epoch has nothing more for it.
+ScriptBatches::Batch ScriptBatches::Cut(bool even_short) {
+  Batch batch;
+  for (int64_t room = model_.step_samples(); room > 0;) {
+    std::optional<Piece> piece = NextPiece();
+    if (!piece) {
+      if (even_short || batch.empty() || batch.back().end + 1 >= job_.samples) break;
+      uncut_.assign(batch.begin(), batch.end());
+      return {};
+    }
+    if (!batch.empty() && (piece->draw.data_epoch != batch[0].draw.data_epoch ||
+                           piece->draw.leased() != batch[0].draw.leased())) {
+      uncut_.push_front(*piece);
+      break;
+    }
+    if (piece->end - piece->first > room) {
+      uncut_.push_front(*piece);
+      piece->end = uncut_.front().first += room;
+      piece->last = false;
+    }
+    room -= piece->end - piece->first;
+    batch.push_back(*piece);
+  }
+  return batch;
+}
+
+// If only a part of the batch was taken back, the rest is cut again. So are all later batches,
+// since a lease is worked through in order.
+bool ScriptBatches::Start() {
+  Batch batch = std::move(drawn_.front());
+  drawn_.pop_front();
+  const size_t pieces = batch.size();
+  std::erase_if(batch, [this](const Piece& piece) { return !leases_.Start(piece.draw); });
+  if (batch.empty()) return false;
+  if (batch.size() == pieces) {
+    started_.push_back(std::move(batch));
+    return true;
+  }
+  for (Batch& later : drawn_) {
+    batch.insert(batch.end(), later.begin(), later.end());
+    later.clear();
+  }
+  uncut_.insert(uncut_.begin(), batch.begin(), batch.end());
+  return false;
+}
+
+ScriptBatches::Work ScriptBatches::Done(int64_t count) {
+  Work work;
+  for (; count > 0 && !started_.empty(); --count) {
+    const Batch batch = std::move(started_.front());
+    started_.pop_front();
+    for (const Piece& piece : batch) {
+      if (piece.last) leases_.Done(piece.draw);
+      work.samples += piece.end - piece.first;
+      if (!piece.draw.leased()) work.unleased += piece.end - piece.first;
+    }
+  }
+  return work;
+}
+
+ScriptBatches::Work ScriptBatches::Skip() {
+  Work all;
+  while (true) {
+    while (!drawn_.empty()) {
+      std::erase_if(drawn_.front(), [](const Piece& piece) { return !piece.draw.leased(); });
+      Start();
+    }
+    const Work work = Done(std::ssize(started_));
+    all.samples += work.samples;
+    all.unleased += work.unleased;
+    // Drawn only now that the others are done: once the queue is found empty, on_starved reports
+    // only leases that come later.
+    const std::optional<Piece> next = NextPiece();
+    if (!next || !next->draw.leased())
+      return all;  // without the coordinator, random ones never end
+    drawn_.push_back({*next});
+  }
+}
+
+nlohmann::json ScriptBatches::WriteOrder(const Batch& batch, int64_t place) {
+  const train::Draw& draw = batch[0].draw;
+  const std::span<int32_t> out = model_.order().subspan(place * model_.step_samples());
+  int64_t samples = 0;
+  for (const Piece& piece : batch) {
+    for (int64_t i = piece.first; i < piece.end; ++i) out[samples++] = static_cast<int32_t>(i);
+  }
+  if (model_.dataset_samples > 0) {
+    if (model_.shuffled && !orders_.contains(draw.data_epoch)) {
+      if (orders_.size() == kOrdersKept) orders_.erase(orders_.begin());
+      orders_[draw.data_epoch] = train::Permutation(seed_, draw.data_epoch, model_.dataset_samples);
+    }
+    const std::vector<int32_t>* const order = model_.shuffled ? &orders_[draw.data_epoch] : nullptr;
+    for (int32_t& sample : out.first(samples)) {
+      sample = static_cast<int32_t>(sample % model_.dataset_samples);
+      if (order != nullptr) sample = (*order)[sample];
+    }
+  }
+  return {draw.data_epoch, std::ranges::min(batch, {}, &Piece::first).first, samples,
+          draw.leased()};
+}
+
+}  // namespace grapevine::script

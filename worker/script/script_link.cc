@@ -1,0 +1,188 @@
+#include "worker/script/script_link.h"
+
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <future>
+#include <string>
+#include <utility>
+
+#include "api/leave_reason.h"
+#include "base/check.h"
+#include "base/log.h"
+
+namespace grapevine::script {
+namespace {
+
+constexpr int kMostFiles = 4;  // with one message
+
+union FileSpace {
+  std::array<char, CMSG_SPACE(kMostFiles * sizeof(int))> bytes;
+  cmsghdr align;
+};
+
+void TakeFiles(msghdr& header, Message& message) {
+  for (cmsghdr* each = CMSG_FIRSTHDR(&header); each != nullptr; each = CMSG_NXTHDR(&header, each)) {
+    if (each->cmsg_level != SOL_SOCKET || each->cmsg_type != SCM_RIGHTS) continue;
+    const size_t count = (each->cmsg_len - CMSG_LEN(0)) / sizeof(int);
+    for (size_t i = 0; i < count; ++i) {
+      int file = -1;
+      std::memcpy(&file, CMSG_DATA(each) + i * sizeof(int), sizeof file);
+      message.files.push_back(MappedFile::Map(file));
+    }
+  }
+}
+
+}  // namespace
+
+ScriptLink::ScriptLink(int socket, std::function<void()> on_gone)
+    : socket_(socket),
+      wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
+      on_gone_(std::move(on_gone)),
+      thread_([this] { Run(); }) {
+  GRAPEVINE_CHECK(wake_ >= 0);
+}
+
+ScriptLink::~ScriptLink() {
+  tasks_.Close();
+  const uint64_t one = 1;
+  [[maybe_unused]] const ssize_t written = write(wake_, &one, sizeof one);
+  thread_.join();
+  close(wake_);
+  close(socket_);
+}
+
+void ScriptLink::Send(const nlohmann::json& body, const std::shared_ptr<MappedFile>& file) {
+  std::string text = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  iovec part{.iov_base = text.data(), .iov_len = text.size()};
+  msghdr header{};
+  header.msg_iov = &part;
+  header.msg_iovlen = 1;
+  FileSpace space{};
+  if (file) {
+    header.msg_control = space.bytes.data();
+    header.msg_controllen = CMSG_SPACE(sizeof(int));
+    cmsghdr* const control = CMSG_FIRSTHDR(&header);
+    control->cmsg_level = SOL_SOCKET;
+    control->cmsg_type = SCM_RIGHTS;
+    control->cmsg_len = CMSG_LEN(sizeof(int));
+    const int number = file->file();
+    std::memcpy(CMSG_DATA(control), &number, sizeof number);
+  }
+  ssize_t sent = 0;
+  do {
+    sent = sendmsg(socket_, &header, MSG_DONTWAIT | MSG_NOSIGNAL);
+  } while (sent < 0 && errno == EINTR);
+  // A script that has gone is noticed where messages are read.
+  if (sent < 0 && errno != EPIPE && errno != ECONNRESET) {
+    LogError("cannot tell the script '{}': {}", body.value("kind", ""), std::strerror(errno));
+  }
+}
+
+void ScriptLink::Post(std::function<void()> task) {
+  if (!tasks_.Put(std::move(task))) return;
+  const uint64_t one = 1;
+  [[maybe_unused]] const ssize_t written = write(wake_, &one, sizeof one);
+}
+
+void ScriptLink::Do(const std::function<void()>& task) {
+  // If the task is dropped, so is the promise, which also ends the wait.
+  auto done = std::make_shared<std::promise<void>>();
+  std::future<void> end = done->get_future();
+  Post([&task, done = std::move(done)] {
+    task();
+    done->set_value();
+  });
+  end.wait();
+}
+
+void ScriptLink::SetReceiver(std::function<void(const Message&)> receiver) {
+  receiver_ = std::move(receiver);
+}
+
+void ScriptLink::Run() {
+  while (RunTasks()) {
+    Deliver();
+    std::array<pollfd, 2> files{{{wake_, POLLIN, 0}, {socket_, POLLIN, 0}}};
+    if (poll(files.data(), gone_ ? 1 : 2, -1) < 0) continue;
+    uint64_t count = 0;
+    [[maybe_unused]] const ssize_t got = read(wake_, &count, sizeof count);
+    if (files[1].revents != 0) Receive();
+  }
+}
+
+// False once the link ends.
+bool ScriptLink::RunTasks() {
+  while (true) {
+    const std::deque<std::function<void()>> tasks = tasks_.TakeAll();
+    if (tasks_.closed()) return false;
+    if (tasks.empty()) return true;
+    for (const auto& task : tasks) task();
+  }
+}
+
+void ScriptLink::Receive() {
+  std::string text(kMostBytes, '\0');
+  iovec part{.iov_base = text.data(), .iov_len = text.size()};
+  FileSpace space{};
+  msghdr header{};
+  header.msg_iov = &part;
+  header.msg_iovlen = 1;
+  header.msg_control = space.bytes.data();
+  header.msg_controllen = space.bytes.size();
+  const ssize_t got = recvmsg(socket_, &header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+  if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
+  if (got <= 0) {
+    return EndWith(
+        {.reason = raised_.empty() ? "its script has ended" : api::kScriptFailed + raised_});
+  }
+  Message message;
+  TakeFiles(header, message);
+  text.resize(static_cast<size_t>(got));
+  message.body = nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
+  if (!message.body.is_object() || !message.body.contains("kind")) {
+    LogError("cannot parse the script's message: {}", text.substr(0, 200));
+    return;
+  }
+  if (message.body["kind"] == "raised") {
+    const nlohmann::json& error = message.body["error"];
+    if (error.is_string()) raised_ = error.get<std::string>();
+    return;
+  }
+  const bool leaves = message.body["kind"] == "leave";
+  received_.push_back(std::move(message));
+  if (!leaves) return;
+  Deliver();  // "leave" also says which batches were done
+  EndWith({.left = true, .reason = "its script leaves the job"});
+}
+
+void ScriptLink::EndWith(Farewell farewell) {
+  gone_ = true;
+  {
+    MutexLock lock(mutex_);
+    farewell_ = std::move(farewell);
+  }
+  on_gone_();
+}
+
+ScriptLink::Farewell ScriptLink::farewell() const {
+  MutexLock lock(mutex_);
+  return farewell_;
+}
+
+void ScriptLink::Deliver() {
+  while (receiver_ && !received_.empty()) {
+    const Message message = std::move(received_.front());
+    received_.pop_front();
+    // A copy: it may be replaced while it runs.
+    const auto receiver = receiver_;
+    receiver(message);
+  }
+}
+
+}  // namespace grapevine::script

@@ -1,0 +1,112 @@
+#pragma once
+
+#include <atomic>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <thread>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "base/inbox.h"
+#include "base/mutex.h"
+#include "nlohmann/json.hpp"
+#include "worker/script/mapped_file.h"
+
+namespace grapevine::script {
+
+// A message between a script and its worker: JSON text with a "kind", and shared memory with it.
+// Both ends are always of the same release.
+//
+// clang-format off
+//   kind       from    fields                                        answer
+//   ---------  ------  --------------------------------------------  ------------------------------
+//   log        worker  memory: the last line of its log, always
+//   assigned   worker  member, job
+//   model      script  memory: see ScriptModel; the box              box, once it is a member
+//   box        worker  add, members, plan; memory: a state           post, at one of its next steps
+//   post       script  steps, step_seconds, learning_rate, loss;     box
+//                      copy_seconds; due: as planned, so exchanges
+//                      follow; waits: for them; listens: it wants
+//                      `mixed`
+//   box        script  it cannot wait for exchanges                  box, if the worker has it
+//   mixed      worker  an exchange has changed the store since `box` post, at one of its next steps
+//   post       worker                                                post, if it has the box
+//   next       script  want, start, wait, skip, done; as post        next: see ScriptBatches
+//   next       worker  drawn, started, over, members, data_epochs;
+//                      plan; speaks, said, inherited_turn: see Voice
+//   say        script  text: see Voice
+//   state      worker  whole: with the weights                       state; memory
+//   load       worker  memory: such a state                          loaded
+//   status     script                                                status: see the options
+//   finish     script  done; as post                                 finalize, on one member
+//   finalize   worker  speaks, said, inherited_turn                  finalized
+//   finalized  script  loss, accuracy, metrics                       saved
+//   again      worker  the job goes back, and this script cannot
+//   leave      script  done
+//   raised     script  error: what ends the script
+//   stopped    worker  how, reason; its last message
+// clang-format on
+struct Message {
+  nlohmann::json body;
+  std::vector<std::shared_ptr<MappedFile>> files;
+};
+
+// The worker's end of the socket to its script, and the thread on which everything that concerns
+// the script happens. The script's end is python/grapevine/_sidecar/process.py.
+//
+// Thread-safe.
+class ScriptLink {
+ public:
+  // Takes ownership of the socket, a SOCK_SEQPACKET. `on_gone` is called once, on the thread, when
+  // the script has sent "leave", closed its end or died.
+  ScriptLink(int socket, std::function<void()> on_gone);
+  ~ScriptLink();
+  ScriptLink(const ScriptLink&) = delete;
+  ScriptLink& operator=(const ScriptLink&) = delete;
+
+  // Never blocks: if the script does not read, the message is lost and an error is logged.
+  void Send(const nlohmann::json& body, const std::shared_ptr<MappedFile>& file = nullptr);
+
+  // Runs `task` on the thread; dropped once the link ends.
+  void Post(std::function<void()> task);
+  // Like Post, but waits until the task is done or dropped. Not from the thread.
+  void Do(const std::function<void()>& task);
+
+  // Sets who gets messages from now on. Without a receiver, messages wait. Only on the thread.
+  void SetReceiver(std::function<void(const Message&)> receiver);
+
+  // How the script ended, once on_gone was called.
+  struct Farewell {
+    bool left = false;  // it said "leave"
+    std::string reason;
+  };
+  Farewell farewell() const;
+
+  static constexpr size_t kMostBytes = 64 << 10;  // of one message's text
+
+ private:
+  void Run();
+  bool RunTasks();
+  void Receive();
+  void Deliver();
+  void EndWith(Farewell farewell);
+
+  const int socket_;
+  const int wake_;
+  const std::function<void()> on_gone_;
+
+  Inbox<std::function<void()>> tasks_;
+  mutable Mutex mutex_;
+  Farewell farewell_ ABSL_GUARDED_BY(mutex_);
+
+  // Used only on the thread.
+  std::function<void(const Message&)> receiver_;
+  std::deque<Message> received_;
+  std::string raised_;  // what ended the script, if it said so
+  bool gone_ = false;
+
+  std::thread thread_;
+};
+
+}  // namespace grapevine::script

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+
+#include "absl/status/statusor.h"
+#include "worker/script/mapped_file.h"
+#include "worker/script/script_link.h"
+#include "worker/store/parameter_layout.h"
+
+namespace grapevine::script {
+
+// What a script trains, and on how much data, as it tells the worker before its first batch.
+//
+// Immutable, except for the content of the box.
+struct ScriptModel {
+  store::ParameterLayout layout;  // of the tensors that members average
+  int64_t samples = 0;            // that count in each data epoch
+  int64_t dataset_samples = 0;    // that batches are drawn from; 0: the script draws by itself
+  int64_t batch_size = 0;         // of one process
+  int64_t processes = 1;          // that each train on a batch of their own in a step
+  int64_t data_epochs = 0;
+  int64_t batches = 0;         // of the whole job; 0: all of its data epochs
+  int64_t batches_before = 0;  // that were done before the job began
+  int64_t every = 0;           // steps from one exchange to the next; 0: not set
+  bool by_data_epoch = false;  // members work on one data epoch at a time
+  bool shuffled = false;
+  // The memory that both processes share: the weights, by `layout`, then the samples of the steps
+  // drawn last.
+  std::shared_ptr<MappedFile> box;
+
+  int64_t step_samples() const { return batch_size * processes; }
+  double total_data_epochs() const;  // not whole if the job ends in the middle of one
+  std::span<float> weights() const;
+  std::span<int32_t> order() const;
+};
+
+// The number of steps whose samples fit into ScriptModel::order().
+inline constexpr int64_t kMostDraws = 16;
+
+// Reads the message of kind "model". InvalidArgument names what is wrong with it.
+absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message& message);
+
+// Waits for that message, which comes only once, and ignores others before it. Thread-safe.
+class Introduction {
+ public:
+  using Told = std::function<void(absl::StatusOr<std::shared_ptr<const ScriptModel>>)>;
+
+  // Borrows the link, which must outlive it.
+  explicit Introduction(ScriptLink& link) : link_(link) {}
+  ~Introduction();
+  Introduction(const Introduction&) = delete;
+  Introduction& operator=(const Introduction&) = delete;
+
+  // Calls `told` on the link's thread once the message has come, or soon if it already has.
+  // Replaces a `told` that still waits. REQUIRES: no trainer receives the script's messages.
+  void Await(Told told);
+
+ private:
+  ScriptLink& link_;
+  // Used only on the link's thread.
+  bool waits_ = false;
+  std::optional<absl::StatusOr<std::shared_ptr<const ScriptModel>>> model_;
+  Told told_;
+};
+
+}  // namespace grapevine::script

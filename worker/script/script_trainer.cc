@@ -1,0 +1,566 @@
+#include "worker/script/script_trainer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "worker/script/merge.h"
+
+namespace grapevine::script {
+namespace {
+
+using nlohmann::json;
+
+constexpr double kMostThreads = 8;     // more do not get more out of the memory
+constexpr int kMostNotFinite = 20;     // times in a row
+constexpr Duration kStateLasts = 10s;  // reused for joiners: averaging evens out later changes
+
+// Runs `work`, and adds its wall time and this thread's processor time to the two sums.
+void AddTimeOf(const std::function<void()>& work, double& seconds, double& cpu_seconds) {
+  const RealClock clock;
+  const Time began = clock.Now();
+  const double cpu_before = ThreadCpuSeconds();
+  work();
+  seconds += ToSeconds(clock.Now() - began);
+  cpu_seconds += ThreadCpuSeconds() - cpu_before;
+}
+
+std::optional<double> NumberIn(const json& body, const char* name) {
+  const auto found = body.find(name);
+  if (found == body.end() || !found->is_number()) return std::nullopt;
+  return found->get<double>();
+}
+
+int64_t CountIn(const json& body, const char* name) {
+  const auto found = body.find(name);
+  return found != body.end() && found->is_number_integer() ? found->get<int64_t>() : 0;
+}
+
+}  // namespace
+
+ScriptTrainer::ScriptTrainer(ScriptTrainerOptions options, ScriptLink& link,
+                             std::shared_ptr<const ScriptModel> model, store::HostStore& store,
+                             train::LeaseQueue& leases)
+    : options_(std::move(options)),
+      link_(link),
+      model_(std::move(model)),
+      store_(store),
+      leases_(leases),
+      pass_(store.elements(),
+            [this] {
+              link_.Post([this] {
+                pass_.Finish();
+                Serve();
+              });
+            }),
+      batches_(options_.seed, *model_, leases) {
+  SetOverrides({});
+}
+
+ScriptTrainer::~ScriptTrainer() { Stop(); }
+
+void ScriptTrainer::Start() {
+  link_.Do([this] { link_.SetReceiver([this](const Message& message) { On(message); }); });
+}
+
+void ScriptTrainer::Stop() {
+  if (stopped_.exchange(true)) return;
+  leases_.Stop();
+  link_.Do([this] {
+    link_.SetReceiver(nullptr);
+    paused_ = true;
+    pass_.Finish();
+    request_.reset();
+    const absl::Status stopped = absl::CancelledError("training was stopped");
+    if (auto done = std::exchange(finalize_, nullptr)) done(stopped);
+    if (auto done = std::exchange(restored_, nullptr)) done(stopped);
+    for (const Saved& done : std::exchange(saves_asked_, {})) done(stopped);
+  });
+  link_.Do([] {});  // after the task that the last pass has posted
+}
+
+void ScriptTrainer::Pause() {
+  link_.Do([this] {
+    paused_ = true;
+    pass_.Finish();
+  });
+  MutexLock lock(mutex_);
+  progress_meter_.SetProgress(progress_meter_.members(), 0);
+}
+
+void ScriptTrainer::Resume() {
+  link_.Post([this] {
+    paused_ = false;
+    finished_ = false;
+    Serve();
+  });
+}
+
+void ScriptTrainer::TakeWeights() {
+  link_.Post([this] { new_weights_ = true; });
+}
+
+void ScriptTrainer::Finish() {
+  link_.Post([this] {
+    paused_ = false;
+    finished_ = true;
+    if (at_end_ && box_here_) options_.on_last_step();
+    pass_.Finish();
+    if (merged_ && !at_end_) HandBack();
+    pass_.Finish();
+    // The script then hands over its steps at its next call, and not only in finish(), which may
+    // come much later. One that waits for a batch has handed them over.
+    const bool waits = request_ && request_->waits;
+    if (!at_end_ && !box_here_ && !waits) link_.Send({{"kind", "post"}});
+    Serve();
+  });
+}
+
+void ScriptTrainer::Wake() {
+  link_.Post([this] {
+    // The job begins again from a checkpoint, and the script has left its loop.
+    if (at_end_ && !finished_ && leases_.unstarted() > 0) link_.Send({{"kind", "again"}});
+    Serve();
+  });
+}
+
+void ScriptTrainer::NoteExchange(Duration took, double share) {
+  const double cpu_seconds = ThreadCpuSeconds();
+  {
+    MutexLock lock(mutex_);
+    planner_.NoteExchange(ToSeconds(took), cpu_seconds - exchange_cpu_seconds_, share);
+  }
+  exchange_cpu_seconds_ = cpu_seconds;
+  if (!tells_mixed_.exchange(false)) return;
+  // On the link's thread, so that it follows a box that is being handed back.
+  link_.Post([this] {
+    pass_.Finish();
+    Serve();
+    if (!box_here_ && !at_end_) link_.Send({{"kind", "mixed"}});
+  });
+}
+
+void ScriptTrainer::AwaitCheckpoint(bool follows) {
+  link_.Post([this, follows] { saves_ = follows; });
+}
+
+void ScriptTrainer::NoteSaved() {
+  link_.Post([this] {
+    if (std::exchange(saves_, false)) link_.Send({{"kind", "saved"}});
+  });
+}
+
+void ScriptTrainer::SetProgress(uint32_t members, double data_epochs) {
+  MutexLock lock(mutex_);
+  progress_meter_.SetProgress(members, data_epochs);
+  if (state_ && clock_.Now() - state_at_ >= kStateLasts) state_.reset();
+}
+
+void ScriptTrainer::SetBatching(const api::Batching& job) {
+  link_.Do([&] { batches_.SetBatching(job); });
+}
+
+void ScriptTrainer::SetVoice(Voice voice) {
+  MutexLock lock(mutex_);
+  if (voice.said.empty()) voice.said = std::move(voice_.said);
+  voice_ = std::move(voice);
+}
+
+void ScriptTrainer::SetOverrides(const ScriptOverrides& overrides) {
+  ExchangeSettings settings = overrides.exchanges;
+  if (!settings.every && model_->every > 0) settings.every = model_->every;
+  MutexLock lock(mutex_);
+  planner_.Set(settings);
+  lr_scale_ = overrides.lr_scale;
+}
+
+std::string ScriptTrainer::RareExchangesWarning() const {
+  MutexLock lock(mutex_);
+  return planner_.warning();
+}
+
+// As the script needs it.
+json ScriptTrainer::Plan() const {
+  MutexLock lock(mutex_);
+  const ExchangePlan plan = planner_.Plan(progress_meter_.members());
+  return {{"every", plan.every},
+          {"fetches", plan.fetches},
+          {"wait", plan.wait},
+          {"lr_scale", lr_scale_}};
+}
+
+std::string ScriptTrainer::says() const {
+  MutexLock lock(mutex_);
+  return says_;
+}
+
+// What was said is added only if the script has not heard it yet.
+void ScriptTrainer::AddVoice(json& message) {
+  MutexLock lock(mutex_);
+  message["speaks"] = voice_.speaks;
+  message["inherited_turn"] = voice_.inherited_turn;
+  if (voice_.said == said_) return;
+  said_ = voice_.said;
+  message["said"] = said_;
+}
+
+uint32_t ScriptTrainer::Members() const {
+  MutexLock lock(mutex_);
+  return progress_meter_.members();
+}
+
+double ScriptTrainer::DataEpochs() const {
+  MutexLock lock(mutex_);
+  return std::min(progress_meter_.DataEpochs(model_->samples), model_->total_data_epochs());
+}
+
+void ScriptTrainer::Evaluate(std::function<void(absl::StatusOr<train::Evaluation>)> done) {
+  done(absl::UnimplementedError("a script evaluates by itself"));
+}
+
+void ScriptTrainer::EvaluateSlice(std::shared_ptr<const store::ParameterStore> /*weights*/,
+                                  const train::Slice& /*slice*/,
+                                  std::function<void(absl::StatusOr<train::SliceSums>)> done) {
+  done(absl::UnimplementedError("a script evaluates by itself"));
+}
+
+train::TrainerCounts ScriptTrainer::counts() const {
+  MutexLock lock(mutex_);
+  return progress_meter_.counts;
+}
+
+void ScriptTrainer::LoadOwnStart() {
+  link_.Do([this] {
+    if (!begun_) store_.Load(model_->weights());
+  });
+}
+
+std::optional<gossip::SharedBytes> ScriptTrainer::StateForJoiner() {
+  {
+    MutexLock lock(mutex_);
+    if (state_ && clock_.Now() - state_at_ < kStateLasts) return state_;
+    if (std::exchange(state_asked_, true)) return std::nullopt;
+  }
+  link_.Send({{"kind", "state"}, {"whole", false}});
+  return std::nullopt;
+}
+
+std::span<std::byte> ScriptTrainer::MakeRoomForState(size_t bytes) {
+  room_ = MappedFile::Make(bytes);
+  if (room_) return room_->bytes();
+  LogError("no memory for a donor's state of {} bytes", bytes);
+  return {};
+}
+
+void ScriptTrainer::TakeState() {
+  link_.Post([this, state = std::move(room_)]() mutable { donated_ = std::move(state); });
+}
+
+void ScriptTrainer::Save(Saved done) {
+  link_.Post([this, done = std::move(done)]() mutable {
+    saves_asked_.push_back(std::move(done));
+    link_.Send({{"kind", "state"}, {"whole", true}});
+  });
+}
+
+void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state,
+                            std::function<void(absl::Status)> done) {
+  link_.Post([this, state = std::move(state), done = std::move(done)]() mutable {
+    pass_.Finish();
+    restored_ = std::move(done);
+    box_here_ = false;
+    merged_.reset();
+    begun_ = true;
+    link_.Send({{"kind", "load"}}, state);
+  });
+}
+
+void ScriptTrainer::OnState(const Message& message) {
+  absl::StatusOr<gossip::SharedBytes> state =
+      absl::ResourceExhaustedError("there is no memory for the script's state");
+  if (message.files.size() == 1 && message.files[0]) {
+    state = gossip::SharedBytes{.bytes = message.files[0]->bytes(), .owner = message.files[0]};
+  }
+  if (message.body.value("whole", json(false)) == true) {
+    if (saves_asked_.empty()) return;
+    const Saved done = std::move(saves_asked_.front());
+    saves_asked_.pop_front();
+    return done(std::move(state));
+  }
+  MutexLock lock(mutex_);
+  state_asked_ = false;
+  if (!state.ok()) return LogError("no state for a joiner: {}", state.status().ToString());
+  state_ = *std::move(state);
+  state_at_ = clock_.Now();
+}
+
+void ScriptTrainer::Finalize(std::function<void(absl::StatusOr<train::Finalized>)> done) {
+  link_.Post([this, done = std::move(done)]() mutable {
+    if (auto earlier = std::exchange(finalize_, std::move(done))) {
+      earlier(absl::CancelledError("it was asked for again"));
+    }
+    AskToFinalize();
+  });
+}
+
+void ScriptTrainer::AskToFinalize() {
+  if (!finalize_ || !at_end_) return;
+  if (result_) return std::exchange(finalize_, nullptr)(train::Finalized{.result = result_});
+  if (!box_here_) return;
+  WriteWeights(store_, model_->weights());
+  box_here_ = false;
+  merged_.reset();
+  json request{{"kind", "finalize"}};
+  AddVoice(request);
+  link_.Send(request);
+}
+
+void ScriptTrainer::On(const Message& message) {
+  const json& body = message.body;
+  const json& kind = body["kind"];
+  NoteWork(body);
+  if (kind != "next" && kind != "status") pass_.Finish();
+  if (kind == "next") {
+    request_ = {.start = CountIn(body, "start"),
+                .want = CountIn(body, "want"),
+                .waits = body.value("wait", json(false)) == true,
+                .skips = body.value("skip", json(false)) == true};
+    Serve();
+  } else if (kind == "post") {
+    OnPost(body);
+  } else if (kind == "box") {
+    if (merged_) merged_->awaits_exchanges = false;
+    Serve();
+  } else if (kind == "loaded") {
+    OnLoaded();
+  } else if (kind == "state") {
+    OnState(message);
+  } else if (kind == "status") {
+    link_.Send(Status());
+  } else if (kind == "say") {
+    {
+      MutexLock lock(mutex_);
+      says_ = body.value("text", "");
+    }
+    options_.on_news();
+  } else if (kind == "finish") {
+    if (merged_ && !paused_) HandBack();  // the script may have made steps since
+    pass_.Finish();
+    at_end_ = true;
+    box_here_ ? EndWork() : link_.Send({{"kind", "post"}});
+  } else if (kind == "finalized") {
+    OnFinalized(body);
+  } else if (kind != "leave") {
+    LogError("the script sent an unexpected message of kind {}", kind.dump());
+  }
+}
+
+void ScriptTrainer::OnPost(const json& body) {
+  if (restored_) return;  // sent before the script heard of the checkpoint to load
+  if (const auto seconds = NumberIn(body, "copy_seconds")) {
+    MutexLock lock(mutex_);
+    planner_.NoteCopy(*seconds);
+  }
+  due_ = body.value("due", json(false)) == true;
+  waits_ = body.value("waits", json(false)) == true;
+  listens_ = body.value("listens", json(false)) == true;
+  box_here_ = true;
+  box_asked_ = false;
+  at_end_ ? EndWork() : Serve();
+}
+
+void ScriptTrainer::OnLoaded() {
+  box_here_ = true;
+  box_asked_ = false;
+  store_.Load(model_->weights());
+  new_weights_ = true;
+  if (auto done = std::exchange(restored_, nullptr)) done(absl::OkStatus());
+  Serve();
+}
+
+// What the script has done since the last hand back counts too.
+void ScriptTrainer::EndWork() {
+  if (!new_weights_ && !merged_) Merge();
+  pass_.Finish();
+  options_.on_last_step();
+  AskToFinalize();
+}
+
+json ScriptTrainer::Status() const {
+  const train::TrainerCounts now = counts();
+  json answer = options_.status();
+  answer["kind"] = "status";
+  answer["progress"] = std::min(1.0, DataEpochs() / model_->total_data_epochs());
+  answer["staleness"] = now.steps > 0 ? now.staleness_sum / static_cast<double>(now.steps) : 0;
+  answer["members"] = Members();
+  return answer;
+}
+
+void ScriptTrainer::NoteWork(const json& body) {
+  const ScriptBatches::Work work = batches_.Done(CountIn(body, "done"));
+  double seconds = 0;
+  if (working_since_) {
+    const Time now = clock_.Now();
+    seconds = ToSeconds(now - *working_since_);
+    working_since_ = batches_.working() ? std::optional(now) : std::nullopt;
+  }
+  NoteSamples(work, seconds);
+  unmerged_steps_ += CountIn(body, "steps");
+  MutexLock lock(mutex_);
+  progress_meter_.counts.steps += CountIn(body, "steps");
+  if (const auto step = NumberIn(body, "step_seconds"))
+    planner_.NoteSteps(CountIn(body, "steps"), *step);
+  if (const auto loss = NumberIn(body, "loss")) progress_meter_.counts.loss = *loss;
+  if (const auto rate = NumberIn(body, "learning_rate"))
+    progress_meter_.counts.learning_rate = *rate;
+}
+
+void ScriptTrainer::NoteSamples(const ScriptBatches::Work& work, double seconds) {
+  MutexLock lock(mutex_);
+  progress_meter_.AddSamples(work.samples, work.unleased);
+  progress_meter_.NoteRate(work.samples, seconds);
+  progress_meter_.counts.trainer_seconds += seconds;
+}
+
+// Does everything that is possible now. Called after every change.
+void ScriptTrainer::Serve() {
+  if (paused_) return;
+  if (box_here_ && !at_end_) {
+    if (!merged_ && !new_weights_) Merge();
+    if (!pass_.running() && (new_weights_ || !merged_->awaits_exchanges)) HandBack();
+  }
+  // The script waits for a batch, so it hands over the box only if asked.
+  if (new_weights_ && !box_here_ && request_ && !std::exchange(box_asked_, true)) {
+    link_.Send({{"kind", "post"}});
+  }
+  if (request_ && !new_weights_) AnswerNext();
+}
+
+void ScriptTrainer::AwaitExchanges() {
+  ExchangePlan plan;
+  {
+    MutexLock lock(mutex_);
+    planner_.NoteIdleCores(cores_.idle());
+    planner_.NoteHandOver(clock_.Now(), progress_meter_.members());
+    plan = planner_.Plan(progress_meter_.members());
+  }
+  // The script follows the plan that it got last. If it waits by that one only, it must not be kept
+  // for as long as exchanges in the background may take.
+  const bool outdated = waits_ && plan.wait == 0;
+  merged_->awaits_exchanges = true;
+  const gossip::HandedOver hand_over{.exchanges = plan.exchanges,
+                                     .asks = plan.asks,
+                                     .within = FromSeconds(outdated ? 0 : plan.hold),
+                                     .script_waits = waits_,
+                                     .step = FromSeconds(plan.step)};
+  options_.on_hand_over(hand_over, [this, number = ++hand_overs_] {
+    link_.Post([this, number] {
+      if (number != hand_overs_ || !merged_ || pass_.running()) return;
+      merged_->awaits_exchanges = false;
+      Serve();
+    });
+  });
+}
+
+void ScriptTrainer::HandBack() {
+  tells_mixed_ = listens_;  // before the pass, which may miss what is mixed meanwhile
+  const uint64_t mixes = store_.mixes();
+  const bool mixed = std::exchange(mixes_, mixes) != mixes;
+  if (new_weights_ || !merged_->finite) {
+    WriteWeights(store_, model_->weights());
+    new_weights_ = false;
+    return SendBox(/*adds=*/false);
+  }
+  const float lookahead = mixed && due_ && !finished_ ? Lookahead(Members(), merged_->steps) : 0;
+  pass_.Start(
+      [this, lookahead] {
+        AddTimeOf(
+            [&] {
+              WriteChanges(store_, model_->weights(), lookahead, model_->layout.trained_size);
+            },
+            merged_->seconds, merged_->cpu_seconds);
+      },
+      [this] {
+        {
+          MutexLock lock(mutex_);
+          planner_.NoteMerge(merged_->seconds, merged_->cpu_seconds);
+        }
+        SendBox(/*adds=*/true);
+      });
+}
+
+// Unless it `adds`, the script takes the box as its weights.
+void ScriptTrainer::SendBox(bool adds) {
+  merged_.reset();
+  begun_ = true;
+  box_here_ = false;
+  link_.Send({{"kind", "box"}, {"add", adds}, {"members", Members()}, {"plan", Plan()}},
+             std::exchange(donated_, nullptr));
+}
+
+// Adds the script's update to the store.
+void ScriptTrainer::Merge() {
+  cores_.Update(clock_.Now(), ProcessCpuSeconds());
+  // A member that is alone gains nothing from a faster pass.
+  const double most_threads = Members() > 1 ? kMostThreads : 1;
+  store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, most_threads)));
+  merged_ = Merged{.steps = std::exchange(unmerged_steps_, 0)};
+  pass_.Start(
+      [this] {
+        AddTimeOf([this] { merged_->finite = AddUpdate(store_, model_->weights()); },
+                  merged_->seconds, merged_->cpu_seconds);
+      },
+      [this] { NoteMerged(); });
+}
+
+void ScriptTrainer::NoteMerged() {
+  const bool finite = merged_->finite;
+  const uint64_t staleness = store_.mixes() - mixes_;
+  {
+    MutexLock lock(mutex_);
+    progress_meter_.counts.staleness_sum += static_cast<double>(staleness);
+    if (!finite) ++progress_meter_.counts.skipped_steps;
+  }
+  if (finite) {
+    not_finite_ = 0;
+    if (due_ && !finished_ && !at_end_ && !paused_) AwaitExchanges();
+  } else if (++not_finite_ == kMostNotFinite) {
+    options_.on_failure(absl::InternalError(
+        "the model's weights are no longer finite, although the script got valid ones again each "
+        "time; a lower learning rate or clipped gradients may help"));
+  }
+}
+
+void ScriptTrainer::AnswerNext() {
+  if (request_->skips && !finished_) return NoteSamples(batches_.Skip(), 0);  // until Finish
+  std::optional<json> answer = finished_ ? json::object() : batches_.Answer(*request_);
+  if (!answer) return;  // until Wake
+  request_.reset();
+  if (batches_.working() && !working_since_) working_since_ = clock_.Now();
+  (*answer)["kind"] = "next";
+  (*answer)["over"] = finished_;
+  (*answer)["members"] = Members();
+  (*answer)["plan"] = Plan();
+  (*answer)["data_epochs"] = DataEpochs();
+  AddVoice(*answer);
+  link_.Send(*answer);
+}
+
+void ScriptTrainer::OnFinalized(const json& body) {
+  box_here_ = true;
+  store_.Load(model_->weights());
+  auto done = std::exchange(finalize_, nullptr);
+  if (!done) return;
+  train::ScriptResult result{.loss = NumberIn(body, "loss"),
+                             .accuracy = NumberIn(body, "accuracy")};
+  const json metrics = body.value("metrics", json::object());
+  for (const auto& [name, value] : metrics.items()) {
+    if (value.is_number()) result.metrics[name] = value.get<double>();
+  }
+  result_ = result;
+  finalized_ = true;
+  done(train::Finalized{.result = std::move(result)});
+  if (!saves_) link_.Send({{"kind", "saved"}});
+}
+
+}  // namespace grapevine::script

@@ -1,0 +1,226 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "base/clock.h"
+#include "base/mutex.h"
+#include "worker/driver/script_state.h"
+#include "worker/gossip/hand_over.h"
+#include "worker/script/background_pass.h"
+#include "worker/script/exchange_planner.h"
+#include "worker/script/idle_cores.h"
+#include "worker/script/script_batches.h"
+#include "worker/script/script_link.h"
+#include "worker/script/script_model.h"
+#include "worker/store/host_store.h"
+#include "worker/train/lease_queue.h"
+#include "worker/train/progress_meter.h"
+
+namespace grapevine::script {
+
+struct ScriptTrainerOptions {
+  uint64_t seed = 1;  // the job's, for the order of samples
+  // The script's update has reached the store: see gossip::Driver::HandOver.
+  std::function<void(const gossip::HandedOver&, std::function<void()> done)> on_hand_over =
+      [](const gossip::HandedOver&, const std::function<void()>& done) { done(); };
+  // The script has called finish(), and all of its work is in the store. Each Finish repeats it.
+  std::function<void()> on_last_step = [] {};
+  // What the script's status() shows about exchanges and its member id.
+  std::function<nlohmann::json()> status = [] { return nlohmann::json::object(); };
+  // The script cannot go on: its weights are not finite any more. Called once.
+  std::function<void(absl::Status)> on_failure = [](const absl::Status&) {};
+  std::function<void()> on_news = [] {};  // says() has changed
+};
+
+// What the job sets, in place of what its script does.
+struct ScriptOverrides {
+  ExchangeSettings exchanges;
+  std::string lr_scale;  // as the script's option; empty: not set
+};
+
+// Who speaks for the job: see topology::v1::Progress.
+struct Voice {
+  bool speaks = false;          // this member does
+  std::string said;             // empty: as before
+  int64_t inherited_turn = -1;  // a data epoch
+};
+
+// Trains through a script, which computes in a process of its own. The box is memory that both
+// share. The process that got it last owns it until it hands it over:
+//
+//   script, after its optimiser's step:   box = p                     hand over
+//   worker:                               x += box - base             exchanges change x
+//   worker, after them:                   base = x; box = base - box  hand back
+//   script, at once or after a step:      p += box
+//
+// p: the script's weights; x: those in the store; base: x at the last hand back. Every change that
+// the script makes to p is added to x exactly once, and every change that peers make to x reaches
+// p, so the sum over members stays as exchanges leave it. An ExchangePlan says how often this
+// happens, and for how long each side waits. While members exchange, base also has a Lookahead,
+// which the next hand back takes out again.
+//
+// A script that is set to hand over rarely is told when an exchange has changed x. It then hands
+// over at once to fetch the change; no exchange follows that.
+//
+// Thread-safe: everything but long passes happens on the link's thread. Borrows link, store and
+// leases, which must outlive it.
+class ScriptTrainer final : public train::Trainer {
+ public:
+  ScriptTrainer(ScriptTrainerOptions options, ScriptLink& link,
+                std::shared_ptr<const ScriptModel> model, store::HostStore& store,
+                train::LeaseQueue& leases);
+  ~ScriptTrainer() override;
+  ScriptTrainer(const ScriptTrainer&) = delete;
+  ScriptTrainer& operator=(const ScriptTrainer&) = delete;
+
+  void Start() override;
+  void Stop() override;
+  void Pause() override;
+  void Resume() override;
+  void TakeWeights() override;
+  void Finish() override;
+  void SetProgress(uint32_t members, double data_epochs) override;
+  // See ScriptBatches::SetBatching. REQUIRES: paused.
+  void SetBatching(const api::Batching& job);
+  // Both from any thread.
+  void SetVoice(Voice voice);
+  void SetOverrides(const ScriptOverrides& overrides);
+  // What the script said last as the speaker, for the next report. From any thread.
+  std::string says() const;
+  // A script evaluates when it wants to: Unimplemented.
+  void Evaluate(std::function<void(absl::StatusOr<train::Evaluation>)> done) override;
+  void EvaluateSlice(std::shared_ptr<const store::ParameterStore> weights,
+                     const train::Slice& slice,
+                     std::function<void(absl::StatusOr<train::SliceSums>)> done) override;
+  // Gives the script the weights in the store, and takes back what it makes of them. Happens once
+  // the script has called finish(), however long that takes.
+  void Finalize(std::function<void(absl::StatusOr<train::Finalized>)> done) override;
+  train::TrainerCounts counts() const override;
+
+  // Fills the store with the weights that the script began with. Does nothing once the script has
+  // trained, since they are gone then. REQUIRES: paused.
+  void LoadOwnStart();
+
+  // The state that the script keeps beside the weights, for a joiner. nullopt if there is no recent
+  // one; the script is then asked for it. From any thread.
+  std::optional<gossip::SharedBytes> StateForJoiner();
+  // See gossip::ScriptState. The script gets a donor's state with the next weights. Both from one
+  // thread.
+  std::span<std::byte> MakeRoomForState(size_t bytes);
+  void TakeState();
+
+  // Gets the script's whole state including its weights, for a checkpoint, after its current step.
+  // Cancelled if training stops first. `done` may be called on any thread.
+  using Saved = std::function<void(absl::StatusOr<gossip::SharedBytes>)>;
+  void Save(Saved done);
+  // The reverse: the script loads the state, and the store gets its weights from the script.
+  void Restore(std::shared_ptr<MappedFile> state, std::function<void(absl::Status)> done);
+
+  // An exchange has changed `share` of the store. On the thread that has made it.
+  void NoteExchange(Duration took, double share);
+  // See ExchangePlanner::warning. From any thread.
+  std::string RareExchangesWarning() const;
+
+  // Call it when there may be batches again. From any thread.
+  void Wake();
+
+  // Before Finalize: sets whether a checkpoint of the final weights follows. If so, the script goes
+  // on after its evaluation only once that is written (NoteSaved).
+  void AwaitCheckpoint(bool follows);
+  void NoteSaved();
+  // Whether the script has given the job's result. From any thread.
+  bool finalized() const { return finalized_; }
+
+ private:
+  void On(const Message& message);
+  void OnPost(const nlohmann::json& body);
+  void OnLoaded();
+  void OnState(const Message& message);
+  void OnFinalized(const nlohmann::json& body);
+  void NoteWork(const nlohmann::json& body);
+  void NoteSamples(const ScriptBatches::Work& work, double seconds);
+  nlohmann::json Status() const;
+  double DataEpochs() const;
+  uint32_t Members() const;
+  void AddVoice(nlohmann::json& message);
+  void Serve();
+  void AwaitExchanges();
+  void HandBack();
+  void SendBox(bool adds);
+  void Merge();
+  void NoteMerged();
+  nlohmann::json Plan() const;
+  void AnswerNext();
+  void EndWork();
+  void AskToFinalize();
+
+  const ScriptTrainerOptions options_;
+  const RealClock clock_;
+  ScriptLink& link_;
+  const std::shared_ptr<const ScriptModel> model_;
+  std::atomic<bool> stopped_ = false;
+  std::atomic<bool> finalized_ = false;
+  std::atomic<bool> tells_mixed_ = false;  // the script wants to hear of the next exchange
+  store::HostStore& store_;
+  train::LeaseQueue& leases_;
+
+  std::shared_ptr<MappedFile> room_;  // used only on the thread that copies a donor's state
+  double exchange_cpu_seconds_ = 0;   // of the gossip thread, at the end of its last exchange
+
+  // Used only on the link's thread.
+  bool paused_ = true;
+  bool finished_ = false;   // the job has no more batches
+  bool at_end_ = false;     // the script has called finish()
+  bool saves_ = false;      // a checkpoint of its final weights follows
+  bool box_here_ = true;    // at first with the weights that the script began with
+  bool box_asked_ = false;  // the script was asked for it
+  bool due_ = false;        // the script has handed it over as planned
+  bool waits_ = false;      // and waits for it
+  bool begun_ = false;      // the script has had the store's weights
+  bool listens_ = false;    // the script wants to hear of exchanges
+  bool new_weights_ = false;
+  // Set from when the script's update is added to the store until the box is handed back. A pass
+  // that is running writes to it.
+  struct Merged {
+    bool finite = true;
+    bool awaits_exchanges = false;
+    int64_t steps = 0;  // in the update
+    double seconds = 0;
+    double cpu_seconds = 0;
+  };
+  std::optional<Merged> merged_;
+  int64_t unmerged_steps_ = 0;
+  uint64_t hand_overs_ = 0;
+  IdleCores cores_;
+  BackgroundPass pass_;  // whatever else uses the box or the store finishes it first
+  int not_finite_ = 0;   // times in a row
+  uint64_t mixes_ = 0;   // of the store, at the last hand back
+  ScriptBatches batches_;
+  std::optional<ScriptBatches::Request> request_;  // the script waits for the answer
+  std::optional<Time> working_since_;
+  std::function<void(absl::StatusOr<train::Finalized>)> finalize_;
+  std::optional<train::ScriptResult> result_;  // for a new coordinator, which asks again
+  std::shared_ptr<MappedFile> donated_;
+  std::deque<Saved> saves_asked_;  // answered in turn
+  std::string said_;               // of the voice, as the script was told it
+  std::function<void(absl::Status)> restored_;
+
+  mutable Mutex mutex_;
+  Voice voice_ ABSL_GUARDED_BY(mutex_);
+  ExchangePlanner planner_ ABSL_GUARDED_BY(mutex_);
+  std::string lr_scale_ ABSL_GUARDED_BY(mutex_);
+  std::string says_ ABSL_GUARDED_BY(mutex_);
+  train::ProgressMeter progress_meter_ ABSL_GUARDED_BY(mutex_);
+  std::optional<gossip::SharedBytes> state_ ABSL_GUARDED_BY(mutex_);
+  Time state_at_ ABSL_GUARDED_BY(mutex_){};
+  bool state_asked_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace grapevine::script
