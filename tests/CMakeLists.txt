@@ -12,6 +12,7 @@ if(NOT GRAPEVINE_SANITIZE MATCHES "thread")  # a control plane beside it would d
   add_subdirectory(cluster)
   add_subdirectory(crds)
 endif()
+add_subdirectory(reference_backend)
 add_subdirectory(base)
 add_subdirectory(api)
 add_subdirectory(operator)

@@ -12,18 +12,18 @@ add_library(tests_imitated_card OBJECT imitated_card.cc ${kernels})  # an archiv
 target_link_libraries(tests_imitated_card PUBLIC worker_builtin_backend_cuda)
 grapevine_test(conformance_backend_test SINGLE_THREADED
   SOURCES backend_conformance.cc backend_test.cc
-  DEPS worker_builtin_nn worker_builtin_backend_reference worker_builtin_backend_onednn worker_builtin_backend_cuda tests_imitated_card)
+  DEPS worker_builtin_nn tests_reference_backend worker_builtin_backend_onednn worker_builtin_backend_cuda tests_imitated_card)
 grapevine_test(conformance_computes_test
   SOURCES compute_conformance.cc computes_test.cc
-  DEPS worker_builtin_train worker_builtin_nn worker_driver worker_links worker_transport worker_builtin_backend_reference worker_builtin_train_cuda
+  DEPS worker_builtin_train worker_builtin_nn worker_driver worker_links simulation_transport tests_reference_backend worker_builtin_train_cuda
     tests_imitated_card)
 if(GRAPEVINE_CUDA)
   grapevine_test(conformance_backend_cuda_test SINGLE_THREADED LABELS cuda
     SOURCES backend_conformance.cc backend_cuda_test.cc compute_conformance.cc cudnn_plans_test.cc imitated_card.cc
-    DEPS worker_builtin_train worker_builtin_nn worker_builtin_backend_reference worker_builtin_train_cuda_card)
+    DEPS worker_builtin_train worker_builtin_nn tests_reference_backend worker_builtin_train_cuda_card)
 endif()
 grapevine_test(conformance_transport_in_process_test
-  SOURCES transport_conformance.cc transport_in_process_test.cc DEPS worker_transport)
+  SOURCES transport_conformance.cc transport_in_process_test.cc DEPS simulation_transport)
 if(GRAPEVINE_GRPC)
   grapevine_test(conformance_transport_grpc_test
     SOURCES transport_conformance.cc transport_grpc_test.cc

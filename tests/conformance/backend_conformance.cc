@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "worker/builtin/backend/reference/reference_backend.h"
+#include "tests/reference_backend/reference_backend.h"
 
 // The operation under test always has a convolution before it, so that its input has a gradient and
 // an error in it shows in the convolution's.

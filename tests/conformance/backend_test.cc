@@ -5,11 +5,11 @@
 #include "base/cpu.h"
 #include "tests/conformance/backend_conformance.h"
 #include "tests/conformance/imitated_card.h"
+#include "tests/reference_backend/reference_backend.h"
 #include "worker/builtin/backend/cuda/cuda_backend.h"
 #include "worker/builtin/backend/cuda/memory.h"
 #include "worker/builtin/backend/element.h"
 #include "worker/builtin/backend/onednn/onednn_backend.h"
-#include "worker/builtin/backend/reference/reference_backend.h"
 
 namespace grapevine::backend {
 namespace {

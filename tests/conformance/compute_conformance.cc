@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "gmock/gmock.h"
+#include "tests/reference_backend/reference_backend.h"
 #include "tests/short_tests.h"
 #include "tests/worker/store/mix.h"
-#include "worker/builtin/backend/reference/reference_backend.h"
 #include "worker/builtin/dataset/image_table.h"
 #include "worker/store/delta_coder.h"
 #include "worker/store/host_store.h"

@@ -10,14 +10,14 @@
 #include "tests/conformance/compute_conformance.h"
 #include "tests/conformance/imitated_card.h"
 #include "tests/eventually.h"
+#include "tests/reference_backend/reference_backend.h"
 #include "tests/short_tests.h"
+#include "tests/simulation/in_process_transport.h"
 #include "tests/worker/store/mix.h"
-#include "worker/builtin/backend/reference/reference_backend.h"
 #include "worker/builtin/train/cuda/cuda_compute.h"
 #include "worker/driver/driver.h"
 #include "worker/links/host_link.h"
 #include "worker/store/host_store.h"
-#include "worker/transport/in_process.h"
 
 namespace grapevine::train {
 namespace {

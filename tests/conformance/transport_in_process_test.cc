@@ -3,7 +3,7 @@
 #include <string>
 
 #include "tests/conformance/transport_conformance.h"
-#include "worker/transport/in_process.h"
+#include "tests/simulation/in_process_transport.h"
 
 namespace grapevine::transport {
 namespace {

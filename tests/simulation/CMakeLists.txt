@@ -1,3 +1,5 @@
+grapevine_library(simulation_transport SOURCES in_process_transport.cc DEPS worker_transport PRIVATE_DEPS fmt::fmt)
+
 add_library(simulation_gossip_world STATIC gossip_world.cc)
 target_link_libraries(simulation_gossip_world PUBLIC worker_driver PRIVATE fmt::fmt)
 grapevine_test(simulation_gossip_test SINGLE_THREADED SOURCES gossip_world_test.cc hand_overs_test.cc thin_links_test.cc

@@ -66,19 +66,13 @@ Findings CheckBuilt(const SourceTree& tree) {
   return findings;
 }
 
-// Shipped twins of what the binaries use, for tests and simulations: the oracle and the loopback.
-bool IsTwin(std::string_view path) {
-  return path.starts_with("worker/builtin/backend/reference/") ||
-         path == "worker/transport/in_process.h";
-}
-
 Findings CheckHeadersUsed(const SourceTree& tree) {
   std::set<std::string> used;
   for (const auto& [path, text] : tree) {
     for (const Include& include : IncludesOf(text)) {
       const bool own =
           FolderOf(path) == FolderOf(include.path) && StemOf(path) == StemOf(include.path);
-      const bool counts = IsProduct(path) || IsTest(include.path) || IsTwin(include.path);
+      const bool counts = IsProduct(path) || IsTest(include.path);
       if (!own && counts) used.insert(include.path);
     }
   }

@@ -48,7 +48,7 @@ const std::vector<Room>& Rooms() {
       {"worker/driver", 2, {"worker/links", "worker/store", "worker/transport"}},
       {"worker/transport/grpc", 3, {}},
       {"worker/builtin/backend", 2, {}},
-      {"worker/builtin/backend/reference", 2, {"worker/builtin/backend"}},
+      {"tests/reference_backend", 2, {"worker/builtin/backend"}},
       {"worker/builtin/backend/onednn", 3, {}},
       {"worker/builtin/backend/cuda", 3, {}},
       {"worker/builtin/nn", 2, {"worker/builtin/backend", "worker/store"}},

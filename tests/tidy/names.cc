@@ -51,7 +51,7 @@ std::string DefinedType(const std::string& line) {
   return words.back();
 }
 
-bool IsBackend(std::string_view path) { return path.find("worker/builtin/backend/") != path.npos; }
+bool IsBackend(std::string_view path) { return path.find("backend/") != path.npos; }
 
 constexpr std::string_view kSentences[] = {"Immutable", "Thread-compatible", "Thread-safe",
                                            "Lives on "};

@@ -49,7 +49,7 @@ TEST(NamesTest, AFileNameIsThereOnce) {
   EXPECT_THAT(CheckUniqueFiles({{"operator/main.cc", ""},
                                 {"worker/main.cc", ""},
                                 {"worker/builtin/backend/onednn/linear.cc", ""},
-                                {"worker/builtin/backend/reference/linear.cc", ""}}),
+                                {"tests/reference_backend/linear.cc", ""}}),
               IsEmpty());
 }
 

@@ -65,7 +65,7 @@ struct Traffic {
 // Carries frames between the members of a job. From each peer they arrive complete and in order
 // while the link lasts; when it breaks, those not yet delivered are lost. Each end opens at most
 // one stream to the other, and a Send to a peer that has opened one to us uses that. There are two
-// implementations: in_process (members that are threads) and grpc.
+// implementations: grpc, and in tests one whose members are threads.
 //
 // Lives on the gossip thread, except where a method says otherwise. Only Poll reports events and
 // goes on sending queued frames.

@@ -1,8 +1,8 @@
 #include "worker/assembly/compute_choice.h"
 
 #include "gmock/gmock.h"
+#include "tests/simulation/in_process_transport.h"
 #include "worker/assembly/job_parts.h"
-#include "worker/transport/in_process.h"
 
 namespace grapevine::worker {
 namespace {

@@ -3,8 +3,8 @@
 #include "fmt/format.h"
 #include "gtest/gtest.h"
 #include "tests/conformance/imitated_card.h"
+#include "tests/simulation/in_process_transport.h"
 #include "worker/builtin/train/cuda/cuda_compute.h"
-#include "worker/transport/in_process.h"
 
 // In place of the one that looks for GPUs.
 absl::StatusOr<std::unique_ptr<grapevine::train::Compute>> grapevine::train::cuda::OpenCompute(

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "tests/simulation/in_process_transport.h"
 #include "tests/worker/control/recording_parts.h"
 #include "worker/assembly/job_state.h"
-#include "worker/transport/in_process.h"
 
 namespace grapevine::worker {
 namespace {

@@ -9,10 +9,10 @@
 
 #include "fmt/format.h"
 #include "tests/eventually.h"
+#include "tests/simulation/in_process_transport.h"
 #include "worker/driver/driver.h"
 #include "worker/links/host_link.h"
 #include "worker/store/host_store.h"
-#include "worker/transport/in_process.h"
 #include "worker/wire/chunk_grid.h"
 
 namespace grapevine::gossip {

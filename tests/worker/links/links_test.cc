@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "worker/transport/in_process.h"
+#include "tests/simulation/in_process_transport.h"
 
 namespace grapevine::links {
 namespace {

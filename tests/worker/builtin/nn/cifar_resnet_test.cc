@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "worker/builtin/backend/reference/reference_backend.h"
+#include "tests/reference_backend/reference_backend.h"
 #include "worker/builtin/nn/models.h"
 
 namespace grapevine::nn {

@@ -9,7 +9,7 @@
 #include <span>
 #include <vector>
 
-#include "worker/builtin/backend/reference/reference_backend.h"
+#include "tests/reference_backend/reference_backend.h"
 #include "worker/builtin/optimizer/sgd.h"
 
 namespace grapevine::nn {

@@ -1,3 +1,3 @@
 grapevine_test(worker_builtin_train_test
   SOURCES allocation_test.cc evaluation_test.cc network_trainer_test.cc sgd_step_test.cc
-  DEPS worker_builtin_train worker_builtin_backend_onednn worker_builtin_backend_reference)
+  DEPS worker_builtin_train worker_builtin_backend_onednn tests_reference_backend)

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "worker/builtin/backend/reference/reference_backend.h"
+#include "tests/reference_backend/reference_backend.h"
 #include "worker/builtin/dataset/dataset.h"
 #include "worker/builtin/train/host_learner.h"
 #include "worker/builtin/train/network_trainer.h"

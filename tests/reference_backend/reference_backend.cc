@@ -1,7 +1,7 @@
-#include "worker/builtin/backend/reference/reference_backend.h"
+#include "tests/reference_backend/reference_backend.h"
 
+#include "tests/reference_backend/operations.h"
 #include "worker/builtin/backend/output_shapes.h"
-#include "worker/builtin/backend/reference/operations.h"
 
 namespace grapevine::backend::reference {
 namespace {

@@ -2,7 +2,7 @@
 #include <cmath>
 
 #include "base/check.h"
-#include "worker/builtin/backend/reference/operations.h"
+#include "tests/reference_backend/operations.h"
 
 namespace grapevine::backend::reference {
 namespace {

@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "worker/builtin/backend/reference/operations.h"
+#include "tests/reference_backend/operations.h"
 
 namespace grapevine::backend::reference {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <memory>
 
+#include "tests/reference_backend/memory.h"
 #include "worker/builtin/backend/backend.h"
-#include "worker/builtin/backend/reference/memory.h"
 
 // The operations of the backend, one file each. Shapes are checked by ReferenceBackend.
 namespace grapevine::backend::reference {

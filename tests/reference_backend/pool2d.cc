@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "worker/builtin/backend/reference/operations.h"
+#include "tests/reference_backend/operations.h"
 
 namespace grapevine::backend::reference {
 namespace {

@@ -1,4 +1,4 @@
-#include "worker/builtin/backend/reference/memory.h"
+#include "tests/reference_backend/memory.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "worker/transport/in_process.h"
+#include "tests/simulation/in_process_transport.h"
 
 #include <algorithm>
 #include <iterator>
