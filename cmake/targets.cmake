@@ -167,11 +167,11 @@ endfunction()
 # Adds tests that share a Kubernetes control plane. Starting one takes seconds, so the whole program is one test for
 # ctest. It is skipped if the control plane is not installed.
 function(grapevine_cluster_test name)
-  if(NOT TARGET tests_cluster)  # left out under ThreadSanitizer
+  if(NOT TARGET tests_control_plane)  # left out under ThreadSanitizer
     return()
   endif()
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "SOURCES;DEPS")
-  grapevine_test_program(${name} SOURCES ${ARG_SOURCES} DEPS tests_cluster ${ARG_DEPS})
+  grapevine_test_program(${name} SOURCES ${ARG_SOURCES} DEPS tests_control_plane ${ARG_DEPS})
   add_test(NAME ${name} COMMAND ${name})
   # These tests run one at a time and start first: together they take about as long as all others.
   set_tests_properties(${name} PROPERTIES TIMEOUT 900 LABELS "cluster;slow" RESOURCE_LOCK control_plane COST 1000

@@ -23,15 +23,15 @@ if(GRAPEVINE_GRPC)
   target_link_libraries(many_bench PRIVATE
     grapevine_flags worker_driver worker_links worker_store worker_transport_grpc CLI11::CLI11 fmt::fmt)
 
-  add_executable(cluster_bench cluster_bench.cc bench_plane.cc ../e2e/operator_process.cc)
+  add_executable(cluster_bench cluster_bench.cc bench_plane.cc ../programs/operator_process.cc)
   target_link_libraries(cluster_bench PRIVATE
-    grapevine_flags tests_cluster operator_kube operator_training_job CLI11::CLI11 fmt::fmt GTest::gtest)
+    grapevine_flags tests_control_plane operator_kube operator_training_job CLI11::CLI11 fmt::fmt GTest::gtest)
   target_compile_definitions(cluster_bench PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>")
   add_dependencies(cluster_bench grapevine)
 
-  add_executable(members_bench members_bench.cc bench_plane.cc ../e2e/operator_process.cc)
+  add_executable(members_bench members_bench.cc bench_plane.cc ../programs/operator_process.cc)
   target_link_libraries(members_bench PRIVATE
-    grapevine_flags tests_cluster simulation_imitated_worker api_grpc base_tls_link operator_kube operator_training_job
+    grapevine_flags tests_control_plane simulation_imitated_worker api_grpc base_tls_link operator_kube operator_training_job
     absl::strings CLI11::CLI11 fmt::fmt GTest::gtest gRPC::grpc++)
   target_compile_definitions(members_bench PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>")
   add_dependencies(members_bench grapevine)

@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "operator/kube/kubeconfig.h"
-#include "tests/cluster/control_plane.h"
+#include "tests/control_plane/control_plane.h"
 
 namespace grapevine {
 

@@ -19,9 +19,9 @@
 #include "operator/training_job/apply.h"
 #include "operator/training_job/pods/make_pod.h"
 #include "tests/bench/bench_plane.h"
-#include "tests/cluster/control_plane.h"
-#include "tests/e2e/operator_process.h"
+#include "tests/control_plane/control_plane.h"
 #include "tests/operator/metrics/scrape.h"
+#include "tests/programs/operator_process.h"
 
 namespace grapevine {
 namespace {
@@ -84,7 +84,7 @@ class Bench {
   // Seconds from the first job's creation until the operator's last pod is there.
   double Operator(const Size& size) {
     const std::string name_space = *plane_.NewNamespace();
-    e2e::OperatorProcess grapevine(
+    programs::OperatorProcess grapevine(
         plane_.kubeconfig(), plane_.folder(), name_space,
         {"--namespace", name_space, "--leader-elect", "false", "--topology", "127.0.0.1:0"});
     GRAPEVINE_CHECK(grapevine.WaitForLog("workers are served"));

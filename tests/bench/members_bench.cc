@@ -29,10 +29,10 @@
 #include "operator/kube/http_api_client.h"
 #include "operator/training_job/apply.h"
 #include "tests/bench/bench_plane.h"
-#include "tests/cluster/control_plane.h"
-#include "tests/cluster/test_kubelet.h"
-#include "tests/e2e/operator_process.h"
+#include "tests/control_plane/control_plane.h"
+#include "tests/control_plane/test_kubelet.h"
 #include "tests/operator/metrics/scrape.h"
+#include "tests/programs/operator_process.h"
 #include "tests/simulation/imitated_worker.h"
 
 namespace grapevine {
@@ -327,7 +327,7 @@ class Bench {
   const RealClock clock_;
   kube::HttpApiClient client_;
   cluster::TestKubelet kubelet_;
-  e2e::OperatorProcess operator_;
+  programs::OperatorProcess operator_;
   std::string coordinator_;
   Mutex mutex_;
   std::map<controller::Request, std::string> running_ ABSL_GUARDED_BY(mutex_);  // to the uid

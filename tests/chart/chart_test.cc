@@ -1,5 +1,5 @@
 // The chart as text: what it may be given, and what becomes of that. Whether a server takes what it
-// renders is asked in tests/e2e.
+// renders is asked in tests/programs.
 
 #include <filesystem>
 #include <fstream>
@@ -14,8 +14,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/chart/helm.h"
-#include "tests/cluster/places.h"
-#include "tests/cluster/program.h"
+#include "tests/control_plane/places.h"
+#include "tests/control_plane/program.h"
 #include "tests/read_file.h"
 
 namespace grapevine::chart {

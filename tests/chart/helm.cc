@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "api/yaml.h"
-#include "tests/cluster/places.h"
-#include "tests/cluster/program.h"
+#include "tests/control_plane/places.h"
+#include "tests/control_plane/program.h"
 
 namespace grapevine::chart {
 

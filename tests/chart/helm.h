@@ -5,7 +5,7 @@
 
 #include "absl/status/statusor.h"
 #include "nlohmann/json.hpp"
-#include "tests/cluster/scratch_folder.h"
+#include "tests/control_plane/scratch_folder.h"
 
 namespace grapevine::chart {
 

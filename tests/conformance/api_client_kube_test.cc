@@ -2,8 +2,8 @@
 
 #include "operator/kube/http_api_client.h"
 #include "operator/kube/kubeconfig.h"
-#include "tests/cluster/shared_control_plane.h"
 #include "tests/conformance/api_client_suite.h"
+#include "tests/control_plane/shared_control_plane.h"
 
 namespace grapevine::conformance {
 namespace {

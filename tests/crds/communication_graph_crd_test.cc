@@ -3,7 +3,7 @@
 #include "api/communication_graph.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "tests/cluster/shared_control_plane.h"
+#include "tests/control_plane/shared_control_plane.h"
 
 namespace grapevine {
 namespace {

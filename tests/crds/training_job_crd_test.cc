@@ -7,8 +7,8 @@
 #include "api/validation.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "tests/cluster/places.h"
-#include "tests/cluster/shared_control_plane.h"
+#include "tests/control_plane/places.h"
+#include "tests/control_plane/shared_control_plane.h"
 
 // What a real API server does with TrainingJobs, apart from refusing bad ones.
 namespace grapevine {

@@ -4,7 +4,7 @@
 #include "api/validation.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "tests/cluster/shared_control_plane.h"
+#include "tests/control_plane/shared_control_plane.h"
 
 // The schema of crds/ and api/validation are two texts of the same rules. Each job of one
 // table goes through both.

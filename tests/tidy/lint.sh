@@ -26,7 +26,7 @@ lint_texts() {
   mapfile -t sources < <(find operator worker tests -name '*.cc' -o -name '*.cu' -o -name '*.h')
   clang-format-16 --dry-run -Werror "${sources[@]}"
   shellcheck --severity=warning --external-sources --check-sourced --source-path=SCRIPTDIR \
-    dev .ci/run tests/node/cluster.sh
+    dev .ci/run tests/cluster/cluster.sh
   "$python/bin/ruff" check --cache-dir build/ruff examples images python tests
   "$python/bin/mypy" --cache-dir "$HOME/.cache/grapevine/mypy" # reading PyTorch takes minutes
 }

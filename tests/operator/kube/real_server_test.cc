@@ -8,7 +8,7 @@
 #include "gtest/gtest.h"
 #include "operator/kube/http_api_client.h"
 #include "operator/kube/kubeconfig.h"
-#include "tests/cluster/shared_control_plane.h"
+#include "tests/control_plane/shared_control_plane.h"
 
 namespace grapevine::kube {
 namespace {

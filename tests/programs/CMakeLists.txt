@@ -1,0 +1,65 @@
+grapevine_compile_quickly()
+
+add_executable(imitated-script imitated_script.cc streamed_worker.cc)
+target_link_libraries(imitated-script PRIVATE simulation_imitated_worker api_grpc base gRPC::grpc++)
+
+grapevine_test(programs_run_test SOURCES run_process.cc run_test.cc
+  DEPS fmt::fmt nlohmann_json::nlohmann_json PNG::PNG
+  LABELS processes TIMEOUT 300)
+target_compile_definitions(programs_run_test PRIVATE GRAPEVINE_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
+  GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>" GRAPEVINE_IMITATED_SCRIPT="$<TARGET_FILE:imitated-script>"
+  GRAPEVINE_VERSION="${PROJECT_VERSION}")
+add_dependencies(programs_run_test grapevine grapevine-worker imitated-script)
+
+grapevine_test(programs_worker_test SOURCES worker_exit_test.cc
+  DEPS operator_grpc fmt::fmt nlohmann_json::nlohmann_json LABELS processes)
+target_compile_definitions(programs_worker_test PRIVATE
+  GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
+add_dependencies(programs_worker_test grapevine-worker)
+
+if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take longer than one waits for them
+  grapevine_cluster_test(programs_cluster_test SOURCES cluster_fixture.cc cluster_life_test.cc cluster_test.cc operator_process.cc
+      pod_token.cc records.cc takeover_test.cc
+    DEPS api operator_kube cli_local operator_training_job fmt::fmt)
+  target_compile_definitions(programs_cluster_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
+    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
+  add_dependencies(programs_cluster_test grapevine grapevine-worker)
+
+  grapevine_cluster_test(programs_chart_test SOURCES chart_install_test.cc operator_process.cc pod_token.cc
+    DEPS tests_chart operator_kube cli_local fmt::fmt)
+  target_compile_definitions(programs_chart_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
+    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
+  add_dependencies(programs_chart_test grapevine grapevine-worker)
+
+  grapevine_cluster_test(programs_security_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc security_test.cc
+    DEPS api api_grpc base_tls base_tls_link operator_kube cli_local
+      worker_transport_grpc absl::strings fmt::fmt gRPC::grpc++)
+  target_compile_definitions(programs_security_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
+    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
+  add_dependencies(programs_security_test grapevine grapevine-worker)
+
+  # Alone: a scheduler would give nodes to the pods of others too.
+  grapevine_cluster_test(programs_mnist_test SOURCES cluster_fixture.cc mnist_cluster_test.cc operator_process.cc pod_token.cc
+    DEPS api operator_kube cli_local operator_training_job fmt::fmt)
+  set_property(TEST programs_mnist_test APPEND PROPERTY SKIP_REGULAR_EXPRESSION "no MNIST: ")
+  target_compile_definitions(programs_mnist_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
+    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
+  add_dependencies(programs_mnist_test grapevine grapevine-worker)
+
+  grapevine_cluster_test(programs_room_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc room_test.cc
+    DEPS api operator_kube cli_local fmt::fmt)
+  target_compile_definitions(programs_room_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
+    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
+  add_dependencies(programs_room_test grapevine grapevine-worker)
+
+  grapevine_cluster_test(programs_monitoring_test SOURCES cluster_fixture.cc monitoring_cluster_test.cc operator_process.cc
+      pod_token.cc
+    DEPS api operator_kube cli_local operator_training_job fmt::fmt)
+  set_property(TEST programs_monitoring_test APPEND PROPERTY SKIP_REGULAR_EXPRESSION "no Prometheus: ")
+  target_compile_definitions(programs_monitoring_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
+    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>" GRAPEVINE_PROMETHEUS="${GRAPEVINE_PROMETHEUS}")
+  add_dependencies(programs_monitoring_test grapevine grapevine-worker)
+
+  grapevine_cluster_test(programs_api_faults_test SOURCES api_faults_test.cc job_life.cc records.cc streamed_worker.cc
+    DEPS tests_api_proxy simulation_imitated_worker operator_assembly api_grpc operator_kube fmt::fmt gRPC::grpc++)
+endif()
