@@ -11,14 +11,14 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 
 # Who names reasons of conditions and events. Those left out name only what is Kubernetes' own.
-SPEAKERS = ["api/meeting.h", "operator/assembly/job_engine.cc", "operator/coordinator/*.cc",
-            "operator/training_job/*.cc", "operator/training_job/policy/gang_admission.h", "worker/assembly/*.cc"]
-OTHERS = {"claims.cc", "companions.cc", "hindrances.cc", "lost_nodes.cc", "make_pod.cc", "node_patience.cc",
-          "pod_group.cc", "pod_reader.cc"}
+SOURCES = ["api/meeting.h", "operator/assembly/job_engine.cc", "operator/coordinator/*.cc",
+           "operator/training_job/**/*.cc", "operator/training_job/policy/gang_admission.h", "worker/assembly/*.cc"]
+OTHERS = {"claims.cc", "companions.cc", "lost_nodes.cc", "make_pod.cc", "node_timeout.cc", "pod_group.cc",
+          "pod_problems.cc", "pod_reader.cc"}
 
 
 def reasons_in_sources():
-    files = [file for pattern in SPEAKERS for file in ROOT.glob(pattern) if file.name not in OTHERS]
+    files = [file for pattern in SOURCES for file in ROOT.glob(pattern) if file.name not in OTHERS]
     named = {word for file in files for word in re.findall(r'"((?:[A-Z][a-z]+)+)"', file.read_text())}
     types = re.findall(r'constexpr char k\w+\[\] = "(\w+)"', (ROOT / "api/training_job.h").read_text())
     return named.union(types) - {"True", "False"}

@@ -110,7 +110,8 @@ def messages(text):
 
 def names(tree):
     """Those that people and other programs rely on, which the sources have in quotes."""
-    sources = {path: path.read_text() for folder in ("operator", "worker", "python") for path in (tree / folder).rglob("*")
+    folders = ("api", "base", "cli", "operator", "python", "worker")
+    sources = {path: path.read_text() for folder in folders for path in (tree / folder).rglob("*")
                if path.suffix in (".cc", ".h", ".py")}
     served = [text for text in sources.values() if '#include "base/http_server.h"' in text]
     return {

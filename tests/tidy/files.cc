@@ -9,10 +9,6 @@
 namespace grapevine::tidy {
 namespace {
 
-bool IsProduct(std::string_view path) {
-  return path.starts_with("operator/") || path.starts_with("worker/");
-}
-
 bool Names(const SourceTree& tree, const std::string& cmake, const std::string& word) {
   const auto file = tree.find(cmake);
   if (file == tree.end()) return false;
@@ -100,8 +96,8 @@ Findings CheckMirrors(const SourceTree& tree) {
   }
   Findings findings;
   for (const auto& [path, text] : tree) {
-    const int floor = FloorOf(path);
-    if (!IsSource(path) || floor < 0 || floor > 2 || suites.contains(FolderOf(path))) continue;
+    const int layer = LayerOf(path);
+    if (!IsSource(path) || layer < 0 || layer > 2 || suites.contains(FolderOf(path))) continue;
     const std::string name = FolderOf(path) + "/" + StemOf(path);
     const std::string mirror = "tests/" + name + "_test.cc";
     const bool shared = !tree.contains(name + ".h") && mirrored.contains(FolderOf(path));

@@ -8,18 +8,17 @@
 namespace grapevine::tidy {
 namespace {
 
-// F0 values, F1 pure logic, F2 engines, F3 adapters, F4 assembly.
-struct Room {
+// Layers: 0 values, 1 pure logic, 2 engines, 3 adapters, 4 assembly.
+struct Component {
   std::string_view path;  // a folder, or the beginning of a file's path where one file differs
-  int floor;
-  std::vector<std::string_view> same_floor;  // rooms of its own floor that it may include
+  int layer;
+  std::vector<std::string_view> same_layer;  // components of its own layer that it may include
 };
 
-// From the bottom up. Except for the assembly (F4), a room must not include a room that comes after
-// it, unless `same_floor` grants that.
-const std::vector<Room>& Rooms() {
-  static const std::vector<Room> rooms{
-      {"operator", 4, {"operator/assembly"}},
+// From the bottom up. Except for the assembly, a component must not include one that comes after
+// it, unless `same_layer` allows that.
+const std::vector<Component>& Components() {
+  static const std::vector<Component> components{
       {"base", 0, {}},
       {"api", 0, {"base"}},
       {"operator/graph", 1, {}},
@@ -29,16 +28,19 @@ const std::vector<Room>& Rooms() {
       {"operator/coordinator", 2, {}},
       {"operator/authority", 2, {"operator/controller"}},
       {"operator/training_job", 2, {"operator/controller", "operator/coordinator"}},
-      {"cli/nodes", 2, {"operator/controller"}},
-      {"cli/local", 3, {}},
       {"operator/grpc", 3, {}},
-      {"cli/console", 3, {}},
       {"operator/metrics", 3, {}},
       {"operator/health", 3, {}},
       {"operator/web", 3, {}},
       {"operator/kube", 3, {}},
       {"operator/assembly", 4, {}},
-      {"worker", 4, {"worker/assembly"}},
+      {"cli/files", 2, {}},
+      {"cli/faults", 2, {}},
+      {"cli/console", 3, {}},
+      {"cli/local", 3, {}},
+      {"cli/nodes", 3, {"cli/local"}},
+      {"cli/run", 4, {}},
+      {"cli", 4, {"cli/run"}},
       {"worker/wire", 1, {}},
       {"worker/store/parameter_layout", 1, {}},
       {"worker/store", 2, {}},
@@ -47,27 +49,26 @@ const std::vector<Room>& Rooms() {
       {"worker/links", 2, {"worker/store", "worker/transport"}},
       {"worker/driver", 2, {"worker/links", "worker/store", "worker/transport"}},
       {"worker/transport/grpc", 3, {}},
+      {"worker/train", 2, {"worker/store"}},
+      {"worker/script", 2, {"worker/driver", "worker/store", "worker/train"}},
       {"worker/builtin/backend", 2, {}},
-      {"tests/reference_backend", 2, {"worker/builtin/backend"}},
       {"worker/builtin/backend/onednn", 3, {}},
       {"worker/builtin/backend/cuda", 3, {}},
       {"worker/builtin/nn", 2, {"worker/builtin/backend", "worker/store"}},
       {"worker/builtin/optimizer", 2, {}},
-      {"worker/builtin/dataset", 2, {}},
-      {"worker/train",
+      {"worker/builtin/dataset", 2, {"worker/train"}},
+      {"worker/builtin/train",
        2,
-       {"worker/builtin/backend", "worker/builtin/dataset", "worker/links", "worker/builtin/nn",
-        "worker/builtin/optimizer", "worker/store"}},
+       {"worker/builtin/backend", "worker/builtin/dataset", "worker/builtin/nn",
+        "worker/builtin/optimizer", "worker/links", "worker/store", "worker/train"}},
       {"worker/builtin/train/cuda", 3, {"worker/builtin/backend/cuda"}},
-      {"worker/script",
-       2,
-       {"worker/builtin/dataset", "worker/driver", "worker/store", "worker/train"}},
       {"worker/checkpoint", 3, {}},
       {"worker/control", 3, {}},
       {"worker/metrics", 3, {}},
       {"worker/assembly", 4, {}},
+      {"worker", 4, {"worker/assembly"}},
   };
-  return rooms;
+  return components;
 }
 
 bool StartsWithPart(std::string_view path, std::string_view part) {
@@ -75,54 +76,53 @@ bool StartsWithPart(std::string_view path, std::string_view part) {
          (path.size() == part.size() || path[part.size()] == '/' || path[part.size()] == '.');
 }
 
-// The innermost room of a file, or null: for tests, libraries, and folders that the table lacks.
-const Room* RoomOf(std::string_view path) {
-  const Room* innermost = nullptr;
-  for (const Room& room : Rooms()) {
-    const bool inside =
-        room.floor == 4 ? FolderOf(path) == room.path : StartsWithPart(path, room.path);
-    if (inside && (innermost == nullptr || room.path.size() > innermost->path.size())) {
-      innermost = &room;
+// The innermost component of a file, or null: for tests, libraries, and folders that the table
+// lacks.
+const Component* ComponentOf(std::string_view path) {
+  const Component* innermost = nullptr;
+  for (const Component& component : Components()) {
+    const bool inside = component.layer == 4 ? FolderOf(path) == component.path
+                                             : StartsWithPart(path, component.path);
+    if (inside && (innermost == nullptr || component.path.size() > innermost->path.size())) {
+      innermost = &component;
     }
   }
   return innermost;
 }
 
-bool IsOurs(std::string_view path) {
-  return path.starts_with("operator/") || path.starts_with("worker/");
-}
+std::string_view TopFolderOf(std::string_view path) { return path.substr(0, path.find('/')); }
 
 // Why `from` may not include `to`; empty where it may.
-std::string Objection(const Room& from, const Room& to) {
-  const bool worker = from.path.starts_with("worker");
-  if (worker && to.path.starts_with("operator") && to.floor != 0) {
-    return "the worker uses only api and base of the operator";
+std::string Objection(const Component& from, const Component& to) {
+  const std::string_view from_top = TopFolderOf(from.path), to_top = TopFolderOf(to.path);
+  if (from.path == to.path || (from_top == "cli" && to_top == "operator")) return "";
+  if (from_top != to_top && to.layer != 0) {
+    return fmt::format("{}/ must not include {}/", from_top, to_top);
   }
-  if (!worker && to.path.starts_with("worker")) return "the operator uses nothing of the worker";
-  if (from.path == to.path) return "";
-  if (to.floor > from.floor) {
-    return fmt::format("F{} must not look up to F{}", from.floor, to.floor);
+  if (to.layer > from.layer) {
+    return fmt::format("layer {} must not include layer {}", from.layer, to.layer);
   }
-  if (to.floor < from.floor) {
-    const bool above = from.floor != 4 && &to > &from;  // both are in Rooms()
-    return above ? fmt::format("{} stands above {}", to.path, from.path) : "";
+  if (to.layer < from.layer) {
+    const bool later = from.layer != 4 && &to > &from;  // both are in Components()
+    return later ? fmt::format("{} comes after {}", to.path, from.path) : "";
   }
   const bool granted =
-      std::find(from.same_floor.begin(), from.same_floor.end(), to.path) != from.same_floor.end();
+      std::find(from.same_layer.begin(), from.same_layer.end(), to.path) != from.same_layer.end();
   if (granted) return "";
-  if (to.floor == 3) return "adapters never include each other";
-  return fmt::format("not granted on F{}", from.floor);
+  if (to.layer == 3) return "adapters never include each other";
+  return fmt::format("not allowed within layer {}", from.layer);
 }
 
 // api_proto -> api: the longest folder whose name the target begins with.
 std::string FolderOfTarget(std::string_view target) {
   std::string longest;
-  for (const Room& room : Rooms()) {
-    std::string name(room.path);
+  for (const Component& component : Components()) {
+    std::string name(component.path);
     std::replace(name.begin(), name.end(), '/', '_');
     const bool named =
         target.starts_with(name) && (target.size() == name.size() || target[name.size()] == '_');
-    if (room.floor != 4 && named && room.path.size() > longest.size()) longest = room.path;
+    const bool program = component.layer == 4 && component.path == TopFolderOf(component.path);
+    if (!program && named && component.path.size() > longest.size()) longest = component.path;
   }
   return longest;
 }
@@ -138,27 +138,34 @@ std::set<std::string> LinkedFolders(std::string_view cmake) {
   return folders;
 }
 
+// The folder whose target has the file. The subfolders of training_job/ are parts of one target.
+std::string TargetFolderOf(std::string_view path) {
+  constexpr std::string_view kTrainingJob = "operator/training_job";
+  return StartsWithPart(path, kTrainingJob) ? std::string(kTrainingJob) : FolderOf(path);
+}
+
 std::map<std::string, std::set<std::string>> IncludedFolders(const SourceTree& tree) {
   std::map<std::string, std::set<std::string>> included;
   for (const auto& [path, text] : tree) {
-    if (!IsOurs(path) || !(IsHeader(path) || IsSource(path))) continue;
+    if (!IsProduct(path) || !(IsHeader(path) || IsSource(path))) continue;
     for (const Include& include : IncludesOf(text)) {
-      if (IsOurs(include.path)) included[FolderOf(path)].insert(FolderOf(include.path));
+      if (!IsProduct(include.path)) continue;
+      included[TargetFolderOf(path)].insert(TargetFolderOf(include.path));
     }
   }
   return included;
 }
 
 struct Outsider {
-  std::string_view header;              // the beginning of what is included
-  std::vector<std::string_view> rooms;  // who may; the assembly always may
+  std::string_view header;                   // the beginning of what is included
+  std::vector<std::string_view> components;  // who may; the assembly always may
 };
 
 const std::vector<Outsider>& Outsiders() {
   static const std::vector<Outsider> outsiders{
       {"grpc",
-       {"base/grpc_listener", "base/tls_link", "operator/grpc", "worker/transport/grpc",
-        "worker/control"}},
+       {"base/grpc_listener", "base/tls_link", "operator/grpc", "cli/nodes/run_client",
+        "cli/nodes/run_service", "worker/transport/grpc", "worker/control"}},
       {"prometheus/", {"base/metrics_exposer", "operator/metrics", "worker/metrics"}},
       {"oneapi/", {"worker/builtin/backend/onednn"}},
       {"dnnl", {"worker/builtin/backend/onednn"}},
@@ -185,24 +192,24 @@ constexpr std::string_view kImpure[] = {
 
 }  // namespace
 
-int FloorOf(std::string_view path) {
-  const Room* room = RoomOf(path);
-  return room == nullptr ? -1 : room->floor;
+int LayerOf(std::string_view path) {
+  const Component* component = ComponentOf(path);
+  return component == nullptr ? -1 : component->layer;
 }
 
 Findings CheckIncludes(const SourceTree& tree) {
   Findings findings;
   for (const auto& [path, text] : tree) {
-    if (!IsOurs(path) || !(IsHeader(path) || IsSource(path))) continue;
-    const Room* from = RoomOf(path);
+    if (!IsProduct(path) || !(IsHeader(path) || IsSource(path))) continue;
+    const Component* from = ComponentOf(path);
     if (from == nullptr) {
-      findings.push_back(fmt::format("{}:1: its folder has no room in layers.cc", path));
+      findings.push_back(fmt::format("{}:1: its folder is not listed in layers.cc", path));
       continue;
     }
     for (const Include& include : IncludesOf(text)) {
-      const Room* to = RoomOf(include.path);
-      const bool lost = IsOurs(include.path) && to == nullptr;
-      const std::string objection = lost ? "its folder has no room in layers.cc"
+      const Component* to = ComponentOf(include.path);
+      const bool lost = IsProduct(include.path) && to == nullptr;
+      const std::string objection = lost ? "its folder is not listed in layers.cc"
                                     : to ? Objection(*from, *to)
                                          : "";
       if (objection.empty()) continue;
@@ -221,17 +228,19 @@ Findings CheckLinks(const SourceTree& tree) {
       findings.push_back(fmt::format("{}:1: has no CMakeLists.txt", folder));
       continue;
     }
-    const Room* room = RoomOf(folder + "/x");
-    if (room == nullptr || room->floor == 4) continue;  // executables link what holds the rest
+    const Component* component = ComponentOf(folder + "/x");
+    if (component == nullptr || component->layer == 4)
+      continue;  // executables link what holds the rest
     const std::set<std::string> linked = LinkedFolders(cmake->second);
     for (const std::string& other : included) {
       if (other == folder || linked.contains(other)) continue;
-      findings.push_back(fmt::format("{}:1: includes {}, links it not", cmake->first, other));
+      findings.push_back(
+          fmt::format("{}:1: includes {}, but does not link it", cmake->first, other));
     }
     for (const std::string& other : linked) {
       if (other == folder || included.contains(other)) continue;
       findings.push_back(
-          fmt::format("{}:1: links {}, includes nothing of it", cmake->first, other));
+          fmt::format("{}:1: links {}, but includes nothing of it", cmake->first, other));
     }
   }
   return findings;
@@ -240,10 +249,11 @@ Findings CheckLinks(const SourceTree& tree) {
 Findings CheckOutside(const SourceTree& tree) {
   Findings findings;
   for (const auto& [path, text] : tree) {
-    const Room* room = IsOurs(path) ? RoomOf(path) : nullptr;
-    if (room == nullptr || room->floor == 4 || !(IsHeader(path) || IsSource(path))) continue;
+    const Component* component = IsProduct(path) ? ComponentOf(path) : nullptr;
+    if (component == nullptr || component->layer == 4 || !(IsHeader(path) || IsSource(path)))
+      continue;
     const auto may = [&path = path](const Outsider& outsider) {
-      return std::any_of(outsider.rooms.begin(), outsider.rooms.end(),
+      return std::any_of(outsider.components.begin(), outsider.components.end(),
                          [&](std::string_view allowed) { return StartsWithPart(path, allowed); });
     };
     for (const Include& include : IncludesOf(text)) {
@@ -253,7 +263,7 @@ Findings CheckOutside(const SourceTree& tree) {
             fmt::format("{}:{}: may not include {}", path, include.line, include.path));
       }
       for (const std::string_view impure : kImpure) {
-        if (room->floor != 1 || !include.path.starts_with(impure)) continue;
+        if (component->layer != 1 || !include.path.starts_with(impure)) continue;
         findings.push_back(
             fmt::format("{}:{}: pure logic includes {}", path, include.line, include.path));
       }

@@ -20,36 +20,36 @@ TEST(LayersTest, ThisProjectIncludesDownward) {
 TEST(LayersTest, ThisProjectLinksWhatItIncludes) {
   EXPECT_THAT(CheckLinks(ThisProject()), IsEmpty());
 }
-TEST(LayersTest, ThisProjectKeepsTheOutsideInItsRooms) {
+TEST(LayersTest, ThisProjectKeepsTheOutsideInItsFolders) {
   EXPECT_THAT(CheckOutside(ThisProject()), IsEmpty());
 }
 
-TEST(LayersTest, LowerFloorsAndTheOwnFolderMayBeIncluded) {
+TEST(LayersTest, LowerLayersAndTheOwnFolderMayBeIncluded) {
   EXPECT_THAT(IncludeOf("operator/coordinator/coordinator.h", "operator/graph/graph.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("operator/graph/planner.h", "operator/graph/graph.h"), IsEmpty());
-  EXPECT_THAT(IncludeOf("worker/train/trainer.cc", "worker/builtin/nn/model.h"), IsEmpty());
+  EXPECT_THAT(IncludeOf("worker/builtin/train/learner.cc", "worker/builtin/nn/model.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("worker/train/trainer.cc", "vector"), IsEmpty());
 }
 
-TEST(LayersTest, HigherFloorsMayNot) {
+TEST(LayersTest, HigherLayersMayNot) {
   EXPECT_THAT(IncludeOf("operator/graph/graph.h", "operator/coordinator/coordinator.h"),
               ElementsAre("operator/graph/graph.h:3: includes operator/coordinator/coordinator.h: "
-                          "F1 must not look up to F2"));
+                          "layer 1 must not include layer 2"));
 }
 
-TEST(LayersTest, TheOwnFloorIsGrantedOneByOne) {
+TEST(LayersTest, TheOwnLayerIsGrantedOneByOne) {
   EXPECT_THAT(IncludeOf("operator/graph/planner.cc", "operator/progress/ledger.h"),
-              ElementsAre(HasSubstr("not granted on F1")));
+              ElementsAre(HasSubstr("not allowed within layer 1")));
   EXPECT_THAT(IncludeOf("worker/builtin/nn/layer.h", "worker/builtin/backend/backend.h"),
               IsEmpty());
 }
 
-TEST(LayersTest, LowerFloorsMayNotWhereTheyStandAbove) {
+TEST(LayersTest, LowerLayersMayNotWhereTheyComeLater) {
   EXPECT_THAT(IncludeOf("worker/transport/transport.h", "worker/gossip/view.h"),
               ElementsAre("worker/transport/transport.h:3: includes worker/gossip/view.h: "
-                          "worker/gossip stands above worker/transport"));
+                          "worker/gossip comes after worker/transport"));
   EXPECT_THAT(IncludeOf("worker/builtin/backend/cuda/memory.h", "worker/builtin/nn/model.h"),
-              ElementsAre(HasSubstr("worker/builtin/nn stands above worker/builtin/backend/cuda")));
+              ElementsAre(HasSubstr("worker/builtin/nn comes after worker/builtin/backend/cuda")));
   EXPECT_THAT(IncludeOf("worker/transport/transport.h", "worker/wire/message.h"), IsEmpty());
 }
 
@@ -59,29 +59,39 @@ TEST(LayersTest, AdaptersNeverIncludeEachOther) {
 }
 
 TEST(LayersTest, OnlyTheAssemblyNamesAdapters) {
-  EXPECT_THAT(IncludeOf("operator/main.cc", "operator/metrics/exposer.h"), IsEmpty());
+  EXPECT_THAT(IncludeOf("operator/assembly/operate.cc", "operator/metrics/exposer.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("worker/train/trainer.h", "worker/builtin/backend/onednn/memory.h"),
-              ElementsAre(HasSubstr("F2 must not look up to F3")));
+              ElementsAre(HasSubstr("layer 2 must not include layer 3")));
 }
 
-TEST(LayersTest, OperatorAndWorkerMeetInApiAndBaseAlone) {
+TEST(LayersTest, OnlyTheCommandLineIncludesAnotherProgram) {
+  EXPECT_THAT(IncludeOf("cli/nodes/listener.h", "operator/assembly/job_engine.h"), IsEmpty());
+  EXPECT_THAT(IncludeOf("operator/assembly/operate.cc", "cli/local/api_server.h"),
+              ElementsAre(HasSubstr("operator/ must not include cli/")));
+  EXPECT_THAT(IncludeOf("cli/main.cc", "worker/wire/message.h"),
+              ElementsAre(HasSubstr("cli/ must not include worker/")));
   EXPECT_THAT(IncludeOf("worker/control/client.h", "api/member.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("worker/main.cc", "operator/graph/graph.h"),
-              ElementsAre(HasSubstr("only api and base")));
-  EXPECT_THAT(IncludeOf("operator/main.cc", "worker/builtin/nn/model.h"),
-              ElementsAre(HasSubstr("nothing of the worker")));
+              ElementsAre(HasSubstr("worker/ must not include operator/")));
+  EXPECT_THAT(IncludeOf("operator/assembly/operate.cc", "worker/builtin/nn/model.h"),
+              ElementsAre(HasSubstr("operator/ must not include worker/")));
 }
 
-TEST(LayersTest, TheDriverIsAFloorAboveTheEngineThatItFeeds) {
+TEST(LayersTest, TheDriverIsInALayerAboveTheEngineThatItFeeds) {
   EXPECT_THAT(IncludeOf("worker/driver/driver.h", "worker/store/parameter_store.h"), IsEmpty());
   EXPECT_THAT(IncludeOf("worker/gossip/engine.h", "worker/store/parameter_store.h"),
-              ElementsAre(HasSubstr("F1 must not look up to F2")));
+              ElementsAre(HasSubstr("layer 1 must not include layer 2")));
 }
 
-TEST(LayersTest, AFolderWithoutARoomIsFound) {
-  EXPECT_THAT(IncludeOf("operator/attic/a.h", "vector"), ElementsAre(HasSubstr("no room")));
+TEST(LayersTest, ScriptsUseNothingOfTheBuiltInModels) {
+  EXPECT_THAT(IncludeOf("worker/script/merge.cc", "worker/builtin/train/learner.h"),
+              ElementsAre(HasSubstr("not allowed within layer 2")));
+}
+
+TEST(LayersTest, AnUnlistedFolderIsFound) {
+  EXPECT_THAT(IncludeOf("operator/attic/a.h", "vector"), ElementsAre(HasSubstr("not listed")));
   EXPECT_THAT(IncludeOf("operator/graph/a.h", "worker/attic/b.h"),
-              ElementsAre(HasSubstr("no room")));
+              ElementsAre(HasSubstr("not listed")));
 }
 
 TEST(LayersTest, AMissingAndANeedlessLinkAreFound) {
@@ -91,9 +101,10 @@ TEST(LayersTest, AMissingAndANeedlessLinkAreFound) {
        "# base\ngrapevine_library(operator_graph\n  SOURCES graph.cc DEPS "
        "api_proto)\n"},
   };
-  EXPECT_THAT(CheckLinks(tree),
-              ElementsAre("operator/graph/CMakeLists.txt:1: includes base, links it not",
-                          "operator/graph/CMakeLists.txt:1: links api, includes nothing of it"));
+  EXPECT_THAT(
+      CheckLinks(tree),
+      ElementsAre("operator/graph/CMakeLists.txt:1: includes base, but does not link it",
+                  "operator/graph/CMakeLists.txt:1: links api, but includes nothing of it"));
 }
 
 TEST(LayersTest, AFolderWithoutATargetIsFound) {
@@ -101,7 +112,7 @@ TEST(LayersTest, AFolderWithoutATargetIsFound) {
               ElementsAre(HasSubstr("no CMakeLists.txt")));
 }
 
-TEST(LayersTest, TheOutsideStaysInItsRooms) {
+TEST(LayersTest, TheOutsideStaysInItsFolders) {
   EXPECT_THAT(
       CheckOutside({{"operator/coordinator/coordinator.cc", "#include <grpcpp/grpcpp.h>\n"}}),
       ElementsAre("operator/coordinator/coordinator.cc:1: may not include grpcpp/grpcpp.h"));

@@ -5,7 +5,7 @@ lint() {
   case ${1:-} in
     '')
       lint_texts
-      lint_sources < <(find operator worker tests -name '*.cc' | sort)
+      lint_sources < <(find api base cli operator worker tests -name '*.cc' | sort)
       ;;
     quick) lint_texts ;;
     since)
@@ -23,7 +23,7 @@ lint_texts() {
   ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
   tools frameworks
   say "checking the format, the scripts and the Python"
-  mapfile -t sources < <(find operator worker tests -name '*.cc' -o -name '*.cu' -o -name '*.h')
+  mapfile -t sources < <(find api base cli operator worker tests -name '*.cc' -o -name '*.cu' -o -name '*.h')
   clang-format-16 --dry-run -Werror "${sources[@]}"
   shellcheck --severity=warning --external-sources --check-sourced --source-path=SCRIPTDIR \
     dev .ci/run tests/cluster/cluster.sh

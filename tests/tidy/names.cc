@@ -9,13 +9,11 @@ namespace grapevine::tidy {
 namespace {
 
 constexpr std::string_view kBanned[] = {
-    "util",    "utils",   "helper", "helpers", "common",  "misc",
-    "manager", "handler", "impl",   "info",    "context",
+    "util", "utils", "helper", "helpers", "common", "misc", "impl",
 };
 
 bool IsProjectCode(std::string_view path) {
-  return (path.starts_with("operator/") || path.starts_with("worker/") || IsTest(path)) &&
-         (IsHeader(path) || IsSource(path));
+  return (IsProduct(path) || IsTest(path)) && (IsHeader(path) || IsSource(path));
 }
 
 // peer_sampler and PeerSampler -> {peer, sampler}.

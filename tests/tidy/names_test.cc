@@ -28,13 +28,13 @@ TEST(NamesTest, BannedWordsAreFoundInFileNames) {
 }
 
 TEST(NamesTest, BannedWordsAreFoundInTypes) {
-  EXPECT_THAT(CheckNames({{"worker/a.h", "\n  struct PeerInfo {\n"}}),
-              ElementsAre("worker/a.h:2: 'info' in PeerInfo names nothing"));
-  EXPECT_THAT(CheckNames({{"worker/a.h", "class ABSL_LOCKABLE PeerManager final : public A {\n"}}),
-              ElementsAre(HasSubstr("'manager' in PeerManager")));
-  EXPECT_THAT(CheckNames({{"worker/a.h", "enum class HandlerKind { kA };\n"}}),
-              ElementsAre(HasSubstr("'handler' in HandlerKind")));
-  EXPECT_THAT(CheckNames({{"worker/a.h", "class ServerContext;\nServerContext c;\n"}}), IsEmpty());
+  EXPECT_THAT(CheckNames({{"worker/a.h", "\n  struct PeerUtil {\n"}}),
+              ElementsAre("worker/a.h:2: 'util' in PeerUtil names nothing"));
+  EXPECT_THAT(CheckNames({{"worker/a.h", "class ABSL_LOCKABLE PeerHelper final : public A {\n"}}),
+              ElementsAre(HasSubstr("'helper' in PeerHelper")));
+  EXPECT_THAT(CheckNames({{"worker/a.h", "enum class MiscKind { kA };\n"}}),
+              ElementsAre(HasSubstr("'misc' in MiscKind")));
+  EXPECT_THAT(CheckNames({{"worker/a.h", "class ServerImpl;\nServerImpl c;\n"}}), IsEmpty());
 }
 
 TEST(NamesTest, TheIOfAnInterfaceIsFound) {

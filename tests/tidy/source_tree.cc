@@ -1,5 +1,7 @@
 #include "tests/tidy/source_tree.h"
 
+#include <algorithm>
+#include <array>
 #include <cctype>
 #include <filesystem>
 
@@ -32,7 +34,8 @@ std::string WithoutComments(std::string_view cmake) {
 
 SourceTree LoadSourceTree(const std::string& root) {
   SourceTree tree;
-  for (const char* folder : {"operator", "worker", "tests", "cmake", "images"}) {
+  for (const char* folder :
+       {"api", "base", "cli", "cmake", "images", "operator", "python", "tests", "worker"}) {
     if (!fs::exists(fs::path(root) / folder)) continue;
     for (const auto& entry : fs::recursive_directory_iterator(fs::path(root) / folder)) {
       if (entry.is_regular_file() && IsText(entry.path())) Load(entry.path(), root, tree);
@@ -52,6 +55,10 @@ const SourceTree& ThisProject() {
 
 bool IsHeader(std::string_view path) { return path.ends_with(".h"); }
 bool IsSource(std::string_view path) { return path.ends_with(".cc") || path.ends_with(".cu"); }
+bool IsProduct(std::string_view path) {
+  return std::ranges::any_of(std::array{"api/", "base/", "cli/", "operator/", "worker/"},
+                             [&](const char* folder) { return path.starts_with(folder); });
+}
 bool IsTest(std::string_view path) { return path.starts_with("tests/"); }
 
 std::string FolderOf(std::string_view path) {

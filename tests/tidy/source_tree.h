@@ -14,16 +14,17 @@ using SourceTree = std::map<std::string, std::string>;
 // One line per finding: "path:line: what is wrong". Empty means tidy.
 using Findings = std::vector<std::string>;
 
-// Reads operator/, worker/, tests/ and cmake/, and the three texts at the root. Build folders are
+// Reads the folders with code, and the three texts at the root. Build folders are
 // elsewhere.
 SourceTree LoadSourceTree(const std::string& root);
 
 // The tree that this binary was built from.
 const SourceTree& ThisProject();
 
-bool IsHeader(std::string_view path);  // .h
-bool IsSource(std::string_view path);  // .cc, or .cu for a card
-bool IsTest(std::string_view path);    // anything under tests/
+bool IsHeader(std::string_view path);   // .h
+bool IsSource(std::string_view path);   // .cc, or .cu for a card
+bool IsProduct(std::string_view path);  // in a top folder of C++ that users run
+bool IsTest(std::string_view path);     // anything under tests/
 
 std::string FolderOf(std::string_view path);  // "a/b/c.h" -> "a/b"
 std::string FileOf(std::string_view path);    // "a/b/c.h" -> "c.h"
