@@ -14,8 +14,6 @@
 
 namespace grapevine::api {
 
-enum class Side { kActive, kPassive };
-
 struct GraphMember {
   MemberId id = 0;
   std::string pod;
@@ -37,12 +35,12 @@ struct GraphProgress {
 };
 
 // The CommunicationGraph resource, owned by the job of the same name: how people and a new leader
-// see the graph. It has only a status. Workers get their views from the stream, never from here.
+// see the graph. It has only a status. Workers get their neighbours from the coordinator.
 struct CommunicationGraph {
   ObjectMeta metadata;
-  uint64_t epoch = 0;
-  // The highest epoch and member id that may have been given out. A new leader raises both before
-  // it gives out any. At least `epoch` and the highest id of `members`.
+  uint64_t epoch = 0;  // the graph version
+  // The highest graph version and member id that may have been given out. A new leader raises both
+  // before it gives out any. At least `epoch` and the highest id of `members`.
   uint64_t last_epoch = 0;
   MemberId last_member = 0;
   std::vector<GraphMember> members;

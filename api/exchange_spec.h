@@ -9,31 +9,33 @@ namespace grapevine::api {
 
 // `spec.exchange` and `status.exchange` of a TrainingJob. Thread-compatible.
 
-enum class Encoding { kFloat32, kBFloat16, kInt8, kDelta4, kDelta3 };
+// Workers send these numbers to each other, so they must never change.
+enum class Encoding : uint8_t { kFloat32 = 0, kBFloat16 = 1, kInt8 = 2, kDelta4 = 3, kDelta3 = 4 };
 inline constexpr std::initializer_list<Encoding> kEncodings = {
     Encoding::kFloat32, Encoding::kBFloat16, Encoding::kInt8, Encoding::kDelta4, Encoding::kDelta3};
-enum class Transport { kAuto, kGrpc, kNccl };
+enum class Transport : uint8_t { kAuto = 0, kGrpc = 1, kNccl = 2 };
 enum class Encryption { kMutualTls, kNone };
 
 struct ExchangeSpec {
-  // Exchanges that an active member owes per own step; 0: none while training. nullopt: 1 for a
-  // built-in model, and for a script as many as pay.
+  // Exchanges that an active member starts per local step; 0: none while training. nullopt: 1 for a
+  // built-in model; a script's workers choose the number.
   std::optional<int32_t> per_step;
-  std::optional<int32_t>
-      every_steps;                   // one exchange in so many steps; overrides a script's `every`
+  // Local steps between exchanges; overrides a script's `every`.
+  std::optional<int32_t> every_steps;
   std::optional<Encoding> encoding;  // nullopt: members choose it for each link
   Transport transport = Transport::kAuto;
-  // For links between pods. The processes of `grapevine run` share one machine and do not encrypt.
+  // Applies in a cluster and to `grapevine run --listen`. Without --listen, all workers are on one
+  // node and do not encrypt.
   Encryption encryption = Encryption::kMutualTls;
 
   bool operator==(const ExchangeSpec&) const = default;
 };
 
-// How the members exchange, as they have chosen or were told.
+// How the members exchange, as chosen by them or set in the spec.
 struct ExchangeStatus {
   std::string encoding;            // on the slowest link
-  double megabits_per_second = 0;  // of that link, each way; 0 unless it is thin
-  int64_t every_steps = 1;         // of a member, in which its whole model is exchanged once
+  double megabits_per_second = 0;  // of that link, each way; 0 unless it is a slow link
+  int64_t every_steps = 1;         // local steps per exchange of the whole model
 
   bool operator==(const ExchangeStatus&) const = default;
 };
