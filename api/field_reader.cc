@@ -44,8 +44,9 @@ std::string Lower(std::string_view text) {
 }
 
 std::string Describe(const DecimalBounds& bounds) {
-  return bounds.above_min ? fmt::format("a number above {} and at most {}", bounds.min, bounds.max)
-                          : fmt::format("a number from {} to {}", bounds.min, bounds.max);
+  return bounds.above_min
+             ? fmt::format("a number greater than {} and at most {}", bounds.min, bounds.max)
+             : fmt::format("a number from {} to {}", bounds.min, bounds.max);
 }
 
 }  // namespace
@@ -96,9 +97,9 @@ std::string FieldReader::PathOf(std::string_view name) const {
   return path_.empty() ? std::string(name) : fmt::format("{}.{}", path_, name);
 }
 
-void FieldReader::Report(const char* name, std::string allowed) {
+void FieldReader::Report(const char* name, std::string allowed, std::string hint) {
   if (violations_->size() >= kMostViolations) return;
-  violations_->push_back({PathOf(name), Found(Raw(name)), std::move(allowed)});
+  violations_->push_back({PathOf(name), Found(Raw(name)), std::move(allowed), std::move(hint)});
 }
 
 const json& FieldReader::Raw(const char* name) {
@@ -192,10 +193,10 @@ void FieldReader::Finish() {
     if (violations_->size() >= kMostViolations) return;
     if (std::find(known_.begin(), known_.end(), name) != known_.end()) continue;
     const std::string nearest = Nearest(name, known_);
-    violations_->push_back(
-        {PathOf(name), value.is_null() ? "null" : Found(value),
-         nearest.empty() ? fmt::format("no such field; there are {}", fmt::join(known_, ", "))
-                         : fmt::format("no such field; did you mean \"{}\"?", nearest)});
+    violations_->push_back({PathOf(name), value.is_null() ? "null" : Found(value), "",
+                            nearest.empty()
+                                ? fmt::format("known fields: {}", fmt::join(known_, ", "))
+                                : fmt::format("did you mean \"{}\"?", nearest)});
   }
 }
 

@@ -73,7 +73,7 @@ class FieldReader {
   void Finish();
 
   std::string PathOf(std::string_view name) const;
-  void Report(const char* name, std::string allowed);
+  void Report(const char* name, std::string allowed, std::string hint = "");
 
  private:
   bool ReadInteger(const char* name, int64_t& value, int64_t min, int64_t max);

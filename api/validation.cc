@@ -64,8 +64,7 @@ void ReadStringMap(FieldReader reader, const json& map) {
 
 void ReadMetadata(FieldReader metadata) {
   const std::string allowed = fmt::format(
-      "a name of at most {} lower-case letters, digits and dashes, with no dash at an end",
-      kMaxJobName);
+      "at most {} lowercase letters, digits or '-', with no '-' at the start or end", kMaxJobName);
   if (metadata.Require("name", allowed)) {
     const json& raw = metadata.Raw("name");
     if (!raw.is_string() || !IsDnsLabel(raw.get_ref<const std::string&>(), kMaxJobName)) {
@@ -96,7 +95,7 @@ bool ReadShape(FieldReader& reader, SampleShape& shape) {
     return each.is_number_integer() && each >= 1 && each <= 1024;
   };
   if (!raw.is_array() || raw.size() != 3 || !std::all_of(raw.begin(), raw.end(), in_range)) {
-    reader.Report("shape", "[channels, height, width], each an integer from 1 to 1024");
+    reader.Report("shape", "three integers from 1 to 1024", "channels, height, width");
     return false;
   }
   shape = raw.get<SampleShape>();
@@ -116,14 +115,15 @@ bool ReadDataset(FieldReader reader, Dataset& dataset) {
     const bool in_files =
         dataset.name != DatasetName::kDigits && dataset.name != DatasetName::kSynthetic;
     if (in_files && (!reader.Has("path") || reader.Raw("path") == "")) {
-      reader.Report("path", fmt::format("the folder with the files of {}", ToString(dataset.name)));
+      reader.Report("path", fmt::format("the directory with the {} files", ToString(dataset.name)));
     }
     if (!in_files && reader.Has("path")) {
-      reader.Report("path", fmt::format("nothing: {} needs no files", ToString(dataset.name)));
+      reader.Report("path", "unset",
+                    fmt::format("the {} dataset has no files", ToString(dataset.name)));
     }
     for (const char* option : {"shape", "classes", "samples"}) {
       if (dataset.name != DatasetName::kSynthetic && reader.Has(option)) {
-        reader.Report(option, "nothing: it is only for the dataset synthetic");
+        reader.Report(option, "unset", "it applies only to the synthetic dataset");
       }
     }
   }
@@ -144,7 +144,7 @@ void ReadSchedule(FieldReader reader, bool epochs_right, int32_t epochs,
     if (!schedule.milestones.empty() && milestone <= schedule.milestones.back()) {
       violations->push_back(
           {path, Found(value),
-           fmt::format("more than the milestone before ({})", schedule.milestones.back())});
+           fmt::format("greater than the previous milestone ({})", schedule.milestones.back())});
       return;
     }
     schedule.milestones.push_back(milestone);
@@ -183,9 +183,10 @@ void ReadTraining(FieldReader reader, Training& training, Violations* violations
     const SampleShape shape = ShapeOf(training.dataset);
     const SampleShape needed = ShapeNeededBy(training.model).value_or(shape);
     if (needed != shape) {
-      reader.Report("model", fmt::format("a model for samples of {}, which {} has; {} takes {}",
-                                         Describe(shape), ToString(training.dataset.name),
-                                         ToString(training.model), Describe(needed)));
+      reader.Report("model",
+                    fmt::format("a model that takes the {} samples of {}", Describe(shape),
+                                ToString(training.dataset.name)),
+                    fmt::format("{} takes {}", ToString(training.model), Describe(needed)));
     }
   }
   const bool epochs_right =
@@ -206,10 +207,10 @@ void ReadTraining(FieldReader reader, Training& training, Violations* violations
       "precision", training.precision,
       {Precision::kFloat32, Precision::kTensorFloat32, Precision::kBFloat16, Precision::kFloat16});
   if (training.device == Device::kCpu && training.precision == Precision::kTensorFloat32) {
-    reader.Report("precision",
-                  "Float32 or BFloat16 where device is CPU; TensorFloat32 needs a GPU");
+    reader.Report("precision", "Float32 or BFloat16 when device is CPU",
+                  "TensorFloat32 needs a GPU");
   } else if (training.precision == Precision::kFloat16) {
-    reader.Report("precision", "Float32, TensorFloat32 or BFloat16; Float16 is not available yet");
+    reader.Report("precision", "Float32, TensorFloat32 or BFloat16", "Float16 is not supported");
   }
   reader.Integer("seed", training.seed, 0, kMaxSeed);
   reader.Finish();
@@ -284,19 +285,19 @@ void ReadExchangeAndGraph(FieldReader& spec, TrainingJobSpec& result) {
   if (exchange.Integer("perStep", per_step, 0, 64)) {
     result.exchange.per_step = per_step;
     if (per_step != 1 && !asynchronous) {
-      exchange.Report("perStep", "1 unless the algorithm is ADPSGD");
+      exchange.Report("perStep", "1 unless algorithm is ADPSGD");
     }
   }
   if (int32_t every_steps = 1; exchange.Integer("everySteps", every_steps, 1, 1000)) {
     result.exchange.every_steps = every_steps;
     if (every_steps > 1 && (!asynchronous || per_step != 1)) {
-      exchange.Report("everySteps", "1 unless the algorithm is ADPSGD and perStep is 1");
+      exchange.Report("everySteps", "1 unless algorithm is ADPSGD and perStep is 1");
     }
   }
   if (Encoding encoding{}; exchange.Enum("encoding", encoding, kEncodings)) {
     result.exchange.encoding = encoding;
     if (encoding != Encoding::kFloat32 && plain) {
-      exchange.Report("encoding", fmt::format("Float32 with {}", algorithm));
+      exchange.Report("encoding", fmt::format("Float32 when algorithm is {}", algorithm));
     }
   }
   exchange.Enum("encryption", result.exchange.encryption,
@@ -305,11 +306,10 @@ void ReadExchangeAndGraph(FieldReader& spec, TrainingJobSpec& result) {
                                   {Transport::kAuto, Transport::kGrpc, Transport::kNccl});
   if (read && result.exchange.transport == Transport::kNccl &&
       result.exchange.encryption != Encryption::kNone) {
-    exchange.Report("transport",
-                    "Auto or GRPC unless encryption is None, since NCCL does not encrypt");
+    exchange.Report("transport", "Auto or GRPC unless encryption is None", "NCCL does not encrypt");
   }
   if (read && result.exchange.transport == Transport::kNccl && plain) {
-    exchange.Report("transport", fmt::format("Auto or GRPC with {}", algorithm));
+    exchange.Report("transport", fmt::format("Auto or GRPC when algorithm is {}", algorithm));
   }
   exchange.Finish();
   FieldReader graph = spec.Child("graph");
@@ -317,12 +317,12 @@ void ReadExchangeAndGraph(FieldReader& spec, TrainingJobSpec& result) {
              {GraphPolicy::kAuto, GraphPolicy::kComplete, GraphPolicy::kRandomRegular,
               GraphPolicy::kRing, GraphPolicy::kExponential});
   if (result.graph.policy == GraphPolicy::kComplete && result.algorithm == Algorithm::kDPsgd) {
-    graph.Report("policy",
-                 "Auto, RandomRegular, Ring or Exponential with DPSGD, in which members wait for "
-                 "an exchange with each neighbour");
+    graph.Report("policy", "Auto, RandomRegular, Ring or Exponential when algorithm is DPSGD",
+                 "each step waits for an exchange with every neighbour");
   }
   if (result.graph.policy != GraphPolicy::kAuto && result.algorithm == Algorithm::kApSgd) {
-    graph.Report("policy", "Auto with APSGD, in which all members exchange with one of them");
+    graph.Report("policy", "Auto when algorithm is APSGD",
+                 "one worker is the parameter server for all others");
   }
   graph.Integer("degree", result.graph.degree, 2, 64);
   graph.Finish();
@@ -344,22 +344,22 @@ void ReadGroup(const json& value, const std::string& path, std::string_view job,
   WorkerGroup group{.name = Text(value, "name")};
   reader.Raw("name");
   if (!IsDnsLabel(group.name, kMaxLabel)) {
-    reader.Report("name",
-                  "a name of lower-case letters, digits and dashes, with no dash at an end");
+    reader.Report("name", "lowercase letters, digits or '-', with no '-' at the start or end");
   } else if (job.size() + group.name.size() >= kMaxJobName) {
-    reader.Report("name", fmt::format("a name that has at most {} characters together with "
-                                      "metadata.name, so that pod names stay host names",
-                                      kMaxJobName - 1));
+    reader.Report(
+        "name",
+        fmt::format("at most {} characters long together with metadata.name", kMaxJobName - 1),
+        "pod names must be valid hostnames");
   } else if (std::ranges::count(result.worker_groups, group.name, &WorkerGroup::name) > 0) {
-    reader.Report("name", "a name that no other group has");
+    reader.Report("name", "unique among the worker groups");
   }
   reader.Integer("replicas", group.replicas, 0, kMaxReplicas);
   ReadTemplate(reader, group.pod_template);
   ReadTemplateFrom(reader, group.template_from);
   if (result.scripted && !MayHaveCommand(value)) {
     reader.Report("template",
-                  "a pod template whose spec.containers[0].command runs the training script; "
-                  "nothing is taken from spec.workers.template");
+                  "a pod template whose spec.containers[0].command runs the training script",
+                  "a group does not inherit from spec.workers.template");
   }
   reader.Finish();
   result.worker_groups.push_back(std::move(group));
@@ -369,15 +369,15 @@ void ReadAlgorithm(FieldReader& spec, TrainingJobSpec& result) {
   spec.Enum("algorithm", result.algorithm,
             {Algorithm::kAdPsgd, Algorithm::kDPsgd, Algorithm::kApSgd, Algorithm::kAllReduce});
   if (result.algorithm != Algorithm::kAdPsgd && result.scripted) {
-    spec.Report("algorithm", fmt::format("ADPSGD if the pods run a training script; {} is for "
-                                         "built-in models",
-                                         ToString(result.algorithm)));
+    spec.Report("algorithm", "ADPSGD for a training script",
+                fmt::format("{} supports only built-in models", ToString(result.algorithm)));
   }
 }
 
 void ReadScript(FieldReader& spec, TrainingJobSpec& result) {
   if (!result.scripted && !spec.Raw("script").is_null()) {
-    return spec.Report("script", "nothing with a built-in model, whose options are in training");
+    return spec.Report("script", "unset when spec.training is set",
+                       "a built-in model takes its options from spec.training");
   }
   FieldReader script = spec.Child("script");
   if (LearningRateScaling scaling{}; script.Enum("learningRateScaling", scaling, kScalings)) {
@@ -394,9 +394,9 @@ void ReadSpec(FieldReader spec, std::optional<std::string_view> job, TrainingJob
   if (!result.scripted) {
     ReadTraining(spec.Child("training"), result.training, violations);
   } else if (job && !MayHaveCommand(spec.Raw("workers"))) {
-    spec.Report("training",
-                "a mapping with at least model and dataset; or nothing, if "
-                "spec.workers.template.spec.containers[0].command runs a training script");
+    spec.Report(
+        "training", "a mapping with model and dataset",
+        "to run a training script instead, set spec.workers.template.spec.containers[0].command");
   }
   ReadScript(spec, result);
   ReadExchangeAndGraph(spec, result);
@@ -432,7 +432,8 @@ void AddBadText(const json& value, const std::string& path, Violations* violatio
   if (!value.is_object()) return;
   for (const auto& [name, child] : value.items()) {
     if (!IsUtf8(name)) {
-      violations->push_back({path, fmt::format("the field {}", Found(name)), "a name in UTF-8"});
+      violations->push_back(
+          {path, fmt::format("the key {}", Found(name)), "a mapping with UTF-8 keys"});
       continue;
     }
     AddBadText(child, path == "." ? name : fmt::format("{}.{}", path, name), violations);
@@ -488,8 +489,11 @@ Violations FindBadText(const json& object) {
 std::string Describe(const Violations& violations) {
   std::string result;
   for (const Violation& each : violations) {
-    result += fmt::format("{}{}: found {}, allowed is {}", result.empty() ? "" : "\n", each.path,
-                          each.found, each.allowed);
+    if (!result.empty()) result += '\n';
+    result += each.path == "." ? "the job" : each.path;
+    result += each.allowed.empty() ? " is an unknown field"
+                                   : fmt::format(" must be {}, got {}", each.allowed, each.found);
+    if (!each.hint.empty()) result += fmt::format(" ({})", each.hint);
   }
   return result;
 }
@@ -497,24 +501,25 @@ std::string Describe(const Violations& violations) {
 absl::Status ApplyOverride(json& object, std::string_view assignment) {
   const size_t equals = assignment.find('=');
   if (equals == std::string_view::npos || equals == 0) {
-    return absl::InvalidArgumentError(
-        fmt::format("\"{}\" is not of the form training.epochs=3", assignment));
+    return absl::InvalidArgumentError(fmt::format(
+        "an override must be PATH=VALUE, such as training.epochs=3, got \"{}\"", assignment));
   }
   absl::StatusOr<json> value = ParseYaml(assignment.substr(equals + 1));
   if (!value.ok()) {
-    return absl::InvalidArgumentError(
-        fmt::format("the value of \"{}\": {}", assignment, std::string(value.status().message())));
+    return absl::InvalidArgumentError(fmt::format("invalid value in \"{}\": {}", assignment,
+                                                  std::string(value.status().message())));
   }
   std::string walked = "spec";
   std::string rest = "spec." + std::string(assignment.substr(0, equals));
-  if (!object.is_object()) return absl::InvalidArgumentError("the job is not a mapping");
+  if (!object.is_object())
+    return absl::InvalidArgumentError("the job must be a mapping, got " + Found(object));
   json* at = &object;
   while (true) {
     const size_t dot = rest.find('.');
     const std::string key = rest.substr(0, dot);
     if (key.empty()) {
       return absl::InvalidArgumentError(
-          fmt::format("\"{}\" has an empty name in its path", assignment));
+          fmt::format("\"{}\" has an empty field name in its path", assignment));
     }
     at = &(*at)[key];
     if (dot == std::string::npos) break;
@@ -522,7 +527,7 @@ absl::Status ApplyOverride(json& object, std::string_view assignment) {
     if (at->is_null()) *at = json::object();
     if (!at->is_object()) {
       return absl::InvalidArgumentError(
-          fmt::format("\"{}\": {} is {}, which has no fields", assignment, walked, Found(*at)));
+          fmt::format("\"{}\": {} must be a mapping, got {}", assignment, walked, Found(*at)));
     }
     walked += "." + rest.substr(0, rest.find('.'));
   }

@@ -14,10 +14,12 @@ namespace grapevine::api {
 
 inline constexpr int64_t kMaxReplicas = 10'000;
 
+// An invalid field. Describe words it as "<path> must be <allowed>, got <found> (<hint>)".
 struct Violation {
   std::string path;     // spec.training.epochs, spec.workers.removeFirst[2]
   std::string found;    // as JSON, shortened; "nothing" for a field that is missing
-  std::string allowed;  // in words
+  std::string allowed;  // "at most 8", "unset"; empty for an unknown field
+  std::string hint{};   // the reason for the rule, or what to do instead; may be empty
 
   bool operator==(const Violation&) const = default;
 };
@@ -43,7 +45,7 @@ absl::StatusOr<TrainingJobSpec> TrainingJobSpecFromJson(const nlohmann::json& sp
 // ParseTrainingJob does not look for them; text from a command line or a path may have some.
 std::vector<Violation> FindBadText(const nlohmann::json& object);
 
-// One per line: "spec.training.epochs: found -1, allowed is an integer from 1 to 100000".
+// One per line: "spec.training.epochs must be an integer from 1 to 100000, got -1".
 std::string Describe(const std::vector<Violation>& violations);
 
 // Sets one field of a TrainingJob object before it is parsed. `assignment` is a path below spec and

@@ -105,7 +105,8 @@ class Converter {
 
  private:
   absl::StatusOr<json> Convert(const YAML::Node& node, int depth) {
-    if (depth > kMaxDepth) return Refuse(node, fmt::format("deeper than {} levels", kMaxDepth));
+    if (depth > kMaxDepth)
+      return Refuse(node, fmt::format("nested deeper than {} levels", kMaxDepth));
     if (++values_ > kMaxValues) return Refuse(node, fmt::format("more than {} values", kMaxValues));
     switch (node.Type()) {
       case YAML::NodeType::Undefined:
@@ -133,7 +134,7 @@ class Converter {
     // The parser marks quoted scalars with the tag "!".
     if (tag == "!" || tag == fmt::format("{}str", kCoreTag)) return json(node.Scalar());
     if (tag.empty() || tag == "?" || tag.starts_with(kCoreTag)) return ResolvePlain(node.Scalar());
-    return Refuse(node, fmt::format("tag {} is not known", tag.substr(0, kMaxTagShown)));
+    return Refuse(node, fmt::format("unknown tag {}", tag.substr(0, kMaxTagShown)));
   }
 
   absl::StatusOr<json> ConvertSequence(const YAML::Node& node, int depth) {
@@ -150,7 +151,7 @@ class Converter {
     json result = json::object();
     std::set<std::string> own;  // keys that were not merged
     for (const auto& each : node) {
-      if (!each.first.IsScalar()) return Refuse(node, "a key that is not a scalar");
+      if (!each.first.IsScalar()) return Refuse(node, "a key must be a scalar");
       const std::string& key = each.first.Scalar();
       if (!Fits(key)) return Refuse(node, kTooMuchText);
       const bool merges = IsMergeKey(each.first);
@@ -162,7 +163,7 @@ class Converter {
       if (!merges) {
         result[key] = *std::move(value);
       } else if (!Merge(*value, result)) {
-        return Refuse(each.first, "<< takes a mapping, or a list of mappings");
+        return Refuse(each.first, "the value of << must be a mapping or a list of mappings");
       }
     }
     return result;
@@ -291,7 +292,8 @@ absl::StatusOr<std::string> ToUtf8(std::string_view text) {
 
 absl::StatusOr<std::vector<json>> ParseYamlDocuments(std::string_view text) {
   if (text.size() > kMaxYamlBytes) {
-    return absl::InvalidArgumentError(fmt::format("more than {} bytes of YAML", kMaxYamlBytes));
+    return absl::InvalidArgumentError(
+        fmt::format("the YAML text must be at most {} bytes, got {}", kMaxYamlBytes, text.size()));
   }
   const absl::StatusOr<std::string> whole = ToUtf8(text);
   if (!whole.ok()) return whole.status();
@@ -318,7 +320,8 @@ absl::StatusOr<json> ParseYaml(std::string_view text) {
   absl::StatusOr<std::vector<json>> documents = ParseYamlDocuments(text);
   if (!documents.ok()) return documents.status();
   if (documents->size() > 1) {
-    return absl::InvalidArgumentError("several YAML documents where one is expected");
+    return absl::InvalidArgumentError(
+        fmt::format("expected one YAML document, got {}", documents->size()));
   }
   return documents->empty() ? json() : std::move(documents->front());
 }

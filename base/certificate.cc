@@ -46,7 +46,7 @@ absl::Status CheckKind(EVP_PKEY* key) {
   if (elliptic && std::string_view(curve) == kCurve) return absl::OkStatus();
   const char* type = EVP_PKEY_get0_type_name(key);
   return absl::InvalidArgumentError(
-      fmt::format("certificate request: found a key of {} ({}), allowed is EC on P-256",
+      fmt::format("the certificate request's key must be EC on P-256, got {} ({})",
                   type == nullptr ? "an unknown type" : type, curve));
 }
 
@@ -54,16 +54,16 @@ absl::Status CheckKind(EVP_PKEY* key) {
 absl::StatusOr<Request> ReadRequest(std::string_view text) {
   if (text.size() > kMaxPemBytes) {
     return absl::InvalidArgumentError(fmt::format(
-        "certificate request: found {} bytes, allowed are {}", text.size(), kMaxPemBytes));
+        "the certificate request must be at most {} bytes, got {}", kMaxPemBytes, text.size()));
   }
   Request request = pem::ReadRequest(text);
   EVP_PKEY* key = request == nullptr ? nullptr : X509_REQ_get0_pubkey(request.get());
   if (key == nullptr) {
-    return absl::InvalidArgumentError("certificate request: allowed is the PEM text of a request");
+    return absl::InvalidArgumentError("the certificate request must be PKCS #10 in PEM format");
   }
   if (absl::Status status = CheckKind(key); !status.ok()) return status;
   if (X509_REQ_verify(request.get(), key) != 1) {
-    return absl::InvalidArgumentError("certificate request: not signed with its own key");
+    return absl::InvalidArgumentError("the certificate request is not signed with its own key");
   }
   return request;
 }

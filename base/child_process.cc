@@ -184,7 +184,7 @@ void Keep(pid_t program) {
 }  // namespace
 
 absl::Status CheckProgram(const Command& command) {
-  if (command.arguments.empty()) return absl::InvalidArgumentError("a command without a program");
+  if (command.arguments.empty()) return absl::InvalidArgumentError("the command must not be empty");
   const std::string& name = command.arguments[0];
   // An absolute path is not changed by this.
   const std::filesystem::path program =
@@ -194,7 +194,7 @@ absl::Status CheckProgram(const Command& command) {
 }
 
 absl::StatusOr<ChildProcess> ChildProcess::Start(const Command& command, int output, int errors) {
-  if (command.arguments.empty()) return absl::InvalidArgumentError("a command without a program");
+  if (command.arguments.empty()) return absl::InvalidArgumentError("the command must not be empty");
   int error_pipe[2];
   if (pipe2(error_pipe, O_CLOEXEC) < 0) return ToStatus(errno, "pipe");
   const int input = open("/dev/null", O_RDONLY | O_CLOEXEC);

@@ -59,7 +59,7 @@ class GrpcListener::Thread {
         fails = false;
         continue;
       } else if (!fails) {
-        LogWarn("connections to port {} have to wait: {}", port(), std::strerror(errno));
+        LogWarn("cannot accept connections on port {}, retrying: {}", port(), std::strerror(errno));
       }
       fails = socket < 0;
     }

@@ -21,7 +21,7 @@ absl::StatusOr<spdlog::level::level_enum> ParseLevel(const std::string& name) {
     if (name == known) return spdlog::level::from_str(name);
   }
   return absl::InvalidArgumentError(
-      fmt::format("log level '{}': must be trace, debug, info, warn, error or off", name));
+      fmt::format("the log level must be trace, debug, info, warn, error or off, got '{}'", name));
 }
 
 // spdlog itself writes "warning", which is wider than the others.

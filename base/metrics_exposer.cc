@@ -78,11 +78,12 @@ absl::StatusOr<std::unique_ptr<MetricsExposer>> MetricsExposer::Serve(
   auto server = std::make_unique<Server>(std::move(collectables), std::move(others));
   const absl::Status status = server->Start(address);
   if (absl::IsInvalidArgument(status)) {
-    return absl::InvalidArgumentError(fmt::format("metrics at {}: allowed is host:port", address));
+    return absl::InvalidArgumentError(
+        fmt::format("the metrics address must be host:port, got '{}'", address));
   }
   if (!status.ok()) {
     return absl::UnavailableError(
-        fmt::format("metrics at {} cannot be served: {}", address, std::string(status.message())));
+        fmt::format("cannot serve metrics at {}: {}", address, std::string(status.message())));
   }
   return std::unique_ptr<MetricsExposer>(new MetricsExposer(std::move(server)));
 }

@@ -55,8 +55,7 @@ absl::Status RunInto(const Printed& output, const Printed& errors, const Command
     poll(&ended, 1, kPollMs);
   }
   if (killed) {
-    return absl::DeadlineExceededError(
-        fmt::format("it has not ended after {:.0f} s", ToSeconds(limit)));
+    return absl::DeadlineExceededError(fmt::format("timed out after {:.0f} s", ToSeconds(limit)));
   }
   if (exit->code == 0) return absl::OkStatus();
   return absl::InternalError(fmt::format("exit status {}", exit->code));
@@ -68,7 +67,7 @@ Ended RunToEnd(const Command& command, Duration limit) {
   const Printed output;
   const Printed errors;
   if (output.fd() < 0 || errors.fd() < 0) {
-    return {.status = absl::InternalError("no memory for its output")};
+    return {.status = absl::InternalError("cannot allocate memory for its output")};
   }
   return {RunInto(output, errors, command, limit), output.Text(), errors.Text()};
 }

@@ -133,7 +133,8 @@ std::string HostPort(std::string_view host, int port) {
 absl::StatusOr<int> ListenAt(const std::string& address) {
   const size_t colon = address.rfind(':');
   if (colon == std::string::npos) {
-    return absl::InvalidArgumentError(fmt::format("'{}' is not host:port", address));
+    return absl::InvalidArgumentError(
+        fmt::format("the address must be host:port, got '{}'", address));
   }
   const std::string host = HostIn(address);
   const std::string ports = address.substr(colon + 1);
