@@ -4,16 +4,16 @@
 
 namespace grapevine::api {
 
-// How a job cuts a data epoch into the batches that its leases and its progress count. A script's
+// How a job cuts an epoch into the batches that its leases and its progress count. A script's
 // job has that of its first member; other members cut these batches into their own.
 struct Batching {
-  int64_t samples = 0;     // of a data epoch
+  int64_t samples = 0;     // of an epoch
   int64_t batch_size = 0;  // 0: not known
 
   friend bool operator==(const Batching&, const Batching&) = default;
 };
 
-// Batches [first_batch, end_batch) of the permutation of one data epoch. Batch b holds the samples
+// Batches [first_batch, end_batch) of the permutation of one epoch. Batch b holds the samples
 // at positions [b * batch_size, min((b + 1) * batch_size, samples)) of that permutation.
 struct BatchRange {
   int64_t data_epoch = 0;  // from 0

@@ -22,10 +22,10 @@ inline constexpr char kWorkerGroupLabel[] = "grapevine.dev/worker-group";
 inline constexpr char kSlotLabel[] = "grapevine.dev/slot";
 inline constexpr char kIncarnationLabel[] = "grapevine.dev/incarnation";
 
-// "true" on the pod of the operator that leads: the topology Service selects by it.
+// "true" on the pod of the operator that leads: the coordinator's Service selects by it.
 inline constexpr char kLeaderLabel[] = "grapevine.dev/leader";
 
-// On a TrainingJob: "true" asks for an orderly end, with consensus and a last checkpoint.
+// On a TrainingJob: "true" asks for a graceful stop, with the final average and a last checkpoint.
 inline constexpr char kStopRequestedAnnotation[] = "grapevine.dev/stop-requested";
 // On a pod: the hash of the template that it was made from.
 inline constexpr char kTemplateHashAnnotation[] = "grapevine.dev/template-hash";

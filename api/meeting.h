@@ -10,10 +10,10 @@ namespace grapevine::api {
 // Succeeded.
 inline constexpr char kModelsApart[] = "ModelsApart";
 
-// How the members' models met at the end of a job. Thread-compatible.
+// The outcome of the final average. Thread-compatible.
 struct Meeting {
   enum class Way : uint8_t {
-    kNone,  // they have not met, or there was only one member
+    kNone,  // there was no final average, or only one member
     kTree,
     kExchanges,
   };

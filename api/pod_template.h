@@ -7,7 +7,7 @@ namespace grapevine::api {
 // How a job's template is combined with a PodTemplate that its templateFrom names. Both functions
 // are pure, and accept fields of any type.
 
-// An API server demands an image in a PodTemplate. In the first container, this one stands for the
+// An API server requires an image in a PodTemplate. In the first container, this one stands for the
 // image that a template without one gets.
 inline constexpr char kWorkerImageName[] = "grapevine-worker";
 
@@ -16,7 +16,7 @@ inline constexpr char kWorkerImageName[] = "grapevine-worker";
 // defaults are left out, and so is the image kWorkerImageName.
 nlohmann::json TemplateIn(const nlohmann::json& object);
 
-// `own` laid over `base`. Mappings are merged, and null counts as left out. The first containers
+// `own` merged into `base`. Mappings are merged, and null counts as left out. The first containers
 // are merged whatever their names, and other containers by name. An entry of volumes or env
 // replaces the one with its name, and a mount the one with its mountPath. Entries without a match
 // come after those of `base`. Other lists are replaced.

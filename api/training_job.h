@@ -58,7 +58,7 @@ int32_t ClassesOf(const Dataset& dataset);  // 0: only known from the files
 // The sample shape that a model requires; nullopt if it takes any.
 std::optional<SampleShape> ShapeNeededBy(Model model);
 
-// Positions are data epochs and may have a fraction. The rate rises linearly over the first
+// Positions are epochs and may have a fraction. The rate rises linearly over the first
 // `warmup_epochs` and is multiplied by `factor` at each milestone.
 struct LearningRateSchedule {
   double warmup_epochs = 0;
@@ -74,7 +74,7 @@ struct Training {
   int32_t epochs = 1;            // passes over the data, by all members together
   int32_t batch_size = 32;       // of one member
   double learning_rate = 0.025;  // for the batch of one member
-  // How the learning rate grows with the roster.
+  // How the learning rate grows with the number of members.
   LearningRateScaling learning_rate_scaling = LearningRateScaling::kLinear;
   LearningRateSchedule learning_rate_schedule;
   double momentum = 0.9;
@@ -102,7 +102,7 @@ struct Workers {
   int32_t max_replicas = 1;                                // if left out: replicas
   std::vector<std::string> remove_first;                   // pod names to prefer when scaling in
   nlohmann::json pod_template = nlohmann::json::object();  // an ordinary pod template
-  std::string template_from;  // the PodTemplate that it is laid over; empty: none
+  std::string template_from;  // the PodTemplate that it is merged into; empty: none
 
   bool operator==(const Workers&) const = default;
 };

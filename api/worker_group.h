@@ -17,7 +17,7 @@ struct WorkerGroup {
   std::string name;
   int32_t replicas = 1;
   nlohmann::json pod_template = nlohmann::json::object();
-  std::string template_from;  // the PodTemplate that pod_template is laid over; empty: none
+  std::string template_from;  // the PodTemplate that pod_template is merged into; empty: none
   bool may_fail = false;      // not in the resource: its failed pods do not count against the job
 
   bool operator==(const WorkerGroup&) const = default;
@@ -35,8 +35,8 @@ struct WorkerGroupStatus {
 using BaseTemplates = std::map<std::string, nlohmann::json>;
 
 // All groups of a job: first spec.workers, then spec.workerGroups. The operator takes templates
-// only from here. Each is laid over the one of spec.base_templates that its group names, if that is
-// there.
+// only from here. Each is merged into the one of spec.base_templates that its group names, if that
+// is there.
 std::vector<WorkerGroup> GroupsOf(const TrainingJobSpec& spec);
 // The same with only the job's own templates.
 std::vector<WorkerGroup> GroupsAsWritten(const TrainingJobSpec& spec);

@@ -38,7 +38,7 @@ absl::StatusOr<std::string> MakeRequest(const std::string& key);
 absl::StatusOr<KeyAndCertificate> MakeAuthority(const Validity& validity);
 
 // The DNS name that a client expects of a member. Each member's certificate has it beside the
-// member's URI, since gRPC's server logs a complaint when it is asked for another name.
+// member's URI, since gRPC's server logs an error when it is asked for another name.
 inline constexpr char kMemberDnsName[] = "member.grapevine.dev";
 
 // A certificate for both ends of a link, with the name `uri`, which may have only letters, digits
@@ -55,7 +55,7 @@ absl::StatusOr<KeyAndCertificate> MakeServer(const KeyAndCertificate& authority,
                                              const std::string& dns_name, const Validity& validity);
 
 // A self-signed certificate, for an end that needs one before an authority has signed for it.
-// Nobody trusts it.
+// No peer trusts it.
 absl::StatusOr<std::string> SignOneself(const std::string& key, const Validity& validity);
 
 // The validity of the first certificate in the text.

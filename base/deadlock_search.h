@@ -4,8 +4,8 @@
 
 namespace grapevine {
 
-// Turns off Abseil's search for deadlocks in the whole process. gRPC uses Abseil's locks, and
-// distributions build them with that search. It costs more with each connection, and aborts the
+// Turns off Abseil's deadlock detection in the whole process. gRPC uses Abseil's locks, and
+// distributions build them with it enabled. It costs more with each connection, and aborts the
 // process if two locks are ever taken in both orders, even where that is safe. Thread-safe.
 inline void EndDeadlockSearch() {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);

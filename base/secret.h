@@ -10,13 +10,13 @@ namespace grapevine {
 
 inline constexpr std::string_view kSecretLetters = "0123456789abcdefghjkmnpqrstvwxyz";
 
-// Nobody can guess it.
+// From a cryptographically secure generator.
 std::string RandomText(size_t length);
 
 // Made of the SHA-256 of `bytes`. REQUIRES: length <= 32.
 std::string HashText(std::string_view bytes, size_t length);
 
-// Its time does not tell where the two differ.
+// Compares in constant time.
 bool IsSameSecret(std::string_view a, std::string_view b);
 
 }  // namespace grapevine

@@ -21,7 +21,8 @@ struct Part {
 
 // Starts the parts of a process in a written order and stops them in the reverse one, so that a
 // part may use all those before it for as long as it runs. A start that fails stops what was
-// started. The first error sticks: Start, Stop and error() report it, whatever goes wrong after it.
+// started. The first error is kept: Start, Stop and error() report it, whatever goes wrong after
+// it.
 //
 // Not a process supervisor: nothing is started again. Start and Stop belong to one thread, usually
 // main(); Fail, error and WaitUntil may be called by any. Thread-safe apart from that.

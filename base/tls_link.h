@@ -19,20 +19,20 @@ enum class Clients { kShowNone, kMustShowOne };
 // calls `source` through them.
 std::shared_ptr<::grpc::ServerCredentials> TlsServer(TlsIdentitySource source, Clients clients);
 
-// Credentials for a client that shows no certificate. The server's certificate must have the DNS
+// Credentials for a client that presents no certificate. The server's certificate must have the DNS
 // name that the client connects to, or the one in the channel argument
 // GRPC_SSL_TARGET_NAME_OVERRIDE_ARG.
 std::shared_ptr<::grpc::ChannelCredentials> TlsClientOfName(const std::string& trusted);
 
-// Credentials for a client that shows its certificate and accepts any that a trusted authority has
-// signed: the caller checks with UriOf who the server is.
+// Credentials for a client that presents its certificate and accepts any that a trusted authority
+// has signed: the caller checks with UriOf who the server is.
 std::shared_ptr<::grpc::ChannelCredentials> TlsClientOfAnybody(const TlsIdentity& identity);
 
-// Credentials for a client that accepts any server. Only for calls that tell it nothing.
+// Credentials for a client that accepts any server. Only for calls that send no secret.
 std::shared_ptr<::grpc::ChannelCredentials> TlsClientOfStranger();
 
-// The URI in the other end's certificate. Empty if it showed none, or if there is not exactly one
-// URI in it.
+// The URI in the other end's certificate. Empty if it presented none, or if there is not exactly
+// one URI in it.
 std::string UriOf(const std::shared_ptr<const ::grpc::AuthContext>& link);
 
 }  // namespace grapevine
