@@ -44,7 +44,7 @@ RunSession::RunSession(api::TrainingJob job, std::vector<faults::Fault> script, 
   for (const faults::Fault& event : script_) records_.push_back({.what = event.text});
 }
 
-void RunSession::Turn(Time now, coordinator::JobStats stats, api::TrainingJobStatus status) {
+void RunSession::Tick(Time now, coordinator::JobStats stats, api::TrainingJobStatus status) {
   stats_ = std::move(stats);
   status_ = std::move(status);
   if (!first_member_ && stats_.joined > 0) first_member_ = now;
@@ -311,7 +311,7 @@ RunView RunSession::View(Time now) const {
     view.members.push_back({.id = member.id,
                             .pod = member.pod,
                             .device = member.device,
-                            .side = member.side == graph::Side::kActive ? "active" : "passive",
+                            .side = member.side == api::Side::kActive ? "active" : "passive",
                             .state = fault.empty() ? "training" : fault,
                             .steps = member.steps,
                             .samples_per_second = member.samples_per_second,

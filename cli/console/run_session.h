@@ -42,7 +42,7 @@ class RunSession {
 
   // Call this about ten times a second: it takes the job's current state, then fires the events
   // that are due.
-  void Turn(Time now, coordinator::JobStats stats, api::TrainingJobStatus status);
+  void Tick(Time now, coordinator::JobStats stats, api::TrainingJobStatus status);
 
   // + - k s q; others are ignored. k and s hit `pod`, or any one if it is empty.
   void OnKey(char key, Time now, const std::string& pod = "");

@@ -204,7 +204,7 @@ absl::Status Fleet::TakeStatusLocked(Machine& machine, const std::string& text, 
   return absl::OkStatus();
 }
 
-void Fleet::Turn(const std::string& progress, const std::string& ending) {
+void Fleet::Tick(const std::string& progress, const std::string& ending) {
   MutexLock lock(mutex_);
   progress_ = progress;
   ending_ = ending;

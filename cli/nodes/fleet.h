@@ -59,7 +59,7 @@ class Fleet {
   absl::StatusOr<v1::Orders> Sync(const v1::State& state);
 
   // Call this several times a second. `progress` and `ending` are passed on to the machines.
-  void Turn(const std::string& progress, const std::string& ending);
+  void Tick(const std::string& progress, const std::string& ending);
 
   void AddGroups(api::TrainingJobSpec& spec) const;
   int places() const;

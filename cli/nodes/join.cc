@@ -67,7 +67,7 @@ class Joiner {
   // False if none came.
   bool AwaitSignal(Duration time);
   // These return the exit status, or kAgain to join again; nullopt: the stay goes on.
-  std::optional<int> Turn(Stay& stay);
+  std::optional<int> Tick(Stay& stay);
   std::optional<int> OnSilence(Stay& stay);
   int End(Stay& stay, const std::string& ending);
   static void SayGone(const Stay& stay);
@@ -175,13 +175,13 @@ int Joiner::TakePart() {
     SayWelcome(*run);
     Stay stay(*std::move(run), invitation_.token, &clock_);
     std::optional<int> end;
-    while (!end) end = Turn(stay);
+    while (!end) end = Tick(stay);
     status = *end;
   }
   return status;
 }
 
-std::optional<int> Joiner::Turn(Stay& stay) {
+std::optional<int> Joiner::Tick(Stay& stay) {
   const bool signalled = AwaitSignal(kSyncEvery);
   if (stay.mirror.leaving() && (signalled || stay.kubelet.Running().empty())) {
     stay.kubelet.Stop();

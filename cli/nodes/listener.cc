@@ -56,9 +56,7 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(ListenerOptions options
   return listener;
 }
 
-std::string Listener::StateFile() const {
-  return options_.run_folder + "/" + files::kMachinesFile;
-}
+std::string Listener::StateFile() const { return options_.run_folder + "/" + files::kMachinesFile; }
 
 controller::Request Listener::Key() const {
   return {options_.file.job.metadata.name_space, options_.file.job.metadata.name};
@@ -162,15 +160,15 @@ void Listener::Describe() {
 }
 
 void Listener::Configure(assembly::JobEngineOptions& engine) {
-  engine.topology_listen = listen_;
-  engine.authority_name_space = kAuthoritySpace;
-  engine.run_token = invitation_.token;
-  engine.amend = [this](api::TrainingJobSpec& spec) {
+  engine.server.listen = listen_;
+  engine.authentication.authority_name_space = kAuthoritySpace;
+  engine.authentication.run_token = invitation_.token;
+  engine.hooks.mutate_spec = [this](api::TrainingJobSpec& spec) {
     if (!own_workers_) spec.workers.replicas = 0;
     spec.resumes = options_.resumes;
     fleet_->AddGroups(spec);
   };
-  engine.beside = MakeRunService(
+  engine.server.extra_service = MakeRunService(
       {.token = invitation_.token,
        .greet =
            [this] {
@@ -272,9 +270,9 @@ void Listener::Announce() {
 
 std::string Listener::JoinCommand() const { return "grapevine join " + ToArguments(invitation_); }
 
-std::vector<std::string> Listener::Turn(const std::string& progress) {
+std::vector<std::string> Listener::Tick(const std::string& progress) {
   trial_port_->Drain();
-  fleet_->Turn(progress, "");
+  fleet_->Tick(progress, "");
   Save(/*with_machines=*/true);
   const bool waits = !own_workers_ && Members().empty();
   const std::string why =
@@ -319,7 +317,7 @@ void Listener::Close(const std::string& ending, Duration patience) {
   }
   std::filesystem::remove(description_.mark(), ignored);
   Save(/*with_machines=*/false);
-  fleet_->Turn("", ending);
+  fleet_->Tick("", ending);
   const Time deadline = clock_->Now() + patience;
   while (fleet_->AnyHeard(patience) && clock_->Now() < deadline) {
     std::this_thread::sleep_for(kClosingTurn);

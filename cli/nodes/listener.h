@@ -46,7 +46,7 @@ class Listener {
   void Announce();
 
   // Call this several times a second. Returns what happened since, a line each.
-  std::vector<std::string> Turn(const std::string& progress);
+  std::vector<std::string> Tick(const std::string& progress);
   // After --workers 0: the job's own replicas count from now on.
   void StartOwnWorkers() { own_workers_ = true; }
   int places() const { return fleet_->places(); }

@@ -31,7 +31,7 @@ LocalOperator::LocalOperator(const LocalOperatorOptions& options)
 
 assembly::JobEngineOptions LocalOperator::MakeEngine() {
   assembly::JobEngineOptions options;
-  options.on_event = [this](const controller::Request&, const training_job::JobEvent& event) {
+  options.hooks.on_event = [this](const controller::Request&, const training_job::JobEvent& event) {
     Note(event.warning, event.note);
     if (event.reason != "WorkerFailed") return;
     MutexLock lock(mutex_);
@@ -41,8 +41,8 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
   return options;
 }
 
-web::PageOptions LocalOperator::MakePage() {
-  web::PageOptions options{.source = engine_.PageSource()};
+web::WebUiOptions LocalOperator::MakePage() {
+  web::WebUiOptions options{.source = engine_.WebUiSource()};
   options.source.job = [this, job = options.source.job](const coordinator::JobKey& key) {
     std::optional<web::JobNow> now = job(key);
     MutexLock lock(mutex_);
@@ -156,9 +156,9 @@ absl::StatusOr<api::TrainingJob> LocalOperator::Job() {
   return job;
 }
 
-std::vector<std::string> LocalOperator::Turn(const std::string& progress) {
+std::vector<std::string> LocalOperator::Tick(const std::string& progress) {
   std::vector<std::string> news;
-  if (options_.listener != nullptr) news = options_.listener->Turn(progress);
+  if (options_.listener != nullptr) news = options_.listener->Tick(progress);
   for (const std::string& line : news) {
     constexpr std::string_view kWarning = "warning: ";
     const bool warns = line.starts_with(kWarning);

@@ -58,7 +58,7 @@ class LocalOperator {
   coordinator::JobStats Stats() const { return engine_.Stats(key_); }
   // Call this several times a second. Returns a line for each pod that failed since the last call,
   // with the cause, and for what happened to other machines. These get `progress`.
-  std::vector<std::string> Turn(const std::string& progress);
+  std::vector<std::string> Tick(const std::string& progress);
   console::Verbs Verbs();
   std::string Url() const;  // of the page; the metrics are below it
   // Buttons pressed on the page since the last call.
@@ -70,7 +70,7 @@ class LocalOperator {
   absl::Status ServeMetrics();
   void WaitForPodsToEnd();
   absl::Status Change(const std::function<void(nlohmann::json&)>& change);
-  web::PageOptions MakePage();
+  web::WebUiOptions MakePage();
   // Shows an event on the page.
   void Note(bool warning, const std::string& text);
   absl::Status Scale(int replicas);
@@ -87,7 +87,7 @@ class LocalOperator {
   std::set<std::string> slowed_ ABSL_GUARDED_BY(mutex_);  // pods
   assembly::JobEngine engine_;
   Inbox<Press> presses_;
-  web::Page page_;
+  web::WebUi page_;
   std::unique_ptr<local::ProcessKubelet> kubelet_;
   std::unique_ptr<faults::FaultInjector> faults_;
   std::unique_ptr<Supervisor> supervisor_;

@@ -161,9 +161,9 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
     }
     for (const Press& press : local.TakePresses()) session.OnKey(press.key, now, press.pod);
     const api::TrainingJobStatus status = StatusOf(local.Job());
-    session.Turn(now, local.Stats(), status);  // if `status` is the last, the stats have the result
+    session.Tick(now, local.Stats(), status);  // if `status` is the last, the stats have the result
     const std::string progress = listens ? console::ProgressLine(session.View(now)) : "";
-    for (const std::string& line : local.Turn(progress)) session.Say(now, line);
+    for (const std::string& line : local.Tick(progress)) session.Say(now, line);
     display.Show(session, now);
   }
 }

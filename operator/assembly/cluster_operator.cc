@@ -17,7 +17,7 @@ namespace grapevine::assembly {
 namespace {
 
 constexpr char kLeaseName[] = "grapevine-operator";
-constexpr Duration kTurn = 100ms;
+constexpr Duration kSignalPoll = 100ms;
 // For reconciliations under way at the end. A kubelet's grace period is nearly over by then too.
 constexpr Duration kEndLimit = 30s;
 constexpr Duration kSyncLimit = 60s;  // for the first lists
@@ -51,9 +51,9 @@ std::jthread WatchTheEnd(const sigset_t& signals) {
   return std::jthread([signals](const std::stop_token& stop) {
     const RealClock clock;
     const Time deadline = clock.Now() + kEndLimit;
-    const timespec turn{.tv_sec = 0, .tv_nsec = kTurn.count()};
+    const timespec interval{.tv_sec = 0, .tv_nsec = kSignalPoll.count()};
     while (!stop.stop_requested()) {
-      const bool again = sigtimedwait(&signals, nullptr, &turn) > 0;
+      const bool again = sigtimedwait(&signals, nullptr, &interval) > 0;
       if (!again && clock.Now() < deadline) continue;
       LogError("{}: exits immediately",
                again ? "a second signal" : "the orderly shutdown takes too long");
@@ -78,26 +78,27 @@ ClusterOperator::ClusterOperator(controller::ApiClient* client, metrics::Operato
                 .wall = [] { return std::chrono::system_clock::now(); }}),
       engine_(client, &clock_, metrics, EngineOptions()) {
   if (!options_.page) return;
-  page_ = std::make_unique<web::Page>(web::PageOptions{
-      .source = engine_.PageSource(), .elsewhere = [this] { return WhereJobsAre(); }});
+  web_ui_ = std::make_unique<web::WebUi>(web::WebUiOptions{
+      .source = engine_.WebUiSource(), .elsewhere = [this] { return WhereJobsAre(); }});
 }
 
 JobEngineOptions ClusterOperator::EngineOptions() {
-  return {.name_spaces = options_.name_spaces,
-          .topology_listen = options_.topology_listen,
-          .topology_address = TopologyAddress(options_),
-          .worker_image = options_.worker_image,
-          .pod_network = true,
-          .watch_nodes = true,
-          .companions = true,
-          .template_name_space = options_.lease_name_space,
-          .threads = options_.threads,
-          .sync_limit = kSyncLimit,
-          .give_up = [this] { return IsPending(signals_); },
-          .authority_name_space = options_.lease_name_space,
-          .on_refused = [this] { metrics_->OnWorkerRefused(); },
+  return {
+      .name_spaces = options_.name_spaces,
+      .reconcile_threads = options_.threads,
+      .server = {.listen = options_.topology_listen,
+                 .advertised_address = TopologyAddress(options_)},
+      .authentication = {.authority_name_space = options_.lease_name_space},
+      .cluster = {.worker_image = options_.worker_image,
+                  .template_name_space = options_.lease_name_space,
+                  .pod_network = true,
+                  .watch_nodes = true,
+                  .auxiliary_resources = true},
+      .cache_sync = {.timeout = kSyncLimit, .cancelled = [this] { return IsPending(signals_); }},
+      .hooks = {
+          .on_worker_refused = [this] { metrics_->OnWorkerRefused(); },
           .on_event = [this](const controller::Request& job,
-                             const training_job::JobEvent& event) { RecordEvent(job, event); }};
+                             const training_job::JobEvent& event) { RecordEvent(job, event); }}};
 }
 
 absl::Status ClusterOperator::Run() {
@@ -113,11 +114,11 @@ absl::Status ClusterOperator::Run() {
 
 // Waits until this process leads, then runs the engine.
 absl::Status ClusterOperator::Lead() {
-  const timespec turn{.tv_sec = 0, .tv_nsec = kTurn.count()};
+  const timespec interval{.tv_sec = 0, .tv_nsec = kSignalPoll.count()};
   Supervisor leader(LeaderParts());
   bool started = false;
   while (true) {
-    if (sigtimedwait(&signals_, nullptr, &turn) > 0) break;
+    if (sigtimedwait(&signals_, nullptr, &interval) > 0) break;
     if (options_.leader_elect && elector_.lost()) {
       // Another replica may lead by now, so nothing is finished first.
       LogError("this process is no longer the leader and exits");
@@ -143,7 +144,7 @@ std::vector<Part> ClusterOperator::OuterParts() {
       {"metrics",  // first: it reports on all other parts
        [this] {
          HttpServer::Answer page;
-         if (page_) page = [this](const auto& request) { return page_->Answer(request); };
+         if (web_ui_) page = [this](const auto& request) { return web_ui_->Answer(request); };
          return metrics_->Serve(options_.metrics_address, std::move(page));
        },
        [this] {
@@ -242,7 +243,7 @@ std::string ClusterOperator::WhereJobsAre() const {
 
 void ClusterOperator::RecordEvent(const controller::Request& job,
                                   const training_job::JobEvent& event) {
-  if (page_) page_->Note({job.name_space, job.name}, event.warning, event.note);
+  if (web_ui_) web_ui_->Note({job.name_space, job.name}, event.warning, event.note);
   const controller::Object object = engine_.Find(job);
   events_->Record({.regarding = {.api_version = api::kApiVersion,
                                  .kind = api::kTrainingJobKind,

@@ -37,7 +37,7 @@ struct ClusterOperatorOptions {
   bool leader_elect = true;
   std::string lease_name_space;  // the operator's own; the authority's Secret is there too
   int threads = 1;               // that reconcile jobs
-  bool page = true;              // whether the port of the metrics serves it
+  bool page = true;              // whether the port of the metrics serves the web UI
   PodIdentity pod;
 };
 
@@ -80,7 +80,7 @@ class ClusterOperator {
   controller::LeaderElector elector_;
   std::unique_ptr<controller::EventRecorder> events_;
   JobEngine engine_;
-  std::unique_ptr<web::Page> page_;  // null if it is not served
+  std::unique_ptr<web::WebUi> web_ui_;  // null if it is not served
   std::unique_ptr<health::HealthServer> health_;
 };
 

@@ -17,7 +17,7 @@ namespace grapevine::assembly {
 
 namespace {
 
-constexpr Duration kSyncTurn = 100ms;
+constexpr Duration kSyncPoll = 100ms;
 
 }  // namespace
 
@@ -76,7 +76,7 @@ std::vector<Part> JobEngine::Parts() {
          StopController();
          return absl::OkStatus();
        }},
-      {"hub clock",  // last: the reconciler removes the members that it finds late
+      {"coordinator timer",  // last: the reconciler removes the members that it finds late
        [this] {
          ticker_ = std::jthread([this](const std::stop_token& stop) { Tick(stop); });
          return absl::OkStatus();
@@ -101,9 +101,9 @@ coordinator::JobStats JobEngine::Stats(const Request& job) const {
   return coordinator_.Stats({job.name_space, job.name});
 }
 
-api::TrainingJob JobEngine::Amended(const nlohmann::json& job) const {
+api::TrainingJob JobEngine::MutatedJob(const nlohmann::json& job) const {
   api::TrainingJob parsed = api::ParseTrainingJob(job).job;
-  if (options_.amend) options_.amend(parsed.spec);
+  if (options_.hooks.mutate_spec) options_.hooks.mutate_spec(parsed.spec);
   return parsed;
 }
 
@@ -111,7 +111,7 @@ std::vector<metrics::JobSample> JobEngine::Sample() const {
   std::vector<metrics::JobSample> samples;
   for (const controller::Object& object : jobs_.store().List()) {
     const Request key = controller::KeyOf(*object);
-    const api::TrainingJobSpec spec = Amended(*object).spec;
+    const api::TrainingJobSpec spec = MutatedJob(*object).spec;
     const auto status = object->find("status");
     samples.push_back({.name_space = key.name_space,
                        .name = key.name,
@@ -126,7 +126,7 @@ std::vector<metrics::JobSample> JobEngine::Sample() const {
   return samples;
 }
 
-web::JobSource JobEngine::PageSource() {
+web::JobSource JobEngine::WebUiSource() {
   web::JobSource source;
   source.list = [this] {
     std::vector<api::ObjectMeta> jobs;
@@ -139,7 +139,7 @@ web::JobSource JobEngine::PageSource() {
   source.job = [this](const coordinator::JobKey& key) -> std::optional<web::JobNow> {
     const controller::Object object = Find({key.name_space, key.name});
     if (object == nullptr) return std::nullopt;
-    web::JobNow now{.job = Amended(*object),
+    web::JobNow now{.job = MutatedJob(*object),
                     .stats = coordinator_.Stats(key),
                     .coordinator = coordinator_.Observe(key),
                     .at = clock_->Now()};
@@ -151,25 +151,25 @@ web::JobSource JobEngine::PageSource() {
 }
 
 std::string JobEngine::topology_address() const {
-  if (!options_.topology_address.empty()) return options_.topology_address;
-  const std::string host = HostIn(options_.topology_listen);
+  if (!options_.server.advertised_address.empty()) return options_.server.advertised_address;
+  const std::string host = HostIn(options_.server.listen);
   return HostPort(IsEverywhere(host) ? "127.0.0.1" : host, topology_port());
 }
 
 absl::Status JobEngine::FindAuthority() {
-  if (options_.authority_name_space.empty()) return absl::OkStatus();
+  if (options_.authentication.authority_name_space.empty()) return absl::OkStatus();
   authority_ = std::make_unique<authority::Authority>(
-      client_, authority::AuthorityOptions{.name_space = options_.authority_name_space, .wall = [] {
-                                             return std::chrono::system_clock::now();
-                                           }});
+      client_,
+      authority::AuthorityOptions{.name_space = options_.authentication.authority_name_space,
+                                  .wall = [] { return std::chrono::system_clock::now(); }});
   if (absl::Status status = authority_->Load(); !status.ok()) return status;
   authority_->Start();
   return absl::OkStatus();
 }
 
 absl::Status JobEngine::Listen() {
-  grpc_service::TopologyServerOptions options{.listen = options_.topology_listen,
-                                              .beside = options_.beside};
+  grpc_service::TopologyServerOptions options{.listen = options_.server.listen,
+                                              .extra_service = options_.server.extra_service};
   if (authority_) {
     admission_ = std::make_unique<authority::Admission>(authority::AdmissionParts{
         .client = client_,
@@ -177,11 +177,12 @@ absl::Status JobEngine::Listen() {
         .authority = authority_.get(),
         .jobs = &jobs_.store(),
         .pods = &pods_.store(),
-        .run_token = options_.run_token,
+        .run_token = options_.authentication.run_token,
         .on_refused = [this](const Request& job, const std::string& note) {
-          if (options_.on_refused) options_.on_refused();
-          if (options_.on_event) {
-            options_.on_event(job, {.warning = true, .reason = "WorkerRefused", .note = note});
+          if (options_.hooks.on_worker_refused) options_.hooks.on_worker_refused();
+          if (options_.hooks.on_event) {
+            options_.hooks.on_event(job,
+                                    {.warning = true, .reason = "WorkerRefused", .note = note});
           }
         }});
     options.identity = [this] { return ServerIdentity(); };
@@ -214,14 +215,14 @@ absl::Status JobEngine::StartCaches() {
   pods_.Subscribe([this](const controller::ObjectChange& change) {
     EnqueueJobOf(change.now ? *change.now : *change.before);
   });
-  if (options_.watch_nodes) {
+  if (options_.cluster.watch_nodes) {
     // Nothing waits for this cache: without the right to list nodes, pods are only replaced later.
     nodes_.Subscribe([this](const controller::ObjectChange& change) { OnNode(change); });
     nodes_.Start();
   }
   const std::array<controller::Informer*, 3> caches = {&jobs_, &pods_, &graphs_};
   for (auto* cache : caches) cache->Start();
-  const Time deadline = clock_->Now() + options_.sync_limit;
+  const Time deadline = clock_->Now() + options_.cache_sync.timeout;
   for (auto* cache : caches) {
     if (!WaitForSync(*cache, deadline)) {
       for (auto* started : caches) started->Stop();
@@ -251,16 +252,17 @@ void JobEngine::EnqueueJobOf(const nlohmann::json& pod) {
 bool JobEngine::WaitForSync(controller::Informer& cache, Time deadline) const {
   while (!cache.HasSynced()) {
     const Time now = clock_->Now();
-    if (now >= deadline || (options_.give_up && options_.give_up())) return false;
-    cache.WaitForSync(std::min(deadline, now + kSyncTurn));
+    if (now >= deadline || (options_.cache_sync.cancelled && options_.cache_sync.cancelled()))
+      return false;
+    cache.WaitForSync(std::min(deadline, now + kSyncPoll));
   }
   return true;
 }
 
 void JobEngine::StartController() {
   training_job::WorkerLaunch launch{.coordinator_address = topology_address(),
-                                    .image = options_.worker_image,
-                                    .pod_network = options_.pod_network};
+                                    .image = options_.cluster.worker_image,
+                                    .pod_network = options_.cluster.pod_network};
   if (authority_) launch.trusted = [this] { return authority_->trusted(); };
   reconciler_ = std::make_unique<training_job::TrainingJobReconciler>(
       training_job::ReconcilerParts{.client = client_,
@@ -271,16 +273,16 @@ void JobEngine::StartController() {
                                       return nodes_.HasSynced() ? &nodes_.store() : nullptr;
                                     },
                                     .coordinator = &coordinator_,
-                                    .companions = options_.companions,
-                                    .template_name_space = options_.template_name_space,
+                                    .auxiliary_resources = options_.cluster.auxiliary_resources,
+                                    .template_name_space = options_.cluster.template_name_space,
                                     .clock = clock_,
                                     .wall = [] { return std::chrono::system_clock::now(); },
-                                    .amend = options_.amend,
-                                    .on_event = options_.on_event},
+                                    .mutate_spec = options_.hooks.mutate_spec,
+                                    .on_event = options_.hooks.on_event},
       launch);
   controller_ = std::make_unique<controller::Controller>(
       reconciler_.get(), clock_, probe_,
-      controller::ControllerOptions{.name = "trainingjob", .threads = options_.threads});
+      controller::ControllerOptions{.name = "trainingjob", .threads = options_.reconcile_threads});
   view_controller_ = std::make_unique<controller::Controller>(
       &reconciler_->views(), clock_, &unwatched_, controller::ControllerOptions{.name = "views"});
   queue_ = controller_.get();

@@ -21,31 +21,51 @@
 #include "operator/grpc/topology_service.h"
 #include "operator/metrics/operator_metrics.h"
 #include "operator/training_job/training_job_reconciler.h"
-#include "operator/web/page.h"
+#include "operator/web/web_ui.h"
 
 namespace grapevine::assembly {
 
 struct JobEngineOptions {
-  std::set<std::string> name_spaces;            // whose jobs; empty: all
-  std::string topology_listen = "127.0.0.1:0";  // host:port of the workers' streams; 0: a free one
-  // host:port where pods reach it; empty: where it listens.
-  std::string topology_address;
-  std::string worker_image;         // see WorkerLaunch
-  bool pod_network = false;         // the same
-  bool watch_nodes = false;         // pods run on nodes, which may be lost
-  bool companions = false;          // see ReconcilerParts
-  std::string template_name_space;  // the same
-  int threads = 1;                  // that reconcile
-  Duration sync_limit = 10s;        // for the first lists to arrive
-  std::function<bool()> give_up;    // asked during that wait: true ends it; may be empty
-  // Namespace of the Secret with the certificate authority. Empty: no authority and no encryption.
-  std::string authority_name_space;
-  std::string run_token;                             // see AdmissionParts
-  std::shared_ptr<::grpc::Service> beside;           // see TopologyServerOptions
-  std::function<void(api::TrainingJobSpec&)> amend;  // see ReconcilerParts
-  std::function<void()> on_refused;  // a worker could not prove which pod it is; may be empty
-  // See ReconcilerParts; may be empty.
-  std::function<void(const controller::Request&, const training_job::JobEvent&)> on_event;
+  // The coordinator's gRPC server. Addresses are host:port.
+  struct Server {
+    std::string listen = "127.0.0.1:0";  // port 0 picks a free one
+    std::string advertised_address;      // where pods connect; empty: the listen address
+    std::shared_ptr<::grpc::Service> extra_service;  // served on the same port; may be null
+  };
+  // How workers are authenticated.
+  struct Authentication {
+    // Namespace of the Secret with the certificate authority. Empty: no authentication and no TLS.
+    std::string authority_name_space;
+    std::string run_token;  // if set, workers present it instead of a service account token
+  };
+  // What a Kubernetes cluster has and a local run lacks.
+  struct Cluster {
+    std::string worker_image;          // for pods whose template names none
+    std::string template_name_space;   // has PodTemplates for jobs of all namespaces; empty: none
+    bool pod_network = false;          // each pod has its own IP address
+    bool watch_nodes = false;          // replace the pods of lost nodes
+    bool auxiliary_resources = false;  // create a disruption budget, a Service and a PodGroup
+  };
+  // The wait for the informer caches at the start.
+  struct CacheSync {
+    Duration timeout = 10s;
+    std::function<bool()> cancelled;  // polled; true ends the wait. May be empty.
+  };
+  // Each may be empty.
+  struct Hooks {
+    // Changes a job's spec before each decision. The stored resource is not changed.
+    std::function<void(api::TrainingJobSpec&)> mutate_spec;
+    std::function<void()> on_worker_refused;  // a worker failed authentication
+    std::function<void(const controller::Request&, const training_job::JobEvent&)> on_event;
+  };
+
+  std::set<std::string> name_spaces;  // to watch; empty: all
+  int reconcile_threads = 1;
+  Server server;
+  Authentication authentication;
+  Cluster cluster;
+  CacheSync cache_sync;
+  Hooks hooks;
 };
 
 // Runs the TrainingJobs of one API server: the coordinator and its port, the caches, the reconciler
@@ -72,11 +92,11 @@ class JobEngine {
   coordinator::JobStats Stats(const controller::Request& job) const;
   // One for each job in the cache, for metrics.
   std::vector<metrics::JobSample> Sample() const;
-  // The jobs in the cache, for the page. Valid as long as the engine.
-  web::JobSource PageSource();
+  // The jobs in the cache, for the web UI. Valid as long as the engine.
+  web::JobSource WebUiSource();
 
  private:
-  api::TrainingJob Amended(const nlohmann::json& job) const;
+  api::TrainingJob MutatedJob(const nlohmann::json& job) const;
   absl::Status FindAuthority();
   absl::Status Listen();
   std::shared_ptr<const TlsIdentity> ServerIdentity();
@@ -100,7 +120,7 @@ class JobEngine {
   controller::Informer graphs_;
   controller::Informer nodes_;
   std::unique_ptr<authority::Authority> authority_;  // null where there is none
-  std::unique_ptr<authority::Admission> admission_;  // the same
+  std::unique_ptr<authority::Admission> admission_;  // null without authority_
   Mutex mutex_;
   std::shared_ptr<const TlsIdentity> identity_ ABSL_GUARDED_BY(mutex_);
   std::unique_ptr<grpc_service::TopologyServer> topology_;

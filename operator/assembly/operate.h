@@ -21,7 +21,7 @@ struct OperateOptions {
   // Namespace of the Lease and of the authority's Secret; empty: this pod's, or the kubeconfig's.
   std::string lease_name_space;
   int threads = 4;   // that reconcile jobs
-  bool page = true;  // whether the port of the metrics serves the page to watch jobs on
+  bool page = true;  // whether the port of the metrics serves the web UI
 };
 
 // Runs the TrainingJobs of a cluster until one of `signals` comes or its lease is lost. Returns the

@@ -24,8 +24,7 @@ constexpr size_t kLongestName = 253;  // of any object of Kubernetes
 }  // namespace
 
 Admission::Admission(const AdmissionParts& parts) : parts_(parts) {
-  if (parts.run_token.empty())
-    doorkeeper_.emplace(parts.client, parts.clock, api::kTopologyAudience);
+  if (parts.run_token.empty()) reviewer_.emplace(parts.client, parts.clock, api::kTopologyAudience);
 }
 
 void Admission::Judge(const topology::v1::Register& registration, const topology::v1::Proof& proof,
@@ -55,16 +54,16 @@ void Admission::Judge(const topology::v1::Register& registration, const topology
   if (spec.exchange.encryption == api::Encryption::kNone) {
     return done({.status = absl::OkStatus(), .job_uid = claimed.job_uid});
   }
-  if (!doorkeeper_) {
+  if (!reviewer_) {
     // A stranger's words get into no log or event.
     const bool right = IsSameSecret(proof.token(), parts_.run_token);
     return done(right ? Admit(claimed, absl::OkStatus())
                       : Verdict{.status = absl::PermissionDeniedError("the token is wrong")});
   }
   PodClaim pod = claimed.pod;
-  doorkeeper_->Ask(proof.token(), std::move(pod),
-                   [this, claimed = std::move(claimed), done = std::move(done)](
-                       const absl::Status& token) { done(Admit(claimed, token)); });
+  reviewer_->Review(proof.token(), std::move(pod),
+                    [this, claimed = std::move(claimed), done = std::move(done)](
+                        const absl::Status& token) { done(Admit(claimed, token)); });
 }
 
 Verdict Admission::Admit(const Claimed& claimed, const absl::Status& token) {
@@ -99,7 +98,7 @@ absl::Status Admission::CheckOwner(const Claimed& claimed) {
   if (newest.ok() && is_owned(*newest)) return absl::OkStatus();
   if (newest.ok() && UidOf(*newest) == pod.pod_uid && ControllerUidOf(*newest).empty() &&
       api::MetadataOf(*newest).labels[api::kJobNameLabel] == claimed.job.name) {
-    return absl::UnavailableError("the job does not own it yet");  // see training_job/adoption.h
+    return absl::UnavailableError("the job does not own it yet");  // see pods/adoption.h
   }
   return absl::PermissionDeniedError(fmt::format("it does not belong to job {}", claimed.job.name));
 }

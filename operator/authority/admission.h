@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 #include "operator/authority/authority.h"
-#include "operator/authority/doorkeeper.h"
+#include "operator/authority/token_reviewer.h"
 #include "operator/authority/verdict.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
@@ -49,7 +49,7 @@ class Admission {
   absl::StatusOr<topology::v1::Certificate> Certify(const Claimed& claimed, api::MemberId member);
 
   const AdmissionParts parts_;
-  std::optional<Doorkeeper> doorkeeper_;  // last: its threads use the rest
+  std::optional<TokenReviewer> reviewer_;  // last: its threads use the rest
 };
 
 }  // namespace grapevine::authority

@@ -13,7 +13,7 @@ using nlohmann::json;
 
 constexpr int kTries = 5;  // in case other replicas write it too
 constexpr Duration kRenewal = 3600s;
-constexpr Duration kTurn = 100ms;
+constexpr Duration kStopPoll = 100ms;
 
 json NewSecret(const std::string& name_space, const AuthorityRecord& record) {
   return {{"apiVersion", "v1"},
@@ -91,8 +91,8 @@ void Authority::Start() {
   renewer_ = std::jthread([this](const std::stop_token& stop) {
     Duration waited{};
     while (!stop.stop_requested()) {
-      std::this_thread::sleep_for(kTurn);
-      waited += kTurn;
+      std::this_thread::sleep_for(kStopPoll);
+      waited += kStopPoll;
       if (waited < kRenewal) continue;
       waited = {};
       const absl::Status status = Load();

@@ -73,13 +73,14 @@ void Coordinator::OnMessage(SessionId id, const WorkerMessage& message) {
       RegisterLocked(session, message.register_(), now);
     } else {
       Job* job = session.member == 0 ? nullptr : FindJobLocked(session.job);
-      absl::StatusOr<bool> news = job == nullptr
-                                      ? absl::FailedPreconditionError("it has not registered")
-                                      : job->OnMessage(session.member, message, now);
-      if (!news.ok()) {
-        LogWarn("the stream of member {} is closed: {}", session.member, news.status().ToString());
+      absl::StatusOr<bool> notify = job == nullptr
+                                        ? absl::FailedPreconditionError("it has not registered")
+                                        : job->OnMessage(session.member, message, now);
+      if (!notify.ok()) {
+        LogWarn("the stream of member {} is closed: {}", session.member,
+                notify.status().ToString());
         session.sink->Close();
-      } else if (*news) {
+      } else if (*notify) {
         changed = session.job;
       }
     }

@@ -23,18 +23,18 @@ class Job;
 
 using SessionId = uint64_t;  // of one stream; never reused
 
-// The operator's end of the members' streams. It holds each job's registrants, graph, epoch, leases
-// and progress, receives the members' messages and sends them the coordinator's. It does not decide
-// who is a member or what the graph is: the reconciler does, from Observe, and passes the result to
-// Apply. The ledger decides who trains on which samples. The coordinator grants and recalls leases
-// itself, because no member may wait for a reconcile to get one.
+// The operator's service for workers. It holds each job's registrants, graph, graph version, leases
+// and progress, and serves one stream per worker. It does not decide who is a member or what the
+// graph is: the reconciler does, from Observe, and passes the result to Apply. The ledger decides
+// who trains on which samples. Leases are granted and recalled here, so that no member waits for a
+// reconcile to get one.
 //
 // Serves any number of jobs. Sending never blocks, so a slow worker delays nobody. Thread-safe. A
 // message costs O(log members); Apply of a new graph O(views changed).
 class Coordinator {
  public:
   // `on_change(job)` is called when the reconciler should look at the job. The call comes without
-  // the lock, on the thread that brought the news, and must only enqueue. `clock` must outlive the
+  // the lock, on the thread that caused the change, and must only enqueue. `clock` must outlive the
   // coordinator.
   Coordinator(const Clock& clock, std::function<void(const JobKey&)> on_change);
   ~Coordinator();
@@ -62,7 +62,7 @@ class Coordinator {
   // REQUIRES for all below: EnsureJob was called. An unknown job is observed as an empty one, and
   // its directives are dropped.
   Snapshot Observe(const JobKey& job);
-  // Carries out all directives atomically. Returns the current epoch.
+  // Carries out all directives atomically. Returns the graph version.
   uint64_t Apply(const JobKey& job, const Directives& directives);
 
   // The current state of the job, to be recorded for a later coordinator.

@@ -200,7 +200,7 @@ absl::Status Job::Resume(Registrant& member, const topology::v1::Register& regis
     member.pod_uid = registration.pod_uid();
     LogInfo("member {} of pod {} is back", member.id, member.rules.pod);
     if (absl::Status status = TakeBuilt(member, registration.built()); !status.ok()) return status;
-    if (desk_) desk_->Adopt(member.id, registration);
+    if (dispatcher_) dispatcher_->Adopt(member.id, registration);
   }
   member.averages_at_once = AveragesAtOnce(registration, config_);
   member.has_heard = false;
@@ -208,7 +208,7 @@ absl::Status Job::Resume(Registrant& member, const topology::v1::Register& regis
   member.rules.last_report = now;
   SendAssign(member, registration);
   SendView(member);
-  if (desk_) desk_->OnResume(member.id, registration, now);
+  if (dispatcher_) dispatcher_->OnResume(member.id, registration, now);
   SendPending(member);
   return absl::OkStatus();
 }
@@ -232,7 +232,7 @@ bool Job::OnBroken(MemberId id, const Sink* sink, Time now) {
   if (registrant == nullptr || registrant->sink.get() != sink) return false;
   registrant->sink.reset();
   registrant->rules.broken_since = now;
-  if (desk_) desk_->RemoveMember(id);
+  if (dispatcher_) dispatcher_->RemoveMember(id);
   if (registrant->standing == Standing::kDeparted ||
       (registrant->standing == Standing::kWaiting && !registrant->built)) {
     Erase(id, now);
@@ -261,8 +261,8 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
     case WorkerMessage::kReport:
       return OnReport(*registrant, message.report(), now);
     case WorkerMessage::kLeaseReturn:
-      if (desk_) desk_->OnReturn(id, message.lease_return(), now);
-      return ProgressIsNews();
+      if (dispatcher_) dispatcher_->OnReturn(id, message.lease_return(), now);
+      return ProgressChanged();
     case WorkerMessage::kEvaluated:
       return OnEvaluated(*registrant, message.evaluated(), now);
     case WorkerMessage::kCheckpointWritten: {
@@ -301,7 +301,7 @@ std::string Job::WhyUnlike(const topology::v1::Built& built) const {
     return fmt::format("the model has {} parameters, the job's has {}", built.parameters(),
                        parameters_);
   }
-  return coordinator::WhyUnlike(built, desk_ ? &desk_->ledger().options() : nullptr);
+  return coordinator::WhyUnlike(built, dispatcher_ ? &dispatcher_->ledger().options() : nullptr);
 }
 
 absl::Status Job::TakeBuilt(Registrant& registrant, const topology::v1::Built& built) {
@@ -311,28 +311,28 @@ absl::Status Job::TakeBuilt(Registrant& registrant, const topology::v1::Built& b
     return absl::FailedPreconditionError(refusal);
   }
   registrant.device = built.device();
-  accounts_.SetDevice(registrant.id, registrant.device);  // for one that was taken over
-  if (!desk_) {
+  aggregator_.SetDevice(registrant.id, registrant.device);  // for one that was taken over
+  if (!dispatcher_) {
     layout_hash_ = built.layout_hash();
     parameters_ = built.parameters();
     const progress::LedgerOptions plan =
         PlanOf(config_, built, progress_before_ ? progress_before_->batching : api::Batching());
-    if (plan.batch_size > 0) OpenDesk(plan);
+    if (plan.batch_size > 0) StartDispatcher(plan);
   }
-  if (desk_) desk_->SetStep(registrant.id, built.script().step_samples());
+  if (dispatcher_) dispatcher_->SetStep(registrant.id, built.script().step_samples());
   saving_.Note(built.checkpoint());
   registrant.built = true;
   return absl::OkStatus();
 }
 
-void Job::OpenDesk(const progress::LedgerOptions& plan) {
-  desk_ = std::make_unique<LeaseDesk>(plan, [this](MemberId member, const HubMessage& message) {
-    registrants_.Send(member, message);
-  });
+void Job::StartDispatcher(const progress::LedgerOptions& plan) {
+  dispatcher_ = std::make_unique<LeaseDispatcher>(
+      plan,
+      [this](MemberId member, const HubMessage& message) { registrants_.Send(member, message); });
   TakeOverProgress();
-  if (config_.has_centre) desk_->SetCentre(graph::CentreOf(*graph_), Time{});
-  // The desk has no members yet, so this grants nothing.
-  desk_->SetGranting(granting_, Time{});
+  if (config_.has_centre) dispatcher_->SetCentre(graph::CentreOf(*graph_), Time{});
+  // The dispatcher has no members yet, so this grants nothing.
+  dispatcher_->SetGranting(granting_, Time{});
 }
 
 absl::StatusOr<bool> Job::OnUnfit(Registrant& registrant, const topology::v1::Unfit& unfit) {
@@ -373,21 +373,21 @@ absl::StatusOr<bool> Job::OnReady(Registrant& registrant, const topology::v1::Re
 
 bool Job::OnReport(Registrant& registrant, const topology::v1::Report& report, Time now) {
   if (registrant.standing == Standing::kWaiting) return false;
-  accounts_.Report(registrant.id, report);
-  if (desk_) desk_->OnReport(registrant.id, report, now);
+  aggregator_.Report(registrant.id, report);
+  if (dispatcher_) dispatcher_->OnReport(registrant.id, report, now);
   registrant.last_report = report.number();
-  bool news = ProgressIsNews();
+  bool changed = ProgressChanged();
   for (const topology::v1::Warning& warning : report.warnings())
-    news |= NoteWarning(registrant.id, warning);
+    changed |= NoteWarning(registrant.id, warning);
   if (registrant.id == Speaker()) Hear(report.says(), now);
   if (ending_.state().finish_since && registrant.standing == Standing::kMember) {
     const bool equal = report.equal_members() == 0 || report.equal_members() >= members_;
-    news |= report.settled() && equal && !registrant.settled;
+    changed |= report.settled() && equal && !registrant.settled;
     registrant.settled = report.settled() && equal;
     registrant.settled_by_tree = report.equal_members() > 0;
     ending_.NoteReceived(registrant.id, report.bytes_received(), parameters_, now);
   }
-  return news;
+  return changed;
 }
 
 // Each reason is taken from one member only: others would repeat it in other words each second.
@@ -402,17 +402,17 @@ bool Job::NoteWarning(MemberId id, const topology::v1::Warning& warning) {
   return true;
 }
 
-bool Job::ProgressIsNews() {
-  if (!desk_) return false;
-  const bool used_up = desk_->ledger().Finished();
-  const int64_t done = desk_->ledger().data_epochs_done();
-  const bool all_recalled = leases_recalled_since_ && desk_->ledger().leases_out() == 0;
-  const bool news =
-      used_up != news_used_up_ || done != news_data_epochs_ || all_recalled != news_all_recalled_;
-  news_used_up_ = used_up;
-  news_data_epochs_ = done;
-  news_all_recalled_ = all_recalled;
-  return news;
+bool Job::ProgressChanged() {
+  if (!dispatcher_) return false;
+  const bool used_up = dispatcher_->ledger().Finished();
+  const int64_t done = dispatcher_->ledger().data_epochs_done();
+  const bool all_recalled = leases_recalled_since_ && dispatcher_->ledger().leases_out() == 0;
+  const bool changed = used_up != notified_used_up_ || done != notified_data_epochs_ ||
+                       all_recalled != notified_all_recalled_;
+  notified_used_up_ = used_up;
+  notified_data_epochs_ = done;
+  notified_all_recalled_ = all_recalled;
+  return changed;
 }
 
 bool Job::OnEvaluated(const Registrant& registrant, const topology::v1::Evaluated& evaluated,
@@ -468,10 +468,10 @@ void Job::BroadcastProgress(Time now) {
   topology::v1::Progress& progress = *message.mutable_progress();
   progress.set_members(static_cast<uint32_t>(members_));
   progress.set_speaker(Speaker());
-  if (desk_) {
-    progress.set_data_epochs(desk_->ledger().ScheduleFraction());
-    progress.set_fraction(desk_->ledger().percent() / 100);
-    const auto [opener, data_epoch] = desk_->opened();
+  if (dispatcher_) {
+    progress.set_data_epochs(dispatcher_->ledger().ScheduleFraction());
+    progress.set_fraction(dispatcher_->ledger().percent() / 100);
+    const auto [opener, data_epoch] = dispatcher_->opened();
     const Registrant* const has_turn = registrants_.Find(opener);
     const bool lost = has_turn == nullptr || has_turn->standing != Standing::kMember;
     if (config_.scripted && opener != 0 && lost) progress.set_inherited_turn(data_epoch + 1);
@@ -487,15 +487,16 @@ void Job::BroadcastProgress(Time now) {
 void Job::Tick(Time now) {
   AwaitMembers(now);
   if (members_ > 0) had_members_at_ = now;
-  if (desk_) desk_->Tick(now);
+  if (dispatcher_) dispatcher_->Tick(now);
   if (!rates_noted_ || now - *rates_noted_ >= kRateInterval) {
     rates_noted_ = now;
-    if (desk_) samples_rate_.Note(now, desk_->ledger().samples_done());
+    if (dispatcher_) samples_rate_.Note(now, dispatcher_->ledger().samples_done());
     if (JustTakenOver(now)) exchanges_rate_.Clear();  // members report their totals
     exchanges_rate_.Note(
-        now, config_.averages_at_once ? accounts_.averages() : accounts_.exchanges_completed());
-    if (desk_) {
-      loss_watch_.Note(accounts_.Loss(), config_.guessing_loss, desk_->ledger().samples_done());
+        now, config_.averages_at_once ? aggregator_.averages() : aggregator_.exchanges_completed());
+    if (dispatcher_) {
+      loss_monitor_.Note(aggregator_.Loss(), config_.guessing_loss,
+                         dispatcher_->ledger().samples_done());
     }
   }
   if (!progress_told_ || now - *progress_told_ >= kProgressInterval) BroadcastProgress(now);
@@ -511,7 +512,7 @@ void Job::Forgive(Duration pause) {
   ending_.Forgive(pause);
   if (taken_over_at_) *taken_over_at_ += pause;
   if (had_members_at_) *had_members_at_ += pause;
-  if (desk_) desk_->Forgive(pause);
+  if (dispatcher_) dispatcher_->Forgive(pause);
 }
 
 }  // namespace grapevine::coordinator

@@ -12,19 +12,19 @@
 #include "absl/status/statusor.h"
 #include "api/topology.pb.h"
 #include "base/clock.h"
-#include "operator/coordinator/accounts.h"
 #include "operator/coordinator/directives.h"
 #include "operator/coordinator/job_config.h"
 #include "operator/coordinator/job_ending.h"
 #include "operator/coordinator/job_record.h"
 #include "operator/coordinator/job_stats.h"
-#include "operator/coordinator/lease_desk.h"
-#include "operator/coordinator/loss_watch.h"
+#include "operator/coordinator/lease_dispatcher.h"
+#include "operator/coordinator/loss_monitor.h"
 #include "operator/coordinator/member_tree.h"
 #include "operator/coordinator/rate_window.h"
 #include "operator/coordinator/registrant.h"
 #include "operator/coordinator/sink.h"
 #include "operator/coordinator/snapshot.h"
+#include "operator/coordinator/stats_aggregator.h"
 
 namespace grapevine::coordinator {
 
@@ -76,7 +76,7 @@ class Job {
   bool NoteRecorded();
 
  private:
-  double DataEpochs() const { return desk_ ? desk_->ledger().ScheduleFraction() : 0; }
+  double DataEpochs() const { return dispatcher_ ? dispatcher_->ledger().ScheduleFraction() : 0; }
   void SendView(Registrant& registrant);
   void BroadcastProgress(Time now);
   MemberId Speaker() const;  // see topology::v1::Progress; 0: none
@@ -88,7 +88,7 @@ class Job {
   // Why a worker with this model cannot take part; empty if it can.
   std::string WhyUnlike(const topology::v1::Built& built) const;
   absl::Status TakeBuilt(Registrant& registrant, const topology::v1::Built& built);
-  void OpenDesk(const progress::LedgerOptions& plan);
+  void StartDispatcher(const progress::LedgerOptions& plan);
   absl::StatusOr<bool> OnReady(Registrant& registrant, const topology::v1::Ready& ready, Time now);
   bool OnReport(Registrant& registrant, const topology::v1::Report& report, Time now);
   bool NoteWarning(MemberId id, const topology::v1::Warning& warning);
@@ -97,10 +97,11 @@ class Job {
                    Time now);
   // True if since the last call the samples were used up, a data epoch was completed, or all
   // recalled leases came back.
-  bool ProgressIsNews();
+  bool ProgressChanged();
 
   void Begin(const Directives& directives, Time now);
-  // Sets progress back to the checkpoint that a new roster loads, or to zero. REQUIRES: desk_.
+  // Sets progress back to the checkpoint that a new roster loads, or to zero. REQUIRES:
+  // dispatcher_.
   void SetBack(const Directives& directives);
   void Publish(const Publication& publication, const Clock& clock);
   RosterChange Depart(const membership::Removal& removal, bool lost, Time now);
@@ -155,7 +156,7 @@ class Job {
   std::optional<Time> taken_over_at_;
   bool record_is_old_ = false;
   uint64_t epoch_before_ = 0;                          // in its record
-  std::optional<progress::Progress> progress_before_;  // from that record, until desk_ exists
+  std::optional<progress::Progress> progress_before_;  // from that record, until dispatcher_ exists
   uint64_t first_epoch_ = 1;       // the lowest that this coordinator may publish
   std::set<MemberId> left_early_;  // members that left while JustTakenOver
   size_t awaited_ = 0;             // registrants that are `awaited`
@@ -163,8 +164,8 @@ class Job {
   // The model, the data and who trains on them.
   std::optional<uint64_t> layout_hash_;  // this and the next one are from the first Built
   int64_t parameters_ = 0;
-  std::unique_ptr<LeaseDesk> desk_;  // null before the first Built
-  std::string said_;                 // see topology::v1::Progress
+  std::unique_ptr<LeaseDispatcher> dispatcher_;  // null before the first Built
+  std::string said_;                             // see topology::v1::Progress
   int64_t samples_before_ = 0;
   bool granting_ = false;
   std::optional<Time> leases_recalled_since_;
@@ -175,8 +176,9 @@ class Job {
   double evaluate_at_ = 0;  // data epochs done when that was sent
   std::deque<Evaluation> evaluations_;
 
-  Saving saving_{registrants_,
-                 [this] { return desk_ ? desk_->Progress() : topology::v1::JobProgress(); }};
+  Saving saving_{registrants_, [this] {
+                   return dispatcher_ ? dispatcher_->Progress() : topology::v1::JobProgress();
+                 }};
   Ending ending_{config_, registrants_, saving_, [this] { return DataEpochs(); }};
 
   // State at the last Record, which takes effect once that is written.
@@ -187,15 +189,15 @@ class Job {
   std::optional<Recorded> recorded_;
   bool used_up_recorded_ = false;
 
-  Accounts accounts_;
+  StatsAggregator aggregator_;
   RateWindow samples_rate_;
   RateWindow exchanges_rate_;
-  LossWatch loss_watch_;
+  LossMonitor loss_monitor_;
   std::optional<Time> rates_noted_;
   std::optional<Time> progress_told_;  // it is also sent with each change of the roster
-  int64_t news_data_epochs_ = 0;
-  bool news_used_up_ = false;
-  bool news_all_recalled_ = false;
+  int64_t notified_data_epochs_ = 0;
+  bool notified_used_up_ = false;
+  bool notified_all_recalled_ = false;
 };
 
 }  // namespace grapevine::coordinator

@@ -15,8 +15,8 @@ namespace {
 
 constexpr size_t kMostDonors = 8;
 
-topology::v1::Side SideOf(graph::Side side) {
-  return side == graph::Side::kActive ? topology::v1::SIDE_ACTIVE : topology::v1::SIDE_PASSIVE;
+topology::v1::Side SideOf(api::Side side) {
+  return side == api::Side::kActive ? topology::v1::SIDE_ACTIVE : topology::v1::SIDE_PASSIVE;
 }
 
 HubMessage StopMessage(const std::string& reason) {
@@ -66,13 +66,13 @@ void Job::Begin(const Directives& directives, Time now) {
                                                                : "the state of a survivor");
   const bool first = !training_since_;
   if (first) training_since_ = now;
-  if (!desk_ || directives.start == membership::Start::kSurvivor) return;
+  if (!dispatcher_ || directives.start == membership::Start::kSurvivor) return;
   samples_rate_.Clear();
   used_up_recorded_ = false;
   recorded_.reset();
   SetBack(directives);
-  if (first) samples_before_ = desk_->ledger().samples_done();
-  evaluation_.data_epochs = desk_->ledger().data_epochs_done();
+  if (first) samples_before_ = dispatcher_->ledger().samples_done();
+  evaluation_.data_epochs = dispatcher_->ledger().data_epochs_done();
 }
 
 void Job::SetBack(const Directives& directives) {
@@ -82,12 +82,12 @@ void Job::SetBack(const Directives& directives) {
                                           &topology::v1::Checkpoint::path);
     const absl::Status status = loaded == saving_.checkpoints().end()
                                     ? absl::NotFoundError("no worker has reported it recently")
-                                    : desk_->Restore(loaded->progress());
+                                    : dispatcher_->Restore(loaded->progress());
     if (status.ok()) return;
     LogError("progress of {} cannot be used and starts at zero: {}", directives.start_checkpoint,
              status.ToString());
   }
-  desk_->Reset();
+  dispatcher_->Reset();
 }
 
 RosterChange Job::Depart(const membership::Removal& removal, bool lost, Time now) {
@@ -98,9 +98,9 @@ RosterChange Job::Depart(const membership::Removal& removal, bool lost, Time now
   change.pod = member->rules.pod;
   member->standing = Standing::kDeparted;
   --members_;
-  accounts_.Leave(removal.id, lost);
+  aggregator_.Leave(removal.id, lost);
   if (JustTakenOver(now)) left_early_.insert(removal.id);
-  if (desk_) desk_->RemoveMember(removal.id);
+  if (dispatcher_) dispatcher_->RemoveMember(removal.id);
   GiveUpOn(removal.id, now);
   SendView(*member);  // without neighbours, so that it offers no more exchanges to them
   if (member->sink && now - member->rules.last_report >= membership::kSilence) {
@@ -115,8 +115,8 @@ std::optional<RosterChange> Job::Admit(MemberId id) {
   if (registrant == nullptr || registrant->standing != Standing::kWaiting) return std::nullopt;
   registrant->standing = Standing::kMember;
   ++members_;
-  accounts_.Admit(id, registrant->rules.pod, registrant->copy_seconds);
-  accounts_.SetDevice(id, registrant->device);
+  aggregator_.Admit(id, registrant->rules.pod, registrant->copy_seconds);
+  aggregator_.SetDevice(id, registrant->device);
   std::string how(membership::RoleName(registrant->rules.assigned));
   LogInfo("member {} of pod {} joined, by {}", id, registrant->rules.pod, how);
   return RosterChange{
@@ -145,18 +145,20 @@ void Job::Publish(const Publication& publication, const Clock& clock) {
   graph_edits_.Add(static_cast<double>(publication.edits));
   publish_seconds_.Add(ToSeconds(published - publication.noticed));
   BroadcastProgress(published);
-  if (desk_ && config_.has_centre) desk_->SetCentre(graph::CentreOf(*graph_), published);
+  if (dispatcher_ && config_.has_centre)
+    dispatcher_->SetCentre(graph::CentreOf(*graph_), published);
   // Leases are sent after the views, because exchanges need views but no leases.
   for (RosterChange& change : changes) {
     Registrant* registrant = registrants_.Find(change.member);
     if (registrant == nullptr) continue;
-    if (change.joined && registrant->sink && desk_) desk_->AddMember(change.member, published);
+    if (change.joined && registrant->sink && dispatcher_)
+      dispatcher_->AddMember(change.member, published);
     if (!change.joined && !registrant->sink) Erase(change.member, published);
   }
   for (RosterChange& change : changes) {
     change.noticed = publication.noticed;
     change.published = published;
-    accounts_.AddChange(std::move(change));
+    aggregator_.AddChange(std::move(change));
   }
 }
 
@@ -183,8 +185,8 @@ void Job::Erase(MemberId id, Time now) {
   if (const Registrant* registrant = registrants_.Find(id); registrant && registrant->awaited)
     --awaited_;
   registrants_.by_id.erase(id);
-  if (desk_) desk_->RemoveMember(id);
-  if (desk_) desk_->Release(id, now);
+  if (dispatcher_) dispatcher_->RemoveMember(id);
+  if (dispatcher_) dispatcher_->Release(id, now);
   saving_.GiveUpUnreadable(unfit_);  // it may have been the last one still loading the checkpoint
 }
 
@@ -199,8 +201,8 @@ void Job::Assign(const membership::Assignment& assignment) {
   HubMessage message;
   topology::v1::Start& start = *message.mutable_start();
   start.set_from(FromOf(assignment.role));
-  if (config_.scripted && desk_) {
-    *start.mutable_batching() = ToProto(desk_->ledger().options().batching());
+  if (config_.scripted && dispatcher_) {
+    *start.mutable_batching() = ToProto(dispatcher_->ledger().options().batching());
   }
   if (assignment.role != membership::Role::kKeep) rules.holds = membership::Holds::kNothing;
   if (assignment.role == membership::Role::kCheckpoint) {
@@ -233,7 +235,7 @@ void Job::AddDonors(MemberId joiner, topology::v1::Start& start) const {
 void Job::SetGranting(bool granting, Time now) {
   granting_ = granting;
   if (granting) leases_recalled_since_.reset();
-  if (desk_) desk_->SetGranting(granting, now);
+  if (dispatcher_) dispatcher_->SetGranting(granting, now);
 }
 
 void Job::RecallLeases(Time now) {
@@ -241,7 +243,7 @@ void Job::RecallLeases(Time now) {
     leases_recalled_since_ = now;
     saving_.ResetTries();
   }
-  if (desk_) desk_->RecallAll(now);
+  if (dispatcher_) dispatcher_->RecallAll(now);
 }
 
 void Job::SendFinish(Time now) {
@@ -277,7 +279,7 @@ void Job::AskToEvaluate(MemberId member, Time now) {
   if (evaluation_.request) NoteUnanswered(*evaluation_.request, now);
   evaluate_.mutable_evaluate()->set_id(registrants_.next_request++);
   evaluate_at_ = DataEpochs();
-  evaluation_.data_epochs = desk_ ? desk_->ledger().data_epochs_done() : 0;
+  evaluation_.data_epochs = dispatcher_ ? dispatcher_->ledger().data_epochs_done() : 0;
   evaluation_.by = member;
   evaluation_.request = {.member = member, .since = now};
   registrants_.Send(member, evaluate_);

@@ -49,10 +49,10 @@ Snapshot Job::Observe() const {
                     .warnings = warnings_,
                     .used_up_recorded = used_up_recorded_,
                     .samples_per_second = samples_rate_.PerSecond().value_or(0),
-                    .guessing_for = loss_watch_.guessing_for(),
-                    .exchanges_completed = accounts_.exchanges_completed(),
-                    .exchanges_failed = accounts_.exchanges_failed(),
-                    .exchange = accounts_.Exchange(),
+                    .guessing_for = loss_monitor_.guessing_for(),
+                    .exchanges_completed = aggregator_.exchanges_completed(),
+                    .exchanges_failed = aggregator_.exchanges_failed(),
+                    .exchange = aggregator_.Exchange(),
                     .ending = ending_.state(),
                     .evaluation = evaluation_,
                     .saving = saving_.state(),
@@ -65,8 +65,8 @@ Snapshot Job::Observe() const {
     snapshot.checkpoint = saving_.checkpoints().back().path();
     saved = saving_.checkpoints().back().progress().samples();
   }
-  if (desk_) {
-    AddProgress(desk_->ledger(), snapshot);
+  if (dispatcher_) {
+    AddProgress(dispatcher_->ledger(), snapshot);
     if (snapshot.samples > saved) snapshot.unsaved_at = had_members_at_;
   }
   return snapshot;
@@ -74,7 +74,7 @@ Snapshot Job::Observe() const {
 
 JobStats Job::Stats() const {
   JobStats stats;
-  accounts_.Fill(stats);
+  aggregator_.Fill(stats);
   for (MemberStats& member : stats.members) {
     if (const graph::Member* found = graph_->Find(member.id)) member.side = found->side;
   }
@@ -97,7 +97,8 @@ JobStats Job::Stats() const {
   stats.samples_before = samples_before_;
   stats.samples_total = now.samples_total;
   stats.data_epochs = now.data_epochs;
-  stats.total_data_epochs = desk_ ? desk_->ledger().options().data_epochs : config_.data_epochs;
+  stats.total_data_epochs =
+      dispatcher_ ? dispatcher_->ledger().options().data_epochs : config_.data_epochs;
   stats.fraction = now.fraction;
   stats.samples_per_second = samples_rate_.PerSecond();
   if (now.samples_per_second > 0) {

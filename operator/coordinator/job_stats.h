@@ -26,7 +26,7 @@ struct MemberStats {
   MemberId id = 0;
   std::string pod;
   std::string device;  // the GPU that it computes on; empty for a CPU
-  graph::Side side = graph::Side::kActive;
+  api::Side side = api::Side::kActive;
   bool alive = false;  // in the roster now
   int64_t steps = 0;
   int64_t samples = 0;

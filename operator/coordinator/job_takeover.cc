@@ -30,7 +30,7 @@ void Job::TakeOver(const JobRecord& before, Time now) {
     registrant.awaited = true;
     registrant.rules.pod = member.pod;
     registrant.rules.last_report = now;
-    accounts_.Admit(member.id, member.pod, /*copy_seconds=*/0);
+    aggregator_.Admit(member.id, member.pod, /*copy_seconds=*/0);
   }
   members_ = awaited_ = registrants_.by_id.size();
   first_epoch_ = before.last_epoch + 1;
@@ -63,7 +63,7 @@ void Job::AddMissing(const topology::v1::Register& registration, Time now) {
   registrant.awaited = true;
   registrant.rules.pod = registration.pod();
   registrant.rules.last_report = now;
-  accounts_.Admit(registrant.id, registration.pod(), /*copy_seconds=*/0);
+  aggregator_.Admit(registrant.id, registration.pod(), /*copy_seconds=*/0);
   ++members_;
   ++awaited_;
   if (!training_since_) training_since_ = now;
@@ -72,13 +72,13 @@ void Job::AddMissing(const topology::v1::Register& registration, Time now) {
 void Job::TakeOverProgress() {
   const auto before = std::exchange(progress_before_, std::nullopt);
   if (!before) return;
-  if (const absl::Status status = desk_->Restore(*before); !status.ok()) {
+  if (const absl::Status status = dispatcher_->Restore(*before); !status.ok()) {
     LogError("the recorded progress cannot be used and starts at zero: {}", status.ToString());
     return;
   }
-  samples_before_ = desk_->ledger().samples_done();
-  evaluation_.data_epochs = desk_->ledger().data_epochs_done();
-  used_up_recorded_ = desk_->ledger().Finished();
+  samples_before_ = dispatcher_->ledger().samples_done();
+  evaluation_.data_epochs = dispatcher_->ledger().data_epochs_done();
+  used_up_recorded_ = dispatcher_->ledger().Finished();
 }
 
 void Job::AwaitMembers(Time now) {
@@ -101,9 +101,9 @@ JobRecord Job::Record() {
           {.id = id, .pod = registrant.rules.pod, .address = registrant.address});
     }
   }
-  if (desk_) {
-    recorded_->used_up = desk_->ledger().Finished();
-    record.progress = desk_->ledger().Snapshot();
+  if (dispatcher_) {
+    recorded_->used_up = dispatcher_->ledger().Finished();
+    record.progress = dispatcher_->ledger().Snapshot();
   } else {
     record.progress = progress_before_;
   }

@@ -136,7 +136,7 @@ struct Snapshot {
   bool samples_used_up = false;
   bool used_up_recorded = false;  // a record that says so has been written
   double samples_per_second = 0;
-  std::optional<int64_t> guessing_for;  // samples, see LossWatch
+  std::optional<int64_t> guessing_for;  // samples, see LossMonitor
   double fraction = 0;
   double data_epochs = 0;
   int64_t exchanges_completed = 0;

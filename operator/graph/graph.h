@@ -15,7 +15,7 @@ namespace grapevine::graph {
 using api::MemberId;
 
 // Active members begin exchanges, passive ones answer. Edges run between the two sides only.
-enum class Side : uint8_t { kActive, kPassive };
+using api::Side;
 
 inline Side Opposite(Side side) { return side == Side::kActive ? Side::kPassive : Side::kActive; }
 std::string_view SideName(Side side);  // "active", "passive"
@@ -33,9 +33,9 @@ struct Edge {
 };
 
 // Who may exchange with whom: the members of a job with their sides, and the edges between them.
-// Epochs, addresses and pods are known only to the coordinator. Immutable. A copy costs O(members +
-// edges). But a complete graph stores no edges: all members of a side share one list of neighbours,
-// so that 250,000 edges among a thousand members take 8 KiB.
+// Versions, addresses and pods are known only to the coordinator. Immutable. A copy costs O(members
+// + edges). But a complete graph stores no edges: all members of a side share one list of
+// neighbours, so that 250,000 edges among a thousand members take 8 KiB.
 class Graph {
  public:
   Graph() = default;  // no members

@@ -207,12 +207,12 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
         new SessionStream(coordinator, options.judge, lobby, count, call));
     stream->self_ = stream;
     lobby.Enter(stream->session_, stream->sink_);
-    stream->patience_.Set(
-        std::chrono::system_clock::now() +
-            std::chrono::duration_cast<std::chrono::system_clock::duration>(options.patience),
-        [sink = stream->sink_](bool over) {
-          if (over) Lobby::TurnOut(*sink);
-        });
+    stream->patience_.Set(std::chrono::system_clock::now() +
+                              std::chrono::duration_cast<std::chrono::system_clock::duration>(
+                                  options.first_message_timeout),
+                          [sink = stream->sink_](bool over) {
+                            if (over) Lobby::TurnOut(*sink);
+                          });
     stream->sink_->Read(&stream->message_);
     return stream.get();
   }
@@ -417,8 +417,8 @@ absl::StatusOr<std::unique_ptr<TopologyServer>> TopologyServer::Start(
                                               std::string(listener.status().message())));
   }
   running->listener = *std::move(listener);
-  builder.RegisterService(&running->service);  // which keeps the options, and so `beside`
-  if (options.beside) builder.RegisterService(options.beside.get());
+  builder.RegisterService(&running->service);  // which keeps the options, and so `extra_service`
+  if (options.extra_service) builder.RegisterService(options.extra_service.get());
   running->server = builder.BuildAndStart();
   if (running->server == nullptr) {
     return absl::UnavailableError(

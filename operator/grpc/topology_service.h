@@ -17,13 +17,13 @@ class Service;
 namespace grapevine::grpc_service {
 
 struct TopologyServerOptions {
-  std::string listen = "127.0.0.1:0";       // host:port; port 0 takes a free one
-  TlsIdentitySource identity;               // empty: no TLS
-  authority::Judge judge;                   // checks who registers; empty: all may
-  std::shared_ptr<::grpc::Service> beside;  // served at the same port; may be null
+  std::string listen = "127.0.0.1:0";              // host:port; port 0 takes a free one
+  TlsIdentitySource identity;                      // empty: no TLS
+  authority::Judge judge;                          // checks who registers; empty: all may
+  std::shared_ptr<::grpc::Service> extra_service;  // served at the same port; may be null
   // How long a stream may take to send its first message. If more than `max_silent` streams have
   // sent none, the oldest of them is closed.
-  Duration patience = 10s;
+  Duration first_message_timeout = 10s;
   size_t max_silent = 4096;
 };
 

@@ -272,10 +272,10 @@ void Deliberation::Assign() {
       assignment.role = Role::kSeed;
       assignment.reason = "the roster is empty and there is no checkpoint";
     }
-    const bool news = assignment.role != registrant->assigned ||
-                      (assignment.role == Role::kCheckpoint &&
-                       assignment.checkpoint != registrant->assigned_checkpoint);
-    if (news) decision_.assign.push_back(std::move(assignment));
+    const bool changed = assignment.role != registrant->assigned ||
+                         (assignment.role == Role::kCheckpoint &&
+                          assignment.checkpoint != registrant->assigned_checkpoint);
+    if (changed) decision_.assign.push_back(std::move(assignment));
   }
 }
 

@@ -12,12 +12,12 @@
 #include "operator/graph/planner.h"
 #include "operator/membership/roster.h"
 #include "operator/training_job/pods/pod_group.h"
+#include "operator/training_job/policy/checkpoint_policy.h"
 #include "operator/training_job/policy/completion.h"
 #include "operator/training_job/policy/elasticity.h"
 #include "operator/training_job/policy/failure_policy.h"
 #include "operator/training_job/policy/gang_admission.h"
-#include "operator/training_job/policy/saving.h"
-#include "operator/training_job/policy/upkeep.h"
+#include "operator/training_job/policy/periodic_tasks.h"
 #include "operator/training_job/status/job_status.h"
 
 namespace grapevine::training_job {
@@ -234,7 +234,7 @@ void DecideRefusedPods(const Observed& observed, Decision& decision) {
       decision.remove.push_back({.name = pod.name,
                                  .uid = pod.uid,
                                  .reason = "its slot has newer refused pods",
-                                 .untold = true});
+                                 .no_event = true});
     }
   }
 }
@@ -260,7 +260,7 @@ void DecideGroup(const Observed& observed, const Standing& standing, const std::
   if (!claims.one_pod.empty()) desired = std::min<size_t>(desired, 1);
   PodChanges changes = Scale(observed, group, desired);
   for (PodToDelete& pod : changes.remove) decision.remove.push_back(std::move(pod));
-  if (changes.create.empty() || observed.template_troubles.contains(group)) return;
+  if (changes.create.empty() || observed.template_problems.contains(group)) return;
   if (const auto refusal = observed.refusals.find(group); refusal != observed.refusals.end()) {
     return LookAgain(decision, refusal->second.left);
   }
@@ -297,7 +297,7 @@ void DecidePods(const Observed& observed, const Standing& standing, Decision& de
   }
   for (const auto& [group, pods] : desired) DecideGroup(observed, standing, group, pods, decision);
   if (observed.pausing()) return;
-  if (!observed.template_troubles.empty()) {
+  if (!observed.template_problems.empty()) {
     // No pod is renewed meanwhile: its successor might not be made.
     return LookAgain(decision, TemplateReader::kTemplatesWait);
   }
@@ -373,15 +373,15 @@ Decision Decide(const Observed& observed) {
   decision.directives.grant_leases = enough && training && !decision.directives.finish &&
                                      !observed.pausing() && !StopRequested(observed) &&
                                      !standing.returning;
-  LookAgain(decision, Maintain(observed, decision.directives));
+  LookAgain(decision, SchedulePeriodicTasks(observed, decision.directives));
   DecideLostPods(observed, decision);
   DecideLingeringPods(observed, decision);
   DecideRefusedPods(observed, decision);
   DecidePods(observed, standing, decision);
   if (spec.active_deadline_seconds || standing.members > 0) LookAgain(decision, kRefresh);
-  // Whose turn it is changes with other jobs, and with time.
-  if (const std::optional<Need> need = NeedOf(observed);
-      observed.gives_way_to || (need && need->stuck && need->can_give)) {
+  // The reservation changes with other jobs, and with time.
+  if (const std::optional<GangDemand> demand = GangDemandOf(observed);
+      observed.gives_way_to || (demand && demand->blocked && demand->can_give_way)) {
     LookAgain(decision, kRefresh);
   }
   standing.suspended = spec.suspend && standing.members == 0;

@@ -24,8 +24,8 @@ struct PodToDelete {
   std::string name;
   std::string uid;  // precondition
   std::string reason;
-  bool at_once = false;  // without a grace period, since its node is gone
-  bool untold = false;   // without an event
+  bool at_once = false;   // without a grace period, since its node is gone
+  bool no_event = false;  // without an event
 };
 
 struct JobEvent {
@@ -50,9 +50,8 @@ struct Decision {
 };
 
 // Decides what a job needs next. Pure: the same observation gives the same decision. This includes
-// the graph, whose random choices are seeded with the job's uid and the epoch. Each policy has its
-// own file: membership (operator/membership), elasticity, failure_policy, completion, upkeep,
-// saving, giving_way.
+// the graph, whose random choices are seeded with the job's uid and the graph version. Each policy
+// has its own file in policy/, except membership (operator/membership).
 Decision Decide(const Observed& observed);
 
 }  // namespace grapevine::training_job

@@ -23,12 +23,12 @@ using api::MemberId;
 // A worker group's name, empty for spec.workers, and a slot of that group.
 using GroupSlot = std::pair<std::string, int32_t>;
 
-// Why a pod does not start, in the cluster's words.
-struct Hindrance {
+// Why a pod does not start, as Kubernetes reports it.
+struct PodProblem {
   std::string reason;  // ImagePullBackOff, Unschedulable, OutOfcpu...; empty: it may start
   std::string message;
 
-  bool operator==(const Hindrance&) const = default;
+  bool operator==(const PodProblem&) const = default;
 };
 
 // The API server refuses a group's pods; none is made for a while: see CreationPause.
@@ -73,9 +73,9 @@ struct WorkerPod {
   // 1: loss not finite". Empty until then, and if it succeeded.
   std::string cause;
 
-  Hindrance hindrance;  // of one that is pending, or that a kubelet refused
-  std::string node;     // empty: none yet
-  NodePatience patience;
+  PodProblem problem;  // of one that is pending, or that a kubelet refused
+  std::string node;    // empty: none yet
+  NodeTimeouts node_timeouts;
   Loss loss = Loss::kNone;
   std::optional<Duration> lost_in;  // time until it is lost, unless its node comes back
 
@@ -85,7 +85,7 @@ struct WorkerPod {
   bool lost() const { return loss != Loss::kNone && unended(); }
   bool unended() const { return state == State::kPending || state == State::kRunning; }
   // By a kubelet: none of its containers has run.
-  bool refused() const { return state == State::kFailed && !hindrance.reason.empty(); }
+  bool refused() const { return state == State::kFailed && !problem.reason.empty(); }
   bool finished_by_itself() const { return state == State::kSucceeded || state == State::kFailed; }
 };
 
@@ -108,7 +108,7 @@ struct Observed {
   int32_t disrupted = 0;        // pods that the cluster took, so far: see DisruptionTally
   std::map<std::string, Refusal> refusals;  // by group
   GroupLimits claims;                       // of its pods; only read if there may be several
-  GroupTroubles template_troubles;
+  TemplateProblems template_problems;
   // By slot, the lowest incarnation that may be created: someone else's pods have the names below
   // it.
   std::map<GroupSlot, int32_t> first_free;
@@ -116,7 +116,7 @@ struct Observed {
   coordinator::Snapshot coordinator;
   Time now{};
   api::WallTime wall{};
-  std::optional<controller::Request> gives_way_to;  // the job that has the turn: see Turns
+  std::optional<controller::Request> gives_way_to;  // the job with the reservation: see GangQueue
 
   // The job is to save its model and have no pods.
   bool pausing() const { return job.spec.suspend || gives_way_to; }

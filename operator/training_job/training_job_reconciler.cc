@@ -26,7 +26,7 @@ constexpr Duration kRecordsPerMember = 10ms;
 // Epochs and ids reserved on takeover, so that none is issued twice.
 constexpr uint64_t kSetApart = 100;
 constexpr Duration kNameWait = 1s;         // between checks if a pod's name is free again
-constexpr Duration kCompanionsWait = 60s;  // between tries while they are refused
+constexpr Duration kAuxiliaryRetry = 60s;  // between tries while they are refused
 constexpr Duration kUnseenLimit = 5s;      // after this, a pod missing in the cache is looked up
 
 // True if all is trained on, and members are told to finish once that is recorded.
@@ -60,7 +60,7 @@ TrainingJobReconciler::TrainingJobReconciler(const ReconcilerParts& parts,
               .coordinator = parts.coordinator,
               .clock = parts.clock,
               .wall = parts.wall,
-              .amend = parts.amend}) {}
+              .mutate_spec = parts.mutate_spec}) {}
 
 absl::StatusOr<controller::Result> TrainingJobReconciler::Reconcile(
     const controller::Request& request) {
@@ -214,11 +214,12 @@ absl::StatusOr<controller::Result> TrainingJobReconciler::Carry(ViewReconciler::
   }
   absl::Status status = ChangePods(observed, decision, memory);
   status.Update(WriteGraphIfNew(observed, decision, memory));
-  status.Update(MakeCompanionsIfNew(observed, decision, memory));  // nobody waits for them
+  status.Update(
+      EnsureAuxiliaryResourcesIfChanged(observed, decision, memory));  // nobody waits for them
   if (absl::Status written = WriteStatusIfNew(decided, memory); written.ok()) {
     {
       MutexLock lock(memory.mutex);
-      for (JobEvent& event : memory.news.Take()) decision.events.push_back(std::move(event));
+      for (JobEvent& event : memory.events.Take()) decision.events.push_back(std::move(event));
     }
     for (const JobEvent& event : decision.events) {
       if (parts_.on_event) parts_.on_event(memory.request, event);
@@ -254,7 +255,7 @@ absl::Status TrainingJobReconciler::ChangePods(const Observed& observed, Decisio
   {
     MutexLock lock(memory.mutex);
     for (const PodToDelete& pod : gone) memory.deleted.insert(pod.uid);
-    memory.news.NoteDeleted(gone);
+    memory.events.NoteDeleted(gone);
   }
   if (absl::Status joined = JoinPodGroup(observed, decision, memory); !joined.ok()) return joined;
   for (const api::WorkerGroup& group : api::GroupsOf(observed.job.spec)) {
@@ -268,7 +269,7 @@ absl::Status TrainingJobReconciler::JoinPodGroup(const Observed& observed, Decis
   const int32_t minimum = observed.job.spec.workers.min_replicas;
   const bool resized =
       minimum != memory.pod_group_minimum && std::ranges::any_of(observed.pods, &WorkerPod::active);
-  if (!parts_.companions || (decision.create.empty() && !resized)) return absl::OkStatus();
+  if (!parts_.auxiliary_resources || (decision.create.empty() && !resized)) return absl::OkStatus();
   const std::optional<PodGroup> group = PodGroupOf(observed);
   if (!group) return absl::OkStatus();
   absl::Status status = EnsurePodGroup(*parts_.client, observed.job, *group);
@@ -276,7 +277,7 @@ absl::Status TrainingJobReconciler::JoinPodGroup(const Observed& observed, Decis
     for (PodToCreate& pod : decision.create) pod.pod_group = group->name;
   } else if (IsRefusal(status)) {
     MutexLock lock(memory.mutex);
-    memory.news.Add(
+    memory.events.Add(
         {true, "PodGroupRefused",
          fmt::format("new pods are scheduled one by one: {}", std::string(status.message()))});
   } else if (!absl::IsNotFound(status)) {
@@ -302,22 +303,22 @@ absl::Status TrainingJobReconciler::CreateGroup(const Observed& observed, const 
   }
   for (const PodToCreate& pod : strangers) {
     memory.first_free[{group, pod.slot}] = pod.incarnation + 1;
-    memory.news.Add({true, "NameTaken",
-                     fmt::format("pod {} is not this job's, so the new pod gets another name",
-                                 PodName(job.name, pod))});
+    memory.events.Add({true, "NameTaken",
+                       fmt::format("pod {} is not this job's, so the new pod gets another name",
+                                   PodName(job.name, pod))});
     decision.requeue_after = 1ms;
   }
-  memory.news.NoteCreated(made);
+  memory.events.NoteCreated(made);
   if (CreationPause& pause = memory.pauses[group]; pause.Begin(created, job.generation, now)) {
     const Refusal refusal = *pause.At(job.generation, now);
     LogWarn("pods of job {} are refused: {}", job.name, refusal.message);
-    memory.news.Add({true, refusal.reason, refusal.message});
+    memory.events.Add({true, refusal.reason, refusal.message});
     decision.requeue_after = std::min(decision.requeue_after.value_or(refusal.left), refusal.left);
     created = absl::OkStatus();  // the rest of the job goes on
   } else if (absl::IsAborted(created)) {
     const std::string why(created.message());
     if (std::exchange(memory.waits_for_name[group], why) != why) {
-      memory.news.Add({false, "NameTaken", why});
+      memory.events.Add({false, "NameTaken", why});
     }
     decision.requeue_after = std::min(decision.requeue_after.value_or(kNameWait), kNameWait);
     created = absl::OkStatus();
@@ -327,29 +328,29 @@ absl::Status TrainingJobReconciler::CreateGroup(const Observed& observed, const 
   return created;
 }
 
-absl::Status TrainingJobReconciler::MakeCompanionsIfNew(const Observed& observed,
-                                                        const Decision& decision,
-                                                        JobMemory& memory) {
-  if (!parts_.companions) return absl::OkStatus();
-  Companions wanted = MakeCompanions(observed.job, IsOver(decision.status));
+absl::Status TrainingJobReconciler::EnsureAuxiliaryResourcesIfChanged(const Observed& observed,
+                                                                      const Decision& decision,
+                                                                      JobMemory& memory) {
+  if (!parts_.auxiliary_resources) return absl::OkStatus();
+  AuxiliaryResources wanted = MakeAuxiliaryResources(observed.job, IsOver(decision.status));
   const Time now = parts_.clock->Now();
-  const bool again = memory.companions_again && now >= *memory.companions_again;
-  if (memory.companions == wanted && !again) return absl::OkStatus();
-  absl::Status status = EnsureCompanions(*parts_.client, observed.job, wanted);
-  memory.companions_again.reset();
-  if (status.ok()) memory.companions_refused.clear();
+  const bool again = memory.auxiliary_retry_at && now >= *memory.auxiliary_retry_at;
+  if (memory.auxiliary_resources == wanted && !again) return absl::OkStatus();
+  absl::Status status = EnsureAuxiliaryResources(*parts_.client, observed.job, wanted);
+  memory.auxiliary_retry_at.reset();
+  if (status.ok()) memory.auxiliary_refused.clear();
   if (IsRefusal(status)) {
-    memory.companions_again = now + kCompanionsWait;
+    memory.auxiliary_retry_at = now + kAuxiliaryRetry;
     const std::string why(status.message());
-    if (std::exchange(memory.companions_refused, why) != why) {
+    if (std::exchange(memory.auxiliary_refused, why) != why) {
       LogWarn("job {} lacks its Service or disruption budget: {}", observed.job.metadata.name,
               status.ToString());
       MutexLock lock(memory.mutex);
-      memory.news.Add({true, "CompanionRefused", why});
+      memory.events.Add({true, "CompanionRefused", why});
     }
     status = absl::OkStatus();  // training does not need them
   }
-  if (status.ok()) memory.companions = std::move(wanted);
+  if (status.ok()) memory.auxiliary_resources = std::move(wanted);
   return status;
 }
 

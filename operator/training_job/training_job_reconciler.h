@@ -24,12 +24,12 @@ struct ReconcilerParts {
   // are no nodes.
   std::function<const controller::ObjectStore*()> nodes;
   coordinator::Coordinator* coordinator = nullptr;
-  bool companions = false;          // jobs have a disruption budget, a Service and a PodGroup too
-  std::string template_name_space;  // has PodTemplates for jobs of all namespaces; empty: none
+  bool auxiliary_resources = false;  // create a disruption budget, a Service and a PodGroup
+  std::string template_name_space;   // has PodTemplates for jobs of all namespaces; empty: none
   const Clock* clock = nullptr;
   std::function<api::WallTime()> wall;
   // Changes a job's spec for each decision, beyond what its resource may say; may be empty.
-  std::function<void(api::TrainingJobSpec&)> amend;
+  std::function<void(api::TrainingJobSpec&)> mutate_spec;
   // Called after the status was written; may be empty.
   std::function<void(const controller::Request&, const JobEvent&)> on_event;
 };
@@ -44,7 +44,7 @@ class TrainingJobReconciler final : public controller::Reconciler {
 
   absl::StatusOr<controller::Result> Reconcile(const controller::Request& request) override;
 
-  // For a controller of its own, which needs the changes of pods and in the coordinator.
+  // For a controller of its own, which needs to hear of changes to pods and in the coordinator.
   ViewReconciler& views() { return views_; }
 
  private:
@@ -63,8 +63,8 @@ class TrainingJobReconciler final : public controller::Reconciler {
   // Creates the decision's pods of one group. A quota may refuse them and allow those of another.
   absl::Status CreateGroup(const Observed& observed, const std::string& group, Decision& decision,
                            JobMemory& memory);
-  absl::Status MakeCompanionsIfNew(const Observed& observed, const Decision& decision,
-                                   JobMemory& memory);
+  absl::Status EnsureAuxiliaryResourcesIfChanged(const Observed& observed, const Decision& decision,
+                                                 JobMemory& memory);
   absl::Status WriteGraphIfNew(const Observed& observed, Decision& decision, JobMemory& memory);
   absl::Status WriteStatusIfNew(const ViewReconciler::Decided& decided, JobMemory& memory);
 

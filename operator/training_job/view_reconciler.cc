@@ -105,7 +105,7 @@ void ViewReconciler::Forget(const controller::Request& request, const std::strin
   }
   MutexLock lock(mutex_);
   memories_.erase(request);
-  turns_.Report(request, std::nullopt, parts_.clock->Now());
+  gang_queue_.Report(request, std::nullopt, parts_.clock->Now());
 }
 
 std::optional<ViewReconciler::Decided> ViewReconciler::Decide(
@@ -120,8 +120,8 @@ std::optional<ViewReconciler::Decided> ViewReconciler::Decide(
                                 before.value_or(coordinator::JobRecord()));
   decided.observed = Observe(*std::move(job), memory);
   decided.decision = training_job::Decide(decided.observed);
-  memory.news.Note(decided.observed, decided.decision);
-  memory.orphans.adopted.clear();  // they are news only once
+  memory.events.Note(decided.observed, decided.decision);
+  memory.orphans.adopted.clear();  // they are reported only once
   Publish(decided.observed, decided.decision, memory);
   decided.lacks_node =
       std::ranges::any_of(memory.uncached_nodes, [](const auto& node) { return !node.second; });
@@ -174,7 +174,7 @@ void ViewReconciler::JudgeNodesOf(std::vector<WorkerPod>& pods, JobMemory& memor
 }
 
 Observed ViewReconciler::Observe(api::TrainingJob job, JobMemory& memory) {
-  if (parts_.amend) parts_.amend(job.spec);
+  if (parts_.mutate_spec) parts_.mutate_spec(job.spec);
   Observed observed{.job = std::move(job), .pods = ReadPods(memory)};
   JudgeNodesOf(observed.pods, memory);
   observed.disrupted =
@@ -188,13 +188,13 @@ Observed ViewReconciler::Observe(api::TrainingJob job, JobMemory& memory) {
     if (refusal) observed.refusals[group] = *refusal;
   }
   observed.job.spec.base_templates = memory.templates.found;
-  observed.template_troubles = JudgeTemplates(observed.job.spec, memory.templates.lacking);
+  observed.template_problems = JudgeTemplates(observed.job.spec, memory.templates.lacking);
   observed.claims = memory.claims;
   observed.first_free = memory.first_free;
   observed.orphans = memory.orphans;
-  const std::optional<Need> need = NeedOf(observed);
+  const std::optional<GangDemand> need = GangDemandOf(observed);
   MutexLock lock(mutex_);
-  observed.gives_way_to = turns_.Report(memory.request, need, observed.now);
+  observed.gives_way_to = gang_queue_.Report(memory.request, need, observed.now);
   return observed;
 }
 

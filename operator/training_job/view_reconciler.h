@@ -19,7 +19,7 @@
 #include "operator/controller/reconciler.h"
 #include "operator/coordinator/coordinator.h"
 #include "operator/training_job/decide.h"
-#include "operator/training_job/pods/companions.h"
+#include "operator/training_job/pods/auxiliary_resources.h"
 #include "operator/training_job/pods/creation_pause.h"
 #include "operator/training_job/policy/disruption_tally.h"
 #include "operator/training_job/policy/gang_queue.h"
@@ -62,7 +62,7 @@ struct JobMemory {
       ABSL_GUARDED_BY(mutex);
 
   // Left by decisions, to be written.
-  News news ABSL_GUARDED_BY(mutex);
+  JobEvents events ABSL_GUARDED_BY(mutex);
   bool graph_unwritten ABSL_GUARDED_BY(mutex) = false;  // the CommunicationGraph is out of date
   double spectral_gap ABSL_GUARDED_BY(mutex) = 1;
   std::string graph_reason ABSL_GUARDED_BY(mutex);
@@ -72,9 +72,9 @@ struct JobMemory {
   ClaimReader claim_reader;
   std::map<std::string, std::string> waits_for_name;  // by group, the reason as reported
   int32_t pod_group_minimum = 0;                      // as last sent
-  std::optional<Companions> companions;
-  std::optional<Time> companions_again;  // when to try again after a refusal
-  std::string companions_refused;        // the reason as reported
+  std::optional<AuxiliaryResources> auxiliary_resources;
+  std::optional<Time> auxiliary_retry_at;  // when to try again after a refusal
+  std::string auxiliary_refused;           // the reason as reported
   std::optional<api::TrainingJobStatus> status;
   Time status_at{};
   int64_t recorded_samples = 0;
@@ -89,7 +89,7 @@ struct ViewParts {
   coordinator::Coordinator* coordinator = nullptr;
   const Clock* clock = nullptr;
   std::function<api::WallTime()> wall;
-  std::function<void(api::TrainingJobSpec&)> amend;
+  std::function<void(api::TrainingJobSpec&)> mutate_spec;
 };
 
 // Observes a job, decides, and has the coordinator carry out its part of the decision, which sends
@@ -143,7 +143,7 @@ class ViewReconciler final : public controller::Reconciler {
   const ViewParts parts_;
   Mutex mutex_;  // may be taken with a JobMemory::mutex held
   std::map<controller::Request, std::shared_ptr<JobMemory>> memories_ ABSL_GUARDED_BY(mutex_);
-  Turns turns_ ABSL_GUARDED_BY(mutex_);
+  GangQueue gang_queue_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace grapevine::training_job

@@ -11,6 +11,6 @@ set_source_files_properties(static_files.cc PROPERTIES
   INCLUDE_DIRECTORIES ${CMAKE_CURRENT_BINARY_DIR} OBJECT_DEPENDS ${texts})
 
 grapevine_library(operator_web
-  SOURCES chronicle.cc feed.cc figures.cc history.cc job_json.cc merge_patch.cc page.cc static_files.cc
+  SOURCES history_store.cc feed.cc chart_values.cc history.cc job_json.cc merge_patch.cc web_ui.cc static_files.cc
   DEPS api base operator_coordinator nlohmann_json::nlohmann_json
   PRIVATE_DEPS fmt::fmt)

@@ -37,7 +37,7 @@ void Feed::Read(Time now) {
     ++number_;
   }
   const Duration took = std::chrono::steady_clock::now() - began;
-  read_again_at_ = now + std::max<Duration>(kTurn, kMostShare * took);
+  read_again_at_ = now + std::max<Duration>(kMinInterval, kMostShare * took);
 }
 
 std::string ToText(const nlohmann::json& value) {

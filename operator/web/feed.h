@@ -11,11 +11,11 @@ namespace grapevine::web {
 
 // A state that several browsers follow as server-sent events. The event `state` has all of it, the
 // event `patch` what changed since the last one, as an RFC 7396 merge patch. The state is read at
-// most every kTurn, once for all who follow it, and less often if that takes long; never while
-// nobody does. Thread-compatible.
+// most every kMinInterval, once for all who follow it, and less often if that takes long; never
+// while nobody does. Thread-compatible.
 class Feed {
  public:
-  static constexpr Duration kTurn = 200ms;
+  static constexpr Duration kMinInterval = 200ms;
   static constexpr Duration kQuiet = 15s;  // then a comment is sent: a dead connection shows
 
   // `read` returns the state now. `more` is added to the event `state` only: what a browser can

@@ -3,7 +3,7 @@
 #include <cmath>
 #include <limits>
 
-#include "operator/web/figures.h"
+#include "operator/web/chart_values.h"
 
 namespace grapevine::web {
 namespace {

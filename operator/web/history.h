@@ -9,7 +9,7 @@
 
 namespace grapevine::web {
 
-// A job's figures over all its time, in at most kMostPoints points of 72 bytes. When there would be
+// A job's time series, in at most kMostPoints points of 72 bytes. When there would be
 // more, every second one is dropped, and new ones are taken half as often. Members that came and
 // went are totals, so that none is lost with a point. Thread-compatible.
 class History {

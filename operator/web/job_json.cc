@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "api/meeting.h"
-#include "operator/web/figures.h"
+#include "operator/web/chart_values.h"
 
 namespace grapevine::web {
 namespace {
@@ -82,20 +82,20 @@ json MembersJson(const JobNow& now) {
     Put("address", registrant.address, member);
     const auto found = stats.find(id);
     if (in_graph == nullptr || found == stats.end()) continue;
-    const coordinator::MemberStats& figures = *found->second;
+    const coordinator::MemberStats& reported = *found->second;
     member["side"] = graph::SideName(in_graph->side);
-    const bool slow = figures.samples_per_second > 0 && figures.samples_per_second < slow_below;
-    const bool slowed = now.slowed ? now.slowed->contains(figures.pod) : slow;
+    const bool slow = reported.samples_per_second > 0 && reported.samples_per_second < slow_below;
+    const bool slowed = now.slowed ? now.slowed->contains(reported.pod) : slow;
     member["state"] = slowed ? "slowed" : "training";
-    member["steps"] = figures.steps;
-    member["exchanges"] = figures.exchanges;
-    Put("samplesPerSecond", figures.samples_per_second, member);
-    Put("loss", figures.loss, member);
-    Put("staleness", figures.mean_staleness_steps, member);
-    Put("device", figures.device, member);
-    if (!figures.partners) continue;
+    member["steps"] = reported.steps;
+    member["exchanges"] = reported.exchanges;
+    Put("samplesPerSecond", reported.samples_per_second, member);
+    Put("loss", reported.loss, member);
+    Put("staleness", reported.mean_staleness_steps, member);
+    Put("device", reported.device, member);
+    if (!reported.partners) continue;
     json& partners = member["exchangedWith"] = json::object();
-    for (const coordinator::MemberStats::Partner& partner : *figures.partners) {
+    for (const coordinator::MemberStats::Partner& partner : *reported.partners) {
       partners[std::to_string(partner.member)] = partner.exchanges;
     }
   }

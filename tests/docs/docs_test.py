@@ -13,7 +13,7 @@ PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 # Who names reasons of conditions and events. Those left out name only what is Kubernetes' own.
 SOURCES = ["api/meeting.h", "operator/assembly/job_engine.cc", "operator/coordinator/*.cc",
            "operator/training_job/**/*.cc", "operator/training_job/policy/gang_admission.h", "worker/assembly/*.cc"]
-OTHERS = {"claims.cc", "companions.cc", "lost_nodes.cc", "make_pod.cc", "node_timeout.cc", "pod_group.cc",
+OTHERS = {"claims.cc", "auxiliary_resources.cc", "lost_nodes.cc", "make_pod.cc", "node_timeout.cc", "pod_group.cc",
           "pod_problems.cc", "pod_reader.cc"}
 
 

@@ -93,11 +93,11 @@ std::string Describe(const std::optional<WorkerPod>& pod) {
                pod->template_hash,
                pod->finished,
                pod->cause,
-               pod->hindrance.reason,
-               pod->hindrance.message,
+               pod->problem.reason,
+               pod->problem.message,
                pod->node,
-               pod->patience.not_ready.value_or(-1s).count(),
-               pod->patience.unreachable.value_or(-1s).count(),
+               pod->node_timeouts.not_ready.value_or(-1s).count(),
+               pod->node_timeouts.unreachable.value_or(-1s).count(),
                pod->loss,
                pod->lost_in.value_or(-1ns).count()})
       .dump();

@@ -3,7 +3,7 @@
 #include "api/field_reader.h"
 #include "api/validation.h"
 #include "api/yaml.h"
-#include "operator/training_job/pods/companions.h"
+#include "operator/training_job/pods/auxiliary_resources.h"
 #include "operator/training_job/pods/make_pod.h"
 #include "operator/training_job/pods/pod_reader.h"
 #include "operator/training_job/policy/elasticity.h"
@@ -81,7 +81,7 @@ void MakeObjectsOf(const api::TrainingJob& job) {
     const auto read = ReadWorkerPod(pod, job.metadata.uid);
     Require(read && read->group == group.name, "it does not know a pod's group");
   }
-  static_cast<void>(MakeCompanions(job, false).service.dump());
+  static_cast<void>(MakeAuxiliaryResources(job, false).service.dump());
   Observed observed{.job = job, .now = Time(1000s), .wall = api::WallTime(1'700'000'000s)};
   observed.coordinator.graph = std::make_shared<const graph::Graph>();
   for (int round = 0; round < 2; ++round) {

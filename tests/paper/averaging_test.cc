@@ -13,13 +13,13 @@
 namespace grapevine::paper {
 namespace {
 
+using api::Side;
 using graph::DenseSpectralGap;
 using graph::Eigenvalues;
 using graph::ExpectedProduct;
 using graph::Family;
 using graph::Graph;
 using graph::Matrix;
-using graph::Side;
 
 Graph Make(Family family, size_t n, size_t degree = 4) {
   std::vector<api::MemberId> ids(n);

@@ -120,7 +120,7 @@ Measured Measure(JobWorld& world, const graph::Graph& graph, int steps) {
   }
   for (const MemberId id : world.living()) {
     measured.exchanges += static_cast<double>(world.engine(id).counts().begun.completed) / steps /
-                          static_cast<double>(graph.CountOf(graph::Side::kActive));
+                          static_cast<double>(graph.CountOf(api::Side::kActive));
   }
   return measured;
 }
@@ -189,7 +189,7 @@ TEST(SimulatedTime, FarMembersCostLittle) {
   const graph::Graph graph = GraphOf(32, Family::kComplete);
   std::vector<int> zones(33), of_side(2);
   for (const graph::Member& member : graph.members()) {
-    zones[member.id] = ++of_side[member.side == graph::Side::kActive] % 2;
+    zones[member.id] = ++of_side[member.side == api::Side::kActive] % 2;
   }
   const auto variance = [&](int far) {
     JobWorld world(

@@ -9,8 +9,8 @@
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "operator/training_job/apply.h"
+#include "operator/training_job/pods/auxiliary_resources.h"
 #include "operator/training_job/pods/claims.h"
-#include "operator/training_job/pods/companions.h"
 #include "tests/scenarios/scenario.h"
 #include "tests/simulation/scripted_cluster.h"
 
@@ -65,7 +65,7 @@ absl::Status DiskOf(const std::string& how) {
 // claim data ReadWriteOnce    makes a PersistentVolumeClaim; "apply claim=data" mounts it
 // operator stop|start|restart
 // wait 30
-// show [conditions|workers|pods|nodes|times|progress|result|companions|events ...]   or the usual
+// show [conditions|workers|pods|nodes|times|progress|result|auxiliary|events ...]   or the usual
 // of them show template w-0-0    what a pod was made with
 class JobSuite final : public Suite {
  public:
@@ -212,7 +212,7 @@ class JobSuite final : public Suite {
     if (part == "conditions") return ShowConditions(status);
     if (part == "pods") return ShowPods("/status/phase");
     if (part == "nodes") return ShowPods("/spec/nodeName");
-    if (part == "companions") return ShowCompanions();
+    if (part == "auxiliary") return ShowAuxiliaryResources();
     if (part == "events") return cluster_.TakeEvents();
     if (part == "result") return ShowResult(status);
     if (part == "times") {
@@ -262,7 +262,7 @@ class JobSuite final : public Suite {
     return text.empty() ? "no pods\n" : text;
   }
 
-  std::string ShowCompanions() {
+  std::string ShowAuxiliaryResources() {
     std::string text;
     for (const json& budget : cluster_.List(kDisruptionBudgets)) {
       text += fmt::format("disruption budget {}: minAvailable {}\n", controller::KeyOf(budget).name,
@@ -272,7 +272,7 @@ class JobSuite final : public Suite {
       text += fmt::format("service {}: clusterIP {}\n", controller::KeyOf(service).name,
                           service.at("spec").at("clusterIP").get<std::string>());
     }
-    return text.empty() ? "no companions\n" : text;
+    return text.empty() ? "no auxiliary resources\n" : text;
   }
 
   std::string ShowTemplate(const std::string& name) {

@@ -84,7 +84,7 @@ void JobWorld::SetGraph(const graph::Graph& graph) {
       Happened(*member, member->pacer.SetResting(now_, false));
     }
     View view{.epoch = epoch_,
-              .side = graph.Find(id)->side == graph::Side::kActive ? Side::kActive : Side::kPassive,
+              .side = graph.Find(id)->side == api::Side::kActive ? Side::kActive : Side::kPassive,
               .tree = {.above = place.above, .below = place.below}};
     for (const MemberId peer : graph.Neighbours(id)) {
       view.neighbours.push_back({.member = peer, .address = "simulated"});

@@ -23,7 +23,7 @@ SimulatedOperator::SimulatedOperator(Options the_options)
                   .graphs = &graphs,
                   .nodes = [this] { return options.on_cluster ? &nodes : nullptr; },
                   .coordinator = &coordinator,
-                  .companions = options.on_cluster,
+                  .auxiliary_resources = options.on_cluster,
                   .clock = options.clock,
                   .wall = options.wall,
                   .on_event = options.on_event},

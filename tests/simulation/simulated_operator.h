@@ -24,7 +24,7 @@ struct SimulatedOperator {
     std::function<api::WallTime()> wall;
     // What a cache is filled from.
     std::function<std::vector<nlohmann::json>(const controller::Resource&)> list;
-    bool on_cluster = false;  // there are nodes, a pod network, and companions
+    bool on_cluster = false;  // there are nodes, a pod network, and auxiliary resources
     std::function<void(const controller::Request&, const training_job::JobEvent&)> on_event;
   };
 

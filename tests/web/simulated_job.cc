@@ -16,7 +16,7 @@
 #include "base/mutex.h"
 #include "fmt/format.h"
 #include "operator/graph/planner.h"
-#include "operator/web/page.h"
+#include "operator/web/web_ui.h"
 
 namespace grapevine {
 namespace {
@@ -106,13 +106,13 @@ class SimulatedJob {
 
 int Serve(int members, double seconds, const std::string& address) {
   SimulatedJob job(members);
-  web::Page page({.source = {.list = [&] { return std::vector{job.Now().job.metadata}; },
-                             .stats = [&](const auto&) { return job.Now().stats; },
-                             .job =
-                                 [&](const coordinator::JobKey& key) {
-                                   return key.name == "simulated" ? std::optional(job.Now())
-                                                                  : std::nullopt;
-                                 }}});
+  web::WebUi page({.source = {.list = [&] { return std::vector{job.Now().job.metadata}; },
+                              .stats = [&](const auto&) { return job.Now().stats; },
+                              .job =
+                                  [&](const coordinator::JobKey& key) {
+                                    return key.name == "simulated" ? std::optional(job.Now())
+                                                                   : std::nullopt;
+                                  }}});
   const auto server =
       HttpServer::Serve(address, [&](const HttpRequest& request) { return page.Answer(request); });
   if (!server.ok()) {

@@ -35,7 +35,7 @@ struct Judgement {
   std::optional<Duration> lost_in;
 };
 
-Judgement JudgeTaints(const json& node, const NodePatience& patience, api::WallTime now) {
+Judgement JudgeTaints(const json& node, const NodeTimeouts& node_timeouts, api::WallTime now) {
   const json& ready = Ready(node);
   const json& spec = api::Child(node, "spec");
   if (!api::Entry(spec, "taints", "key", kOutOfServiceTaint).is_null()) {
@@ -46,7 +46,7 @@ Judgement JudgeTaints(const json& node, const NodePatience& patience, api::WallT
   for (const json& taint : api::Child(spec, "taints")) {
     if (!IsRead(taint)) continue;
     const bool unreachable = api::Text(taint, "key") == kUnreachableTaint;
-    const auto limit = unreachable ? patience.unreachable : patience.not_ready;
+    const auto limit = unreachable ? node_timeouts.unreachable : node_timeouts.not_ready;
     auto since = api::ParseWallTime(api::Text(taint, "timeAdded"));
     if (!since) since = api::ParseWallTime(api::Text(ready, "lastTransitionTime"));
     if (!limit || !since) continue;
@@ -90,7 +90,7 @@ void JudgeNodes(std::vector<WorkerPod>& pods, api::WallTime now, const NodeLooku
     if (node == nodes.end()) node = nodes.emplace(pod.node, find(pod.node)).first;
     Judgement judgement;
     if (node->second.ok()) {
-      judgement = JudgeTaints(*node->second, pod.patience, now);
+      judgement = JudgeTaints(*node->second, pod.node_timeouts, now);
     } else if (absl::IsNotFound(node->second.status())) {
       judgement.loss = WorkerPod::Loss::kGone;
     }

@@ -331,7 +331,7 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
   }
   if (launch.pod_network) {
     AddTolerations(spec);
-    // Together with the Service of companions.h, this gives the pod a DNS name.
+    // Together with the Service of auxiliary_resources.h, this gives the pod a DNS name.
     spec["hostname"] = metadata["name"];
     spec["subdomain"] = ServiceName(job.metadata.name);
     // The node's own DNS does not know the coordinator's name.

@@ -59,16 +59,16 @@ void ReadNamed(controller::ApiClient& client, const std::vector<std::string>& na
 
 const controller::Resource kPodTemplates = {"", "v1", "podtemplates"};
 
-GroupTroubles JudgeTemplates(const api::TrainingJobSpec& spec,
-                             const std::map<std::string, TemplateTrouble>& lacking) {
-  GroupTroubles troubles;
+TemplateProblems JudgeTemplates(const api::TrainingJobSpec& spec,
+                                const std::map<std::string, TemplateProblem>& lacking) {
+  TemplateProblems troubles;
   const std::vector<api::WorkerGroup> groups = api::GroupsOf(spec);
   for (size_t i = 0; i < groups.size(); ++i) {
     const api::WorkerGroup& group = groups[i];
     if (group.template_from.empty() || group.replicas == 0) continue;
     if (!spec.base_templates.contains(group.template_from)) {
       const auto why = lacking.find(group.template_from);
-      troubles[group.name] = why == lacking.end() ? TemplateTrouble() : why->second;
+      troubles[group.name] = why == lacking.end() ? TemplateProblem() : why->second;
     } else if (const char* lack = spec.scripted ? LackForScript(group.pod_template) : nullptr) {
       troubles[group.name] = {
           "TemplateIncomplete",

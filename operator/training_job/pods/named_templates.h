@@ -13,24 +13,24 @@ namespace grapevine::training_job {
 extern const controller::Resource kPodTemplates;
 
 // Why no pod can be made from a PodTemplate. It never fails a job: somebody else may repair it.
-struct TemplateTrouble {
+struct TemplateProblem {
   std::string reason;  // TemplateMissing | TemplateUnreadable | TemplateIncomplete
   std::string message;
 
-  bool operator==(const TemplateTrouble&) const = default;
+  bool operator==(const TemplateProblem&) const = default;
 };
 
 // What the API server has said about the PodTemplates that a job names. Both are by their names.
 struct NamedTemplates {
   api::BaseTemplates found;
-  std::map<std::string, TemplateTrouble> lacking;
+  std::map<std::string, TemplateProblem> lacking;
 };
 
 // The groups that want pods and cannot get any because of their templateFrom, by name. A group's
-// trouble is empty if the server has not been asked about its PodTemplate yet. Pure.
-using GroupTroubles = std::map<std::string, TemplateTrouble>;
-GroupTroubles JudgeTemplates(const api::TrainingJobSpec& spec,
-                             const std::map<std::string, TemplateTrouble>& lacking);
+// problem is empty if the server has not been asked about its PodTemplate yet. Pure.
+using TemplateProblems = std::map<std::string, TemplateProblem>;
+TemplateProblems JudgeTemplates(const api::TrainingJobSpec& spec,
+                                const std::map<std::string, TemplateProblem>& lacking);
 
 // Reads the PodTemplates of one job: when it names others, every kTemplatesWait while one is
 // lacking, and else every kTemplatesRefresh. If the server does not answer, the last answer stays.

@@ -11,7 +11,7 @@ namespace {
 using nlohmann::json;
 
 // Practically forever, but small enough for arithmetic with times.
-constexpr std::chrono::seconds kLongestPatience = std::chrono::hours(24 * 365 * 10);
+constexpr std::chrono::seconds kMaxTimeout = std::chrono::hours(24 * 365 * 10);
 
 // Neither taint has a value.
 bool Matches(const json& toleration, const char* taint) {
@@ -24,7 +24,7 @@ bool Matches(const json& toleration, const char* taint) {
   return key == taint && (exists || api::Text(toleration, "value").empty());
 }
 
-std::optional<std::chrono::seconds> Patience(const json& pod_spec, const char* taint) {
+std::optional<std::chrono::seconds> TolerationOf(const json& pod_spec, const char* taint) {
   std::optional<std::chrono::seconds> shortest;
   bool tolerated = false;
   for (const json& toleration : api::Child(pod_spec, "tolerations")) {
@@ -33,7 +33,7 @@ std::optional<std::chrono::seconds> Patience(const json& pod_spec, const char* t
     const json& limit = api::Child(toleration, "tolerationSeconds");
     if (!limit.is_number_integer()) continue;
     const std::chrono::seconds seconds = std::clamp(std::chrono::seconds(limit.get<int64_t>()),
-                                                    std::chrono::seconds(0), kLongestPatience);
+                                                    std::chrono::seconds(0), kMaxTimeout);
     shortest = std::min(shortest.value_or(seconds), seconds);
   }
   return tolerated ? shortest : std::chrono::seconds(0);
@@ -46,9 +46,9 @@ bool Tolerates(const json& pod_spec, const char* taint) {
 
 }  // namespace
 
-NodePatience ReadPatience(const json& pod_spec) {
-  return {.not_ready = Patience(pod_spec, kNotReadyTaint),
-          .unreachable = Patience(pod_spec, kUnreachableTaint)};
+NodeTimeouts ReadNodeTimeouts(const json& pod_spec) {
+  return {.not_ready = TolerationOf(pod_spec, kNotReadyTaint),
+          .unreachable = TolerationOf(pod_spec, kUnreachableTaint)};
 }
 
 void TrimTolerations(json& pod_spec) {
@@ -67,7 +67,7 @@ void AddTolerations(json& pod_spec) {
     tolerations.push_back({{"key", taint},
                            {"operator", "Exists"},
                            {"effect", "NoExecute"},
-                           {"tolerationSeconds", kNodePatience.count()}});
+                           {"tolerationSeconds", kDefaultNodeTimeout.count()}});
   }
 }
 

@@ -14,21 +14,21 @@ inline constexpr char kOutOfServiceTaint[] = "node.kubernetes.io/out-of-service"
 
 // How long a pod's tolerations let it stay on a node that has one of these NoExecute taints;
 // nullopt: forever.
-struct NodePatience {
+struct NodeTimeouts {
   std::optional<std::chrono::seconds> not_ready = std::chrono::seconds(0);
   std::optional<std::chrono::seconds> unreachable = std::chrono::seconds(0);
 
-  bool operator==(const NodePatience&) const = default;
+  bool operator==(const NodeTimeouts&) const = default;
 };
 
 // Reads spec.tolerations as Kubernetes does: the shortest matching one counts. Pure.
-NodePatience ReadPatience(const nlohmann::json& pod_spec);
-// Removes from spec.tolerations what ReadPatience does not read.
+NodeTimeouts ReadNodeTimeouts(const nlohmann::json& pod_spec);
+// Removes from spec.tolerations what ReadNodeTimeouts does not read.
 void TrimTolerations(nlohmann::json& pod_spec);
 
-// Adds tolerations of kNodePatience for both taints, unless the spec has some. The default of five
-// minutes is too long to wait for a node that may come back.
+// Adds tolerations of kDefaultNodeTimeout for both taints, unless the spec has some. Kubernetes'
+// default of five minutes would delay the replacement of a worker for too long.
 void AddTolerations(nlohmann::json& pod_spec);
-inline constexpr std::chrono::seconds kNodePatience{30};
+inline constexpr std::chrono::seconds kDefaultNodeTimeout{30};
 
 }  // namespace grapevine::training_job

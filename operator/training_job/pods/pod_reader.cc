@@ -300,14 +300,14 @@ std::optional<WorkerPod> ReadWorkerPod(const json& object, const std::string& jo
       .created = metadata.creation_timestamp,
       .pod_group = api::Text(api::Child(spec, "schedulingGroup"), "podGroupName"),
       .node = api::Text(spec, "nodeName"),
-      .patience = ReadPatience(spec)};
+      .node_timeouts = ReadNodeTimeouts(spec)};
   auto hash = metadata.annotations.find(api::kTemplateHashAnnotation);
   if (hash != metadata.annotations.end()) pod.template_hash = hash->second;
   if (pod.finished_by_itself()) pod.finished = EndOf(object);
-  if (pod.state == WorkerPod::State::kPending) pod.hindrance = ReadHindrance(status);
+  if (pod.state == WorkerPod::State::kPending) pod.problem = ReadPodProblem(status);
   if (pod.state == WorkerPod::State::kFailed) {
     pod.cause = CauseOf(object);
-    if (IsRefused(status)) pod.hindrance = ReadRefusal(status);
+    if (IsRefused(status)) pod.problem = ReadRefusal(status);
   }
   return pod;
 }

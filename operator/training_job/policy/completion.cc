@@ -7,7 +7,7 @@
 #include "api/labels.h"
 #include "base/text.h"
 #include "fmt/format.h"
-#include "operator/training_job/policy/saving.h"
+#include "operator/training_job/policy/checkpoint_policy.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -48,7 +48,7 @@ int32_t FailedScripts(const Observed& observed) {
 // Text to append to a job's last message if the final model is not saved; else empty.
 std::string Unsaved(const Observed& observed, const api::ResultStatus& result) {
   if (!result.checkpoint.empty() || observed.job.spec.checkpoint.path.empty()) return "";
-  const auto trouble = JudgeSaving(observed);
+  const auto trouble = LastCheckpointProblem(observed);
   return fmt::format("; the final model is not saved{}",
                      trouble && !trouble->message.empty() ? ": " + trouble->message : "");
 }
@@ -189,9 +189,9 @@ std::optional<Duration> WindUp(const Observed& observed, coordinator::Directives
   if (members.empty() || (has_result && coordinator.ending.idle)) return std::nullopt;
   std::vector<MemberId> connected = Candidates(coordinator, directives);
   if (connected.empty()) return 100ms;
-  const std::vector<MemberId> savers = Savers(coordinator, connected);
-  if (!savers.empty()) connected = savers;
-  const std::string path = savers.empty() ? "" : FinalCheckpointPath(observed);
+  const std::vector<MemberId> writers = CheckpointWriters(coordinator, connected);
+  if (!writers.empty()) connected = writers;
+  const std::string path = writers.empty() ? "" : FinalCheckpointPath(observed);
   if (coordinator.ending.finalize) {
     FinalizeAnew(observed, connected, path, directives);
     return std::nullopt;

@@ -81,7 +81,7 @@ std::vector<PodToDelete> NextToRenew(const Observed& observed) {
     Renewal& renewal = renewals.emplace_back();
     for (const WorkerPod* pod : active) {
       if (pod->template_hash == hash) {
-        renewal.homeless += pod->hindrance.reason == kUnschedulable ? 1 : 0;
+        renewal.homeless += pod->problem.reason == kUnschedulable ? 1 : 0;
         renewal.proven |= pod->state == WorkerPod::State::kRunning;
       } else if (!pod->template_hash.empty()) {
         const PodToDelete old{pod->name, pod->uid, "its template has changed"};

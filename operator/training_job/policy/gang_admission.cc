@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "fmt/format.h"
+#include "operator/training_job/policy/checkpoint_policy.h"
 #include "operator/training_job/policy/completion.h"
-#include "operator/training_job/policy/saving.h"
 #include "operator/training_job/status/job_status.h"
 #include "operator/training_job/status/pod_problems.h"
 
@@ -26,40 +26,42 @@ bool WouldLoseTraining(const Observed& observed) {
 
 }  // namespace
 
-std::optional<Need> NeedOf(const Observed& observed) {
+std::optional<GangDemand> GangDemandOf(const Observed& observed) {
   const api::TrainingJob& job = observed.job;
   if (job.spec.suspend || IsOver(job.status) || observed.coordinator.ending.finish_since ||
       StopRequested(observed) || ScriptRunsOn(observed)) {
     return std::nullopt;
   }
-  Need need{.created = job.metadata.creation_timestamp, .minimum = job.spec.workers.min_replicas};
+  GangDemand demand{.created = job.metadata.creation_timestamp,
+                    .minimum = job.spec.workers.min_replicas};
   // Pods without a node hold a part of the quota too.
   const bool lacks_quota =
-      std::ranges::count_if(observed.pods, &WorkerPod::active) < need.minimum &&
+      std::ranges::count_if(observed.pods, &WorkerPod::active) < demand.minimum &&
       std::ranges::any_of(observed.refusals, [](const auto& refusal) {
         return refusal.second.reason == "QuotaExceeded";
       });
-  bool no_room = lacks_quota;
+  bool no_capacity = lacks_quota;
   bool lacks_nodes = false;
   int32_t unjudged = 0;  // pods that the scheduler has not tried yet
   for (const WorkerPod& pod : observed.pods) {
-    if (pod.assigned && pod.state == WorkerPod::State::kTerminating) ++need.leaving;
+    if (pod.assigned && pod.state == WorkerPod::State::kTerminating) ++demand.leaving;
     if (!pod.active()) continue;
     if (pod.assigned || lacks_quota) {
-      ++need.held;
-    } else if (pod.hindrance.reason == kUnschedulable || pod.hindrance.reason == kSchedulingGated) {
-      no_room = true;
-      lacks_nodes |= pod.hindrance.reason == kUnschedulable;
+      ++demand.held;
+    } else if (pod.problem.reason == kUnschedulable || pod.problem.reason == kSchedulingGated) {
+      no_capacity = true;
+      lacks_nodes |= pod.problem.reason == kUnschedulable;
     } else {
       ++unjudged;
     }
   }
   // A job that has got nothing of its queue or quota only waits in line.
-  need.stuck = no_room && need.held + unjudged < need.minimum && (need.held > 0 || lacks_nodes);
-  need.trains = need.held >= need.minimum &&
-                observed.coordinator.graph->size() >= static_cast<size_t>(need.minimum);
-  need.can_give = need.minimum > 1 && !WouldLoseTraining(observed);
-  return need;
+  demand.blocked =
+      no_capacity && demand.held + unjudged < demand.minimum && (demand.held > 0 || lacks_nodes);
+  demand.trains = demand.held >= demand.minimum &&
+                  observed.coordinator.graph->size() >= static_cast<size_t>(demand.minimum);
+  demand.can_give_way = demand.minimum > 1 && !WouldLoseTraining(observed);
+  return demand;
 }
 
 std::string DescribeGivingWay(const Observed& observed) {

@@ -8,17 +8,18 @@
 
 namespace grapevine::training_job {
 
-// One job's part in taking turns (turns.h). Both functions are pure.
+// Gang admission for one job: its input to the GangQueue, and the message if it has to give way.
+// Both functions are pure.
 
 // The reason of conditions and of an event.
 inline constexpr char kGivingWay[] = "GivingWay";
 
-// nullopt if the job is suspended, is ending or is over. Pods get no room if the scheduler finds no
-// node, a queue does not admit them, or a quota refuses them. A job with a minimum of 1 never gives
-// its pods back, nor does one that has trained and cannot save.
-std::optional<Need> NeedOf(const Observed& observed);
+// nullopt if the job is suspended, is ending or is over. Pods lack capacity if the scheduler finds
+// no node, a queue does not admit them, or a quota refuses them. A job never gives way if its
+// minimum is 1, or if it has trained and cannot write a checkpoint.
+std::optional<GangDemand> GangDemandOf(const Observed& observed);
 
-// Why the job gives its pods back, in one sentence; empty if it does not.
+// Why the job releases its pods, in one sentence; empty if it does not.
 std::string DescribeGivingWay(const Observed& observed);
 
 }  // namespace grapevine::training_job

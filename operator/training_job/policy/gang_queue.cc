@@ -5,39 +5,40 @@
 
 namespace grapevine::training_job {
 
-std::optional<controller::Request> Turns::Report(const controller::Request& job,
-                                                 const std::optional<Need>& need, Time now) {
-  Note(job, need);
-  if (!turn_ || !turn_->begun) Choose(now);
-  if (turn_ && turn_->begun) Continue(now);
+std::optional<controller::Request> GangQueue::Report(const controller::Request& job,
+                                                     const std::optional<GangDemand>& demand,
+                                                     Time now) {
+  Note(job, demand);
+  if (!reservation_ || !reservation_->begun) Choose(now);
+  if (reservation_ && reservation_->begun) Continue(now);
   const auto waiter = waiters_.find(job);
-  if (!turn_ || waiter == waiters_.end() || !waiter->second.gives) return std::nullopt;
-  return turn_->job;
+  if (!reservation_ || waiter == waiters_.end() || !waiter->second.gives) return std::nullopt;
+  return reservation_->job;
 }
 
-void Turns::Note(const controller::Request& job, const std::optional<Need>& need) {
-  if (need && !need->trains) {
-    waiters_[job].need = *need;
+void GangQueue::Note(const controller::Request& job, const std::optional<GangDemand>& demand) {
+  if (demand && !demand->trains) {
+    waiters_[job].demand = *demand;
     return;
   }
   waiters_.erase(job);
-  if (turn_ && turn_->job == job) End();
+  if (reservation_ && reservation_->job == job) End();
 }
 
-std::optional<controller::Request> Turns::WhoIsDue(Time now) const {
+std::optional<controller::Request> GangQueue::NextInLine(Time now) const {
   int64_t offered = 0;
   for (const auto& [job, waiter] : waiters_) {
-    if (waiter.need.stuck && waiter.need.can_give) offered += waiter.need.held;
+    if (waiter.demand.blocked && waiter.demand.can_give_way) offered += waiter.demand.held;
   }
   std::optional<controller::Request> due;
   const auto rank = [](const Waiter& waiter) {
-    return std::tie(waiter.turns_in_vain, waiter.need.created);
+    return std::tie(waiter.failed_reservations, waiter.demand.created);
   };
   const Waiter* best = nullptr;
   for (const auto& [job, waiter] : waiters_) {  // jobs of the same second go by name
-    const Need& need = waiter.need;
-    const bool fits = need.minimum <= offered + (need.can_give ? 0 : need.held);
-    if (!need.stuck || !fits || now < waiter.passed_over_until) continue;
+    const GangDemand& demand = waiter.demand;
+    const bool fits = demand.minimum <= offered + (demand.can_give_way ? 0 : demand.held);
+    if (!demand.blocked || !fits || now < waiter.backoff_until) continue;
     if (best != nullptr && rank(*best) <= rank(waiter)) continue;
     best = &waiter;
     due = job;
@@ -45,35 +46,38 @@ std::optional<controller::Request> Turns::WhoIsDue(Time now) const {
   return due;
 }
 
-void Turns::Choose(Time now) {
-  const std::optional<controller::Request> due = WhoIsDue(now);
-  if (!due) return turn_.reset();
-  if (!turn_ || turn_->job != *due) turn_ = Turn{.job = *due, .due_since = now};
-  if (now - turn_->due_since < kSettle) return;
-  turn_ = Turn{.job = *due, .due_since = now, .begun = true, .freed_at = now};
+void GangQueue::Choose(Time now) {
+  const std::optional<controller::Request> due = NextInLine(now);
+  if (!due) return reservation_.reset();
+  if (!reservation_ || reservation_->job != *due)
+    reservation_ = Reservation{.job = *due, .due_since = now};
+  if (now - reservation_->due_since < kDebounce) return;
+  reservation_ = Reservation{.job = *due, .due_since = now, .begun = true, .freed_at = now};
 }
 
-void Turns::Continue(Time now) {
-  Waiter& first = waiters_.at(turn_->job);
-  const bool lacks = first.need.held < first.need.minimum;
+void GangQueue::Continue(Time now) {
+  Waiter& first = waiters_.at(reservation_->job);
+  const bool lacks = first.demand.held < first.demand.minimum;
   for (auto& [job, waiter] : waiters_) {
-    const Need& need = waiter.need;
-    if (job == turn_->job) continue;
-    // One that takes some of the freed room gives it back too, unless it is enough to train.
-    if (lacks && need.stuck && need.held > 0) waiter.gives = true;
-    if (!need.can_give || need.held >= need.minimum) waiter.gives = false;
-    if (waiter.gives && need.held + need.leaving > 0) turn_->freed_at = now;
+    const GangDemand& demand = waiter.demand;
+    if (job == reservation_->job) continue;
+    // One that takes some of the freed capacity gives it back too, unless it is enough to train.
+    if (lacks && demand.blocked && demand.held > 0) waiter.gives = true;
+    if (!demand.can_give_way || demand.held >= demand.minimum) waiter.gives = false;
+    if (waiter.gives && demand.held + demand.leaving > 0) reservation_->freed_at = now;
   }
-  if (now - turn_->freed_at < kPatience && now - turn_->due_since < kLongest) return;
+  if (now - reservation_->freed_at < kStartTimeout &&
+      now - reservation_->due_since < kMaxReservation)
+    return;
   if (lacks) {
-    const int doublings = std::min(first.turns_in_vain++, kMostDoublings);
-    first.passed_over_until = now + kFirstPassOver * (1 << doublings);
+    const int doublings = std::min(first.failed_reservations++, kMostDoublings);
+    first.backoff_until = now + kFirstBackoff * (1 << doublings);
   }
   End();
 }
 
-void Turns::End() {
-  turn_.reset();
+void GangQueue::End() {
+  reservation_.reset();
   for (auto& [job, waiter] : waiters_) waiter.gives = false;
 }
 

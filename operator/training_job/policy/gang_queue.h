@@ -10,66 +10,67 @@
 
 namespace grapevine::training_job {
 
-// What a job needs of the cluster's room, and what it has. All counts are pods.
-struct Need {
+// The capacity that a job needs, and what it has. All counts are pods.
+struct GangDemand {
   std::string created;  // of the job, RFC 3339
   int32_t minimum = 1;
-  int32_t held = 0;       // active ones that have room
-  int32_t leaving = 0;    // being deleted, with a node
-  bool stuck = false;     // it is below its minimum, and its other pods get no room
-  bool trains = false;    // it has its minimum of members
-  bool can_give = false;  // it may give its pods back
+  int32_t held = 0;      // active pods that hold capacity
+  int32_t leaving = 0;   // being deleted, with a node
+  bool blocked = false;  // it is below its minimum, and there is no capacity for its other pods
+  bool trains = false;   // it has its minimum of ready workers
+  bool can_give_way = false;  // it may release its pods
 };
 
-// Keeps jobs from each holding a part of the room while none of them trains.
+// Prevents the deadlock in which several jobs each hold part of the capacity and none can train.
 //
-// Among the stuck jobs, the oldest one whose minimum fits into the pods that they hold together has
-// the turn. The others give their pods back until it trains. A job alone keeps its pods, and so
-// does one that holds none: they may still get room from an autoscaler or a queue.
+// The oldest blocked job gets a reservation, if the pods of all blocked jobs would cover its
+// minimum. The others release their pods until it trains. If only one job is blocked, it keeps its
+// pods, and a job that holds no capacity keeps its pending pods: an autoscaler or a queue may still
+// admit them.
 //
-// Only the scheduler knows whether one job's room suits another. Other pods may also take it. So a
-// turn that does not help ends too. Its job is passed over for a while, and then comes after those
-// with fewer turns in vain.
+// The released capacity may not fit the job, or other pods may take it, so a reservation times out.
+// Its job then backs off, and afterwards ranks behind jobs with fewer failed reservations.
 //
 // Pure logic. A report costs time in proportion to the jobs that do not train. Thread-compatible.
-class Turns {
+class GangQueue {
  public:
-  // A turn begins once the same job has been due for this long: a scheduler places pods one by one.
-  static constexpr Duration kSettle = 5s;
-  // It ends this long after the others' pods are gone. This is longer than kRefusedPause.
-  static constexpr Duration kPatience = 45s;
-  static constexpr Duration kLongest = 600s;  // it also ends if their pods never go
-  // A job is passed over for this long after a turn in vain, and twice as long after each more.
-  static constexpr Duration kFirstPassOver = 30s;
+  // A reservation begins once the same job has been next in line for this long, because a scheduler
+  // places pods one by one.
+  static constexpr Duration kDebounce = 5s;
+  // It ends this long after the other jobs' pods are gone. This is longer than kRefusedPause.
+  static constexpr Duration kStartTimeout = 45s;
+  static constexpr Duration kMaxReservation = 600s;  // in case their pods never go
+  // The backoff after a failed reservation; it doubles with each further one.
+  static constexpr Duration kFirstBackoff = 30s;
   static constexpr int kMostDoublings = 9;
 
-  // Notes what `job` needs now; nullopt: nothing. Returns the job that it must give way to, if any.
-  // Time only passes with reports, so jobs that are stuck or give way must repeat theirs.
+  // Records the demand of `job`; nullopt: none. Returns the job that it must give way to, if any.
+  // Timeouts are only checked here, so jobs that are blocked or give way must report repeatedly.
   std::optional<controller::Request> Report(const controller::Request& job,
-                                            const std::optional<Need>& need, Time now);
+                                            const std::optional<GangDemand>& demand, Time now);
 
  private:
   struct Waiter {
-    Need need;
+    GangDemand demand;
     bool gives = false;
-    int turns_in_vain = 0;
-    Time passed_over_until{};
+    int failed_reservations = 0;
+    Time backoff_until{};
   };
-  struct Turn {
+  struct Reservation {
     controller::Request job;
     Time due_since{};
     bool begun = false;
     Time freed_at{};  // when the others last had pods
   };
 
-  void Note(const controller::Request& job, const std::optional<Need>& need);
-  std::optional<controller::Request> WhoIsDue(Time now) const;
+  void Note(const controller::Request& job, const std::optional<GangDemand>& demand);
+  std::optional<controller::Request> NextInLine(Time now) const;
   void Choose(Time now);
   void Continue(Time now);
   void End();
 
   std::map<controller::Request, Waiter> waiters_;  // jobs that want pods and do not train
-  std::optional<Turn> turn_;                       // of one of them
+  std::optional<Reservation> reservation_;         // of one of them
 };
 
 }  // namespace grapevine::training_job

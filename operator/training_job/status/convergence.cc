@@ -14,12 +14,12 @@ constexpr char kAllExchangesFailed[] =
 
 }  // namespace
 
-std::optional<ModelsApart> JudgeModelsApart(const Observed& observed) {
+std::optional<ConvergenceWarning> CheckConvergence(const Observed& observed) {
   const coordinator::Snapshot& coordinator = observed.coordinator;
   const std::optional<api::Meeting>& meeting = coordinator.ending.meeting;
   const int64_t failed = coordinator.exchanges_completed == 0 ? coordinator.exchanges_failed : 0;
   if (meeting && !meeting->met()) {
-    return ModelsApart{
+    return ConvergenceWarning{
         kNotMet, fmt::format("{} had not met the other members {:.0f} s after training ended, so "
                              "the final model may lack what some have learned{}{}",
                              Names(meeting->apart), meeting->seconds, failed > 0 ? "; " : "",
@@ -28,15 +28,15 @@ std::optional<ModelsApart> JudgeModelsApart(const Observed& observed) {
   const api::Condition* was = api::FindCondition(observed.job.status.conditions, api::kModelsApart);
   const std::string before = was == nullptr ? "" : was->reason;
   if (was != nullptr && before == kNotMet && !meeting && !coordinator.leases_out) {
-    return ModelsApart{kNotMet, was->message};
+    return ConvergenceWarning{kNotMet, was->message};
   }
   const bool met_only_at_end = meeting && meeting->way == api::Meeting::Way::kTree && failed > 0;
-  if (failed >= kFewestFailedExchanges) return ModelsApart{kNoExchange, kAllExchangesFailed};
+  if (failed >= kFewestFailedExchanges) return ConvergenceWarning{kNoExchange, kAllExchangesFailed};
   if (was != nullptr && before == kNoExchange && coordinator.exchanges_completed == 0) {
-    return ModelsApart{kNoExchange, was->message};
+    return ConvergenceWarning{kNoExchange, was->message};
   }
   if (met_only_at_end) {
-    return ModelsApart{kNoExchange, "no exchange completed, so members met only at the end"};
+    return ConvergenceWarning{kNoExchange, "no exchange completed, so members met only at the end"};
   }
   return std::nullopt;
 }

@@ -11,13 +11,14 @@ namespace grapevine::training_job {
 // because a member dies, or until timeouts have adapted to a slow link.
 inline constexpr int64_t kFewestFailedExchanges = 5;
 
-struct ModelsApart {
+struct ConvergenceWarning {
   std::string reason;  // of the condition
   std::string message;
 };
 
-// A warning if members had not met at the end of the job, or if all their exchanges have failed;
-// otherwise nullopt. The warning in the job's status holds until a new leader knows better. Pure.
-std::optional<ModelsApart> JudgeModelsApart(const Observed& observed);
+// The ModelsApart condition: set if the final average did not include all workers, or if all
+// exchanges have failed; otherwise nullopt. A new leader keeps the condition from the job's status
+// until it has newer data. Pure.
+std::optional<ConvergenceWarning> CheckConvergence(const Observed& observed);
 
 }  // namespace grapevine::training_job

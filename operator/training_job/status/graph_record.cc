@@ -11,11 +11,10 @@ api::CommunicationGraph ToGraph(const coordinator::JobRecord& record) {
       .epoch = record.epoch, .last_epoch = record.last_epoch, .last_member = record.last_member};
   for (const coordinator::JobRecord::Member& member : record.members) {
     const graph::Member* found = record.graph.Find(member.id);
-    const bool active = found != nullptr && found->side == graph::Side::kActive;
     graph.members.push_back({.id = member.id,
                              .pod = member.pod,
                              .address = member.address,
-                             .side = active ? api::Side::kActive : api::Side::kPassive});
+                             .side = found != nullptr ? found->side : api::Side::kPassive});
   }
   for (const graph::Edge& edge : record.graph.Edges()) {
     graph.edges.emplace_back(edge.active, edge.passive);
@@ -35,9 +34,7 @@ absl::StatusOr<coordinator::JobRecord> ToRecord(const api::CommunicationGraph& g
   std::vector<graph::Member> members;
   for (const api::GraphMember& member : graph.members) {
     record.members.push_back({.id = member.id, .pod = member.pod, .address = member.address});
-    members.push_back(
-        {.id = member.id,
-         .side = member.side == api::Side::kActive ? graph::Side::kActive : graph::Side::kPassive});
+    members.push_back({.id = member.id, .side = member.side});
   }
   std::vector<graph::Edge> edges;
   for (const auto& [active, passive] : graph.edges) edges.push_back({active, passive});

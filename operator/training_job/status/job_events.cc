@@ -42,13 +42,13 @@ std::string Names(const std::vector<std::string>& names) {
   return text;
 }
 
-void News::Add(JobEvent event) {
-  if (untold_.size() < kMostUntold) untold_.push_back(std::move(event));
+void JobEvents::Add(JobEvent event) {
+  if (pending_.size() < kMaxPending) pending_.push_back(std::move(event));
 }
 
-void News::Note(const Observed& observed, const Decision& decision) {
+void JobEvents::Note(const Observed& observed, const Decision& decision) {
   if (decision.directives.publish) NoteMembers(observed, *decision.directives.publish);
-  NoteHindrances(observed);
+  NotePodProblems(observed);
   NoteRefused(observed);
   NoteOrphans(observed);
   NoteTemplates(observed);
@@ -58,7 +58,7 @@ void News::Note(const Observed& observed, const Decision& decision) {
   begun_ = true;
 }
 
-void News::NoteMembers(const Observed& observed, const coordinator::Publication& published) {
+void JobEvents::NoteMembers(const Observed& observed, const coordinator::Publication& published) {
   std::vector<std::string> joined;
   for (const graph::Member& member : published.graph.members()) {
     if (observed.coordinator.graph->Find(member.id) == nullptr) {
@@ -83,35 +83,35 @@ void News::NoteMembers(const Observed& observed, const coordinator::Publication&
   }
 }
 
-void News::NoteHindrances(const Observed& observed) {
+void JobEvents::NotePodProblems(const Observed& observed) {
   std::set<std::pair<std::string, std::string>> hindered;
   std::map<std::string, std::pair<std::vector<std::string>, std::string>> fresh;  // by reason
   for (const WorkerPod& pod : observed.pods) {
-    const std::string& reason = pod.hindrance.reason;
+    const std::string& reason = pod.problem.reason;
     if (!pod.active() || reason.empty() || reason == kSchedulingGated) continue;
     hindered.emplace(pod.uid, reason);
-    if (hindered_.contains({pod.uid, reason})) continue;
+    if (pod_problems_.contains({pod.uid, reason})) continue;
     auto& [pods, message] = fresh[reason];
     pods.push_back(pod.name);
-    if (message.empty()) message = pod.hindrance.message;
+    if (message.empty()) message = pod.problem.message;
   }
   for (const auto& [reason, what] : fresh) {
     const auto& [pods, message] = what;
     Add({true, "PodWaiting",
          fmt::format("{}: {}{}{}", Names(pods), reason, message.empty() ? "" : ": ", message)});
   }
-  hindered_ = std::move(hindered);
+  pod_problems_ = std::move(hindered);
 }
 
-void News::NoteRefused(const Observed& observed) {
+void JobEvents::NoteRefused(const Observed& observed) {
   const WorkerPod* pod = LastRefused(observed);
   if (pod == nullptr) return kubelets_reasons_.clear();
-  if (kubelets_reasons_.insert(pod->hindrance.reason).second) {
+  if (kubelets_reasons_.insert(pod->problem.reason).second) {
     Add({true, "PodRefused", DescribeRefused(*pod)});
   }
 }
 
-void News::NoteOrphans(const Observed& observed) {
+void JobEvents::NoteOrphans(const Observed& observed) {
   if (!observed.orphans.adopted.empty()) {
     Add({false, "PodAdopted",
          fmt::format("restored the missing owner reference of {}",
@@ -127,13 +127,13 @@ void News::NoteOrphans(const Observed& observed) {
   refused_ = std::move(refused);
 }
 
-void News::NoteTemplates(const Observed& observed) {
+void JobEvents::NoteTemplates(const Observed& observed) {
   std::set<std::string> troubles;
-  for (const auto& [group, trouble] : observed.template_troubles) {
+  for (const auto& [group, trouble] : observed.template_problems) {
     if (trouble.reason.empty() || !troubles.insert(trouble.message).second) continue;
-    if (!template_troubles_.contains(trouble.message)) Add({true, trouble.reason, trouble.message});
+    if (!template_problems_.contains(trouble.message)) Add({true, trouble.reason, trouble.message});
   }
-  template_troubles_ = std::move(troubles);
+  template_problems_ = std::move(troubles);
   const std::set<std::string> named = api::TemplateNamesOf(observed.job.spec);
   std::erase_if(templates_, [&](const auto& seen) { return !named.contains(seen.first); });
   for (const auto& [name, now] : observed.job.spec.base_templates) {
@@ -146,7 +146,7 @@ void News::NoteTemplates(const Observed& observed) {
   }
 }
 
-void News::NoteClaims(const Observed& observed) {
+void JobEvents::NoteClaims(const Observed& observed) {
   std::set<std::string> told;  // groups may share a claim
   for (const auto& [group, claims] : std::exchange(claims_, observed.claims)) {
     told.insert(DescribeLimits(claims));
@@ -164,7 +164,7 @@ void News::NoteClaims(const Observed& observed) {
   }
 }
 
-void News::NoteWarnings(const Observed& observed) {
+void JobEvents::NoteWarnings(const Observed& observed) {
   for (const auto& [reason, warning] : observed.coordinator.warnings) {
     if (warned_.insert(reason).second) Add({true, reason, warning.message});
   }
@@ -176,7 +176,7 @@ void News::NoteWarnings(const Observed& observed) {
   }
 }
 
-void News::NoteLife(const Observed& observed, const Decision& decision) {
+void JobEvents::NoteLife(const Observed& observed, const Decision& decision) {
   const coordinator::Directives& directives = decision.directives;
   const auto was = [&](const char* type) {
     return api::IsTrue(observed.job.status.conditions, type);
@@ -211,17 +211,17 @@ void News::NoteLife(const Observed& observed, const Decision& decision) {
   }
 }
 
-void News::NoteCreated(const std::vector<std::string>& pods) {
+void JobEvents::NoteCreated(const std::vector<std::string>& pods) {
   if (pods.empty()) return;
   Add({false, "PodsCreated",
        fmt::format("{} {} created: {}", pods.size(), pods.size() == 1 ? "pod" : "pods",
                    Names(pods))});
 }
 
-void News::NoteDeleted(const std::vector<PodToDelete>& pods) {
+void JobEvents::NoteDeleted(const std::vector<PodToDelete>& pods) {
   std::map<std::string, std::vector<std::string>> by_reason;
   for (const PodToDelete& pod : pods) {
-    if (!pod.untold) by_reason[pod.reason].push_back(pod.name);
+    if (!pod.no_event) by_reason[pod.reason].push_back(pod.name);
   }
   for (const auto& [reason, names] : by_reason) {
     Add({false, "PodsDeleted", fmt::format("{} deleted: {}", Names(names), reason)});

@@ -13,18 +13,16 @@ namespace grapevine::training_job {
 // "a", "a and b", "a, b, c and 4 more".
 std::string Names(const std::vector<std::string>& names);
 
-// Collects what happens to a job, in plain words, as events for users. Events about its conditions
-// are made in job_status.h. Similar changes at the same time become one event. Events stay here
-// until Take, so that a failed status write does not lose them. Thread-compatible; holds at most
-// kMostUntold.
-class News {
+// Turns decisions into Kubernetes events, except those about conditions (job_status.h). Similar
+// changes at the same time become one event. Events are kept until Take, so that a failed status
+// write does not lose them. Thread-compatible; holds at most kMaxPending.
+class JobEvents {
  public:
-  static constexpr size_t kMostUntold = 50;  // when full, new ones are dropped
+  static constexpr size_t kMaxPending = 50;  // when full, new ones are dropped
 
-  // Adds the events of a decision that is being carried out: members that join and leave,
-  // hindrances of pods, refused pods, orphans, PodTemplates, limits of claims, workers' warnings,
-  // checkpoints, the steps of a job's life. The first call does not report the last checkpoint,
-  // which may be old.
+  // Adds the events of a decision that is being applied: workers that join and leave, pod problems,
+  // refused pods, orphans, PodTemplates, limits of claims, workers' warnings, checkpoints and
+  // lifecycle changes. The first call does not report the last checkpoint, which may be old.
   void Note(const Observed& observed, const Decision& decision);
   // `pods` has their names.
   void NoteCreated(const std::vector<std::string>& pods);
@@ -32,11 +30,11 @@ class News {
 
   void Add(JobEvent event);
 
-  std::vector<JobEvent> Take() { return std::exchange(untold_, {}); }
+  std::vector<JobEvent> Take() { return std::exchange(pending_, {}); }
 
  private:
   void NoteMembers(const Observed& observed, const coordinator::Publication& published);
-  void NoteHindrances(const Observed& observed);
+  void NotePodProblems(const Observed& observed);
   void NoteRefused(const Observed& observed);
   void NoteOrphans(const Observed& observed);
   void NoteTemplates(const Observed& observed);
@@ -44,18 +42,19 @@ class News {
   void NoteWarnings(const Observed& observed);
   void NoteLife(const Observed& observed, const Decision& decision);
 
-  std::vector<JobEvent> untold_;
+  std::vector<JobEvent> pending_;
   bool begun_ = false;
   bool resumed_ = false;  // already reported, though the status may still say that it is suspended
   bool gives_way_ = false;  // already reported
   std::optional<Time> checkpointed_at_;
-  std::set<std::pair<std::string, std::string>> hindered_;  // pod uid and reason: already reported
-  std::set<std::string> kubelets_reasons_;                  // for refusing pods: already reported
-  std::set<std::string> refused_;                           // orphans' uids: already reported
-  std::set<std::string> template_troubles_;                 // their messages: already reported
-  api::BaseTemplates templates_;                            // as last seen
-  GroupLimits claims_;                                      // already reported
-  std::set<std::string> warned_;                            // workers' reasons: already reported
+  std::set<std::pair<std::string, std::string>>
+      pod_problems_;                         // pod uid and reason: already reported
+  std::set<std::string> kubelets_reasons_;   // for refusing pods: already reported
+  std::set<std::string> refused_;            // orphans' uids: already reported
+  std::set<std::string> template_problems_;  // their messages: already reported
+  api::BaseTemplates templates_;             // as last seen
+  GroupLimits claims_;                       // already reported
+  std::set<std::string> warned_;             // workers' reasons: already reported
   size_t unreadable_ = 0;  // checkpoints in coordinator.saving.unreadable: already reported
 };
 

@@ -10,8 +10,8 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
+#include "operator/training_job/policy/checkpoint_policy.h"
 #include "operator/training_job/policy/gang_admission.h"
-#include "operator/training_job/policy/saving.h"
 #include "operator/training_job/status/convergence.h"
 #include "operator/training_job/status/learning.h"
 #include "operator/training_job/status/pod_problems.h"
@@ -57,8 +57,8 @@ bool IsResuming(const std::vector<api::Condition>& conditions) {
 }
 
 // What is known now, or else what an earlier leader wrote into the job's status.
-SavingTrouble TroubleOfSaving(const Observed& observed) {
-  if (const auto known = JudgeSaving(observed)) return *known;
+CheckpointProblem CheckpointProblems(const Observed& observed) {
+  if (const auto known = LastCheckpointProblem(observed)) return *known;
   const api::Condition* was =
       api::FindCondition(observed.job.status.conditions, api::kCheckpointFailing);
   if (was == nullptr || was->status != "True") return {};
@@ -66,7 +66,7 @@ SavingTrouble TroubleOfSaving(const Observed& observed) {
 }
 
 // There is one event for each kind of trouble, not for each failed try.
-void SetSaving(const Observed& observed, const SavingTrouble& trouble, Decision& decision) {
+void SetSaving(const Observed& observed, const CheckpointProblem& trouble, Decision& decision) {
   const bool failing = !trouble.reason.empty();
   const api::Condition* was =
       api::FindCondition(observed.job.status.conditions, api::kCheckpointFailing);
@@ -102,7 +102,7 @@ void SetWarnings(const Observed& observed, Decision& decision) {
 }
 
 // There is one event for each reason.
-void SetModelsApart(const Observed& observed, const std::optional<ModelsApart>& apart,
+void SetModelsApart(const Observed& observed, const std::optional<ConvergenceWarning>& apart,
                     Decision& decision) {
   auto& conditions = decision.status.conditions;
   if (!apart) {
@@ -131,14 +131,14 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   const bool initialized =
       !observed.pods.empty() || api::IsTrue(observed.job.status.conditions, api::kInitialized);
   const bool gives_way = observed.gives_way_to.has_value();
-  const std::string hindrances =
-      gives_way ? DescribeGivingWay(observed) : DescribeHindrances(observed);
+  const std::string problems =
+      gives_way ? DescribeGivingWay(observed) : DescribePodProblems(observed);
   const std::string count = fmt::format("{}, {} needed{}{}", Counted(members, "member"), wanted,
-                                        hindrances.empty() ? "" : "; ", hindrances);
+                                        problems.empty() ? "" : "; ", problems);
   const bool succeeded = over && standing.ending->succeeded;
   const std::optional<std::string> doubt = JudgeLearning(observed);
   const std::string doubtful = doubt ? "; " + *doubt : "";
-  const std::optional<ModelsApart> apart = JudgeModelsApart(observed);
+  const std::optional<ConvergenceWarning> apart = CheckConvergence(observed);
   std::string reason = over ? standing.ending->reason : "NotOver";
   if (succeeded && apart && reason != api::kNotSaved) reason = api::kModelsApart;
   if (succeeded && doubt) reason = api::kNotLearning;
@@ -148,7 +148,7 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   Conditions conditions(observed, decision);
   conditions.Set(api::kFailed, over && !succeeded, reason, succeeded ? "" : message);
   conditions.Set(api::kSucceeded, succeeded, reason, succeeded ? message : "");
-  const SavingTrouble trouble = TroubleOfSaving(observed);
+  const CheckpointProblem trouble = CheckpointProblems(observed);
   const bool lost = standing.suspended && !trouble.reason.empty();
   conditions.Set(
       api::kSuspended, standing.suspended,
@@ -183,14 +183,14 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
                  : running ? count + doubtful
                            : count);
   // No event: what hinders the pods has its own.
-  const bool waiting = !over && !spec.suspend && !running && !degraded && !hindrances.empty();
+  const bool waiting = !over && !spec.suspend && !running && !degraded && !problems.empty();
   api::SetCondition(decision.status.conditions,
                     {.type = api::kWaiting,
                      .status = waiting ? "True" : "False",
-                     .reason = !waiting    ? "NothingHinders"
+                     .reason = !waiting    ? "NoProblem"
                                : gives_way ? kGivingWay
                                            : "PodsMissing",
-                     .message = waiting ? hindrances : "",
+                     .message = waiting ? problems : "",
                      .observed_generation = observed.job.metadata.generation},
                     observed.wall);
   conditions.Set(api::kInitialized, initialized, initialized ? "PodsMade" : "Waiting", "");

@@ -20,9 +20,9 @@ bool PatienceIsOver(const Observed& observed) {
   if (!coordinator.guessing_for) return false;
   const int64_t samples = *coordinator.guessing_for;
   const int64_t members = std::max<int64_t>(1, static_cast<int64_t>(coordinator.graph->size()));
-  return samples >= kPatienceSteps * members * observed.job.spec.training.batch_size &&
+  return samples >= kGraceSteps * members * observed.job.spec.training.batch_size &&
          static_cast<double>(samples) >=
-             kPatienceShare * static_cast<double>(coordinator.samples_total);
+             kGraceShare * static_cast<double>(coordinator.samples_total);
 }
 
 }  // namespace

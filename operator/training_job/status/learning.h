@@ -9,8 +9,8 @@ namespace grapevine::training_job {
 
 // How long the loss may be no better than guessing, as it is at the start of any job: for so many
 // steps of each member, and for this share of the job.
-inline constexpr int64_t kPatienceSteps = 100;
-inline constexpr double kPatienceShare = 0.05;
+inline constexpr int64_t kGraceSteps = 100;
+inline constexpr double kGraceShare = 0.05;
 
 // The lowest loss that is no better than guessing: ln(classes), the loss of a model that gives each
 // class the same probability, less 2 % for the noise in a mean over a few batches. Infinity if the

@@ -22,7 +22,7 @@ std::string Shortened(const std::string& text) {
 
 }  // namespace
 
-Hindrance ReadHindrance(const json& status) {
+PodProblem ReadPodProblem(const json& status) {
   const json& scheduled = api::Entry(status, "conditions", "type", "PodScheduled");
   if (api::Text(scheduled, "status") == "False") {
     return {api::Text(scheduled, "reason"), Shortened(api::Text(scheduled, "message"))};
@@ -46,7 +46,7 @@ void TrimWaiting(json& state) {
   TrimMessage(*waiting);
 }
 
-Hindrance ReadRefusal(const json& status) {
+PodProblem ReadRefusal(const json& status) {
   return {api::Text(status, "reason"), Shortened(api::Text(status, "message"))};
 }
 
@@ -94,16 +94,16 @@ const WorkerPod* LastRefused(const Observed& observed) {
 }
 
 std::string DescribeRefused(const WorkerPod& pod) {
-  const auto& [reason, message] = pod.hindrance;
+  const auto& [reason, message] = pod.problem;
   return fmt::format("node {} refused pod {}: {}{}{}", pod.node, pod.name, reason,
                      message.empty() ? "" : ": ", message);
 }
 
-std::string DescribeHindrances(const Observed& observed) {
+std::string DescribePodProblems(const Observed& observed) {
   const WorkerPod* first = nullptr;
   int others = 0;
   for (const WorkerPod& pod : observed.pods) {
-    if (!pod.active() || pod.hindrance.reason.empty()) continue;
+    if (!pod.active() || pod.problem.reason.empty()) continue;
     if (first == nullptr) {
       first = &pod;
     } else {
@@ -113,21 +113,21 @@ std::string DescribeHindrances(const Observed& observed) {
   std::string text;
   const auto add = [&](const std::string& more) { text += (text.empty() ? "" : "; ") + more; };
   if (first != nullptr) {
-    add(fmt::format("pod {} waits: {}", first->name, first->hindrance.reason));
+    add(fmt::format("pod {} waits: {}", first->name, first->problem.reason));
     if (others > 0) text += fmt::format(", and {} more", others);
   }
   if (const WorkerPod* refused = LastRefused(observed)) add(DescribeRefused(*refused));
   for (const auto& [group, refusal] : observed.refusals) {
     add(fmt::format("pods are refused: {}", Shortened(refusal.message)));
   }
-  for (const auto& [group, trouble] : observed.template_troubles) {
+  for (const auto& [group, trouble] : observed.template_problems) {
     const std::string message = Shortened(trouble.message);
     if (text.find(message) == std::string::npos) add(message);  // groups may share a PodTemplate
   }
   for (const auto& [group, claims] : observed.claims) {
     // The limit to one node is only mentioned once that node has no room for all pods.
     const bool crowded =
-        first != nullptr && first->group == group && first->hindrance.reason == kUnschedulable;
+        first != nullptr && first->group == group && first->problem.reason == kUnschedulable;
     if (claims.missing.empty() && claims.one_pod.empty() && !crowded) continue;
     const std::string limits = DescribeLimits(claims);
     if (text.find(limits) == std::string::npos) add(limits);  // groups may share a claim

@@ -10,19 +10,19 @@ namespace grapevine::training_job {
 // Reads from a pod's status why the pod does not start. Empty if it is merely starting
 // (ContainerCreating, PodInitializing). ErrImagePull is reported as ImagePullBackOff, since a
 // kubelet alternates between the two. Pure.
-Hindrance ReadHindrance(const nlohmann::json& pod_status);
-// Removes from a waiting container's state what ReadHindrance does not read.
+PodProblem ReadPodProblem(const nlohmann::json& pod_status);
+// Removes from a waiting container's state what ReadPodProblem does not read.
 void TrimWaiting(nlohmann::json& container_state);
 
 // Reads from the status of a pod that a kubelet refused why it did.
-Hindrance ReadRefusal(const nlohmann::json& pod_status);
-// Removes the end of the message that ReadHindrance and ReadRefusal do not read.
+PodProblem ReadRefusal(const nlohmann::json& pod_status);
+// Removes the end of the message that ReadPodProblem and ReadRefusal do not read.
 void TrimMessage(nlohmann::json& object);
 
 // The pod waits to be admitted by a queue: nothing is wrong with it.
 inline constexpr char kSchedulingGated[] = "SchedulingGated";
 
-inline constexpr char kUnschedulable[] = "Unschedulable";  // no node has room, or fits
+inline constexpr char kUnschedulable[] = "Unschedulable";  // no node fits the pod
 
 // How claims limit a group's pods, in one sentence; empty if they do not. Pure.
 std::string DescribeLimits(const ClaimLimits& claims);
@@ -35,6 +35,6 @@ std::string DescribeRefused(const WorkerPod& pod);
 
 // Everything that delays the job's pods, in one line for its conditions: "pod digits-1-0 waits:
 // ImagePullBackOff, and 2 more; pods are refused: exceeded quota". Empty when nothing does. Pure.
-std::string DescribeHindrances(const Observed& observed);
+std::string DescribePodProblems(const Observed& observed);
 
 }  // namespace grapevine::training_job

@@ -86,35 +86,35 @@ class RunSessionTest : public ::testing::Test {
 
 TEST_F(RunSessionTest, FiresEachEventOnceWhenItIsDue) {
   RunSession session = Session("50%:scale=6,2s:slow=1x10");
-  session.Turn(kStart + 1s, Training(4, 0.1), With(api::kRunning));
+  session.Tick(kStart + 1s, Training(4, 0.1), With(api::kRunning));
   EXPECT_THAT(calls_, ElementsAre());
-  session.Turn(kStart + 2s, Training(4, 0.2), With(api::kRunning));
+  session.Tick(kStart + 2s, Training(4, 0.2), With(api::kRunning));
   EXPECT_THAT(calls_, ElementsAre("slow 10"));
-  session.Turn(kStart + 3s, Training(4, 0.5), With(api::kRunning));
-  session.Turn(kStart + 4s, Training(4, 0.6), With(api::kRunning));
+  session.Tick(kStart + 3s, Training(4, 0.5), With(api::kRunning));
+  session.Tick(kStart + 4s, Training(4, 0.6), With(api::kRunning));
   EXPECT_THAT(calls_, ElementsAre("slow 10", "scale 6"));
 }
 
 TEST_F(RunSessionTest, WaitsWithAKillUntilThereIsAMember) {
   RunSession session = Session("0s:kill=1");
-  session.Turn(kStart, JobStats{}, With(api::kInitialized));
+  session.Tick(kStart, JobStats{}, With(api::kInitialized));
   EXPECT_THAT(calls_, ElementsAre());
-  session.Turn(kStart + 1s, Training(2, 0), With(api::kRunning));
+  session.Tick(kStart + 1s, Training(2, 0), With(api::kRunning));
   EXPECT_THAT(calls_, ElementsAre("kill"));
 }
 
 TEST_F(RunSessionTest, KillsTheSlowedToo) {
   RunSession session = Session("1s:slow=2x10,2s:slow=1x10,3s:kill=2");
-  session.Turn(kStart + 1s, Training(2, 0.1), With(api::kRunning));
-  session.Turn(kStart + 2s, Training(2, 0.2), With(api::kRunning));
+  session.Tick(kStart + 1s, Training(2, 0.1), With(api::kRunning));
+  session.Tick(kStart + 2s, Training(2, 0.2), With(api::kRunning));
   EXPECT_THAT(calls_, ElementsAre("slow 10", "slow 10")) << "nobody is slowed twice";
-  session.Turn(kStart + 3s, Training(2, 0.3), With(api::kRunning));
+  session.Tick(kStart + 3s, Training(2, 0.3), With(api::kRunning));
   EXPECT_THAT(calls_, ElementsAre("slow 10", "slow 10", "kill", "kill"));
 }
 
 TEST_F(RunSessionTest, AKeyHitsThePodThatIsNamed) {
   RunSession session = Session("");
-  session.Turn(kStart + 1s, Training(4, 0.1), With(api::kRunning));
+  session.Tick(kStart + 1s, Training(4, 0.1), With(api::kRunning));
   session.OnKey('s', kStart + 1s, "digits-2-0");
   session.OnKey('k', kStart + 1s, "digits-2-0");
   EXPECT_THAT(calls_, ElementsAre("slow 10", "kill"));
@@ -125,8 +125,8 @@ TEST_F(RunSessionTest, AKeyHitsThePodThatIsNamed) {
 
 TEST_F(RunSessionTest, SaysHowSoonAKillWasNoticedAndPublished) {
   RunSession session = Session("1s:kill=1");
-  session.Turn(kStart + 1s, Training(4, 0.1), With(api::kRunning));
-  session.Turn(kStart + 2s, Lost(4, kStart + 1s + 250ms), With(api::kRunning));
+  session.Tick(kStart + 1s, Training(4, 0.1), With(api::kRunning));
+  session.Tick(kStart + 2s, Lost(4, kStart + 1s + 250ms), With(api::kRunning));
   const files::EventRecord event = session.MakeOutcome(kStart + 3s).events.at(0);
   EXPECT_DOUBLE_EQ(event.at.value(), 1);
   EXPECT_DOUBLE_EQ(event.noticed_after.value(), 0.25);
@@ -135,9 +135,9 @@ TEST_F(RunSessionTest, SaysHowSoonAKillWasNoticedAndPublished) {
 
 TEST_F(RunSessionTest, APauseThatNobodyNoticedHasNoPartInALaterKill) {
   RunSession session = Session("1s:pause=1x2,5s:kill=1");
-  session.Turn(kStart + 1s, Training(1, 0.1), With(api::kRunning));
-  session.Turn(kStart + 5s, Training(1, 0.2), With(api::kRunning));
-  session.Turn(kStart + 6s, Lost(1, kStart + 5s + 250ms), With(api::kRunning));
+  session.Tick(kStart + 1s, Training(1, 0.1), With(api::kRunning));
+  session.Tick(kStart + 5s, Training(1, 0.2), With(api::kRunning));
+  session.Tick(kStart + 6s, Lost(1, kStart + 5s + 250ms), With(api::kRunning));
   const std::vector<files::EventRecord> events = session.MakeOutcome(kStart + 7s).events;
   EXPECT_FALSE(events.at(0).noticed_after.has_value());
   EXPECT_DOUBLE_EQ(events.at(1).noticed_after.value(), 0.25);
@@ -145,9 +145,9 @@ TEST_F(RunSessionTest, APauseThatNobodyNoticedHasNoPartInALaterKill) {
 
 TEST_F(RunSessionTest, AKillDuringAPauseIsWhatItsWorkerIsLostBy) {
   RunSession session = Session("1s:pause=1x60,2s:kill=1");
-  session.Turn(kStart + 1s, Training(1, 0.1), With(api::kRunning));
-  session.Turn(kStart + 2s, Training(1, 0.2), With(api::kRunning));
-  session.Turn(kStart + 3s, Lost(1, kStart + 2s + 250ms), With(api::kRunning));
+  session.Tick(kStart + 1s, Training(1, 0.1), With(api::kRunning));
+  session.Tick(kStart + 2s, Training(1, 0.2), With(api::kRunning));
+  session.Tick(kStart + 3s, Lost(1, kStart + 2s + 250ms), With(api::kRunning));
   const std::vector<files::EventRecord> events = session.MakeOutcome(kStart + 4s).events;
   EXPECT_FALSE(events.at(0).noticed_after.has_value());
   EXPECT_DOUBLE_EQ(events.at(1).noticed_after.value(), 0.25);
@@ -155,24 +155,24 @@ TEST_F(RunSessionTest, AKillDuringAPauseIsWhatItsWorkerIsLostBy) {
 
 TEST_F(RunSessionTest, APauseIsNoticedBeforeItIsOver) {
   RunSession session = Session("1s:pause=1x20");
-  session.Turn(kStart + 1s, Training(1, 0.1), With(api::kRunning));
-  session.Turn(kStart + 7s, Lost(1, kStart + 6s), With(api::kRunning));
+  session.Tick(kStart + 1s, Training(1, 0.1), With(api::kRunning));
+  session.Tick(kStart + 7s, Lost(1, kStart + 6s), With(api::kRunning));
   EXPECT_DOUBLE_EQ(session.MakeOutcome(kStart + 8s).events.at(0).noticed_after.value(), 5);
 }
 
 TEST_F(RunSessionTest, DoesNotTakeAnotherMembersLossForItsOwn) {
   RunSession session = Session("1s:kill=1");
-  session.Turn(kStart + 1s, Training(1, 0.1), With(api::kRunning));
+  session.Tick(kStart + 1s, Training(1, 0.1), With(api::kRunning));
   JobStats stats = Training(1, 0.2);
   stats.lost = 1;
   stats.changes.push_back({.member = 9, .pod = "other", .lost = true, .noticed = kStart + 2s});
-  session.Turn(kStart + 2s, stats, With(api::kRunning));
+  session.Tick(kStart + 2s, stats, With(api::kRunning));
   EXPECT_FALSE(session.MakeOutcome(kStart + 3s).events.at(0).noticed_after.has_value());
 }
 
 TEST_F(RunSessionTest, AnEventThatNeverFiredMakesASucceededJobExitWithOne) {
   RunSession session = Session("99s:kill=1");
-  session.Turn(kStart + 1s, Training(4, 1), With(api::kSucceeded));
+  session.Tick(kStart + 1s, Training(4, 1), With(api::kSucceeded));
   EXPECT_TRUE(session.over());
   EXPECT_EQ(session.ExitStatus(), 1);
   EXPECT_FALSE(session.MakeOutcome(kStart + 1s).events.at(0).at.has_value());
@@ -189,19 +189,19 @@ TEST_F(RunSessionTest, TellsOfAJobThatDoesNotLearn) {
   };
   api::TrainingJobStatus doubtful = With(api::kRunning, api::kNotLearning);
   doubtful.conditions[0].message = "the loss is high";
-  session.Turn(kStart, Training(4, 0.5), With(api::kRunning));
+  session.Tick(kStart, Training(4, 0.5), With(api::kRunning));
   EXPECT_EQ(news(), 0);
-  session.Turn(kStart, Training(4, 0.5), doubtful);
-  session.Turn(kStart, Training(4, 0.6), doubtful);
+  session.Tick(kStart, Training(4, 0.5), doubtful);
+  session.Tick(kStart, Training(4, 0.6), doubtful);
   EXPECT_EQ(news(), 1);
-  session.Turn(kStart, Training(4, 0.7), With(api::kRunning));
-  session.Turn(kStart, Training(4, 0.8), doubtful);
+  session.Tick(kStart, Training(4, 0.7), With(api::kRunning));
+  session.Tick(kStart, Training(4, 0.8), doubtful);
   EXPECT_EQ(news(), 1) << "after it had learned again";
 
-  session.Turn(kStart, Training(4, 1), With(api::kSucceeded));
+  session.Tick(kStart, Training(4, 1), With(api::kSucceeded));
   EXPECT_EQ(session.MakeOutcome(kStart).warning, "");
   doubtful.conditions[0].type = api::kSucceeded;
-  session.Turn(kStart, Training(4, 1), doubtful);
+  session.Tick(kStart, Training(4, 1), doubtful);
   EXPECT_EQ(session.MakeOutcome(kStart).warning, "the loss is high");
 }
 
@@ -209,8 +209,8 @@ TEST_F(RunSessionTest, TellsOnceHowTheMembersMet) {
   RunSession session = Session("");
   JobStats stats = Training(4, 1);
   stats.meeting = api::Meeting{.way = api::Meeting::Way::kTree, .seconds = 8.5};
-  session.Turn(kStart, stats, With(api::kRunning));
-  session.Turn(kStart, stats, With(api::kRunning));
+  session.Tick(kStart, stats, With(api::kRunning));
+  session.Tick(kStart, stats, With(api::kRunning));
   EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("met after 8.5 s, by the tree")).Times(1));
 }
 
@@ -220,8 +220,8 @@ TEST_F(RunSessionTest, TellsOfMembersThatHaveNotMet) {
   status.conditions[0].message = "done; a had not met";
   status.conditions.push_back(
       {.type = api::kModelsApart, .status = "True", .message = "a had not met"});
-  session.Turn(kStart, Training(4, 1), status);
-  session.Turn(kStart, Training(4, 1), status);
+  session.Tick(kStart, Training(4, 1), status);
+  session.Tick(kStart, Training(4, 1), status);
   EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("warning: a had not met")).Times(1));
   EXPECT_EQ(session.MakeOutcome(kStart).warning, "done; a had not met");
 }
@@ -231,8 +231,8 @@ TEST_F(RunSessionTest, TellsWhatWorkersWarnOf) {
   api::TrainingJobStatus status = With(api::kSucceeded);
   status.conditions.push_back(
       {.type = api::kWorkerWarning, .status = "True", .message = "1 sample is grey"});
-  session.Turn(kStart, Training(4, 1), status);
-  session.Turn(kStart, Training(4, 1), status);
+  session.Tick(kStart, Training(4, 1), status);
+  session.Tick(kStart, Training(4, 1), status);
   EXPECT_EQ(std::ranges::count_if(session.TakeNews(),
                                   [](const std::string& line) {
                                     return line.ends_with("warning: 1 sample is grey");
@@ -246,28 +246,28 @@ TEST_F(RunSessionTest, AJobThatSucceedsStillTellsOfAScriptThatFailed) {
   coordinator::JobStats stats = Training(4, 1);
   stats.left = 1;
   stats.changes = {{.member = 2, .pod = "digits-1-0", .reason = "its script has failed: KeyError"}};
-  session.Turn(kStart, stats, With(api::kSucceeded));
+  session.Tick(kStart, stats, With(api::kSucceeded));
   EXPECT_EQ(session.MakeOutcome(kStart).warning, "digits-1-0: its script has failed: KeyError");
 }
 
 TEST_F(RunSessionTest, ExitStatusFollowsTheJob) {
   RunSession session = Session("");
-  session.Turn(kStart, Training(4, 1), With(api::kSucceeded));
+  session.Tick(kStart, Training(4, 1), With(api::kSucceeded));
   EXPECT_EQ(session.ExitStatus(), 0);
-  session.Turn(kStart, Training(4, 1), With(api::kFailed, "TooManyRestarts"));
+  session.Tick(kStart, Training(4, 1), With(api::kFailed, "TooManyRestarts"));
   EXPECT_EQ(session.ExitStatus(), 1);
   for (const char* bad_input : {"InvalidDevice", "InvalidDataset"}) {
-    session.Turn(kStart, Training(4, 1), With(api::kFailed, bad_input));
+    session.Tick(kStart, Training(4, 1), With(api::kFailed, bad_input));
     EXPECT_EQ(session.ExitStatus(), 2) << bad_input;
   }
-  session.Turn(kStart, Training(4, 1), With(api::kFailed, "Stopped"));
+  session.Tick(kStart, Training(4, 1), With(api::kFailed, "Stopped"));
   EXPECT_EQ(session.ExitStatus(), 130);
   EXPECT_EQ(session.MakeOutcome(kStart).state, "Stopped");
 }
 
 TEST_F(RunSessionTest, KeysScaleKillSlowAndStop) {
   RunSession session = Session("");
-  session.Turn(kStart, Training(4, 0.1), With(api::kRunning));
+  session.Tick(kStart, Training(4, 0.1), With(api::kRunning));
   for (char key : std::string("+-ksqx")) session.OnKey(key, kStart + 1s);
   EXPECT_THAT(calls_, ElementsAre("scale 5", "scale 4", "kill", "slow 10", "stop"));
   EXPECT_EQ(session.MakeOutcome(kStart + 1s).events.size(), 4u);
@@ -275,7 +275,7 @@ TEST_F(RunSessionTest, KeysScaleKillSlowAndStop) {
 
 TEST_F(RunSessionTest, ARefusedScaleIsSaidAndLeavesTheGoal) {
   RunSession session = Session("");
-  session.Turn(kStart, Training(4, 0.1), With(api::kRunning));
+  session.Tick(kStart, Training(4, 0.1), With(api::kRunning));
   for (int i = 0; i < 6; ++i) session.OnKey('+', kStart + 1s);
   EXPECT_EQ(session.View(kStart + 1s).desired_workers, 8);
   EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("maxReplicas is 8")));
@@ -285,12 +285,12 @@ TEST_F(RunSessionTest, FiresNothingOnceTheModelsMeetOrAStopIsAsked) {
   RunSession finishing = Session("5s:kill=1");
   JobStats stats = Training(4, 1);
   stats.stage = Stage::kFinishing;
-  finishing.Turn(kStart + 6s, stats, With(api::kRunning));
+  finishing.Tick(kStart + 6s, stats, With(api::kRunning));
   EXPECT_THAT(calls_, ElementsAre());
   RunSession stopping = Session("5s:kill=1");
   stopping.RequestStop(kStart);
   stopping.RequestStop(kStart);
-  stopping.Turn(kStart + 6s, Training(4, 0.5), With(api::kRunning));
+  stopping.Tick(kStart + 6s, Training(4, 0.5), With(api::kRunning));
   EXPECT_THAT(calls_, ElementsAre("stop"));
 }
 
@@ -298,7 +298,7 @@ TEST_F(RunSessionTest, EvaluationsAreNewsAndTheLatestIsOnTheScreen) {
   RunSession session = Session("");
   JobStats stats = Training(2, 0.1);
   stats.evaluations.push_back({.member = 1, .loss = 0.5, .accuracy = 0.75});
-  session.Turn(kStart, stats, With(api::kRunning));
+  session.Tick(kStart, stats, With(api::kRunning));
   EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("accuracy 75.00% loss 0.5000")));
   const RunView view = session.View(kStart);
   EXPECT_EQ(view.accuracy, 0.75);
@@ -306,7 +306,7 @@ TEST_F(RunSessionTest, EvaluationsAreNewsAndTheLatestIsOnTheScreen) {
   // A small job has many in a second: then only a better one is news.
   const auto turn = [&](Duration after, double accuracy) {
     stats.evaluations.push_back({.member = 2, .loss = 0.4, .accuracy = accuracy});
-    session.Turn(kStart + after, stats, With(api::kRunning));
+    session.Tick(kStart + after, stats, With(api::kRunning));
     return session.TakeNews();
   };
   EXPECT_THAT(turn(100ms, 0.74), Not(Contains(HasSubstr("accuracy"))));
@@ -319,7 +319,7 @@ TEST_F(RunSessionTest, ShowsTheRateOfExchangesAsTheCoordinatorMeasuresIt) {
   RunSession session = Session("");
   JobStats stats = Training(2, 0.1);
   stats.exchanges_per_second = 12.5;
-  session.Turn(kStart, stats, With(api::kRunning));
+  session.Tick(kStart, stats, With(api::kRunning));
   EXPECT_EQ(session.View(kStart).exchanges_per_second, 12.5);
 }
 
@@ -328,7 +328,7 @@ TEST_F(RunSessionTest, TellsOfAThinLinkOnceForEachEncoding) {
   JobStats stats = Training(2, 0.1);
   const auto news = [&](const api::ExchangeStatus& exchange) {
     stats.exchange = exchange;
-    session.Turn(kStart, stats, With(api::kRunning));
+    session.Tick(kStart, stats, With(api::kRunning));
     return session.TakeNews();
   };
   EXPECT_THAT(news({"Float32", 0, 1}), Not(Contains(HasSubstr("link"))));
@@ -343,9 +343,9 @@ TEST_F(RunSessionTest, TellsEachChangeOnce) {
       {.member = 1, .pod = "a", .joined = true, .reason = "ready", .noticed = kStart});
   stats.changes.push_back(
       {.member = 2, .pod = "b", .joined = true, .reason = "ready", .noticed = kStart});
-  session.Turn(kStart, stats, With(api::kRunning));
+  session.Tick(kStart, stats, With(api::kRunning));
   EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("member 2 (b) joined: ready")));
-  session.Turn(kStart + 1s, stats, With(api::kRunning));
+  session.Tick(kStart + 1s, stats, With(api::kRunning));
   EXPECT_THAT(session.TakeNews(), ElementsAre());
 }
 

@@ -65,7 +65,7 @@ class FleetRig : public ::testing::Test {
   void Pass(Duration time) {
     for (; time > 0s; time -= 1s) {
       clock_.Advance(1s);
-      fleet_.Turn("", "");
+      fleet_.Tick("", "");
     }
   }
 

@@ -38,7 +38,7 @@ TEST_F(FleetTest, RefusalsSayWhatToChange) {
   EXPECT_THAT(why(fleet_, offer, absl::OkStatus()), HasSubstr("first machine's firewall"));
   offer.set_places(-1);
   EXPECT_THAT(why(fleet_, offer, absl::OkStatus()), HasSubstr("--workers"));
-  fleet_.Turn("", "Succeeded");
+  fleet_.Tick("", "Succeeded");
   EXPECT_EQ(why(fleet_, OfferOf("late"), absl::OkStatus()), "the run is over");
 }
 

@@ -32,7 +32,7 @@ class JoinRunTest : public ::testing::Test {
     coordinator::Coordinator coordinator(clock_, [](const coordinator::JobKey&) {});
     const auto server = grpc_service::TopologyServer::Start(
         coordinator, {.identity = [&] { return identity; },
-                      .beside = MakeRunService(
+                      .extra_service = MakeRunService(
                           {.token = "another",
                            .greet = [this] { return greeting_; },
                            .on_wrong_token = [this](const std::string&) { ++tokens_seen_; }})});
@@ -83,7 +83,7 @@ TEST(Listener, WrongTokensLeaveNothingBehind) {
                             .value();
   LocalOperator local({.metrics_address = "127.0.0.1:0", .listener = listener.get()});
   ASSERT_TRUE(local.Start(file.object).ok());
-  local.Turn("");
+  local.Tick("");
   const auto [address, token] = ReadInvitation(InvitationFileOf(WorkingFolder())).value();
   const std::string authority = RunClient::Greet(address, 60s)->authority();
   const auto knock = [&, address = address](int connections) {
@@ -97,7 +97,7 @@ TEST(Listener, WrongTokensLeaveNothingBehind) {
   const size_t before = mallinfo2().uordblks;
   knock(ShortTests() ? 20 : 1000);
   EXPECT_LT(mallinfo2().uordblks, before + (2 << 20));
-  EXPECT_THAT(local.Turn(""),
+  EXPECT_THAT(local.Tick(""),
               ::testing::Contains("warning: 127.0.0.1 is refused: its token is wrong"));
   EXPECT_TRUE(RunClient(address, authority, token).Describe(60s).ok());
   local.Stop("Stopped");

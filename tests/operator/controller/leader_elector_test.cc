@@ -2,12 +2,12 @@
 
 #include <atomic>
 #include <memory>
-#include <thread>
 
 #include "base/log.h"
 #include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/eventually.h"
 #include "tests/operator/controller/forwarding_client.h"
 
 namespace grapevine::controller {
@@ -61,17 +61,18 @@ TEST_F(LeaderElectorTest, WhoWaitsKnowsWhoLeads) {
   auto leader = Candidate("a");
   ASSERT_TRUE(leader->WaitForLead(Soon()));
   auto other = Candidate("b");
-  while (other->holder() != "a") std::this_thread::sleep_for(1ms);
+  EXPECT_TRUE(Eventually([&] { return other->holder() == "a"; }));
 }
 
 TEST_F(LeaderElectorTest, ALeaderWhoseLeaseAnotherWroteHasLost) {
   auto leader = Candidate("a");
   ASSERT_TRUE(leader->WaitForLead(Soon()));
-  while (!leader->lost()) {
+  ASSERT_TRUE(Eventually([&] {
     json lease = Lease();
     lease["spec"]["holderIdentity"] = "thief";
     (void)server_.Update(kLeases, lease);
-  }
+    return leader->lost();
+  }));
   EXPECT_FALSE(leader->leading());
   leader->Stop();
   EXPECT_EQ(Lease()["spec"]["holderIdentity"], "thief");
@@ -108,7 +109,7 @@ TEST_F(LeaderElectorTest, ANamespaceThatIsNotThereIsSaidAndNotAskedForAgainAtOnc
        .name = "grapevine",
        .wall = [] { return std::chrono::system_clock::now(); }});
   elector.Start();
-  while (nowhere.tries == 0) std::this_thread::sleep_for(1ms);
+  EXPECT_TRUE(Eventually([&] { return nowhere.tries > 0; }));
   EXPECT_FALSE(elector.WaitForLead(clock_.Now() + 50ms));
   elector.Stop();
   EXPECT_EQ(nowhere.tries, 1);

@@ -100,7 +100,7 @@ class JobTest : public ::testing::Test {
     sides.reserve(members.size());
     for (const Worker& member : members) {
       sides.push_back(
-          {member.id, sides.size() % 2 == 0 ? graph::Side::kActive : graph::Side::kPassive});
+          {member.id, sides.size() % 2 == 0 ? api::Side::kActive : api::Side::kPassive});
     }
     Publication publication{.graph = *graph::Graph::MakeComplete(sides),
                             .removed = std::move(removed)};

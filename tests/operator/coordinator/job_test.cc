@@ -329,9 +329,9 @@ TEST_F(JobTest, EveryoneWhosePlaceInTheTreeHasChangedGetsAView) {
   EXPECT_EQ(place(members[2]).above(), members[1].id);
   const size_t told = members[3].sink->sent().size();
   // The graph says that nobody else has changed.
-  std::vector<graph::Member> sides{{members[1].id, graph::Side::kPassive},
-                                   {members[2].id, graph::Side::kActive},
-                                   {members[3].id, graph::Side::kPassive}};
+  std::vector<graph::Member> sides{{members[1].id, api::Side::kPassive},
+                                   {members[2].id, api::Side::kActive},
+                                   {members[3].id, api::Side::kPassive}};
   Apply({.publish = Publication{.graph = *graph::Graph::MakeComplete(sides),
                                 .removed = {{members[0].id, "its pod is gone"}}}});
   EXPECT_GT(members[3].sink->sent().size(), told);

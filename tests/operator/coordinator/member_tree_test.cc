@@ -15,7 +15,7 @@ graph::Graph Ring(const std::vector<MemberId>& ids) {
   std::vector<graph::Member> members;
   std::vector<graph::Edge> edges;
   for (size_t i = 0; i < ids.size(); ++i) {
-    members.push_back({ids[i], i % 2 == 0 ? graph::Side::kActive : graph::Side::kPassive});
+    members.push_back({ids[i], i % 2 == 0 ? api::Side::kActive : api::Side::kPassive});
     if (i == 0) continue;
     edges.push_back(i % 2 == 0 ? graph::Edge{ids[i], ids[i - 1]} : graph::Edge{ids[i - 1], ids[i]});
   }

@@ -54,8 +54,8 @@ class SpeakerTest : public ::testing::Test {
   void Publish(const std::vector<size_t>& members, std::vector<membership::Removal> removed = {}) {
     std::vector<graph::Member> sides;
     for (const size_t member : members) {
-      sides.push_back({members_[member].id,
-                       sides.size() % 2 == 0 ? graph::Side::kActive : graph::Side::kPassive});
+      sides.push_back(
+          {members_[member].id, sides.size() % 2 == 0 ? api::Side::kActive : api::Side::kPassive});
     }
     Publication publication{.graph = *graph::Graph::MakeComplete(sides),
                             .removed = std::move(removed)};

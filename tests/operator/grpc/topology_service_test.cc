@@ -203,13 +203,14 @@ TEST_F(TopologyServiceTest, AMessageOfALaterReleaseIsPassedOver) {
 }
 
 TEST_F(TopologyServiceTest, AStreamThatNeverRegistersIsClosed) {
-  server_ = TopologyServer::Start(coordinator_, {.patience = 50ms}).value();
+  server_ = TopologyServer::Start(coordinator_, {.first_message_timeout = 50ms}).value();
   RawWorker silent(server_->port());
   EXPECT_EQ(silent.Finish().error_message(), "it has not registered");
 }
 
 TEST_F(TopologyServiceTest, SilentStreamsKeepNobodyOut) {
-  server_ = TopologyServer::Start(coordinator_, {.patience = 600s, .max_silent = 2}).value();
+  server_ =
+      TopologyServer::Start(coordinator_, {.first_message_timeout = 600s, .max_silent = 2}).value();
   RawWorker member(server_->port());
   ASSERT_EQ(member.Register("p0"), 1u);
   std::deque<RawWorker> silent;

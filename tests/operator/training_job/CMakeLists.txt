@@ -1,9 +1,9 @@
 grapevine_test(operator_training_job_test
   SOURCES algorithm_test.cc apply_test.cc job_end_test.cc job_scenario_test.cc pods/adoption_test.cc pods/claims_test.cc
-    pods/companions_test.cc pods/creation_pause_test.cc pods/lost_nodes_test.cc pods/make_pod_test.cc
+    pods/auxiliary_resources_test.cc pods/creation_pause_test.cc pods/lost_nodes_test.cc pods/make_pod_test.cc
     pods/named_templates_test.cc pods/node_timeout_test.cc pods/pod_group_test.cc pods/pod_reader_test.cc
     policy/completion_test.cc policy/disruption_tally_test.cc policy/elasticity_test.cc policy/failure_policy_test.cc
-    policy/gang_admission_test.cc policy/gang_queue_test.cc policy/saving_test.cc policy/upkeep_test.cc
+    policy/gang_admission_test.cc policy/gang_queue_test.cc policy/checkpoint_policy_test.cc policy/periodic_tasks_test.cc
     script_job_test.cc status/convergence_test.cc status/graph_record_test.cc status/job_events_test.cc
     status/job_status_test.cc status/learning_test.cc status/pod_problems_test.cc training_job_reconciler_test.cc
     worker_groups_test.cc

@@ -68,7 +68,7 @@ TEST(Scenario, AJobThatDoesNotLearnIsToldOfUntilItDoes) {
   };
   ASSERT_TRUE(rig.RunUntil(15s, [&] { return told() > 0; }));
   EXPECT_EQ(reason(), "NotLearning");
-  EXPECT_GE(rig.Stats().samples, kPatienceSteps * 32);
+  EXPECT_GE(rig.Stats().samples, kGraceSteps * 32);
   rig.workers.at(0)->loss = 1;
   rig.Run(5s);
   EXPECT_EQ(reason(), "Training");

@@ -60,7 +60,7 @@ class ReconcilerRig : public ::testing::Test {
                         .pods = &pods_,
                         .graphs = &graphs_,
                         .coordinator = coordinator_.get(),
-                        .companions = true,
+                        .auxiliary_resources = true,
                         .template_name_space = "system",
                         .clock = &clock_,
                         .wall = [] { return api::WallTime(std::chrono::seconds(1'700'000'000)); },

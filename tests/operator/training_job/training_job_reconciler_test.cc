@@ -485,7 +485,7 @@ TEST_F(ReconcilerTest, PodsThatTheServerRefusesAreToldAndTriedAgainWithoutHaste)
     EXPECT_LE(*result->requeue_after, 30s);
     EXPECT_THAT(events_, ::testing::Contains("PodRefused"));
     const int tries = client_.tries;
-    for (int i = 0; i < 14; ++i) {  // other news of the job come meanwhile
+    for (int i = 0; i < 14; ++i) {  // other events of the job come meanwhile
       clock_.Advance(2s);
       Refresh();
       ASSERT_TRUE(Reconcile().ok());

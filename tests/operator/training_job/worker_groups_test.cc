@@ -3,7 +3,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/training_job/pods/adoption.h"
-#include "operator/training_job/pods/companions.h"
+#include "operator/training_job/pods/auxiliary_resources.h"
 #include "operator/training_job/pods/make_pod.h"
 #include "operator/training_job/pods/pod_reader.h"
 #include "operator/training_job/policy/elasticity.h"
@@ -45,7 +45,7 @@ class WorkerGroupsTest : public ::testing::Test {
   void SetMembers(MemberId count) {
     std::vector<graph::Member> members;
     for (MemberId id = 1; id <= count; ++id) {
-      members.push_back({id, id % 2 == 1 ? graph::Side::kActive : graph::Side::kPassive});
+      members.push_back({id, id % 2 == 1 ? api::Side::kActive : api::Side::kPassive});
     }
     observed_.coordinator.graph =
         std::make_shared<const graph::Graph>(*graph::Graph::MakeComplete(members));
@@ -129,7 +129,7 @@ TEST_F(WorkerGroupsTest, AGroupWithoutNodesHoldsUpANewTemplateOnlyIfNoMemberIsTo
   AddAll();
   for (const size_t pod : {2, 3}) {
     observed_.pods[pod].state = WorkerPod::State::kPending;
-    observed_.pods[pod].hindrance.reason = "Unschedulable";
+    observed_.pods[pod].problem.reason = "Unschedulable";
   }
   SetMembers(2);
   spec_.workers.pod_template = WithImage("newer");
@@ -163,7 +163,7 @@ TEST_F(WorkerGroupsTest, TheStatusCountsEachGroupAndShowsAnAutoscalerOnlyTheWork
   EXPECT_THAT(status.worker_groups, ElementsAre(api::WorkerGroupStatus{"large", 5, 3}));
 }
 
-TEST_F(WorkerGroupsTest, WhatHindersOneGroupDoesNotHoldUpAnother) {
+TEST_F(WorkerGroupsTest, AProblemOfOneGroupDoesNotBlockAnother) {
   observed_.refusals[""] = {.reason = "QuotaExceeded", .message = "no GPUs", .left = 3s};
   EXPECT_THAT(Changes(), ElementsAre("+job-large-0-0", "+job-large-1-0"));
   observed_.refusals.clear();

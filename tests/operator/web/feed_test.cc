@@ -14,7 +14,7 @@ using ::testing::StartsWith;
 class FeedTest : public ::testing::Test {
  protected:
   std::string Next(Feed::Seen& seen) {
-    now_ += Feed::kTurn;
+    now_ += Feed::kMinInterval;
     return feed_.Next(seen, now_);
   }
 

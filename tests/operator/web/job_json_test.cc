@@ -23,9 +23,9 @@ JobNow Digits() {
   now.coordinator.known = true;
   now.coordinator.epoch = 7;
   now.coordinator.graph = std::make_shared<const graph::Graph>(
-      *graph::Graph::Make({{.id = 1, .side = graph::Side::kActive},
-                           {.id = 2, .side = graph::Side::kPassive},
-                           {.id = 3, .side = graph::Side::kActive}},
+      *graph::Graph::Make({{.id = 1, .side = api::Side::kActive},
+                           {.id = 2, .side = api::Side::kPassive},
+                           {.id = 3, .side = api::Side::kActive}},
                           std::vector<graph::Edge>{{.active = 1, .passive = 2}}));
   now.stats.stage = coordinator::Stage::kTraining;
   now.stats.graph_members = 3;
@@ -41,7 +41,7 @@ JobNow Digits() {
   return now;
 }
 
-TEST(JobJson, ShowsEachMemberWithItsStateAndFigures) {
+TEST(JobJson, ShowsEachMemberWithItsStateAndStatistics) {
   const json members = JobJson(Digits())["members"];
   ASSERT_EQ(members.size(), 4u);
   EXPECT_EQ(members["1"], json({{"pod", "digits-1"},
@@ -104,7 +104,7 @@ TEST(JobJson, EdgesAreListedUnlessTheGraphIsComplete) {
   EXPECT_EQ(job["edges"], json::parse("[[1, 2]]"));
   EXPECT_EQ(job["epoch"], 7);
   now.coordinator.graph = std::make_shared<const graph::Graph>(
-      *graph::Graph::MakeComplete({{.id = 1, .side = graph::Side::kActive}}));
+      *graph::Graph::MakeComplete({{.id = 1, .side = api::Side::kActive}}));
   job = JobJson(now);
   EXPECT_EQ(job["complete"], true);
   EXPECT_FALSE(job.contains("edges"));

@@ -35,14 +35,14 @@ json Taint(const char* key, const char* added = "2026-05-01T12:09:50Z",
   return taint;
 }
 
-WorkerPod PodOn(const std::string& node, NodePatience patience = {seconds(30), seconds(30)}) {
+WorkerPod PodOn(const std::string& node, NodeTimeouts node_timeouts = {seconds(30), seconds(30)}) {
   return {.name = "job-0-0",
           .uid = "p",
           .state = WorkerPod::State::kRunning,
           .assigned = true,
           .ready = true,
           .node = node,
-          .patience = patience};
+          .node_timeouts = node_timeouts};
 }
 
 WorkerPod Judged(const absl::StatusOr<json>& node, WorkerPod pod) {
@@ -185,7 +185,8 @@ TEST(LostNodes, AJobThatIsOverDeletesItsLostPodsToo) {
 TEST(LostNodes, OnAClusterWorkersHaveShortTolerations) {
   api::TrainingJob job;
   const json pod = MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h", .pod_network = true});
-  EXPECT_EQ(ReadPatience(pod["spec"]), (NodePatience{kNodePatience, kNodePatience}));
+  EXPECT_EQ(ReadNodeTimeouts(pod["spec"]),
+            (NodeTimeouts{kDefaultNodeTimeout, kDefaultNodeTimeout}));
   EXPECT_FALSE(
       MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h"})["spec"].contains("tolerations"));
 }

@@ -10,7 +10,7 @@ using std::chrono::seconds;
 
 json Tolerations(const char* list) { return {{"tolerations", json::parse(list)}}; }
 
-TEST(NodePatience, IsReadAsKubernetesReadsIt) {
+TEST(NodeTimeouts, IsReadAsKubernetesReadsIt) {
   struct Case {
     const char* tolerations;
     std::optional<seconds> not_ready;
@@ -35,22 +35,22 @@ TEST(NodePatience, IsReadAsKubernetesReadsIt) {
         Case{R"([{"key":"node.kubernetes.io/not-ready"}])", {}, seconds(0)},
         Case{R"([{"key":"node.kubernetes.io/not-ready","value":"x"}])", seconds(0), seconds(0)}}) {
     json spec = Tolerations(each.tolerations);
-    EXPECT_EQ(ReadPatience(spec), (NodePatience{each.not_ready, each.unreachable}))
+    EXPECT_EQ(ReadNodeTimeouts(spec), (NodeTimeouts{each.not_ready, each.unreachable}))
         << each.tolerations;
     TrimTolerations(spec);
-    EXPECT_EQ(ReadPatience(spec), (NodePatience{each.not_ready, each.unreachable}))
+    EXPECT_EQ(ReadNodeTimeouts(spec), (NodeTimeouts{each.not_ready, each.unreachable}))
         << each.tolerations << " trimmed";
   }
 }
 
-TEST(NodePatience, IsShortForWorkersUnlessTheirTemplateSaysOtherwise) {
+TEST(NodeTimeouts, IsShortForWorkersUnlessTheirTemplateSaysOtherwise) {
   json spec;
   AddTolerations(spec);
-  EXPECT_EQ(ReadPatience(spec), (NodePatience{kNodePatience, kNodePatience}));
+  EXPECT_EQ(ReadNodeTimeouts(spec), (NodeTimeouts{kDefaultNodeTimeout, kDefaultNodeTimeout}));
   spec = Tolerations(R"([{"key":"node.kubernetes.io/unreachable","operator":"Exists",
                           "tolerationSeconds":600},{"key":"gpu","operator":"Exists"}])");
   AddTolerations(spec);
-  EXPECT_EQ(ReadPatience(spec), (NodePatience{kNodePatience, seconds(600)}));
+  EXPECT_EQ(ReadNodeTimeouts(spec), (NodeTimeouts{kDefaultNodeTimeout, seconds(600)}));
   EXPECT_EQ(spec["tolerations"].size(), 3u);
   spec = Tolerations(R"([{"operator":"Exists"}])");
   AddTolerations(spec);

@@ -40,7 +40,7 @@ WorkerPod Read(json pod) {
   EXPECT_EQ(read->lingers, trimmed->lingers);
   EXPECT_EQ(read->disrupted, trimmed->disrupted);
   EXPECT_EQ(read->cause, trimmed->cause);
-  EXPECT_EQ(read->hindrance, trimmed->hindrance);
+  EXPECT_EQ(read->problem, trimmed->problem);
   return *trimmed;
 }
 

@@ -55,7 +55,7 @@ TEST(Elasticity, RenewsOnePodAtATimeAndOnlyWhileAllTakePart) {
   observed.pods[0].template_hash = observed.pods[1].template_hash = "old";
   EXPECT_THAT(NextToRenew(observed), IsEmpty()) << "nobody is a member";
   observed.coordinator.graph = std::make_shared<const graph::Graph>(
-      *graph::Graph::MakeComplete({{1, graph::Side::kActive}, {2, graph::Side::kPassive}}));
+      *graph::Graph::MakeComplete({{1, api::Side::kActive}, {2, api::Side::kPassive}}));
   EXPECT_THAT(Names(NextToRenew(observed)), ElementsAre("job-0-0"));
   observed.pods[0].template_hash = observed.pods[1].template_hash = NewHash();
   EXPECT_THAT(NextToRenew(observed), IsEmpty());
@@ -80,7 +80,7 @@ TEST(Elasticity, RenewsPastPodsThatFindNoNodeUnlessTheTemplateMayBeWhy) {
     const char* what;
     int members;
     int min_replicas;
-    std::vector<const char*> hindrances;  // of pods of the new template; empty: it runs
+    std::vector<const char*> problems;  // of pods of the new template; empty: it runs
     bool goes_on;
   } cases[] = {
       {"one waits for room", 3, 2, {"Unschedulable"}, true},
@@ -98,15 +98,15 @@ TEST(Elasticity, RenewsPastPodsThatFindNoNodeUnlessTheTemplateMayBeWhy) {
       observed.pods.push_back(Pod(slot, 0));
       WorkerPod& pod = observed.pods.back();
       const auto place = static_cast<size_t>(slot);
-      pod.template_hash = place < each.hindrances.size() ? NewHash() : "old";
-      if (place >= each.hindrances.size() || *each.hindrances[place] == '\0') continue;
+      pod.template_hash = place < each.problems.size() ? NewHash() : "old";
+      if (place >= each.problems.size() || *each.problems[place] == '\0') continue;
       pod.state = WorkerPod::State::kPending;
-      const std::string why = each.hindrances[place];
-      if (why != "Starting") pod.hindrance.reason = why;
+      const std::string why = each.problems[place];
+      if (why != "Starting") pod.problem.reason = why;
     }
     for (int id = 1; id <= each.members; ++id) {
       members.push_back({static_cast<graph::MemberId>(id),
-                         id % 2 == 1 ? graph::Side::kActive : graph::Side::kPassive});
+                         id % 2 == 1 ? api::Side::kActive : api::Side::kPassive});
     }
     observed.coordinator.graph =
         std::make_shared<const graph::Graph>(*graph::Graph::MakeComplete(members));

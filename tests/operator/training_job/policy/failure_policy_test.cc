@@ -116,7 +116,7 @@ TEST(FailurePolicy, APodThatDoesNotSayWhenItEndedLivedShortAndItsSlotWaits) {
 WorkerPod Refused(const Observed& observed, int incarnation) {
   WorkerPod pod = Pod(0, incarnation, WorkerPod::State::kFailed);
   pod.disrupted = true;
-  pod.hindrance.reason = "OutOfcpu";
+  pod.problem.reason = "OutOfcpu";
   pod.created = api::FormatWallTime(observed.wall);
   return pod;
 }
@@ -129,7 +129,7 @@ TEST(FailurePolicy, OnlyTheLastRefusedPodsOfASlotAreKeptAndItsWaitGrowsAllTheSam
     const auto found = JudgeFailures(observed).waits;
     waits.push_back(found.empty() ? 0s : found.at({"", 0}));
     for (const PodToDelete& pod : Decide(observed).remove) {
-      EXPECT_TRUE(pod.untold);
+      EXPECT_TRUE(pod.no_event);
       std::erase_if(observed.pods, [&](const WorkerPod& each) { return each.uid == pod.uid; });
     }
     EXPECT_EQ(observed.pods.size(), std::min<size_t>(i + 1, kMostRefused));

@@ -20,32 +20,32 @@ Observed HalfPlaced(const std::string& reason) {
   observed.job.spec.workers.min_replicas = 2;
   observed.pods = {Pod(0, 0), Pod(1, 0, WorkerPod::State::kPending)};
   observed.pods[1].assigned = false;
-  observed.pods[1].hindrance.reason = reason;
+  observed.pods[1].problem.reason = reason;
   return observed;
 }
 
 TEST(GivingWay, AJobIsStuckIfSchedulerQueueOrQuotaHaveNoRoom) {
   for (const char* reason : {"Unschedulable", "SchedulingGated"}) {
-    const Need need = NeedOf(HalfPlaced(reason)).value();
-    EXPECT_TRUE(need.stuck && need.can_give && !need.trains) << reason;
+    const GangDemand need = GangDemandOf(HalfPlaced(reason)).value();
+    EXPECT_TRUE(need.blocked && need.can_give_way && !need.trains) << reason;
     EXPECT_EQ(need.held, 1);
   }
   Observed observed = HalfPlaced("");
-  EXPECT_FALSE(NeedOf(observed)->stuck) << "the scheduler has not tried yet";
+  EXPECT_FALSE(GangDemandOf(observed)->blocked) << "the scheduler has not tried yet";
   observed.refusals[""] = {.reason = "QuotaExceeded"};
-  EXPECT_FALSE(NeedOf(observed)->stuck) << "the quota suffices for the minimum";
+  EXPECT_FALSE(GangDemandOf(observed)->blocked) << "the quota suffices for the minimum";
   observed.job.spec.workers.min_replicas = 3;
-  EXPECT_TRUE(NeedOf(observed)->stuck);
-  EXPECT_EQ(NeedOf(observed)->held, 2);
+  EXPECT_TRUE(GangDemandOf(observed)->blocked);
+  EXPECT_EQ(GangDemandOf(observed)->held, 2);
   observed.job.spec.suspend = true;
-  EXPECT_FALSE(NeedOf(observed));
+  EXPECT_FALSE(GangDemandOf(observed));
 }
 
 TEST(GivingWay, AJobThatOnlyWaitsInAQueueTakesNobodysPods) {
   for (const std::string reason : {"Unschedulable", "SchedulingGated"}) {
     Observed observed = HalfPlaced(reason);
     observed.pods.erase(observed.pods.begin());
-    EXPECT_EQ(NeedOf(observed).value().stuck, reason == "Unschedulable");
+    EXPECT_EQ(GangDemandOf(observed).value().blocked, reason == "Unschedulable");
   }
 }
 
@@ -54,9 +54,9 @@ TEST(GivingWay, AJobKeepsAWorkerThatIsCutOffWithAModelThatIsNotSaved) {
   observed.job.spec.checkpoint.path = "/c";
   observed.coordinator.samples = 32;
   observed.coordinator.graph = std::make_shared<const graph::Graph>();
-  EXPECT_TRUE(NeedOf(observed).value().can_give);
+  EXPECT_TRUE(GangDemandOf(observed).value().can_give_way);
   observed.coordinator.unsaved_at = observed.now;
-  EXPECT_FALSE(NeedOf(observed).value().can_give);
+  EXPECT_FALSE(GangDemandOf(observed).value().can_give_way);
 }
 
 TEST(GivingWay, AWaitingPodInAPodGroupOfItsTemplateIsKept) {
@@ -69,14 +69,14 @@ TEST(GivingWay, AWaitingPodInAPodGroupOfItsTemplateIsKept) {
 TEST(GivingWay, AJobKeepsItsPodsIfItsTrainingWouldBeLostOrItsMinimumIsOne) {
   Observed observed = HalfPlaced("Unschedulable");
   observed.coordinator.samples = 32;
-  EXPECT_FALSE(NeedOf(observed)->can_give);
+  EXPECT_FALSE(GangDemandOf(observed)->can_give_way);
   observed.job.spec.checkpoint.path = "/c";
-  EXPECT_TRUE(NeedOf(observed)->can_give);
+  EXPECT_TRUE(GangDemandOf(observed)->can_give_way);
   Observed failing = observed;
   failing.coordinator.saving.unwritten = {.member = 1};
-  EXPECT_FALSE(NeedOf(failing)->can_give);
+  EXPECT_FALSE(GangDemandOf(failing)->can_give_way);
   observed.job.spec.workers.min_replicas = 1;
-  EXPECT_FALSE(NeedOf(observed)->can_give);
+  EXPECT_FALSE(GangDemandOf(observed)->can_give_way);
 }
 
 TEST(GivingWay, AJobThatHasTrainedSavesFirstAndContinuesFromThere) {
@@ -100,7 +100,7 @@ TEST(GivingWay, AJobThatHasTrainedSavesFirstAndContinuesFromThere) {
   EXPECT_EQ(rig.job.status.workers.restarts, 0);
 }
 
-class GivingWayTest : public ReconcilerRig {
+class GangAdmissionTest : public ReconcilerRig {
  protected:
   // Two jobs with a minimum of two. The first pod of each has a node.
   void Deadlock(const std::string& reason) {
@@ -117,14 +117,14 @@ class GivingWayTest : public ReconcilerRig {
     }
     Settle();
     EXPECT_EQ(again_, 2s);
-    Settle(Turns::kSettle);
+    Settle(GangQueue::kDebounce);
     EXPECT_THAT(events_["PodsDeleted"], ElementsAre(HasSubstr("b-1-0 and b-0-0 deleted")));
     RemovePod("b-0-0");
     Settle();
   }
 };
 
-TEST_F(GivingWayTest, TheYoungerJobSaysSoAndGetsPodsAgainWhenTheOlderIsDeleted) {
+TEST_F(GangAdmissionTest, TheYoungerJobSaysSoAndGetsPodsAgainWhenTheOlderIsDeleted) {
   Deadlock("Unschedulable");
   EXPECT_THAT(PodNames(), ElementsAre("a-0-0", "a-1-0"));
   const api::Condition waiting = ConditionOf("b", api::kWaiting);
@@ -136,7 +136,7 @@ TEST_F(GivingWayTest, TheYoungerJobSaysSoAndGetsPodsAgainWhenTheOlderIsDeleted) 
   EXPECT_THAT(PodNames(), ::testing::IsSupersetOf({"b-0-0", "b-1-0"}));
 }
 
-TEST_F(GivingWayTest, JobsThatShareTheQuotaOfAQueueTakeTurnsToo) {
+TEST_F(GangAdmissionTest, JobsThatShareTheQuotaOfAQueueTakeTurnsToo) {
   Deadlock("SchedulingGated");
   EXPECT_THAT(PodNames(), ElementsAre("a-0-0", "a-1-0"));
 }

@@ -13,108 +13,109 @@
 namespace grapevine::training_job {
 namespace {
 
-class TurnsTest : public ::testing::Test {
+class GangQueueTest : public ::testing::Test {
  protected:
   // Jobs are the older the earlier they are added.
-  Need& Stuck(const std::string& job, int32_t held, int32_t minimum) {
+  GangDemand& Stuck(const std::string& job, int32_t held, int32_t minimum) {
     return needs_[job] = {.created = std::to_string(added_++),
                           .minimum = minimum,
                           .held = held,
-                          .stuck = true,
-                          .can_give = true};
+                          .blocked = true,
+                          .can_give_way = true};
   }
   // Who gives way to whom after `time`: "b>a c>a ".
   std::string After(Duration time) {
     std::string ways;
     for (const Time end = now_ + time; now_ <= end; now_ += 1s) {
-      for (const auto& [job, need] : needs_) turns_.Report({"", job}, need, now_);
+      for (const auto& [job, need] : needs_) gang_queue_.Report({"", job}, need, now_);
     }
     now_ -= 1s;
     for (const auto& [job, need] : needs_) {
-      if (const auto to = turns_.Report({"", job}, need, now_)) ways += job + ">" + to->name + " ";
+      if (const auto to = gang_queue_.Report({"", job}, need, now_))
+        ways += job + ">" + to->name + " ";
     }
     return ways;
   }
 
-  Turns turns_;
+  GangQueue gang_queue_;
   Time now_{1000s};
-  std::map<std::string, Need> needs_;
+  std::map<std::string, GangDemand> needs_;
   int added_ = 0;
 };
 
-TEST_F(TurnsTest, OthersGiveWayToTheOldestUntilItTrains) {
+TEST_F(GangQueueTest, OthersGiveWayToTheOldestUntilItTrains) {
   Stuck("b", 1, 2);
   Stuck("a", 1, 2);
-  EXPECT_EQ(After(Turns::kSettle - 1s), "");
+  EXPECT_EQ(After(GangQueue::kDebounce - 1s), "");
   EXPECT_EQ(After(1s), "a>b ");
   needs_["a"].held = 0;
-  needs_["a"].stuck = needs_["b"].stuck = false;
+  needs_["a"].blocked = needs_["b"].blocked = false;
   needs_["b"].held = 2;
   EXPECT_EQ(After(10s), "a>b ");
   needs_["b"].trains = true;
   EXPECT_EQ(After(0s), "");
 }
 
-TEST_F(TurnsTest, AJobWhoseMinimumDoesNotFitIsSkipped) {
+TEST_F(GangQueueTest, AJobWhoseMinimumDoesNotFitIsSkipped) {
   Stuck("a", 1, 4);
   Stuck("b", 1, 3);
   EXPECT_EQ(After(1000s), "");
   Stuck("c", 1, 2);
-  EXPECT_EQ(After(Turns::kSettle), "a>b c>b ");
+  EXPECT_EQ(After(GangQueue::kDebounce), "a>b c>b ");
 }
 
-TEST_F(TurnsTest, AJobAloneKeepsItsPods) {
+TEST_F(GangQueueTest, AJobAloneKeepsItsPods) {
   Stuck("a", 3, 4);
-  Stuck("starting", 1, 2).stuck = false;
+  Stuck("starting", 1, 2).blocked = false;
   EXPECT_EQ(After(1000s), "");
 }
 
-TEST_F(TurnsTest, AJobThatCannotGiveKeepsItsPodsAndMayHaveTheTurn) {
+TEST_F(GangQueueTest, AJobThatCannotGiveKeepsItsPodsAndMayHaveTheTurn) {
   Stuck("a", 1, 2);
-  Stuck("b", 1, 2).can_give = false;
-  EXPECT_EQ(After(Turns::kSettle), "a>b ");
+  Stuck("b", 1, 2).can_give_way = false;
+  EXPECT_EQ(After(GangQueue::kDebounce), "a>b ");
 }
 
-TEST_F(TurnsTest, AJobWithoutRoomGivesWayOnlyOnceItTakesSome) {
+TEST_F(GangQueueTest, AJobWithoutRoomGivesWayOnlyOnceItTakesSome) {
   Stuck("a", 1, 2);
   Stuck("b", 1, 2);
   Stuck("c", 0, 2);
-  EXPECT_EQ(After(Turns::kSettle), "b>a ");
+  EXPECT_EQ(After(GangQueue::kDebounce), "b>a ");
   needs_["b"].held = 0;
   needs_["c"].held = 1;
   EXPECT_EQ(After(0s), "b>a c>a ");
 }
 
-TEST_F(TurnsTest, AJobThatGetsItsMinimumWhileItSavesKeepsIt) {
+TEST_F(GangQueueTest, AJobThatGetsItsMinimumWhileItSavesKeepsIt) {
   Stuck("a", 1, 2);
   Stuck("b", 1, 2);
-  EXPECT_EQ(After(Turns::kSettle), "b>a ");
+  EXPECT_EQ(After(GangQueue::kDebounce), "b>a ");
   needs_["b"].held = 2;
-  needs_["b"].stuck = false;
+  needs_["b"].blocked = false;
   EXPECT_EQ(After(0s), "");
 }
 
-TEST_F(TurnsTest, ATurnEndsWithItsJob) {
+TEST_F(GangQueueTest, ATurnEndsWithItsJob) {
   Stuck("a", 1, 2);
   Stuck("b", 1, 2);
-  EXPECT_EQ(After(Turns::kSettle), "b>a ");
+  EXPECT_EQ(After(GangQueue::kDebounce), "b>a ");
   needs_.erase("a");
-  turns_.Report({"", "a"}, std::nullopt, now_);
+  gang_queue_.Report({"", "a"}, std::nullopt, now_);
   EXPECT_EQ(After(0s), "");
 }
 
-TEST_F(TurnsTest, ATurnInVainPassesToTheNextJob) {
+TEST_F(GangQueueTest, ATurnInVainPassesToTheNextJob) {
   Stuck("a", 1, 2);
   Stuck("b", 1, 2);
-  EXPECT_EQ(After(Turns::kSettle), "b>a ");
+  EXPECT_EQ(After(GangQueue::kDebounce), "b>a ");
   needs_["b"].held = 0;
   needs_["b"].leaving = 1;
-  EXPECT_EQ(After(2 * Turns::kPatience), "b>a ") << "the room is not free yet";
+  EXPECT_EQ(After(2 * GangQueue::kStartTimeout), "b>a ") << "the room is not free yet";
   needs_["b"].leaving = 0;
-  EXPECT_EQ(After(Turns::kPatience), "");
+  EXPECT_EQ(After(GangQueue::kStartTimeout), "");
   needs_["b"].held = 1;
-  EXPECT_EQ(After(Turns::kSettle), "a>b ");
-  EXPECT_EQ(After(Turns::kLongest), "") << "the pods of a never go";
+  EXPECT_EQ(After(GangQueue::kDebounce), "a>b ");
+  EXPECT_EQ(After(GangQueue::kMaxReservation), "") << "the pods of a never go";
 }
 
 // Jobs on pools of nodes, in steps of a second. The scheduler places single pods in random order,
@@ -126,7 +127,7 @@ class CrowdedCluster {
     int32_t replicas = 0;
     int arrival = 0;
     int work = 0;  // seconds of training that are left
-    Need need;
+    GangDemand need;
     bool gives = false;
     int gave = 0;  // how often
   };
@@ -142,7 +143,7 @@ class CrowdedCluster {
                       .work = Draw(1, 100),
                       .need = {.created = fmt::format("{:03}", arrival),
                                .minimum = minimum,
-                               .can_give = minimum > 1}});
+                               .can_give_way = minimum > 1}});
     }
   }
 
@@ -159,16 +160,16 @@ class CrowdedCluster {
     bool busy = false;
     for (size_t i = 0; i < jobs.size(); ++i) {
       Job& job = jobs[i];
-      Need& need = job.need;
+      GangDemand& need = job.need;
       if (need.leaving > 0 && Draw(0, 1) == 0) --need.leaving;
       need.trains = need.held >= need.minimum;
-      need.stuck = !need.trains && !job.gives && Free(job.pool) == 0;
+      need.blocked = !need.trains && !job.gives && Free(job.pool) == 0;
       busy |= need.trains || second_ < job.arrival;
       if (need.trains) --job.work;
       const auto wanted = IsThere(job) ? std::optional(need) : std::nullopt;
       const bool gives =
-          turns_.Report({"", std::to_string(i)}, wanted, Time(second_ * 1s)).has_value();
-      EXPECT_FALSE(gives && (need.trains || !need.can_give));
+          gang_queue_.Report({"", std::to_string(i)}, wanted, Time(second_ * 1s)).has_value();
+      EXPECT_FALSE(gives && (need.trains || !need.can_give_way));
       if (gives && !job.gives) ++job.gave;
       job.gives = gives;
       if (gives || job.work == 0) need.leaving += std::exchange(need.held, 0);
@@ -199,11 +200,11 @@ class CrowdedCluster {
 
   std::mt19937 random_;
   std::vector<int32_t> room_;
-  Turns turns_;
+  GangQueue gang_queue_;
   int second_ = 0;
 };
 
-TEST(TurnsOfAnyJobs, OnLikeNodesRoomIsIdleForUnderAMinuteAndNoJobFlaps) {
+TEST(GangQueueOfAnyJobs, OnLikeNodesRoomIsIdleForUnderAMinuteAndNoJobFlaps) {
   for (unsigned seed = 0; seed < 1000; ++seed) {
     CrowdedCluster cluster(seed, 1);
     for (int idle = 0; cluster.HasWork(); idle = cluster.Step() ? 0 : idle + 1) {
@@ -215,7 +216,7 @@ TEST(TurnsOfAnyJobs, OnLikeNodesRoomIsIdleForUnderAMinuteAndNoJobFlaps) {
   }
 }
 
-TEST(TurnsOfAnyJobs, OnUnlikeNodesAllEndThatCanAndTurnsInVainBecomeRare) {
+TEST(GangQueueOfAnyJobs, OnUnlikeNodesAllEndThatCanAndTurnsInVainBecomeRare) {
   for (unsigned seed = 0; seed < 40; ++seed) {
     CrowdedCluster cluster(seed, 3);
     for (int second = 0; cluster.HasWork(); ++second) {

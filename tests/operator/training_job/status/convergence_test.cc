@@ -13,7 +13,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-class ModelsApartTest : public ::testing::Test {
+class ConvergenceTest : public ::testing::Test {
  protected:
   // Writes the status. Returns the reason of the condition; empty if there is none.
   std::string Reason(const Standing& standing = {.members = 2}) {
@@ -37,7 +37,7 @@ class ModelsApartTest : public ::testing::Test {
   int events_ = 0;
 };
 
-TEST_F(ModelsApartTest, WarnsWhileAllExchangesFail) {
+TEST_F(ConvergenceTest, WarnsWhileAllExchangesFail) {
   observed_.coordinator.exchanges_failed = kFewestFailedExchanges - 1;
   EXPECT_EQ(Reason(), "");
   ++observed_.coordinator.exchanges_failed;
@@ -50,7 +50,7 @@ TEST_F(ModelsApartTest, WarnsWhileAllExchangesFail) {
   EXPECT_EQ(Reason(), "");
 }
 
-TEST_F(ModelsApartTest, TheLastAverageDoesNotHideThatAllExchangesFailed) {
+TEST_F(ConvergenceTest, TheLastAverageDoesNotHideThatAllExchangesFailed) {
   observed_.coordinator.ending.meeting = api::Meeting{.way = api::Meeting::Way::kTree};
   EXPECT_EQ(Reason(), "") << "none was wanted";
   observed_.coordinator.exchanges_failed = 1;
@@ -59,7 +59,7 @@ TEST_F(ModelsApartTest, TheLastAverageDoesNotHideThatAllExchangesFailed) {
   EXPECT_THAT(succeeded.message, HasSubstr("done; no exchange completed"));
 }
 
-TEST_F(ModelsApartTest, ANewLeaderKeepsThatMembersHadNotMet) {
+TEST_F(ConvergenceTest, ANewLeaderKeepsThatMembersHadNotMet) {
   observed_.coordinator.ending.meeting =
       api::Meeting{.seconds = 31, .apart = {"job-1-0", "job-2-0"}};
   EXPECT_EQ(Reason(), "NotMet");
@@ -71,7 +71,7 @@ TEST_F(ModelsApartTest, ANewLeaderKeepsThatMembersHadNotMet) {
   EXPECT_EQ(events_, 1);
 }
 
-TEST_F(ModelsApartTest, EndsWhenTheJobTrainsAgain) {
+TEST_F(ConvergenceTest, EndsWhenTheJobTrainsAgain) {
   observed_.coordinator.ending.meeting = api::Meeting{.apart = {"job-1-0"}};
   EXPECT_EQ(Reason(), "NotMet");
   observed_.coordinator.ending.meeting.reset();
@@ -79,7 +79,7 @@ TEST_F(ModelsApartTest, EndsWhenTheJobTrainsAgain) {
   EXPECT_EQ(Reason(), "");
 }
 
-TEST_F(ModelsApartTest, DoesNotReplaceAnotherReason) {
+TEST_F(ConvergenceTest, DoesNotReplaceAnotherReason) {
   observed_.coordinator.ending.meeting = api::Meeting{.apart = {"job-1-0"}};
   for (const Ending& ending : {Ending{true, api::kNotSaved, "a"}, Ending{false, "Stopped", "b"}}) {
     const api::Condition over = End(ending);
@@ -88,7 +88,7 @@ TEST_F(ModelsApartTest, DoesNotReplaceAnotherReason) {
   }
 }
 
-TEST(ModelsApartInAJob, NamesTheMemberThatHasNotMet) {
+TEST(ConvergenceInAJob, NamesTheMemberThatHasNotMet) {
   for (const bool scripted : {false, true}) {
     JobRig rig(3, 1, scripted);
     rig.workers[2]->settles = false;

@@ -13,7 +13,7 @@ coordinator::JobRecord Example() {
                     {.id = 5, .pod = "digits-2-0", .address = "10.0.0.3:900"}};
   const graph::Edge edges[] = {{4, 2}, {4, 5}};
   record.graph = *graph::Graph::Make(
-      {{2, graph::Side::kPassive}, {4, graph::Side::kActive}, {5, graph::Side::kPassive}}, edges);
+      {{2, api::Side::kPassive}, {4, api::Side::kActive}, {5, api::Side::kPassive}}, edges);
   record.progress = progress::Progress{.samples = 70,
                                        .data_epoch = 1,
                                        .done = {{1, 0, 2}, {1, 5, 6}, {2, 0, 1}},
@@ -57,7 +57,7 @@ TEST(GraphRecord, TheNextLeaderPlansAnewWhatWasLeftOut) {
   std::vector<graph::Member> members;
   for (api::MemberId id = 1; id <= 2'000; ++id) {
     written.members.push_back({.id = id, .pod = "digits-0-0", .address = "10.0.0.1:900"});
-    members.push_back({id, id % 2 == 0 ? graph::Side::kActive : graph::Side::kPassive});
+    members.push_back({id, id % 2 == 0 ? api::Side::kActive : api::Side::kPassive});
   }
   written.graph = *graph::Graph::MakeComplete(members);
   const auto read = ToRecord(*api::CommunicationGraphFromJson(api::ToJson(ToGraph(written))));

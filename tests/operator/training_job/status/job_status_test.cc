@@ -42,7 +42,7 @@ TEST(JobStatus, AJobWhosePodsDoNotStartIsWaiting) {
   Observed pending = JobOf(1);
   pending.pods = {Pod(0, 0, WorkerPod::State::kPending)};
   EXPECT_EQ(StateOf(pending), "Initialized") << "it starts";
-  pending.pods[0].hindrance.reason = "Unschedulable";
+  pending.pods[0].problem.reason = "Unschedulable";
   EXPECT_EQ(StateOf(pending), "Waiting");
   pending.pods[0].state = WorkerPod::State::kFailed;
   pending.pods[0].disrupted = true;

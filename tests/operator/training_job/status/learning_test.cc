@@ -23,7 +23,7 @@ Observed TrainingPair(std::optional<int64_t> guessing_for, int64_t samples) {
   observed.job.metadata.name = "job";
   observed.job.spec.training.batch_size = 10;
   observed.coordinator.graph = std::make_shared<const graph::Graph>(
-      *graph::Graph::MakeComplete({{1, graph::Side::kActive}, {2, graph::Side::kPassive}}));
+      *graph::Graph::MakeComplete({{1, api::Side::kActive}, {2, api::Side::kPassive}}));
   observed.coordinator.training_since = Time(1s);
   observed.coordinator.samples_total = 100'000;
   observed.coordinator.samples = samples;

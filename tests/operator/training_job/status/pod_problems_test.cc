@@ -15,14 +15,14 @@ using ::testing::EndsWith;
 WorkerPod PodOfStatus(const std::string& status, const char* phase = "Pending") {
   nlohmann::json pod = PodObject(nlohmann::json::parse(status));
   pod["status"]["phase"] = phase;
-  const Hindrance untrimmed = ReadWorkerPod(pod, "u")->hindrance;
+  const PodProblem untrimmed = ReadWorkerPod(pod, "u")->problem;
   TrimWorkerPod(pod);
   WorkerPod read = *ReadWorkerPod(pod, "u");
-  EXPECT_EQ(read.hindrance, untrimmed) << status;
+  EXPECT_EQ(read.problem, untrimmed) << status;
   return read;
 }
 
-TEST(Hindrances, AreWhatTheSchedulerAndTheKubeletSay) {
+TEST(PodProblems, AreWhatTheSchedulerAndTheKubeletSay) {
   struct Case {
     const char* status;
     const char* reason;
@@ -51,23 +51,23 @@ TEST(Hindrances, AreWhatTheSchedulerAndTheKubeletSay) {
         Case{R"({"conditions":[7], "containerStatuses":[7, {"state":7}, {"state":{"waiting":7}}]})",
              "", ""}}) {
     const WorkerPod pod = PodOfStatus(each.status);
-    EXPECT_EQ(pod.hindrance.reason, each.reason) << each.status;
-    EXPECT_EQ(pod.hindrance.message, each.message) << each.status;
+    EXPECT_EQ(pod.problem.reason, each.reason) << each.status;
+    EXPECT_EQ(pod.problem.message, each.message) << each.status;
     EXPECT_TRUE(pod.active()) << "it counts as pending";
   }
   const char* const kWaits =
       R"({"containerStatuses":[{"state":{"waiting":{"reason":"ErrImagePull"}}}]})";
-  EXPECT_EQ(PodOfStatus(kWaits, "Running").hindrance.reason, "");
+  EXPECT_EQ(PodOfStatus(kWaits, "Running").problem.reason, "");
 }
 
-TEST(Hindrances, ALongMessageIsCutBetweenCharacters) {
+TEST(PodProblems, ALongMessageIsCutBetweenCharacters) {
   std::string words = "x";
   for (int i = 0; i < 300; ++i) words += "ä";
   const WorkerPod pod = PodOfStatus(
       R"({"containerStatuses":[{"state":{"waiting":{"reason":"CreateContainerError","message":")" +
       words + R"("}}}]})");
-  EXPECT_THAT(pod.hindrance.message, EndsWith("ä..."));
-  EXPECT_LE(pod.hindrance.message.size(), 300u);
+  EXPECT_THAT(pod.problem.message, EndsWith("ä..."));
+  EXPECT_LE(pod.problem.message.size(), 300u);
 }
 
 Observed Waiting(std::vector<std::string> reasons) {
@@ -76,32 +76,33 @@ Observed Waiting(std::vector<std::string> reasons) {
     observed.pods.push_back({.name = "job-" + std::to_string(i) + "-0",
                              .uid = "u" + std::to_string(i),
                              .slot = static_cast<int32_t>(i),
-                             .hindrance = {.reason = reasons[i], .message = "why"}});
+                             .problem = {.reason = reasons[i], .message = "why"}});
   }
   return observed;
 }
 
-TEST(Hindrances, AreToldInOneLine) {
-  EXPECT_EQ(DescribeHindrances(Waiting({"", ""})), "");
-  EXPECT_EQ(DescribeHindrances(Waiting({"", "Unschedulable"})), "pod job-1-0 waits: Unschedulable");
+TEST(PodProblems, AreToldInOneLine) {
+  EXPECT_EQ(DescribePodProblems(Waiting({"", ""})), "");
+  EXPECT_EQ(DescribePodProblems(Waiting({"", "Unschedulable"})),
+            "pod job-1-0 waits: Unschedulable");
   Observed observed = Waiting({"A", "B", "", "A"});
-  EXPECT_EQ(DescribeHindrances(observed), "pod job-0-0 waits: A, and 2 more");
+  EXPECT_EQ(DescribePodProblems(observed), "pod job-0-0 waits: A, and 2 more");
   observed.refusals[""] = {.reason = "QuotaExceeded", .message = "exceeded quota", .left = 3s};
-  EXPECT_EQ(DescribeHindrances(observed),
+  EXPECT_EQ(DescribePodProblems(observed),
             "pod job-0-0 waits: A, and 2 more; pods are refused: exceeded quota");
   observed.pods.clear();
-  EXPECT_EQ(DescribeHindrances(observed), "pods are refused: exceeded quota");
+  EXPECT_EQ(DescribePodProblems(observed), "pods are refused: exceeded quota");
 }
 
 WorkerPod Refused(int slot, int incarnation, const char* reason = "OutOfcpu") {
   WorkerPod pod = Pod(slot, incarnation, WorkerPod::State::kFailed);
   pod.node = "n1";
   pod.disrupted = true;
-  pod.hindrance = {.reason = reason, .message = "no room"};
+  pod.problem = {.reason = reason, .message = "no room"};
   return pod;
 }
 
-TEST(Hindrances, WhyAKubeletRefusedAPodIsKnownUntilAnotherOfItsSlotStarts) {
+TEST(PodProblems, WhyAKubeletRefusedAPodIsKnownUntilAnotherOfItsSlotStarts) {
   using State = WorkerPod::State;
   const std::string told = "node n1 refused pod job-0-1: OutOfcpu: no room";
   struct Case {
@@ -119,13 +120,13 @@ TEST(Hindrances, WhyAKubeletRefusedAPodIsKnownUntilAnotherOfItsSlotStarts) {
         Case{"the job has all its pods", {Refused(0, 1), Pod(1, 0), Pod(2, 0)}, ""}}) {
     Observed observed = JobOf(2);
     observed.pods = each.pods;
-    EXPECT_EQ(DescribeHindrances(observed), each.told) << each.what;
+    EXPECT_EQ(DescribePodProblems(observed), each.told) << each.what;
     observed.job.spec.suspend = true;
-    EXPECT_EQ(DescribeHindrances(observed), "") << each.what;
+    EXPECT_EQ(DescribePodProblems(observed), "") << each.what;
   }
 }
 
-TEST(Hindrances, StandInTheConditionsOfTheJob) {
+TEST(PodProblems, StandInTheConditionsOfTheJob) {
   const Decision decision = Decide(Waiting({"ImagePullBackOff"}));
   const api::Condition* running = api::FindCondition(decision.status.conditions, api::kRunning);
   ASSERT_NE(running, nullptr);

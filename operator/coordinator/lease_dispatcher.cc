@@ -1,4 +1,4 @@
-#include "operator/coordinator/lease_desk.h"
+#include "operator/coordinator/lease_dispatcher.h"
 
 #include <algorithm>
 #include <tuple>
@@ -43,13 +43,13 @@ HubMessage RecallMessage(uint64_t lease) {
 
 }  // namespace
 
-LeaseDesk::LeaseDesk(const progress::LedgerOptions& options,
-                     std::function<void(MemberId, const HubMessage&)> send)
+LeaseDispatcher::LeaseDispatcher(const progress::LedgerOptions& options,
+                                 std::function<void(MemberId, const HubMessage&)> send)
     : send_(std::move(send)), ledger_(options) {
   ledger_.SetSuspended(true);
 }
 
-bool LeaseDesk::HasEnough(MemberId member) const {
+bool LeaseDispatcher::HasEnough(MemberId member) const {
   const progress::Ledger::Held& held = ledger_.HeldBy(member);
   if (held.leases.size() >= kMostLeases) return true;
   const std::optional<double> seconds = ledger_.SecondsFor(member, held.unreported);
@@ -65,7 +65,7 @@ bool LeaseDesk::HasEnough(MemberId member) const {
 
 // Grants one lease at a time, so that members share the last batches and the first to ask does not
 // get them all.
-void LeaseDesk::Serve(MemberId member, Time now) {
+void LeaseDispatcher::Serve(MemberId member, Time now) {
   hungry_.erase(member);
   if (!members_.contains(member) || hung_.contains(member) || member == centre_) return;
   if (HasEnough(member)) return;
@@ -84,7 +84,7 @@ void LeaseDesk::Serve(MemberId member, Time now) {
 
 // Recalls only if another member needs longer for all its remaining batches than `idle` for a step.
 // Otherwise two idle members would pass the last batches back and forth.
-void LeaseDesk::Recall(MemberId idle, Time now) {
+void LeaseDispatcher::Recall(MemberId idle, Time now) {
   const double one_step = ledger_.SecondsFor(idle, ledger_.BatchesInStep(idle)).value_or(0);
   const bool worth_it = std::ranges::any_of(ledger_.held(), [&](const auto& entry) {
     const auto& [owner, held] = entry;
@@ -100,7 +100,7 @@ void LeaseDesk::Recall(MemberId idle, Time now) {
 }
 
 // Members with the fewest batches come first. `last`, which has just returned some, comes last.
-void LeaseDesk::ServeHungry(Time now, MemberId last) {
+void LeaseDispatcher::ServeHungry(Time now, MemberId last) {
   if (ledger_.NothingFree()) return;
   std::vector<MemberId> hungry(hungry_.begin(), hungry_.end());
   std::ranges::sort(hungry, {}, [&](MemberId id) {
@@ -109,30 +109,30 @@ void LeaseDesk::ServeHungry(Time now, MemberId last) {
   for (MemberId member : hungry) Serve(member, now);
 }
 
-void LeaseDesk::AddMember(MemberId member, Time now) {
+void LeaseDispatcher::AddMember(MemberId member, Time now) {
   members_.insert(member);
   Serve(member, now);
 }
 
-void LeaseDesk::RemoveMember(MemberId member) {
+void LeaseDispatcher::RemoveMember(MemberId member) {
   members_.erase(member);
   hungry_.erase(member);
   recalled_at_.erase(member);
   hung_.erase(member);
 }
 
-void LeaseDesk::Release(MemberId member, Time now) {
+void LeaseDispatcher::Release(MemberId member, Time now) {
   steps_.erase(member);
   ledger_.Release(member);
   ServeHungry(now);
 }
 
-void LeaseDesk::Credit(MemberId member, uint64_t lease, int64_t batches_done, Time now) {
+void LeaseDispatcher::Credit(MemberId member, uint64_t lease, int64_t batches_done, Time now) {
   // Fails if another member owns the lease by now. This is why each sample counts only once.
   ledger_.Report(member, lease, batches_done, now).IgnoreError();
 }
 
-void LeaseDesk::OnReport(MemberId member, const topology::v1::Report& report, Time now) {
+void LeaseDispatcher::OnReport(MemberId member, const topology::v1::Report& report, Time now) {
   if (report.samples_per_second() > 0) {
     ledger_.SetRate(member, report.samples_per_second());
   }
@@ -145,14 +145,14 @@ void LeaseDesk::OnReport(MemberId member, const topology::v1::Report& report, Ti
   Serve(member, now);
 }
 
-void LeaseDesk::OnReturn(MemberId member, const topology::v1::LeaseReturn& answer, Time now) {
+void LeaseDispatcher::OnReturn(MemberId member, const topology::v1::LeaseReturn& answer, Time now) {
   // NotFound: the lease has expired or is done, so there is nothing left to free.
   ledger_.Return(member, answer.lease(), answer.batches_done(), answer.first_unused(), now)
       .IgnoreError();
   ServeHungry(now, member);
 }
 
-void LeaseDesk::Adopt(MemberId member, const topology::v1::Register& registration) {
+void LeaseDispatcher::Adopt(MemberId member, const topology::v1::Register& registration) {
   for (const topology::v1::LeaseClaim& claim : registration.leases()) {
     const progress::Lease lease{
         .id = claim.lease(), .owner = member, .ranges = FromProto(claim.ranges())};
@@ -164,7 +164,8 @@ void LeaseDesk::Adopt(MemberId member, const topology::v1::Register& registratio
   }
 }
 
-void LeaseDesk::OnResume(MemberId member, const topology::v1::Register& registration, Time now) {
+void LeaseDispatcher::OnResume(MemberId member, const topology::v1::Register& registration,
+                               Time now) {
   std::set<uint64_t> has;
   std::set<uint64_t> unfinished;
   for (const topology::v1::LeaseClaim& claim : registration.leases()) {
@@ -183,7 +184,7 @@ void LeaseDesk::OnResume(MemberId member, const topology::v1::Register& registra
   AddMember(member, now);
 }
 
-void LeaseDesk::SetCentre(std::optional<MemberId> member, Time now) {
+void LeaseDispatcher::SetCentre(std::optional<MemberId> member, Time now) {
   if (member == centre_) return;
   const auto before = std::exchange(centre_, member);
   if (member) {
@@ -193,22 +194,22 @@ void LeaseDesk::SetCentre(std::optional<MemberId> member, Time now) {
   if (before) Serve(*before, now);
 }
 
-void LeaseDesk::SetGranting(bool granting, Time now) {
+void LeaseDispatcher::SetGranting(bool granting, Time now) {
   if (ledger_.suspended() == !granting) return;
   ledger_.SetSuspended(!granting);
   if (!granting) return;
   for (MemberId member : std::set<MemberId>(members_)) Serve(member, now);
 }
 
-void LeaseDesk::RecallAll(Time now) { SendRecalls(ledger_.RecallAll(now)); }
+void LeaseDispatcher::RecallAll(Time now) { SendRecalls(ledger_.RecallAll(now)); }
 
-void LeaseDesk::SendRecalls(const std::vector<progress::RecallRequest>& recalls) {
+void LeaseDispatcher::SendRecalls(const std::vector<progress::RecallRequest>& recalls) {
   for (const progress::RecallRequest& recall : recalls) {
     send_(recall.owner, RecallMessage(recall.lease));
   }
 }
 
-void LeaseDesk::Tick(Time now) {
+void LeaseDispatcher::Tick(Time now) {
   for (const progress::Lease& lease : ledger_.Expire(now)) {
     hungry_.erase(lease.owner);
     hung_.insert(lease.owner);
@@ -216,7 +217,7 @@ void LeaseDesk::Tick(Time now) {
   ServeHungry(now);
 }
 
-topology::v1::JobProgress LeaseDesk::Progress() const {
+topology::v1::JobProgress LeaseDispatcher::Progress() const {
   const progress::Progress now = ledger_.Snapshot();
   topology::v1::JobProgress progress;
   progress.set_samples(now.samples);
@@ -226,7 +227,7 @@ topology::v1::JobProgress LeaseDesk::Progress() const {
   return progress;
 }
 
-absl::Status LeaseDesk::Restore(const topology::v1::JobProgress& progress) {
+absl::Status LeaseDispatcher::Restore(const topology::v1::JobProgress& progress) {
   return Restore(progress::Progress{.samples = progress.samples(),
                                     .data_epoch = progress.data_epoch(),
                                     .done = FromProto(progress.done())});

@@ -1,4 +1,4 @@
-#include "operator/training_job/policy/upkeep.h"
+#include "operator/training_job/policy/periodic_tasks.h"
 
 #include "gtest/gtest.h"
 #include "operator/training_job/policy/completion.h"
@@ -7,30 +7,30 @@
 namespace grapevine::training_job {
 namespace {
 
-TEST(Upkeep, AnEvaluationWaitsUntilItCostsFivePercentAtMost) {
+TEST(PeriodicTasks, AnEvaluationWaitsUntilItCostsFivePercentAtMost) {
   Observed observed = Training({3, 5});
   observed.coordinator.data_epochs_done = 1;
   observed.coordinator.evaluation.by = 3;
   coordinator::Directives directives;
-  Maintain(observed, directives);
+  SchedulePeriodicTasks(observed, directives);
   EXPECT_EQ(directives.evaluate, MemberId{5});
   observed.coordinator.evaluation.ended_at = observed.now - 9s;
   observed.coordinator.evaluation.took = 1s;  // 1 s of 2 members' 10 s
   directives = {};
-  EXPECT_EQ(Maintain(observed, directives), Duration(1s));
+  EXPECT_EQ(SchedulePeriodicTasks(observed, directives), Duration(1s));
   EXPECT_FALSE(directives.evaluate);
   observed.now += 1s;
-  Maintain(observed, directives);
+  SchedulePeriodicTasks(observed, directives);
   EXPECT_TRUE(directives.evaluate);
 }
 
-TEST(Upkeep, AnEvaluationThatIsNotAnsweredIsAskedOfTheNext) {
+TEST(PeriodicTasks, AnEvaluationThatIsNotAnsweredIsAskedOfTheNext) {
   Observed observed = Training({3, 5});
   observed.coordinator.evaluation.request =
       coordinator::Pending{.member = 5, .since = observed.now};
   const auto asked = [&] {
     coordinator::Directives directives;
-    Maintain(observed, directives);
+    SchedulePeriodicTasks(observed, directives);
     return directives.evaluate;
   };
   observed.now += kEvaluationLimit - 1ms;

@@ -1,4 +1,4 @@
-#include "operator/coordinator/loss_watch.h"
+#include "operator/coordinator/loss_monitor.h"
 
 #include <limits>
 #include <optional>
@@ -10,8 +10,8 @@ namespace {
 
 constexpr double kNone = std::numeric_limits<double>::quiet_NaN();
 
-TEST(LossWatch, CountsFromTheFirstLossThatIsTooHigh) {
-  LossWatch watch;
+TEST(LossMonitor, CountsFromTheFirstLossThatIsTooHigh) {
+  LossMonitor watch;
   EXPECT_EQ(watch.guessing_for(), std::nullopt);
   watch.Note(kNone, 2.3, 0);
   EXPECT_EQ(watch.guessing_for(), std::nullopt);
@@ -21,8 +21,8 @@ TEST(LossWatch, CountsFromTheFirstLossThatIsTooHigh) {
   EXPECT_EQ(watch.guessing_for(), 100) << "nobody knows what came of the last hundred";
 }
 
-TEST(LossWatch, BeginsAnewOnceTheLossWasLow) {
-  LossWatch watch;
+TEST(LossMonitor, BeginsAnewOnceTheLossWasLow) {
+  LossMonitor watch;
   watch.Note(3, 2.3, 100);
   watch.Note(2.29, 2.3, 200);
   EXPECT_EQ(watch.guessing_for(), std::nullopt);
@@ -32,8 +32,8 @@ TEST(LossWatch, BeginsAnewOnceTheLossWasLow) {
   EXPECT_EQ(watch.guessing_for(), 50);
 }
 
-TEST(LossWatch, FollowsAJobThatIsSetBack) {
-  LossWatch watch;
+TEST(LossMonitor, FollowsAJobThatIsSetBack) {
+  LossMonitor watch;
   watch.Note(3, 2.3, 500);
   watch.Note(kNone, 2.3, 0);
   EXPECT_EQ(watch.guessing_for(), 0);
@@ -41,8 +41,8 @@ TEST(LossWatch, FollowsAJobThatIsSetBack) {
   EXPECT_EQ(watch.guessing_for(), 100);
 }
 
-TEST(LossWatch, IsSilentWhereNobodyKnowsWhatGuessingCosts) {
-  LossWatch watch;
+TEST(LossMonitor, IsSilentWhereNobodyKnowsWhatGuessingCosts) {
+  LossMonitor watch;
   watch.Note(3, 0, 100);
   EXPECT_EQ(watch.guessing_for(), std::nullopt);
 }

@@ -17,14 +17,14 @@ namespace grapevine::coordinator {
 
 using api::MemberId;
 
-// Keeps every member supplied with batches: grants more before the last lease runs out, recalls
-// leases when nothing is left to grant, and grants again what comes back. The ledger knows what is
-// done and who owns what. Thread-compatible.
-class LeaseDesk {
+// Keeps every member supplied with batches: grants a lease before the previous one runs out,
+// recalls leases when nothing is left to grant, and reassigns returned batches. The ledger records
+// what is done and who owns what. Thread-compatible.
+class LeaseDispatcher {
  public:
   // `send` sends a message to a member, if it has a stream.
-  LeaseDesk(const progress::LedgerOptions& options,
-            std::function<void(MemberId, const HubMessage&)> send);
+  LeaseDispatcher(const progress::LedgerOptions& options,
+                  std::function<void(MemberId, const HubMessage&)> send);
 
   // See Ledger::SetStep. Call it before AddMember.
   void SetStep(MemberId member, int64_t samples) { ledger_.SetStep(member, samples); }

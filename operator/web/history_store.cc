@@ -1,4 +1,4 @@
-#include "operator/web/chronicle.h"
+#include "operator/web/history_store.h"
 
 #include <algorithm>
 #include <chrono>
@@ -19,7 +19,7 @@ double AgeOf(const api::ObjectMeta& job, api::WallTime now) {
   return std::max(0.0, std::chrono::duration<double>(now - *created).count());
 }
 
-void Chronicle::Take(
+void HistoryStore::Take(
     const std::vector<api::ObjectMeta>& jobs, api::WallTime now,
     const std::function<coordinator::JobStats(const coordinator::JobKey&)>& stats) {
   MutexLock lock(mutex_);
@@ -29,25 +29,25 @@ void Chronicle::Take(
     Past& past = kept[key] = std::move(jobs_[key]);
     if (past.uid != job.uid) {
       // A new job of this name. Events from before the first Take are its own.
-      past.figures = {};
+      past.series = {};
       past.next_look = 0;
       if (!past.uid.empty()) past.events.clear();
       past.uid = job.uid;
     }
     const double age = AgeOf(job, now);
-    if (age < past.next_look || !past.figures.Takes(age)) continue;
-    const coordinator::JobStats figures = stats(key);
-    if (figures.stage == coordinator::Stage::kDone) {
+    if (age < past.next_look || !past.series.Takes(age)) continue;
+    const coordinator::JobStats current = stats(key);
+    if (current.stage == coordinator::Stage::kDone) {
       past.next_look = age + kOverLook;
-    } else if (figures.stage != coordinator::Stage::kWaiting) {
-      past.figures.Add(age, figures);
+    } else if (current.stage != coordinator::Stage::kWaiting) {
+      past.series.Add(age, current);
     }
   }
   jobs_ = std::move(kept);
 }
 
-void Chronicle::Note(const coordinator::JobKey& job, api::WallTime now, bool warning,
-                     const std::string& text) {
+void HistoryStore::Note(const coordinator::JobKey& job, api::WallTime now, bool warning,
+                        const std::string& text) {
   MutexLock lock(mutex_);
   std::deque<Event>& events = jobs_[job].events;
   const std::string_view shown = Beginning(text, kMostText);
@@ -56,14 +56,14 @@ void Chronicle::Note(const coordinator::JobKey& job, api::WallTime now, bool war
   if (events.size() > kMostEvents) events.pop_front();
 }
 
-nlohmann::json Chronicle::Figures(const coordinator::JobKey& job) const {
+nlohmann::json HistoryStore::Series(const coordinator::JobKey& job) const {
   MutexLock lock(mutex_);
   const auto past = jobs_.find(job);
-  return (past == jobs_.end() ? History() : past->second.figures).Columns();
+  return (past == jobs_.end() ? History() : past->second.series).Columns();
 }
 
-nlohmann::json Chronicle::Events(const coordinator::JobKey& job,
-                                 const api::ObjectMeta& metadata) const {
+nlohmann::json HistoryStore::Events(const coordinator::JobKey& job,
+                                    const api::ObjectMeta& metadata) const {
   nlohmann::json events = nlohmann::json::array();
   MutexLock lock(mutex_);
   const auto past = jobs_.find(job);

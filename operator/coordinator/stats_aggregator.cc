@@ -1,4 +1,4 @@
-#include "operator/coordinator/accounts.h"
+#include "operator/coordinator/stats_aggregator.h"
 
 #include <algorithm>
 #include <cmath>
@@ -77,8 +77,8 @@ std::string_view StageName(Stage stage) {
   return "";
 }
 
-void Accounts::Admit(MemberId id, const std::string& pod, double copy_seconds) {
-  MemberStats& stats = accounts_[id].stats;
+void StatsAggregator::Admit(MemberId id, const std::string& pod, double copy_seconds) {
+  MemberStats& stats = entries_[id].stats;
   stats.id = id;
   stats.pod = pod;
   stats.alive = true;
@@ -88,15 +88,15 @@ void Accounts::Admit(MemberId id, const std::string& pod, double copy_seconds) {
   ++alive_;
 }
 
-void Accounts::SetDevice(MemberId id, std::string_view device) {
+void StatsAggregator::SetDevice(MemberId id, std::string_view device) {
   constexpr size_t kMostBytes = 100;
-  const auto it = accounts_.find(id);
-  if (it != accounts_.end()) it->second.stats.device = Beginning(device, kMostBytes);
+  const auto it = entries_.find(id);
+  if (it != entries_.end()) it->second.stats.device = Beginning(device, kMostBytes);
 }
 
-void Accounts::Report(MemberId id, const topology::v1::Report& report) {
-  auto it = accounts_.find(id);
-  if (it == accounts_.end()) return;
+void StatsAggregator::Report(MemberId id, const topology::v1::Report& report) {
+  auto it = entries_.find(id);
+  if (it == entries_.end()) return;
   MemberStats& stats = it->second.stats;
   NoteLink(report, it->second);
   stats.steps = report.steps();
@@ -129,31 +129,31 @@ void Accounts::Report(MemberId id, const topology::v1::Report& report) {
   }
 }
 
-// REQUIRES: the account has the steps of the report before.
-void Accounts::NoteLink(const topology::v1::Report& report, Account& account) {
+// REQUIRES: the entry has the steps of the report before.
+void StatsAggregator::NoteLink(const topology::v1::Report& report, Entry& entry) {
   const bool named = std::ranges::any_of(api::kEncodings, [&](api::Encoding each) {
     return report.link().encoding() == api::ToString(each);
   });
-  account.link = named ? std::optional(report.link()) : std::nullopt;
-  if (named) last_link_ = account.link;
-  const auto steps = static_cast<double>(Count(report.steps()) - Count(account.stats.steps));
-  if (steps <= 0 || !(report.seen_models() > 0 && report.seen_models() >= account.models)) return;
+  entry.link = named ? std::optional(report.link()) : std::nullopt;
+  if (named) last_link_ = entry.link;
+  const auto steps = static_cast<double>(Count(report.steps()) - Count(entry.stats.steps));
+  if (steps <= 0 || !(report.seen_models() > 0 && report.seen_models() >= entry.models)) return;
   // At most one for a step: a member that does not train exchanges back to back.
-  const double models = std::min(steps, report.seen_models() - account.models);
-  account.models = std::min<double>(report.seen_models(), kMostCounted);
+  const double models = std::min(steps, report.seen_models() - entry.models);
+  entry.models = std::min<double>(report.seen_models(), kMostCounted);
   const double kept = std::exp(-models / (kRecentModels * static_cast<double>(alive_ + 1)));
   recent_steps_ = kept * recent_steps_ + steps;
   recent_models_ = kept * recent_models_ + models;
 }
 
-std::optional<api::ExchangeStatus> Accounts::Exchange() const {
+std::optional<api::ExchangeStatus> StatsAggregator::Exchange() const {
   const auto speed = [](const topology::v1::Link& link) {
     return link.bytes_per_second() > 0 ? link.bytes_per_second() : HUGE_VAL;
   };
   const topology::v1::Link* slowest = nullptr;
-  for (const auto& [id, account] : accounts_) {
-    if (!account.stats.alive || !account.link) continue;
-    if (slowest == nullptr || speed(*account.link) < speed(*slowest)) slowest = &*account.link;
+  for (const auto& [id, entry] : entries_) {
+    if (!entry.stats.alive || !entry.link) continue;
+    if (slowest == nullptr || speed(*entry.link) < speed(*slowest)) slowest = &*entry.link;
   }
   if (slowest == nullptr && last_link_) slowest = &*last_link_;
   if (slowest == nullptr || recent_models_ == 0) return std::nullopt;
@@ -165,58 +165,57 @@ std::optional<api::ExchangeStatus> Accounts::Exchange() const {
       .every_steps = std::llround(every)};
 }
 
-void Accounts::Leave(MemberId id, bool lost) {
-  auto it = accounts_.find(id);
-  if (it == accounts_.end() || !it->second.stats.alive) return;
+void StatsAggregator::Leave(MemberId id, bool lost) {
+  auto it = entries_.find(id);
+  if (it == entries_.end() || !it->second.stats.alive) return;
   it->second.stats.alive = false;
   it->second.stats.partners.reset();
   --alive_;
   ++(lost ? lost_ : left_);
-  if (accounts_.size() - alive_ <= kMaxDeparted) return;
-  auto oldest =
-      std::ranges::find_if(accounts_, [](const auto& a) { return !a.second.stats.alive; });
+  if (entries_.size() - alive_ <= kMaxDeparted) return;
+  auto oldest = std::ranges::find_if(entries_, [](const auto& a) { return !a.second.stats.alive; });
   Add(oldest->second.exchanges, forgotten_);
-  accounts_.erase(oldest);
+  entries_.erase(oldest);
 }
 
-void Accounts::AddChange(RosterChange change) {
+void StatsAggregator::AddChange(RosterChange change) {
   changes_.push_back(std::move(change));
   if (changes_.size() > JobStats::kMaxChanges) changes_.pop_front();
 }
 
-void Accounts::Fill(JobStats& stats) const {
+void StatsAggregator::Fill(JobStats& stats) const {
   stats.joined = joined_;
   stats.left = left_;
   stats.lost = lost_;
   stats.exchanges = forgotten_;
   stats.changes.assign(changes_.begin(), changes_.end());
-  for (const auto& [id, account] : accounts_) {
-    stats.members.push_back(account.stats);
-    Add(account.exchanges, stats.exchanges);
+  for (const auto& [id, entry] : entries_) {
+    stats.members.push_back(entry.stats);
+    Add(entry.exchanges, stats.exchanges);
   }
   stats.loss = Loss();
   stats.consensus_distance = ConsensusDistance();
   stats.exchange = Exchange();
 }
 
-double Accounts::Loss() const {
+double StatsAggregator::Loss() const {
   double loss = 0;
   int64_t losses = 0;
-  for (const auto& [id, account] : accounts_) {
-    if (!account.stats.alive || !std::isfinite(account.stats.loss)) continue;
-    loss += account.stats.loss;
+  for (const auto& [id, entry] : entries_) {
+    if (!entry.stats.alive || !std::isfinite(entry.stats.loss)) continue;
+    loss += entry.stats.loss;
     ++losses;
   }
   return losses > 0 ? loss / static_cast<double>(losses) : std::numeric_limits<double>::quiet_NaN();
 }
 
-std::optional<double> Accounts::ConsensusDistance() const {
+std::optional<double> StatsAggregator::ConsensusDistance() const {
   if (alive_ == 1) return 0;
   double sum = 0;
   int64_t known = 0;
-  for (const auto& [id, account] : accounts_) {
-    if (!account.stats.alive || !account.peer_distance) continue;
-    sum += *account.peer_distance * *account.peer_distance;
+  for (const auto& [id, entry] : entries_) {
+    if (!entry.stats.alive || !entry.peer_distance) continue;
+    sum += *entry.peer_distance * *entry.peer_distance;
     ++known;
   }
   if (known == 0) return std::nullopt;

@@ -1,4 +1,4 @@
-#include "operator/training_job/pods/companions.h"
+#include "operator/training_job/pods/auxiliary_resources.h"
 
 #include <algorithm>
 
@@ -12,8 +12,8 @@ namespace {
 
 using nlohmann::json;
 
-json Companion(const api::TrainingJob& job, const char* api_version, const char* kind,
-               const std::string& name) {
+json OwnedObject(const api::TrainingJob& job, const char* api_version, const char* kind,
+                 const std::string& name) {
   return {{"apiVersion", api_version},
           {"kind", kind},
           {"metadata",
@@ -63,24 +63,24 @@ int32_t PodsThatStay(const api::TrainingJobSpec& spec) {
   return std::max(0, std::min(spec.workers.min_replicas, api::AllReplicas(spec) - 1));
 }
 
-Companions MakeCompanions(const api::TrainingJob& job, bool over) {
+AuxiliaryResources MakeAuxiliaryResources(const api::TrainingJob& job, bool over) {
   const json selector = {{api::kJobNameLabel, job.metadata.name}};
   const std::string& name = job.metadata.name;
-  Companions companions{.service = Companion(job, "v1", "Service", ServiceName(name))};
-  companions.service["spec"] = {
+  AuxiliaryResources resources{.service = OwnedObject(job, "v1", "Service", ServiceName(name))};
+  resources.service["spec"] = {
       {"clusterIP", "None"}, {"selector", selector}, {"publishNotReadyAddresses", true}};
-  if (over || job.spec.suspend) return companions;
-  json budget = Companion(job, "policy/v1", "PodDisruptionBudget", name);
+  if (over || job.spec.suspend) return resources;
+  json budget = OwnedObject(job, "policy/v1", "PodDisruptionBudget", name);
   budget["spec"] = {{"minAvailable", PodsThatStay(job.spec)},
                     {"selector", {{"matchLabels", selector}}},
                     // A pod that is not ready trains nothing.
                     {"unhealthyPodEvictionPolicy", "AlwaysAllow"}};
-  companions.disruption_budget = std::move(budget);
-  return companions;
+  resources.disruption_budget = std::move(budget);
+  return resources;
 }
 
-absl::Status EnsureCompanions(controller::ApiClient& client, const api::TrainingJob& job,
-                              const Companions& wanted) {
+absl::Status EnsureAuxiliaryResources(controller::ApiClient& client, const api::TrainingJob& job,
+                                      const AuxiliaryResources& wanted) {
   absl::Status status = Ensure(client, job, kServices, wanted.service, /*update=*/false);
   status.Update(wanted.disruption_budget
                     ? Ensure(client, job, kDisruptionBudgets, *wanted.disruption_budget,

@@ -12,7 +12,7 @@ namespace grapevine::training_job {
 // Decides when a job's model is saved and by which member, and what to report if that fails.
 // Training never waits for it. All functions are pure.
 
-// For a checkpoint: with models of this size, a slower disk is of no use.
+// The time that a member has to write a checkpoint.
 inline constexpr Duration kCheckpointLimit = 120s;
 inline constexpr Duration kSuspendLimit = 30s;  // for the last one before the pods go, per member
 inline constexpr Duration kRecallLimit = 15s;   // before that, for the current batches
@@ -30,8 +30,8 @@ std::string CheckpointPath(const Observed& observed);
 std::string FinalCheckpointPath(const Observed& observed);
 
 // Those of `members` (ascending) that see the folder of checkpoints.
-std::vector<MemberId> Savers(const coordinator::Snapshot& coordinator,
-                             std::vector<MemberId> members);
+std::vector<MemberId> CheckpointWriters(const coordinator::Snapshot& coordinator,
+                                        std::vector<MemberId> members);
 // The one of `members` (ascending, not empty) that is to write the next one.
 MemberId CheckpointWriter(const coordinator::Snapshot& coordinator,
                           const std::vector<MemberId>& members);
@@ -46,13 +46,13 @@ std::optional<Duration> SaveWhileTraining(const Observed& observed,
 bool ReadyToSuspend(const Observed& observed, coordinator::Directives& directives);
 
 // Why the last checkpoint was not written.
-struct SavingTrouble {
+struct CheckpointProblem {
   // VolumeFull | VolumeNotWritable | VolumeGone | NoAnswer | WriteFailed; empty: it was written, or
   // none is wanted.
   std::string reason;
   std::string message;
 };
-// nullopt: only the job's status can tell.
-std::optional<SavingTrouble> JudgeSaving(const Observed& observed);
+// nullopt if the coordinator does not know yet; the job's status then stays as it is.
+std::optional<CheckpointProblem> LastCheckpointProblem(const Observed& observed);
 
 }  // namespace grapevine::training_job

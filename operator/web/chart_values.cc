@@ -1,4 +1,4 @@
-#include "operator/web/figures.h"
+#include "operator/web/chart_values.h"
 
 #include <cmath>
 

@@ -1,10 +1,10 @@
-#include "operator/training_job/policy/upkeep.h"
+#include "operator/training_job/policy/periodic_tasks.h"
 
 #include <algorithm>
 #include <vector>
 
+#include "operator/training_job/policy/checkpoint_policy.h"
 #include "operator/training_job/policy/completion.h"
-#include "operator/training_job/policy/saving.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -32,7 +32,8 @@ std::optional<Duration> Evaluate(const Observed& observed, const std::vector<Mem
 
 }  // namespace
 
-std::optional<Duration> Maintain(const Observed& observed, coordinator::Directives& directives) {
+std::optional<Duration> SchedulePeriodicTasks(const Observed& observed,
+                                              coordinator::Directives& directives) {
   const coordinator::Snapshot& coordinator = observed.coordinator;
   const std::vector<MemberId> members = ConnectedMembers(coordinator);
   // ReadyToSuspend asks for the last checkpoint before a pause.

@@ -1,4 +1,4 @@
-#include "operator/training_job/policy/saving.h"
+#include "operator/training_job/policy/checkpoint_policy.h"
 
 #include <algorithm>
 
@@ -49,11 +49,12 @@ std::string PodOf(const coordinator::Snapshot& coordinator, MemberId id) {
   return found == coordinator.registrants.end() ? fmt::format("member {}", id) : found->rules.pod;
 }
 
-SavingTrouble Describe(const std::string& pod, const std::string& folder, const absl::Status& why) {
+CheckpointProblem Describe(const std::string& pod, const std::string& folder,
+                           const absl::Status& why) {
   const auto trouble = [&](const char* reason, const char* remedy) {
-    return SavingTrouble{reason,
-                         fmt::format("pod {} could not write a checkpoint to {}: {}{}", pod, folder,
-                                     Beginning(std::string(why.message()), kMostSaid), remedy)};
+    return CheckpointProblem{
+        reason, fmt::format("pod {} could not write a checkpoint to {}: {}{}", pod, folder,
+                            Beginning(std::string(why.message()), kMostSaid), remedy)};
   };
   switch (why.code()) {
     case absl::StatusCode::kResourceExhausted:
@@ -87,8 +88,8 @@ std::string FinalCheckpointPath(const Observed& observed) {
   return TriesInVain(observed.coordinator) + late < kMostTries ? CheckpointPath(observed) : "";
 }
 
-std::vector<MemberId> Savers(const coordinator::Snapshot& coordinator,
-                             std::vector<MemberId> members) {
+std::vector<MemberId> CheckpointWriters(const coordinator::Snapshot& coordinator,
+                                        std::vector<MemberId> members) {
   for (const coordinator::RegistrantView& view : coordinator.registrants) {
     if (view.rules.lacks_checkpoints) std::erase(members, view.rules.id);
   }
@@ -112,9 +113,9 @@ std::optional<Duration> SaveWhileTraining(const Observed& observed,
                                           coordinator::Directives& directives) {
   const coordinator::Snapshot& coordinator = observed.coordinator;
   if (observed.job.spec.checkpoint.path.empty() || !coordinator.training_since) return std::nullopt;
-  const std::vector<MemberId> savers = Savers(coordinator, members);
-  if (savers.empty()) return std::nullopt;
-  const std::optional<MemberId> writer = CheckpointWriterNow(observed, savers);
+  const std::vector<MemberId> writers = CheckpointWriters(coordinator, members);
+  if (writers.empty()) return std::nullopt;
+  const std::optional<MemberId> writer = CheckpointWriterNow(observed, writers);
   if (!writer) return std::nullopt;
   Time last = *coordinator.training_since;
   if (coordinator.saving.tried_at) last = std::max(last, *coordinator.saving.tried_at);
@@ -152,15 +153,15 @@ bool ReadyToSuspend(const Observed& observed, coordinator::Directives& directive
   return false;
 }
 
-std::optional<SavingTrouble> JudgeSaving(const Observed& observed) {
+std::optional<CheckpointProblem> LastCheckpointProblem(const Observed& observed) {
   const coordinator::Snapshot& coordinator = observed.coordinator;
   const api::TrainingJob& job = observed.job;
-  if (job.spec.checkpoint.path.empty()) return SavingTrouble{};
+  if (job.spec.checkpoint.path.empty()) return CheckpointProblem{};
   const std::string folder = fmt::format("{}/{}", job.spec.checkpoint.path, job.metadata.uid);
   const std::vector<MemberId> members = ConnectedMembers(coordinator);
-  if (!members.empty() && Savers(coordinator, members).empty()) {
-    return SavingTrouble{"VolumeGone",
-                         fmt::format("nothing is saved: no member's machine sees {}", folder)};
+  if (!members.empty() && CheckpointWriters(coordinator, members).empty()) {
+    return CheckpointProblem{"VolumeGone",
+                             fmt::format("nothing is saved: no member's machine sees {}", folder)};
   }
   if (coordinator.saving.request &&
       observed.now - coordinator.saving.request->since >= WriteLimit(observed)) {
@@ -169,7 +170,7 @@ std::optional<SavingTrouble> JudgeSaving(const Observed& observed) {
   }
   if (coordinator.saving.unwritten)
     return Describe(coordinator.saving.unwritten->pod, folder, coordinator.saving.unwritten->why);
-  return LastIsWritten(coordinator) ? std::optional(SavingTrouble{}) : std::nullopt;
+  return LastIsWritten(coordinator) ? std::optional(CheckpointProblem{}) : std::nullopt;
 }
 
 }  // namespace grapevine::training_job

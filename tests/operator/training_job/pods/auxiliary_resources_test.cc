@@ -1,4 +1,4 @@
-#include "operator/training_job/pods/companions.h"
+#include "operator/training_job/pods/auxiliary_resources.h"
 
 #include "cli/local/api_server.h"
 #include "gmock/gmock.h"
@@ -31,7 +31,7 @@ class CreationRefuser final : public controller::ForwardingClient {
   controller::Resource refused;
 };
 
-TEST(Companions, AsManyPodsStayAsTrainingNeedsAndNeverAll) {
+TEST(AuxiliaryResources, AsManyPodsStayAsTrainingNeedsAndNeverAll) {
   struct Case {
     int32_t replicas, min_replicas, stay;
   };
@@ -42,31 +42,31 @@ TEST(Companions, AsManyPodsStayAsTrainingNeedsAndNeverAll) {
   }
 }
 
-TEST(Companions, AreTheJobsAndFindItsPods) {
+TEST(AuxiliaryResources, AreTheJobsAndFindItsPods) {
   const api::TrainingJob job = Job();
-  const Companions companions = MakeCompanions(job, false);
-  ASSERT_TRUE(companions.disruption_budget);
+  const AuxiliaryResources resources = MakeAuxiliaryResources(job, false);
+  ASSERT_TRUE(resources.disruption_budget);
   const json pod = MakeWorkerPod(job, {0, 0}, {.coordinator_address = "h", .pod_network = true});
-  for (const json& object : {*companions.disruption_budget, companions.service}) {
+  for (const json& object : {*resources.disruption_budget, resources.service}) {
     EXPECT_EQ(controller::ControllerUidOf(object), "u");
     EXPECT_EQ(object["metadata"]["name"], "digits");
   }
   const json& labels = pod["metadata"]["labels"];
-  for (const json& selector : {(*companions.disruption_budget)["spec"]["selector"]["matchLabels"],
-                               companions.service["spec"]["selector"]}) {
+  for (const json& selector : {(*resources.disruption_budget)["spec"]["selector"]["matchLabels"],
+                               resources.service["spec"]["selector"]}) {
     for (const auto& [key, value] : selector.items())
       EXPECT_EQ(labels.value(key, ""), value.get<std::string>());
   }
-  EXPECT_EQ(companions.service["spec"]["clusterIP"], "None");
-  EXPECT_EQ(pod["spec"]["subdomain"], companions.service["metadata"]["name"]);
+  EXPECT_EQ(resources.service["spec"]["clusterIP"], "None");
+  EXPECT_EQ(pod["spec"]["subdomain"], resources.service["metadata"]["name"]);
   EXPECT_EQ(pod["spec"]["hostname"], pod["metadata"]["name"]);
 }
 
-TEST(Companions, AJobWithoutPodsHasNoBudgetToKeep) {
+TEST(AuxiliaryResources, AJobWithoutPodsHasNoBudgetToKeep) {
   api::TrainingJob job = Job();
-  EXPECT_FALSE(MakeCompanions(job, true).disruption_budget);
+  EXPECT_FALSE(MakeAuxiliaryResources(job, true).disruption_budget);
   job.spec.suspend = true;
-  EXPECT_FALSE(MakeCompanions(job, false).disruption_budget);
+  EXPECT_FALSE(MakeAuxiliaryResources(job, false).disruption_budget);
 }
 
 class EnsureTest : public ::testing::Test {
@@ -79,7 +79,7 @@ class EnsureTest : public ::testing::Test {
   }
 
   absl::Status Ensure(bool over = false) {
-    return EnsureCompanions(client_, job_, MakeCompanions(job_, over));
+    return EnsureAuxiliaryResources(client_, job_, MakeAuxiliaryResources(job_, over));
   }
   absl::StatusOr<json> Get(const controller::Resource& resource) {
     return server_.Get(resource, "default", "digits");

@@ -1,9 +1,9 @@
-#include "operator/training_job/policy/saving.h"
+#include "operator/training_job/policy/checkpoint_policy.h"
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/training_job/policy/completion.h"
-#include "operator/training_job/policy/upkeep.h"
+#include "operator/training_job/policy/periodic_tasks.h"
 #include "tests/operator/training_job/job_rig.h"
 #include "tests/operator/training_job/observed_job.h"
 
@@ -26,7 +26,7 @@ Observed Saving(const std::vector<MemberId>& members) {
 // 0 for nobody.
 MemberId Asked(const Observed& observed) {
   coordinator::Directives directives;
-  Maintain(observed, directives);
+  SchedulePeriodicTasks(observed, directives);
   return directives.write_checkpoint ? directives.write_checkpoint->member : 0;
 }
 
@@ -66,8 +66,8 @@ TEST(Saving, AfterOneThatFailedTheNextIsAskedSoonAndEverLater) {
 
 TEST(Saving, WhatIsWrongIsToldByTheKindOfError) {
   Observed observed = Saving({3});
-  EXPECT_FALSE(JudgeSaving(observed)) << "nothing was tried yet";
-  const auto reason = [&] { return JudgeSaving(observed)->reason; };
+  EXPECT_FALSE(LastCheckpointProblem(observed)) << "nothing was tried yet";
+  const auto reason = [&] { return LastCheckpointProblem(observed)->reason; };
   for (const auto& [code, expected] :
        {std::pair{absl::StatusCode::kResourceExhausted, "VolumeFull"},
         std::pair{absl::StatusCode::kPermissionDenied, "VolumeNotWritable"},
@@ -77,17 +77,17 @@ TEST(Saving, WhatIsWrongIsToldByTheKindOfError) {
     observed.coordinator.saving.unwritten =
         Unwritten{.pod = "job-3-0", .why = absl::Status(code, "why")};
     EXPECT_EQ(reason(), expected);
-    EXPECT_THAT(JudgeSaving(observed)->message,
+    EXPECT_THAT(LastCheckpointProblem(observed)->message,
                 HasSubstr("pod job-3-0 could not write a checkpoint to /c/u: why"));
   }
   observed.coordinator.saving.unwritten.reset();
   observed.coordinator.saving.tried_at = observed.now;
   observed.coordinator.saving.request = coordinator::Pending{.member = 3, .since = observed.now};
-  EXPECT_FALSE(JudgeSaving(observed)) << "it is still being written";
+  EXPECT_FALSE(LastCheckpointProblem(observed)) << "it is still being written";
   observed.now += kCheckpointLimit;
   EXPECT_EQ(reason(), "NoAnswer");
   observed.coordinator.saving.request.reset();
-  EXPECT_FALSE(JudgeSaving(observed)) << "the writer has gone";
+  EXPECT_FALSE(LastCheckpointProblem(observed)) << "the writer has gone";
   observed.coordinator.saving.written_at = observed.now;
   EXPECT_EQ(reason(), "");
 }
@@ -268,7 +268,7 @@ TEST(Saving, OnlyMembersThatSeeTheFolderAreAsked) {
   EXPECT_EQ(Asked(observed), 5u);
   observed.coordinator.registrants[1].rules.lacks_checkpoints = true;
   EXPECT_EQ(Asked(observed), 0u);
-  EXPECT_THAT(JudgeSaving(observed)->message, HasSubstr("nothing is saved"));
+  EXPECT_THAT(LastCheckpointProblem(observed)->message, HasSubstr("nothing is saved"));
 }
 
 TEST(Saving, AMemberThatSeesTheFolderFinalizesIfThereIsOne) {

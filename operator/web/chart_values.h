@@ -6,7 +6,7 @@
 
 namespace grapevine::web {
 
-// Rounds to four digits, so that tiny changes are not sent to the page.
+// Rounds to four digits, so that tiny changes are not sent to the browser.
 double Rounded(double value);
 
 // The accuracy of the result, or else of the latest evaluation, as a fraction.

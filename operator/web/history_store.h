@@ -18,9 +18,9 @@ namespace grapevine::web {
 // Seconds since the job was created; 0 if that is not known.
 double AgeOf(const api::ObjectMeta& job, api::WallTime now);
 
-// What pages show of a job's past: its figures and its last events, for as long as the job exists.
-// Takes up to 100 KiB a job. Thread-safe.
-class Chronicle {
+// The time series and the latest events of each job, kept for the web UI for as long as the job
+// exists. Takes up to 100 KiB a job. Thread-safe.
+class HistoryStore {
  public:
   static constexpr size_t kMostEvents = 50;
   static constexpr size_t kMostText = 1000;  // bytes of an event
@@ -34,7 +34,7 @@ class Chronicle {
             const std::string& text);
 
   // {"seconds": [...], ...}; see History.
-  nlohmann::json Figures(const coordinator::JobKey& job) const;
+  nlohmann::json Series(const coordinator::JobKey& job) const;
   // [{"seconds": 1.5, "text": "...", "warning": true}, ...], oldest first.
   nlohmann::json Events(const coordinator::JobKey& job, const api::ObjectMeta& metadata) const;
 
@@ -46,7 +46,7 @@ class Chronicle {
   };
   struct Past {
     std::string uid;  // empty until the first Take
-    History figures;
+    History series;
     double next_look = 0;  // the job's age then, in seconds
     std::deque<Event> events;
   };

@@ -7,8 +7,8 @@
 
 namespace grapevine::coordinator {
 
-// Measures for how long the members' loss has been no better than guessing. Thread-compatible.
-class LossWatch {
+// Measures for how many samples the mean loss has been no better than guessing. Thread-compatible.
+class LossMonitor {
  public:
   // `loss` is the mean over the members; NaN (unknown) is ignored. `guessing` is the lowest loss
   // that is no better than guessing; 0 if unknown. `samples` is what the job has done; it may drop,

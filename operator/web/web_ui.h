@@ -12,32 +12,32 @@
 #include "base/http_server.h"
 #include "base/mutex.h"
 #include "operator/coordinator/job_config.h"
-#include "operator/web/chronicle.h"
 #include "operator/web/feed.h"
+#include "operator/web/history_store.h"
 #include "operator/web/job_json.h"
 
 namespace grapevine::web {
 
-// Where the page gets what it shows. Called on the page's and the server's threads.
+// The web UI's data source. Called on the threads of the WebUi and of the HTTP server.
 struct JobSource {
   std::function<std::vector<api::ObjectMeta>()> list;
   std::function<coordinator::JobStats(const coordinator::JobKey&)> stats;
   std::function<std::optional<JobNow>(const coordinator::JobKey&)> job;  // nullopt: there is none
 };
 
-struct PageOptions {
+struct WebUiOptions {
   JobSource source;
   // Why there are no jobs to see here, in words for the user; empty if there are. Null: always.
   std::function<std::string()> elsewhere;
   // Does what a key of the terminal does: + - k s q. The last two hit `pod`, if it is not empty.
-  // Null: the page only reads. Otherwise it must be served on a loopback address only: see Answer.
+  // Null: the UI is read-only. Otherwise it must be served on a loopback address only: see Answer.
   std::function<void(char key, const std::string& pod)> press;
 };
 
 // True if `address`, a host with or without a port, can only be this machine.
 bool IsLoopback(std::string_view address);
 
-// The page on which people watch jobs, and its data, which docs/monitoring.md describes:
+// The web UI and its JSON API, which docs/monitoring.md describes:
 //
 //   GET /                                  the page
 //   GET /api/jobs                          all jobs
@@ -45,14 +45,13 @@ bool IsLoopback(std::string_view address);
 //                                          text/event-stream`, see Feed
 //   POST /api/jobs/NAMESPACE/NAME/kill/POD and so on, if there is `press`
 //
-// A page of another site must not press buttons through the browser of somebody who has a run.
-// So with `press`, a request needs a loopback address as its Host, since any name may lead here,
-// and a POST also an Origin that is the page itself. Thread-safe, but Answer lives on the server's
-// thread.
-class Page {
+// With `press`, requests are checked against cross-site forgery and DNS rebinding: the Host must be
+// a loopback address, and the Origin of a POST must be the UI itself. Thread-safe, but Answer must
+// be called on the server's thread.
+class WebUi {
  public:
-  explicit Page(PageOptions options);
-  ~Page();
+  explicit WebUi(WebUiOptions options);
+  ~WebUi();
 
   HttpAnswer Answer(const HttpRequest& request);
 
@@ -67,13 +66,13 @@ class Page {
   nlohmann::json Past(const coordinator::JobKey& key) const;
   void Remember();
 
-  const PageOptions options_;
-  Chronicle chronicle_;
+  const WebUiOptions options_;
+  HistoryStore history_;
   std::map<std::string, std::weak_ptr<Feed>> feeds_;  // by path; only Answer uses it
   Mutex mutex_;
   CondVar changed_;
   bool ending_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread thread_;  // takes the chronicle's points
+  std::thread thread_;  // adds points to history_
 };
 
 }  // namespace grapevine::web

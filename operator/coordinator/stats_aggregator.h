@@ -10,9 +10,9 @@
 
 namespace grapevine::coordinator {
 
-// Statistics of every member ever admitted, and the joins and leaves: what JobStats says about
-// members, exchanges and changes of the roster. Thread-compatible.
-class Accounts {
+// Aggregates the members' reports into JobStats: statistics of every member ever admitted, exchange
+// totals, and membership changes. Thread-compatible.
+class StatsAggregator {
  public:
   void Admit(MemberId id, const std::string& pod, double copy_seconds);
   void SetDevice(MemberId id, std::string_view device);
@@ -28,7 +28,7 @@ class Accounts {
   double Loss() const;
   // Totals that Fill computes, in O(1).
   int64_t exchanges_completed() const { return exchanges_completed_; }
-  int64_t exchanges_failed() const { return exchanges_failed_; }  // timed out or torn
+  int64_t exchanges_failed() const { return exchanges_failed_; }  // timed out or interrupted
   // How often all members have averaged at once.
   int64_t averages() const { return static_cast<int64_t>(averages_); }
   // Estimates sqrt(mean ||x_i - mean x||^2) over the current members, from the distances that they
@@ -41,7 +41,7 @@ class Accounts {
   static constexpr size_t kMaxDeparted = 10'000;  // beyond this, only the totals are kept
 
  private:
-  struct Account {
+  struct Entry {
     MemberStats stats;
     ExchangeTotals exchanges;
     std::optional<double> peer_distance;
@@ -49,9 +49,9 @@ class Accounts {
     std::optional<topology::v1::Link> link;
   };
 
-  void NoteLink(const topology::v1::Report& report, Account& account);
+  void NoteLink(const topology::v1::Report& report, Entry& entry);
 
-  std::map<MemberId, Account> accounts_;
+  std::map<MemberId, Entry> entries_;
   size_t alive_ = 0;
   ExchangeTotals forgotten_;
   int64_t exchanges_completed_ = 0;

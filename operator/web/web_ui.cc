@@ -1,4 +1,4 @@
-#include "operator/web/page.h"
+#include "operator/web/web_ui.h"
 
 #include <algorithm>
 #include <array>
@@ -13,7 +13,7 @@ namespace {
 using nlohmann::json;
 
 constexpr std::string_view kJobs = "/api/jobs";
-constexpr int kChronicleShare = 100;  // of a thread, 1 / kChronicleShare is busy with it
+constexpr int kHistoryShare = 100;  // of a thread, 1 / kHistoryShare is busy with it
 
 constexpr char kOnlyLocal[] =
     "This page has buttons that change the run, so it is only served as localhost. Behind a proxy "
@@ -65,9 +65,10 @@ bool IsLoopback(std::string_view address) {
   return host.starts_with("127.") && host.find_first_not_of("0123456789.") == host.npos;
 }
 
-Page::Page(PageOptions options) : options_(std::move(options)), thread_([this] { Remember(); }) {}
+WebUi::WebUi(WebUiOptions options)
+    : options_(std::move(options)), thread_([this] { Remember(); }) {}
 
-Page::~Page() {
+WebUi::~WebUi() {
   {
     MutexLock lock(mutex_);
     ending_ = true;
@@ -76,25 +77,24 @@ Page::~Page() {
   thread_.join();
 }
 
-void Page::Remember() {
+void WebUi::Remember() {
   const RealClock clock;
   MutexLock lock(mutex_);
   while (!ending_) {
     const Time began = clock.Now();
-    chronicle_.Take(options_.source.list(), Now(), options_.source.stats);
+    history_.Take(options_.source.list(), Now(), options_.source.stats);
     const Duration took = clock.Now() - began;
-    const Time next =
-        began + std::max(FromSeconds(History::kFirstInterval), kChronicleShare * took);
+    const Time next = began + std::max(FromSeconds(History::kFirstInterval), kHistoryShare * took);
     while (!ending_ && changed_.WaitUntil(mutex_, next)) {
     }
   }
 }
 
-void Page::Note(const coordinator::JobKey& job, bool warning, const std::string& text) {
-  chronicle_.Note(job, Now(), warning, text);
+void WebUi::Note(const coordinator::JobKey& job, bool warning, const std::string& text) {
+  history_.Note(job, Now(), warning, text);
 }
 
-HttpAnswer Page::Answer(const HttpRequest& request) {
+HttpAnswer WebUi::Answer(const HttpRequest& request) {
   const bool is_api = request.path == kJobs || request.path.starts_with("/api/jobs/");
   HttpAnswer answer;
   if (options_.press && !IsLoopback(HeaderOf(request, "host"))) {
@@ -111,7 +111,7 @@ HttpAnswer Page::Answer(const HttpRequest& request) {
   return answer;
 }
 
-HttpAnswer Page::Get(const HttpRequest& request) {
+HttpAnswer WebUi::Get(const HttpRequest& request) {
   const std::string elsewhere = options_.elsewhere ? options_.elsewhere() : "";
   if (!elsewhere.empty()) return {.status = 503, .body = elsewhere};
   std::function<json()> read = [this] { return Jobs(); };
@@ -137,7 +137,7 @@ HttpAnswer Page::Get(const HttpRequest& request) {
           }};
 }
 
-json Page::Jobs() const {
+json WebUi::Jobs() const {
   json jobs = json::object();
   for (const api::ObjectMeta& job : options_.source.list()) {
     const auto now = options_.source.job({job.name_space, job.name});
@@ -146,24 +146,24 @@ json Page::Jobs() const {
   return {{"jobs", std::move(jobs)}, {"buttons", options_.press != nullptr}};
 }
 
-json Page::Job(const coordinator::JobKey& key) const {
+json WebUi::Job(const coordinator::JobKey& key) const {
   const auto now = options_.source.job(key);
   if (!now) return {{"state", "Deleted"}};
   json job = JobJson(*now);
-  job["events"] = chronicle_.Events(key, now->job.metadata);
+  job["events"] = history_.Events(key, now->job.metadata);
   job["buttons"] = options_.press != nullptr;
   return job;
 }
 
-json Page::Past(const coordinator::JobKey& key) const {
+json WebUi::Past(const coordinator::JobKey& key) const {
   const auto now = options_.source.job(key);
   if (!now) return json::object();
   const auto end = api::ParseWallTime(now->job.status.completion_time);
   return {{"seconds", AgeOf(now->job.metadata, end.value_or(Now()))},
-          {"history", chronicle_.Figures(key)}};
+          {"history", history_.Series(key)}};
 }
 
-HttpAnswer Page::Press(const HttpRequest& request) const {
+HttpAnswer WebUi::Press(const HttpRequest& request) const {
   if (!options_.press) return {.status = 403, .body = "This page can only be read."};
   if (HeaderOf(request, "origin") != "http://" + HeaderOf(request, "host")) {
     return {.status = 403, .body = "Only the page's own buttons can be pressed."};

@@ -1,4 +1,4 @@
-#include "operator/web/page.h"
+#include "operator/web/web_ui.h"
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -31,13 +31,13 @@ JobSource TwoJobs() {
           }};
 }
 
-HttpAnswer Get(Page& page, const std::string& path,
+HttpAnswer Get(WebUi& page, const std::string& path,
                const std::map<std::string, std::string>& headers = {}) {
   return page.Answer({.method = "GET", .path = path, .headers = headers});
 }
 
-TEST(Page, ListsTheJobs) {
-  Page page({.source = TwoJobs()});
+TEST(WebUi, ListsTheJobs) {
+  WebUi page({.source = TwoJobs()});
   const HttpAnswer answer = Get(page, "/api/jobs");
   EXPECT_EQ(answer.type, "application/json");
   const json state = json::parse(answer.body);
@@ -46,8 +46,8 @@ TEST(Page, ListsTheJobs) {
   EXPECT_EQ(state["buttons"], false);
 }
 
-TEST(Page, ShowsOneJobWithItsPast) {
-  Page page({.source = TwoJobs()});
+TEST(WebUi, ShowsOneJobWithItsPast) {
+  WebUi page({.source = TwoJobs()});
   page.Note({"ml", "digits"}, true, "a member left");
   const json job = json::parse(Get(page, "/api/jobs/ml/digits").body);
   EXPECT_EQ(job["namespace"], "ml");
@@ -60,8 +60,8 @@ TEST(Page, ShowsOneJobWithItsPast) {
   }
 }
 
-TEST(Page, StreamsToWhoAsksForIt) {
-  Page page({.source = TwoJobs()});
+TEST(WebUi, StreamsToWhoAsksForIt) {
+  WebUi page({.source = TwoJobs()});
   const HttpAnswer answer = Get(page, "/api/jobs/ml/digits", {{"accept", "text/event-stream"}});
   EXPECT_EQ(answer.type, "text/event-stream");
   ASSERT_TRUE(answer.stream);
@@ -70,8 +70,8 @@ TEST(Page, StreamsToWhoAsksForIt) {
   EXPECT_EQ(Get(page, "/api/jobs/ml/no", {{"accept", "text/event-stream"}}).status, 404);
 }
 
-TEST(Page, ServesItsFilesUnderAStrictPolicy) {
-  Page page({.source = TwoJobs()});
+TEST(WebUi, ServesItsFilesUnderAStrictPolicy) {
+  WebUi page({.source = TwoJobs()});
   const HttpAnswer index = Get(page, "/");
   EXPECT_THAT(index.type, StartsWith("text/html"));
   EXPECT_THAT(index.headers.at("Content-Security-Policy"), StartsWith("default-src 'none'"));
@@ -79,11 +79,11 @@ TEST(Page, ServesItsFilesUnderAStrictPolicy) {
     EXPECT_THAT(index.body, HasSubstr(file));
     EXPECT_EQ(Get(page, "/" + std::string(file)).status, 200) << file;
   }
-  EXPECT_EQ(Get(page, "/../page.h").status, 404);
+  EXPECT_EQ(Get(page, "/../web_ui.h").status, 404);
 }
 
-TEST(Page, ServesTheModulesThatItsScriptImports) {
-  Page page({.source = TwoJobs()});
+TEST(WebUi, ServesTheModulesThatItsScriptImports) {
+  WebUi page({.source = TwoJobs()});
   const HttpAnswer script = Get(page, "/page.js");
   for (const char* path : {"/charts.js", "/feed.js", "/graph.js", "/text.js"}) {
     EXPECT_THAT(script.body, HasSubstr(path));
@@ -91,9 +91,9 @@ TEST(Page, ServesTheModulesThatItsScriptImports) {
   }
 }
 
-TEST(Page, AnOperatorWithoutJobsSaysWhereTheyAre) {
+TEST(WebUi, AnOperatorWithoutJobsSaysWhereTheyAre) {
   std::string elsewhere = "other leads";
-  Page page({.source = TwoJobs(), .elsewhere = [&] { return elsewhere; }});
+  WebUi page({.source = TwoJobs(), .elsewhere = [&] { return elsewhere; }});
   EXPECT_EQ(Get(page, "/").status, 200);
   const HttpAnswer answer = Get(page, "/api/jobs");
   EXPECT_EQ(answer.status, 503);
@@ -111,9 +111,9 @@ class ButtonsTest : public ::testing::Test {
   }
 
   std::vector<std::string> pressed_;
-  Page page_{{.source = TwoJobs(), .press = [this](char key, const std::string& pod) {
-                pressed_.push_back(key + pod);
-              }}};
+  WebUi page_{{.source = TwoJobs(), .press = [this](char key, const std::string& pod) {
+                 pressed_.push_back(key + pod);
+               }}};
 };
 
 TEST_F(ButtonsTest, StandForTheKeysOfTheTerminal) {
@@ -143,7 +143,7 @@ TEST_F(ButtonsTest, CannotBePressedByAnotherSite) {
 }
 
 TEST(Buttons, AreNotThereOnACluster) {
-  Page page({.source = TwoJobs()});
+  WebUi page({.source = TwoJobs()});
   EXPECT_EQ(Get(page, "/api/jobs", {{"host", "example.org"}}).status, 200);
   EXPECT_EQ(page.Answer({.method = "POST",
                          .path = "/api/jobs/ml/digits/kill",
