@@ -19,7 +19,7 @@ CMD ["operator"]
 ARG VERSION=unknown
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Grapevine operator" \
-      org.opencontainers.image.description="Decides who trains and who talks to whom: the operator of Grapevine, which trains neural networks by gossip" \
+      org.opencontainers.image.description="The Kubernetes operator of Grapevine, which trains neural networks by gossip (AD-PSGD)" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.revision="$REVISION"

@@ -55,7 +55,7 @@ std::jthread WatchTheEnd(const sigset_t& signals) {
     while (!stop.stop_requested()) {
       const bool again = sigtimedwait(&signals, nullptr, &interval) > 0;
       if (!again && clock.Now() < deadline) continue;
-      LogError("{}: exits immediately",
+      LogError("{}: exiting immediately",
                again ? "a second signal" : "the orderly shutdown takes too long");
       _exit(1);
     }
@@ -129,7 +129,7 @@ absl::Status ClusterOperator::Lead() {
     leads_ = true;
     if (absl::Status status = leader.Start(); !status.ok()) return status;
     runs_ = true;
-    LogInfo("workers are served at {}", engine_.topology_address());
+    LogInfo("the coordinator listens at {}", engine_.topology_address());
   }
   LogInfo("shutting down after a signal");
   ending_ = true;

@@ -38,7 +38,7 @@ absl::StatusOr<std::string> RunExecPlugin(const kube::ExecPlugin& plugin, const 
   said.resize(Beginning(said, kMostSaid).size());
   said.resize(said.find_last_not_of(" \r\n") + 1);
   if (status.ok()) {
-    if (!said.empty()) LogInfo("the credential plugin {} says: {}", plugin.command, said);
+    if (!said.empty()) LogInfo("output of the credential plugin {}: {}", plugin.command, said);
     return output;
   }
   if (said.empty()) return status;

@@ -200,7 +200,7 @@ std::shared_ptr<const TlsIdentity> JobEngine::ServerIdentity() {
   absl::StatusOr<KeyAndCertificate> now = authority_->server();
   MutexLock lock(mutex_);
   if (!now.ok()) {
-    LogError("no certificate for the topology port: {}", now.status().ToString());
+    LogError("no certificate for the coordinator's port: {}", now.status().ToString());
   } else if (!identity_ || identity_->certificate != now->certificate) {
     identity_ = std::make_shared<const TlsIdentity>(
         TlsIdentity{.key = std::move(now->key), .certificate = std::move(now->certificate)});
@@ -228,7 +228,7 @@ absl::Status JobEngine::StartCaches() {
       for (auto* started : caches) started->Stop();
       nodes_.Stop();
       return absl::DeadlineExceededError(
-          "the API server has not answered the first lists; the log says why");
+          "timed out waiting for the first lists from the API server; see the logs");
     }
   }
   return absl::OkStatus();

@@ -32,7 +32,7 @@ void Admission::Judge(const topology::v1::Register& registration, const topology
   for (const std::string* name : {&registration.namespace_(), &registration.job(),
                                   &registration.pod(), &registration.pod_uid()}) {
     if (name->size() > kLongestName) {
-      return done({.status = absl::InvalidArgumentError("a name is longer than allowed")});
+      return done({.status = absl::InvalidArgumentError("a name is too long")});
     }
   }
   if (proof.request().size() > kMaxPemBytes) {

@@ -49,7 +49,7 @@ absl::Status Authority::Load() {
     if (*loaded) return absl::OkStatus();
   }
   return absl::AbortedError(
-      fmt::format("Secret {}/{}: others keep changing it", options_.name_space, kSecretName));
+      fmt::format("Secret {}/{}: too many conflicting updates", options_.name_space, kSecretName));
 }
 
 // False if another replica changed the Secret meanwhile.
@@ -117,7 +117,8 @@ absl::StatusOr<MemberCertificate> Authority::Certify(const std::string& request,
   AuthorityRecord record;
   {
     MutexLock lock(mutex_);
-    if (!record_) return absl::FailedPreconditionError("there is no authority yet");
+    if (!record_)
+      return absl::FailedPreconditionError("the certificate authority is not loaded yet");
     record = *record_;
   }
   absl::StatusOr<std::string> certificate =
@@ -130,7 +131,7 @@ absl::StatusOr<MemberCertificate> Authority::Certify(const std::string& request,
 
 absl::StatusOr<KeyAndCertificate> Authority::server() {
   MutexLock lock(mutex_);
-  if (!record_) return absl::FailedPreconditionError("there is no authority yet");
+  if (!record_) return absl::FailedPreconditionError("the certificate authority is not loaded yet");
   const api::WallTime now = options_.wall();
   if (!server_ || now >= server_->renew_at) {
     absl::StatusOr<KeyAndCertificate> made =

@@ -28,7 +28,7 @@ absl::StatusOr<std::string> Read(const json& data, const char* entry) {
   if (found == data.end()) return std::string();
   std::string text;
   if (!found->is_string() || !absl::Base64Unescape(found->get_ref<const std::string&>(), &text)) {
-    return absl::InvalidArgumentError(fmt::format("data.{}: allowed is text in base64", entry));
+    return absl::InvalidArgumentError(fmt::format("data.{} must be base64 text", entry));
   }
   return text;
 }
@@ -102,15 +102,15 @@ json ToSecretData(const AuthorityRecord& record) {
 absl::StatusOr<AuthorityRecord> FromSecret(const json& secret) {
   const auto found = secret.find("data");
   if (found == secret.end() || !found->is_object()) {
-    return absl::InvalidArgumentError("data: allowed is a mapping");
+    return absl::InvalidArgumentError("data must be a mapping");
   }
   const json& data = *found;
   const absl::StatusOr<std::string> version = Read(data, kVersion);
   if (!version.ok()) return version.status();
   if (!version->empty() && *version != kVersionNow) {
     return absl::InvalidArgumentError(
-        fmt::format("data.{}: found {}, which a later release has written; this one reads {}",
-                    kVersion, *version, kVersionNow));
+        fmt::format("data.{} must be {}, got {}: a later release wrote this Secret", kVersion,
+                    kVersionNow, *version));
   }
   AuthorityRecord record;
   absl::StatusOr<KeyAndCertificate> current = ReadPair(data, kKey, kCertificate);
@@ -129,7 +129,7 @@ absl::StatusOr<AuthorityRecord> FromSecret(const json& secret) {
   if (!previous.ok()) return previous.status();
   if (!previous->empty() && !ValidityOf(*previous).ok()) {
     return absl::InvalidArgumentError(
-        fmt::format("data.{}: allowed is a certificate", kPreviousCertificate));
+        fmt::format("data.{} must be a certificate", kPreviousCertificate));
   }
   record.previous = *std::move(previous);
   return record;

@@ -30,7 +30,7 @@ TokenReviewer::~TokenReviewer() {
   }
   for (const auto& [name_space, requests] : waiting) {
     for (const Request& request : requests) {
-      request.done(absl::UnavailableError("the operator is ending"));
+      request.done(absl::UnavailableError("the operator is shutting down"));
     }
   }
   for (std::thread& thread : threads_) thread.join();
@@ -41,7 +41,7 @@ void TokenReviewer::Review(std::string token, PodClaim claim,
   if (token.empty()) return done(absl::UnauthenticatedError("it sent no token"));
   if (token.size() > kMaxTokenBytes) {
     return done(absl::PermissionDeniedError(
-        fmt::format("its token has {} bytes, allowed are {}", token.size(), kMaxTokenBytes)));
+        fmt::format("its token must have at most {} bytes, got {}", kMaxTokenBytes, token.size())));
   }
   Request request{std::move(token), std::move(claim), std::move(done),
                   clock_->Now() + kQueueTimeout};
@@ -52,7 +52,7 @@ void TokenReviewer::Review(std::string token, PodClaim claim,
     changed_.NotifyOne();
   }
   if (!rejected) return;
-  rejected->done(absl::UnavailableError("too many workers wait for their tokens to be checked"));
+  rejected->done(absl::UnavailableError("too many token reviews are pending"));
 }
 
 bool TokenReviewer::QueueLocked(Request& request, std::optional<Request>& rejected) {

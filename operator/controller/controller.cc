@@ -81,7 +81,7 @@ void Controller::Settle(const Request& request, const absl::StatusOr<Result>& re
   }
   // A conflict only means that the cache was out of date, which is harmless.
   const bool conflict = result.status().code() == absl::StatusCode::kAborted;
-  LogAt(conflict ? LogLevel::kDebug : LogLevel::kWarn, "{}: {}/{}: {}; tries again", options_.name,
+  LogAt(conflict ? LogLevel::kDebug : LogLevel::kWarn, "{}: {}/{}: {}; retrying", options_.name,
         request.name_space, request.name, Words(result.status()));
   queue_.AddRateLimited(request);
   probe_->OnRetried();

@@ -62,7 +62,7 @@ void EventRecorder::Run() {
 bool EventRecorder::TakeNext(Event& event) {
   MutexLock lock(mutex_);
   while (queue_.empty() && !stopping_) changed_.Wait(mutex_);
-  if (dropped_ > 0) LogWarn("{} events are dropped: the API server is too slow", dropped_);
+  if (dropped_ > 0) LogWarn("{} events were dropped: the API server is too slow", dropped_);
   dropped_ = 0;
   if (queue_.empty()) return false;
   event = std::move(queue_.front());

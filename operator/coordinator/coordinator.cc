@@ -171,8 +171,9 @@ void Coordinator::Tick() {
 void Coordinator::ForgiveOwnPauseLocked(Time now) {
   if (last_tick_ == Time{} || now - last_tick_ < kOwnPause) return;
   const Duration pause = now - last_tick_;
-  LogWarn("the hub did not run for {:.1f} s, so all members get that much more time",
-          ToSeconds(pause));
+  LogWarn(
+      "the coordinator was paused for {:.1f} s, so the workers' timeouts are extended by that time",
+      ToSeconds(pause));
   for (auto& [key, job] : jobs_) job->Forgive(pause);
   last_tick_ = now;
 }

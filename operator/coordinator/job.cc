@@ -77,7 +77,7 @@ absl::Status CheckClaims(const topology::v1::Register& registration) {
                                                      {"view.epoch", registration.view().epoch()}};
   const auto refuse = [](const char* field, uint64_t claimed) {
     return absl::InvalidArgumentError(
-        fmt::format("register.{}: found {}, allowed is 0 to {}", field, claimed, kMostClaimed));
+        fmt::format("register.{} must be from 0 to {}, got {}", field, kMostClaimed, claimed));
   };
   for (const auto& [field, claimed] : claims) {
     if (claimed > kMostClaimed) return refuse(field, claimed);
@@ -198,7 +198,7 @@ absl::Status Job::Resume(Registrant& member, const topology::v1::Register& regis
   if (awaited) {
     --awaited_;
     member.pod_uid = registration.pod_uid();
-    LogInfo("member {} of pod {} is back", member.id, member.rules.pod);
+    LogInfo("member {} of pod {} has reconnected", member.id, member.rules.pod);
     if (absl::Status status = TakeBuilt(member, registration.built()); !status.ok()) return status;
     if (dispatcher_) dispatcher_->Adopt(member.id, registration);
   }
@@ -284,7 +284,7 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
     case WorkerMessage::kRenew:  // answered by the gRPC service
       break;
   }
-  return absl::InvalidArgumentError("the hub does not expect this message");
+  return absl::InvalidArgumentError("the coordinator does not expect this message");
 }
 
 std::string Job::WhyUnlike(const topology::v1::Built& built) const {
@@ -296,7 +296,7 @@ std::string Job::WhyUnlike(const topology::v1::Built& built) const {
   }
   if (layout_hash_ && built.layout_hash() != *layout_hash_) {
     if (built.parameters() == parameters_) {
-      return "the model's tensors have other names or shapes than the job's";
+      return "the model's tensors differ from the job's in names or shapes";
     }
     return fmt::format("the model has {} parameters, the job's has {}", built.parameters(),
                        parameters_);
@@ -337,7 +337,7 @@ void Job::StartDispatcher(const progress::LedgerOptions& plan) {
 
 absl::StatusOr<bool> Job::OnUnfit(Registrant& registrant, const topology::v1::Unfit& unfit) {
   if (!IsReason(unfit.reason())) {
-    return absl::InvalidArgumentError("unfit.reason: allowed are only letters");
+    return absl::InvalidArgumentError("unfit.reason must contain only letters");
   }
   if (members_ > 0) {
     // The members have what this worker lacks, so the fault is in its pod, which ends and is
@@ -357,7 +357,7 @@ absl::StatusOr<bool> Job::OnUnfit(Registrant& registrant, const topology::v1::Un
 absl::StatusOr<bool> Job::OnReady(Registrant& registrant, const topology::v1::Ready& ready,
                                   Time now) {
   if (!registrant.built || registrant.rules.assigned == membership::Role::kUnassigned) {
-    return absl::InvalidArgumentError("ready before it was told how to start");
+    return absl::InvalidArgumentError("the worker reported ready before it was told how to start");
   }
   // An answer to an earlier Start; the one to the current Start is still to come.
   if (registrant.standing != Standing::kWaiting ||
@@ -440,8 +440,8 @@ bool Job::OnEvaluated(const Registrant& registrant, const topology::v1::Evaluate
 void Job::Hear(const std::string& words, Time now) {
   if (words.empty() || words == said_) return;
   if (words.size() > kMostSaid) {
-    LogWarn("the speaker says {} bytes, of which others would not get more than {}", words.size(),
-            kMostSaid);
+    LogWarn("the chief's message is dropped: it must have at most {} bytes, got {}", kMostSaid,
+            words.size());
     return;
   }
   said_ = words;

@@ -34,7 +34,7 @@ uint64_t Job::Apply(const Directives& directives, const Clock& clock) {
   for (const membership::Removal& removal : directives.forget) {
     Registrant* registrant = registrants_.Find(removal.id);
     if (registrant == nullptr || registrant->standing == Standing::kMember) continue;
-    LogInfo("registrant {} is forgotten: {}", removal.id, removal.reason);
+    LogInfo("waiting worker {} is removed: {}", removal.id, removal.reason);
     if (registrant->sink) registrant->sink->Close();
     Erase(removal.id, now);
   }
@@ -42,7 +42,7 @@ uint64_t Job::Apply(const Directives& directives, const Clock& clock) {
   for (MemberId id : directives.stop_members) {
     if (Registrant* registrant = registrants_.Find(id)) {
       ending_.ReleaseScript(registrant->rules.pod);
-      Send(*registrant, StopMessage("the job needs no new members"));
+      Send(*registrant, StopMessage("the job needs no new workers"));
     }
   }
   if (directives.grant_leases) SetGranting(*directives.grant_leases, now);
@@ -60,10 +60,10 @@ uint64_t Job::Apply(const Directives& directives, const Clock& clock) {
 void Job::Begin(const Directives& directives, Time now) {
   if (directives.leave_finish) ending_.Cancel();
   if (directives.start == membership::Start::kNone) return;
-  LogInfo("the roster starts again from {}",
+  LogInfo("no worker is ready, so the job starts from {}",
           directives.start == membership::Start::kSeed         ? "the seed"
           : directives.start == membership::Start::kCheckpoint ? directives.start_checkpoint
-                                                               : "the state of a survivor");
+                                                               : "the state of a surviving worker");
   const bool first = !training_since_;
   if (first) training_since_ = now;
   if (!dispatcher_ || directives.start == membership::Start::kSurvivor) return;
@@ -118,7 +118,7 @@ std::optional<RosterChange> Job::Admit(MemberId id) {
   aggregator_.Admit(id, registrant->rules.pod, registrant->copy_seconds);
   aggregator_.SetDevice(id, registrant->device);
   std::string how(membership::RoleName(registrant->rules.assigned));
-  LogInfo("member {} of pod {} joined, by {}", id, registrant->rules.pod, how);
+  LogInfo("member {} of pod {} joined (start: {})", id, registrant->rules.pod, how);
   return RosterChange{
       .member = id, .pod = registrant->rules.pod, .joined = true, .reason = std::move(how)};
 }
@@ -209,7 +209,7 @@ void Job::Assign(const membership::Assignment& assignment) {
     start.set_checkpoint_path(assignment.checkpoint);
   }
   if (assignment.role == membership::Role::kCopy) AddDonors(assignment.id, start);
-  LogInfo("registrant {} of pod {} starts by {}: {}", assignment.id, rules.pod,
+  LogInfo("worker {} of pod {} is starting (start: {}): {}", assignment.id, rules.pod,
           membership::RoleName(assignment.role), assignment.reason);
   Send(*registrant, message);
 }

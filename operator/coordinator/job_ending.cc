@@ -161,8 +161,8 @@ bool Ending::OnFinalized(const Registrant& registrant, const topology::v1::Final
   if (!finalized.error().empty()) return FailFinalize(finalized.error());
   if (config_.scripted) return TakeScriptResult(registrant, finalized.result(), now);
   if (samples < 1 || samples > kMostTestSamples) {
-    return FailFinalize(fmt::format("finalized.test_samples: found {}, allowed is 1 to {}", samples,
-                                    kMostTestSamples));
+    return FailFinalize(fmt::format("finalized.test_samples must be from 1 to {}, got {}",
+                                    kMostTestSamples, samples));
   }
   std::set<MemberId> members{registrant.id};
   if (finalized.evaluation_seconds() >= kShareFromSeconds && !registrant.address.empty()) {
@@ -170,7 +170,7 @@ bool Ending::OnFinalized(const Registrant& registrant, const topology::v1::Final
       if (other.standing == Standing::kMember && other.sink) members.insert(id);
     }
   }
-  LogInfo("member {} has the final weights; {} evaluate {} samples (about {:.1f} s for one)",
+  LogInfo("member {} has the final weights; {} evaluate {} samples (about {:.1f} s for one worker)",
           registrant.id, members.size(), samples, finalized.evaluation_seconds());
   final_evaluation_.emplace(registrant.id, samples, members);
   if (!path_.empty()) saving_.Ask({registrant.id, path_}, now);
@@ -241,12 +241,12 @@ bool Ending::OnSliceEvaluated(const Registrant& registrant,
   slices_.erase(sent);
   std::string error = evaluated.error();
   if (error.empty() && (evaluated.correct() < 0 || evaluated.correct() > samples)) {
-    error = fmt::format("slice_evaluated.correct: found {}, allowed is 0 to {}",
-                        evaluated.correct(), samples);
+    error = fmt::format("slice_evaluated.correct must be from 0 to {}, got {}", samples,
+                        evaluated.correct());
   }
   if (!error.empty()) {
     if (registrant.id == final_evaluation_->finalizer()) return FailFinalize(error);
-    LogWarn("member {} takes no part in the evaluation: {}", registrant.id, error);
+    LogWarn("member {} is left out of the evaluation: {}", registrant.id, error);
     final_evaluation_->Remove(registrant.id);
   } else {
     final_evaluation_->Answer(registrant.id, evaluated.loss_sum(), evaluated.correct());

@@ -112,7 +112,7 @@ void Saving::GiveUpUnreadable(std::optional<Snapshot::Unfit>& unfit) {
   state_.unreadable.push_back({path, *failed->unreadable});
   if (!checkpoints_.empty() || unfit) return;
   unfit = {failed->rules.pod, "InvalidCheckpoint",
-           fmt::format("no checkpoint can be loaded, the last: {}", *failed->unreadable)};
+           fmt::format("no checkpoint can be loaded; last error: {}", *failed->unreadable)};
 }
 
 }  // namespace grapevine::coordinator

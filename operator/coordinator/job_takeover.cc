@@ -40,7 +40,8 @@ void Job::TakeOver(const JobRecord& before, Time now) {
   if (members_ > 0 || before.incomplete) had_members_at_ = now;
   if (members_ == 0) return;
   training_since_ = now;
-  LogInfo("the roster is taken over at epoch {}: {} members are awaited", epoch_, members_);
+  LogInfo("took over the job at graph version {}: waiting for {} workers to reconnect", epoch_,
+          members_);
 }
 
 bool Job::JustTakenOver(Time now) const {

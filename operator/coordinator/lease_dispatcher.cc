@@ -158,7 +158,7 @@ void LeaseDispatcher::Adopt(MemberId member, const topology::v1::Register& regis
         .id = claim.lease(), .owner = member, .ranges = FromProto(claim.ranges())};
     const absl::StatusOr<bool> out = ledger_.Adopt(lease, claim.batches_done());
     if (!out.ok()) {
-      LogWarn("member {} claims an impossible lease: {}", member,
+      LogWarn("member {} reported an invalid lease: {}", member,
               std::string(out.status().message()));
     }
   }

@@ -49,21 +49,21 @@ std::string WhyOutOfBounds(const topology::v1::Built& built) {
   const topology::v1::Script& script = built.script();
   const int64_t fewest = script.batch_size() == 1 ? 1 : kFewestSamples;
   if (built.samples() < fewest || built.samples() > kMostSamples) {
-    return fmt::format("built.samples: found {}, allowed is {} to {}", built.samples(), fewest,
-                       kMostSamples);
+    return fmt::format("built.samples must be from {} to {}, got {}", fewest, kMostSamples,
+                       built.samples());
   }
   if (!built.has_script()) return "";
   if (script.batch_size() < 1 || script.batch_size() > kMostBatchSize) {
-    return fmt::format("the script's batch size: found {}, allowed is 1 to {}", script.batch_size(),
-                       kMostBatchSize);
+    return fmt::format("the script's batch size must be from 1 to {}, got {}", kMostBatchSize,
+                       script.batch_size());
   }
   if (script.step_samples() < 0 || script.step_samples() > kMostSamples) {
-    return fmt::format("the script's samples in a step: found {}, allowed is 0 to {}",
-                       script.step_samples(), kMostSamples);
+    return fmt::format("the script's samples per step must be from 0 to {}, got {}", kMostSamples,
+                       script.step_samples());
   }
   if (script.data_epochs() < 1 || script.data_epochs() > kMostDataEpochs) {
-    return fmt::format("the script's epochs: found {}, allowed is 1 to {}", script.data_epochs(),
-                       kMostDataEpochs);
+    return fmt::format("the script's epochs must be from 1 to {}, got {}", kMostDataEpochs,
+                       script.data_epochs());
   }
   return "";
 }
@@ -72,8 +72,8 @@ std::string WhyOtherScript(const topology::v1::Built& built, const progress::Led
   const topology::v1::Script& script = built.script();
   if (script.batch_size() != plan.batch_size && script.step_samples() == 0) {
     return fmt::format(
-        "the script's batch size is {}, the job's is {}; a newer release of the "
-        "Python package can train with its own",
+        "the script's batch size is {}, the job's is {}; different batch sizes need a newer "
+        "release of the Python package",
         script.batch_size(), plan.batch_size);
   }
   if (script.has_job_batching() && ReadBatching(script.job_batching()) != plan.batching()) {
@@ -87,8 +87,8 @@ std::string WhyOtherScript(const topology::v1::Built& built, const progress::Led
   // Exactly, since a new coordinator takes the number from any member.
   if (InBatchesOf(plan.batching(), built, script.batches()) != plan.batches) {
     return fmt::format(
-        "the script trains on {} batches of {} samples, the job on {} of {}; if "
-        "members differ in size, give a number of epochs and not of steps",
+        "the script trains on {} batches of {} samples, the job on {} of {}; if workers differ in "
+        "size, give a number of epochs instead of steps",
         script.batches(), script.batch_size(), plan.batches, plan.batch_size);
   }
   return "";

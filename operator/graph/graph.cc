@@ -13,7 +13,7 @@ absl::Status SortAndCheck(std::vector<Member>& members) {
   std::sort(members.begin(), members.end(),
             [](const Member& a, const Member& b) { return a.id < b.id; });
   for (size_t i = 0; i < members.size(); ++i) {
-    if (members[i].id == 0) return absl::InvalidArgumentError("member id 0 names nobody");
+    if (members[i].id == 0) return absl::InvalidArgumentError("a member id must not be 0");
     if (i > 0 && members[i].id == members[i - 1].id) {
       return absl::InvalidArgumentError(fmt::format("member {} appears twice", members[i].id));
     }

@@ -47,8 +47,8 @@ std::vector<std::string> Violations(const Graph& graph, const Invariants& invari
     const Member& member = graph.members()[i];
     const size_t degree = graph.NeighboursAt(i).size();
     if (invariants.max_degree > 0 && degree > invariants.max_degree) {
-      violations.push_back(fmt::format("member {} has {} neighbours, {} are allowed", member.id,
-                                       degree, invariants.max_degree));
+      violations.push_back(fmt::format("member {} must have at most {} neighbours, got {}",
+                                       member.id, invariants.max_degree, degree));
     }
     if (complete) continue;
     for (MemberId id : graph.NeighboursAt(i)) {
@@ -59,7 +59,7 @@ std::vector<std::string> Violations(const Graph& graph, const Invariants& invari
     }
   }
   if (const size_t components = CountComponents(graph); components > 1) {
-    violations.push_back(fmt::format("the graph falls into {} parts", components));
+    violations.push_back(fmt::format("the graph has {} disconnected components", components));
   }
   return violations;
 }

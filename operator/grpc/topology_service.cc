@@ -265,7 +265,7 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
   void JudgeRegistration() {
     if (member_ != 0) {
       // Otherwise it could renew the certificate of one pod's member with another pod's token.
-      LogWarn("the stream of member {} is closed: it registers again", member_);
+      LogWarn("the stream of member {} is closed: it registered twice", member_);
       sink_->Close();
       sink_->Read(&message_);
       return;
@@ -333,7 +333,7 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
       return;
     }
     absl::StatusOr<topology::v1::Certificate> certificate =
-        absl::FailedPreconditionError("members of its job have no certificates");
+        absl::FailedPreconditionError("workers of its job have no certificates");
     if (!verdict.status.ok()) {
       certificate = verdict.status;
     } else if (verdict.certify) {
@@ -412,7 +412,7 @@ absl::StatusOr<std::unique_ptr<TopologyServer>> TopologyServer::Start(
   auto listener = GrpcListener::Listen(
       {.address = options.listen, .credentials = running->credentials}, builder);
   if (!listener.ok()) {
-    return absl::UnavailableError(fmt::format("topology address {}: cannot listen: {}",
+    return absl::UnavailableError(fmt::format("the coordinator cannot listen at {}: {}",
                                               options.listen,
                                               std::string(listener.status().message())));
   }
@@ -422,7 +422,7 @@ absl::StatusOr<std::unique_ptr<TopologyServer>> TopologyServer::Start(
   running->server = builder.BuildAndStart();
   if (running->server == nullptr) {
     return absl::UnavailableError(
-        fmt::format("topology address {}: cannot be served", options.listen));
+        fmt::format("the coordinator cannot start its server at {}", options.listen));
   }
   running->listener->Start();
   return std::unique_ptr<TopologyServer>(new TopologyServer(std::move(running)));

@@ -28,10 +28,11 @@ absl::StatusOr<std::unique_ptr<HealthServer>> HealthServer::Serve(HealthServerOp
         return Answer(options, request);
       });
   if (absl::IsInvalidArgument(http.status())) {
-    return absl::InvalidArgumentError(fmt::format("health at {}: allowed is host:port", address));
+    return absl::InvalidArgumentError(
+        fmt::format("the health address must be host:port, got {}", address));
   }
   if (!http.ok()) {
-    return absl::UnavailableError(fmt::format("health at {} cannot be served: {}", address,
+    return absl::UnavailableError(fmt::format("health probes cannot be served at {}: {}", address,
                                               std::string(http.status().message())));
   }
   return std::unique_ptr<HealthServer>(new HealthServer(*std::move(http)));

@@ -114,7 +114,7 @@ absl::StatusOr<PluginAnswer> ReadPluginAnswer(const std::string& text,
     result.expires = ParseExpiry(expires);
     if (!result.expires) {
       return absl::UnauthenticatedError(
-          "expirationTimestamp: allowed is a time such as 2026-05-01T09:30:00Z");
+          "expirationTimestamp must be a time such as 2026-05-01T09:30:00Z");
     }
   }
   return result;

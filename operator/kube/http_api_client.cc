@@ -95,7 +95,7 @@ ApiError Explained(ApiError error, const HttpRequest& request) {
         "expired or belongs to another cluster",
         error.message);
   } else if (error.http_status == 403 && LacksRight(error)) {
-    error.message += "; grant it by a ClusterRole or Role";
+    error.message += "; grant it with a ClusterRole or Role";
   } else if (error.http_status == 404 && error.details.is_null() &&
              request.target.find("/apis/grapevine.dev/") != std::string::npos) {
     error.message = "the API server does not know Grapevine's resources: apply crds/ first";
@@ -210,8 +210,9 @@ class HttpApiClient::WatchReader {
         request, /*watch=*/true,
         [&](const HttpAnswer&, std::string_view bytes) { return decoder.Feed(bytes); },
         &cancellation_);
-    return status.ok() && decoder.pending() > 0 ? absl::DataLossError("it was cut off in an event")
-                                                : status;
+    return status.ok() && decoder.pending() > 0
+               ? absl::DataLossError("the stream ended in the middle of an event")
+               : status;
   }
 
   // Errors without an answer, such as a broken connection, become a 503: wait, and watch again.

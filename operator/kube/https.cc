@@ -177,7 +177,7 @@ bool Mentions(const std::string& text, const char* words) {
 absl::Status StatusOf(const std::string& server, const std::exception& error,
                       const std::error_code& code, bool cancelled) {
   const std::string why = error.what();
-  if (cancelled) return absl::CancelledError("the call was ended");
+  if (cancelled) return absl::CancelledError("the call was cancelled");
   if (code == std::errc::timed_out || Mentions(why, "timed out")) {
     return absl::DeadlineExceededError(fmt::format("{} does not answer: {}", server, why));
   }
@@ -233,7 +233,7 @@ absl::StatusOr<HttpAnswer> Https::Send(const HttpRequest& request, const OnBody&
       call.Cancel();  // otherwise the library continues to read
       return status;
     }
-    if (token.is_canceled()) return absl::CancelledError("the call was ended");
+    if (token.is_canceled()) return absl::CancelledError("the call was cancelled");
     return answer;
   } catch (const web::http::http_exception& error) {
     return StatusOf(server_, error, error.error_code(), token.is_canceled());

@@ -105,7 +105,7 @@ class Fields {
   }
   void Fail(const std::string& name, const std::string& allowed) {
     Note(absl::InvalidArgumentError(
-        fmt::format("{}: {}.{}: allowed is {}", entry_.file->path, where_, Shown(name), allowed)));
+        fmt::format("{}: {}.{} must be {}", entry_.file->path, where_, Shown(name), allowed)));
   }
   void Note(const absl::Status& status) { error_.Update(status); }
   const absl::Status& error() const { return error_; }
@@ -139,8 +139,7 @@ absl::Status Add(const ConfigFile& file, const json& config, const char* list, c
   const auto found = config.find(list);
   if (found == config.end() || found->is_null()) return absl::OkStatus();
   const auto wrong = [&](const std::string& where, const char* allowed) {
-    return absl::InvalidArgumentError(
-        fmt::format("{}: {}: allowed is {}", file.path, where, allowed));
+    return absl::InvalidArgumentError(fmt::format("{}: {} must be {}", file.path, where, allowed));
   };
   if (!found->is_array()) return wrong(list, "a list");
   for (size_t i = 0; i < found->size(); ++i) {
@@ -170,7 +169,7 @@ absl::StatusOr<Merged> Merge(const std::vector<ConfigFile>& files) {
     }
     if (config->is_null()) continue;
     if (!config->is_object()) {
-      return absl::InvalidArgumentError(file.path + ": allowed is a kubeconfig, a YAML mapping");
+      return absl::InvalidArgumentError(file.path + ": a kubeconfig must be a YAML mapping");
     }
     absl::Status status = Add(file, *config, "clusters", "cluster", merged.clusters);
     status.Update(Add(file, *config, "users", "user", merged.users));
@@ -199,7 +198,7 @@ absl::StatusOr<const Entry*> Find(const std::map<std::string, Entry>& entries,
   const auto found = entries.find(name);
   if (found != entries.end()) return &found->second;
   return absl::InvalidArgumentError(
-      fmt::format("{}: no {} \"{}\"; there is {}", path, what, Shown(name), NamesOf(entries)));
+      fmt::format("{}: no {} \"{}\"; available: {}", path, what, Shown(name), NamesOf(entries)));
 }
 
 bool IsProxy(const std::string& url) { return url.starts_with("http://") && IsUrl(url); }
@@ -218,7 +217,7 @@ void ReadCluster(Fields fields, Access& access, absl::Status& error) {
     fields.Fail("proxy-url", kProxyAllowed);
   }
   if (access.insecure && !access.authority.empty()) {
-    fields.Fail("insecure-skip-tls-verify", "false beside a certificate-authority");
+    fields.Fail("insecure-skip-tls-verify", "false when certificate-authority is set");
   }
   error.Update(fields.error());
 }
@@ -229,10 +228,11 @@ void RefuseAuthProvider(Fields& user, const Access& access) {
   if (!access.token.empty() || !access.certificate.empty() || access.exec) return;
   std::optional<Fields> provider = user.Child("auth-provider");
   if (!provider) return;
-  user.Fail("auth-provider",
-            fmt::format("nothing: the provider \"{}\" is not supported; log in by a plugin "
-                        "under exec, as the cluster's newer tools write it",
-                        Shown(provider->Text("name"))));
+  user.Fail(
+      "auth-provider",
+      fmt::format(
+          "unset: the provider \"{}\" is not supported; use a credential plugin under exec instead",
+          Shown(provider->Text("name"))));
 }
 
 std::optional<ExecPlugin> ReadExec(Fields& user) {
@@ -256,7 +256,7 @@ std::optional<ExecPlugin> ReadExec(Fields& user) {
       plugin.environment[variable["name"].get<std::string>()] =
           variable["value"].get<std::string>();
     } else {
-      fields->Fail("env", "a list of name and value");
+      fields->Fail("env", "a list of mappings with name and value");
     }
   }
   // As in client-go, a bare name is looked up in PATH, and any other path is relative to the file.
@@ -279,14 +279,14 @@ void ReadUser(Fields fields, Access& access, absl::Status& error) {
                         .extra = fields.TextLists("as-user-extra")};
   if (access.certificate.empty() != access.key.empty()) {
     fields.Fail(access.key.empty() ? "client-key" : "client-certificate",
-                "both of client-certificate and client-key, or neither");
+                "set: client-certificate and client-key are only valid together");
   }
   const Impersonation& as = access.impersonate;
   if (as.user.empty() && !(as.uid.empty() && as.groups.empty() && as.extra.empty())) {
-    fields.Fail("as", "a user, beside as-uid and as-groups");
+    fields.Fail("as", "set when as-uid, as-groups or as-user-extra is set");
   }
   if (!fields.Text("username").empty() || !fields.Text("password").empty()) {
-    fields.Fail("username", "nothing: API servers no longer accept passwords");
+    fields.Fail("username", "unset: API servers no longer accept passwords");
   }
   error.Update(fields.error());
 }
@@ -332,7 +332,7 @@ absl::StatusOr<Access> ReadFiles(const std::string& list, const std::string& con
       ProxyFor(access->server, FromEitherCase(variable), FromEitherCase("NO_PROXY"));
   if (access->proxy_url.empty() || IsProxy(access->proxy_url)) return access;
   // The variable may be meant for other programs, and the API server reachable without a proxy.
-  LogWarn("{} is ignored: allowed is {}", variable, kProxyAllowed);
+  LogWarn("{} is ignored: it must be {}", variable, kProxyAllowed);
   access->proxy_url.clear();
   return access;
 }
@@ -347,7 +347,7 @@ absl::StatusOr<Access> ReadKubeconfig(const std::vector<ConfigFile>& files,
   const std::string& name = context.empty() ? merged->current : context;
   if (name.empty()) {
     return absl::InvalidArgumentError(
-        fmt::format("{}: current-context: allowed is one of {}", path, NamesOf(merged->contexts)));
+        fmt::format("{}: current-context must be one of {}", path, NamesOf(merged->contexts)));
   }
   const auto chosen = Find(merged->contexts, name, "context", path);
   if (!chosen.ok()) return chosen.status();

@@ -92,14 +92,14 @@ std::string Deliberation::PodsReason(const Registrant& registrant) const {
 
 std::string Deliberation::ReasonToLeave(const Registrant& registrant) {
   if (registrant.leaving) {
-    return registrant.leaving->empty() ? "it said that it leaves" : *registrant.leaving;
+    return registrant.leaving->empty() ? "it asked to leave" : *registrant.leaving;
   }
   if (std::string reason = PodsReason(registrant); !reason.empty()) return reason;
   if (const MemberId newest = newest_of_pod_[registrant.pod]; newest != registrant.id) {
-    return fmt::format("its pod {} registered anew as member {}", registrant.pod, newest);
+    return fmt::format("its pod {} registered again as member {}", registrant.pod, newest);
   }
   if (registrant.broken_since && now_ - *registrant.broken_since >= kBrokenStream) {
-    return fmt::format("its stream has been broken for {:.1f} s",
+    return fmt::format("its connection has been down for {:.1f} s",
                        ToSeconds(now_ - *registrant.broken_since));
   }
   if (now_ - registrant.last_report >= kSilence) {
@@ -126,7 +126,7 @@ void Deliberation::Judge(const Registrant& registrant) {
 void Deliberation::RemoveStranded() {
   if (members_ > only_dialling_.size()) return;
   for (const MemberId id : only_dialling_) {
-    decision_.remove.push_back({id, "no member is left that it can connect to"});
+    decision_.remove.push_back({id, "no worker is left that it can connect to"});
   }
   members_ = 0;
 }
@@ -254,23 +254,23 @@ void Deliberation::Assign() {
     Assignment assignment{.id = registrant->id};
     if (copy) {
       assignment.role = Role::kCopy;
-      assignment.reason = "the roster has members to copy from";
+      assignment.reason = "a ready worker can transfer its state";
     } else if (start_ == Start::kSurvivor) {
       const bool keeps = HoldsState(*registrant);
       assignment.role = keeps ? Role::kKeep : Role::kCopy;
-      assignment.reason = keeps ? "the roster is empty and it holds the job's state"
-                                : "another registrant holds the job's state";
+      assignment.reason = keeps ? "no worker is ready and it holds the job's state"
+                                : "another worker holds the job's state";
     } else if (!MayBegin(*registrant)) {
       continue;
     } else if (start_ == Start::kCheckpoint) {
       assignment.role = Role::kCheckpoint;
       assignment.checkpoint = observation_.checkpoint;
-      assignment.reason = "the roster is empty and nobody holds the job's state";
+      assignment.reason = "no worker is ready and none holds the job's state";
     } else if (beginner_ != 0 && registrant->id != beginner_) {
       continue;
     } else {
       assignment.role = Role::kSeed;
-      assignment.reason = "the roster is empty and there is no checkpoint";
+      assignment.reason = "no worker is ready and there is no checkpoint";
     }
     const bool changed = assignment.role != registrant->assigned ||
                          (assignment.role == Role::kCheckpoint &&

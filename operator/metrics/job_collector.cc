@@ -23,19 +23,23 @@ constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
 double Double(int64_t value) { return static_cast<double>(value); }
 
 constexpr JobMetric kMetrics[] = {
-    {"grapevine_job_members", "Members of the roster", MetricType::Gauge,
+    {"grapevine_job_members", "Ready workers", MetricType::Gauge,
      [](const JobSample& job) { return static_cast<double>(job.stats.graph_members); }},
-    {"grapevine_job_desired_workers", "Workers that the job asks for", MetricType::Gauge,
+    {"grapevine_job_desired_workers", "Desired number of workers", MetricType::Gauge,
      [](const JobSample& job) { return Double(job.desired_workers); }},
-    {"grapevine_job_min_workers", "Workers below which the job waits", MetricType::Gauge,
-     [](const JobSample& job) { return Double(job.min_workers); }},
-    {"grapevine_job_joined_total", "Members admitted so far", MetricType::Counter,
+    {"grapevine_job_min_workers", "Minimum number of workers that the job needs to train",
+     MetricType::Gauge, [](const JobSample& job) { return Double(job.min_workers); }},
+    {"grapevine_job_joined_total", "Workers that have joined", MetricType::Counter,
      [](const JobSample& job) { return Double(job.stats.joined); }},
-    {"grapevine_job_left_total", "Members that left in an orderly way", MetricType::Counter,
+    {"grapevine_job_left_total", "Workers that left gracefully", MetricType::Counter,
      [](const JobSample& job) { return Double(job.stats.left); }},
-    {"grapevine_job_lost_total", "Members that left unexpectedly: killed, cut off or silent",
+    {"grapevine_job_lost_total", "Workers that were lost: killed, disconnected or unresponsive",
      MetricType::Counter, [](const JobSample& job) { return Double(job.stats.lost); }},
-    {"grapevine_job_epoch", "Epoch of roster and graph", MetricType::Gauge,
+    {"grapevine_job_graph_version", "Version of the membership and the communication graph",
+     MetricType::Gauge,
+     [](const JobSample& job) { return static_cast<double>(job.stats.graph_epoch); }},
+    {"grapevine_job_epoch", "The same value as grapevine_job_graph_version; not the training epoch",
+     MetricType::Gauge,
      [](const JobSample& job) { return static_cast<double>(job.stats.graph_epoch); }},
     {"grapevine_job_spectral_gap",
      "Spectral gap of the graph: the higher, the faster averages spread", MetricType::Gauge,
@@ -44,10 +48,10 @@ constexpr JobMetric kMetrics[] = {
      }},
     {"grapevine_job_samples_total", "Samples trained on, each counted once", MetricType::Counter,
      [](const JobSample& job) { return Double(job.stats.samples); }},
-    {"grapevine_job_samples_per_second", "Samples trained on per second, recently",
+    {"grapevine_job_samples_per_second", "Recent training throughput in samples per second",
      MetricType::Gauge,
      [](const JobSample& job) { return job.stats.samples_per_second.value_or(kUnknown); }},
-    {"grapevine_job_progress_ratio", "Share of the job's samples that is done, 0 to 1",
+    {"grapevine_job_progress_ratio", "Fraction of the job's samples that is done, 0 to 1",
      MetricType::Gauge,
      [](const JobSample& job) {
        return job.stats.samples_total == 0 ? kUnknown : job.stats.fraction;
@@ -55,11 +59,11 @@ constexpr JobMetric kMetrics[] = {
     {"grapevine_job_remaining_seconds", "Time until all samples are done, at the current rate",
      MetricType::Gauge,
      [](const JobSample& job) { return job.stats.remaining_seconds.value_or(kUnknown); }},
-    {"grapevine_job_loss", "Mean of the members' losses", MetricType::Gauge,
+    {"grapevine_job_loss", "Mean training loss of the ready workers", MetricType::Gauge,
      [](const JobSample& job) { return job.stats.loss; }},
     {"grapevine_job_guessing_loss", "Lowest loss that is no better than guessing",
      MetricType::Gauge, [](const JobSample& job) { return job.guessing_loss; }},
-    {"grapevine_job_test_accuracy", "Share of the test set that the last evaluation got right",
+    {"grapevine_job_test_accuracy", "Test accuracy of the last evaluation, 0 to 1",
      MetricType::Gauge,
      [](const JobSample& job) {
        const coordinator::Evaluation* last = LastEvaluation(job.stats);
@@ -75,10 +79,10 @@ constexpr JobMetric kMetrics[] = {
      MetricType::Gauge,
      [](const JobSample& job) { return job.stats.consensus_distance.value_or(kUnknown); }},
     {"grapevine_job_exchanges_per_second",
-     "Exchanges completed per second, recently; with AllReduce, averages of all members",
+     "Recent rate of completed exchanges; with AllReduce, of all-reduce operations",
      MetricType::Gauge,
      [](const JobSample& job) { return job.stats.exchanges_per_second.value_or(kUnknown); }},
-    {"grapevine_graph_changes_total", "Epochs published", MetricType::Counter,
+    {"grapevine_graph_changes_total", "Graph versions published", MetricType::Counter,
      [](const JobSample& job) { return Double(job.stats.graph_changes); }},
 };
 
@@ -90,10 +94,10 @@ struct JobHistogram {
 
 constexpr JobHistogram kHistograms[] = {
     {"grapevine_graph_edits",
-     "Edges changed per epoch: added, or removed between members that stay",
+     "Edges changed per graph version: added, or removed between workers that stay",
      &coordinator::JobStats::graph_edits},
     {"grapevine_graph_publish_seconds",
-     "Time from a change of the roster until the last new view is sent, per epoch",
+     "Time from a membership change until all workers have been sent their new neighbours",
      &coordinator::JobStats::publish_seconds},
 };
 

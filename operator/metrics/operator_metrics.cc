@@ -41,26 +41,26 @@ struct OperatorMetrics::Series {
                                       {"controller", options.controller}};
     work = std::make_shared<WorkCollector>(queue, options.clock);
     const prometheus::Labels controller = {{"controller", options.controller}};
-    depth = &Gauge("workqueue_depth", "Names that wait in the queue", queue);
-    adds = &Counter("workqueue_adds_total", "Names added to the queue", queue);
-    waited = &Histogram("workqueue_queue_duration_seconds", "Time that a name waits", queue,
-                        kQueueBounds);
-    worked = &Histogram("workqueue_work_duration_seconds", "Time that a name is worked on", queue,
-                        kQueueBounds);
-    retries = &Counter("workqueue_retries_total", "Names added again after an error", queue);
+    depth = &Gauge("workqueue_depth", "Current depth of the work queue", queue);
+    adds = &Counter("workqueue_adds_total", "Items added to the work queue", queue);
+    waited = &Histogram("workqueue_queue_duration_seconds",
+                        "Time that an item waits in the work queue", queue, kQueueBounds);
+    worked = &Histogram("workqueue_work_duration_seconds",
+                        "Time to process an item of the work queue", queue, kQueueBounds);
+    retries = &Counter("workqueue_retries_total", "Items requeued after an error", queue);
     took = &Histogram("controller_runtime_reconcile_time_seconds", "Time of one reconciliation",
                       controller, kReconcileBounds);
     errors = &Counter("controller_runtime_reconcile_errors_total", "Reconciliations that failed",
                       controller);
     terminal_errors = &Counter("controller_runtime_terminal_reconcile_errors_total",
                                "Failed reconciliations that are not retried", controller);
-    active = &Gauge("controller_runtime_active_workers", "Threads that reconcile now", controller);
-    Gauge("controller_runtime_max_concurrent_reconciles", "Threads that may reconcile at once",
-          controller)
+    active = &Gauge("controller_runtime_active_workers", "Reconciliations in progress", controller);
+    Gauge("controller_runtime_max_concurrent_reconciles",
+          "Maximum number of concurrent reconciliations", controller)
         .Set(options.threads);
     refused = &Counter("grapevine_workers_refused_total",
-                       "Workers refused because they did not prove which pod they are", {});
-    leading = &Gauge("leader_election_master_status", "1 while this process leads",
+                       "Workers refused because they failed authentication", {});
+    leading = &Gauge("leader_election_master_status", "1 while this process is the leader",
                      {{"name", "grapevine-operator"}});
     for (const auto& [outcome, result] : kResults) {
       prometheus::Labels labels = controller;

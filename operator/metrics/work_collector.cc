@@ -38,10 +38,10 @@ std::vector<MetricFamily> WorkCollector::Collect() const {
     return MetricFamily{
         .name = name, .help = help, .type = prometheus::MetricType::Gauge, .metric = {metric}};
   };
-  return {family("workqueue_unfinished_work_seconds", "Time that names have been worked on so far",
-                 sum),
+  return {family("workqueue_unfinished_work_seconds",
+                 "Total time spent on the items that are still being processed", sum),
           family("workqueue_longest_running_processor_seconds",
-                 "The longest time that a name has been worked on so far", longest)};
+                 "Time spent on the oldest item that is still being processed", longest)};
 }
 
 }  // namespace grapevine::metrics

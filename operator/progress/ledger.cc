@@ -402,8 +402,8 @@ Progress Ledger::Snapshot() const {
 
 absl::Status Ledger::Restore(const Progress& progress) {
   if (progress.data_epoch < 0 || progress.data_epoch > total_batches_ / batches_per_epoch_) {
-    return absl::InvalidArgumentError(fmt::format("progress is in data epoch {} of {}",
-                                                  progress.data_epoch, options_.data_epochs));
+    return absl::InvalidArgumentError(
+        fmt::format("progress is in epoch {} of {}", progress.data_epoch, options_.data_epochs));
   }
   const absl::StatusOr<std::vector<Interval>> named = ToIntervals(progress.done);
   if (!named.ok()) {
@@ -415,7 +415,7 @@ absl::Status Ledger::Restore(const Progress& progress) {
   for (const Interval batches : *named) {
     if (done.Overlaps(batches)) {
       return absl::InvalidArgumentError(
-          fmt::format("progress: done batches of a data epoch before {}", progress.data_epoch));
+          fmt::format("progress: done batches of an epoch before {}", progress.data_epoch));
     }
     done.Add(batches);
     free.Remove(batches);
@@ -446,10 +446,10 @@ void Ledger::Reset() {
 }
 
 std::string Ledger::Describe() const {
-  std::string text = fmt::format(
-      "{} of {} batches done, {} of {} samples ({:.1f} %), {} of {} data epochs complete\n",
-      done_.size(), total_batches_, samples_done_, samples_total(), percent(),
-      data_epochs_complete(), options_.data_epochs);
+  std::string text =
+      fmt::format("{} of {} batches done, {} of {} samples ({:.1f} %), {} of {} epochs complete\n",
+                  done_.size(), total_batches_, samples_done_, samples_total(), percent(),
+                  data_epochs_complete(), options_.data_epochs);
   text += fmt::format("free:{}{}\n", grapevine::progress::Describe(ToRanges(free_.ToVector())),
                       suspended_ ? " (suspended)" : "");
   for (const auto& [id, holding] : leases_) {

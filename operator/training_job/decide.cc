@@ -130,7 +130,8 @@ graph::Graph DecideGraph(const Observed& observed, const membership::Decision& r
                   std::vector<MemberId>(members.begin(), members.end()), policy, rng);
   const bool anew = observed.coordinator.views_unknown && !members.empty();
   if (plan.edits.empty() && !anew) return plan.next;
-  decision.reason = plan.edits.empty() ? "members have views of an earlier leader" : plan.reason;
+  decision.reason =
+      plan.edits.empty() ? "workers still have the graph of an earlier leader" : plan.reason;
   decision.repair_graph = plan.family == graph::Family::kRandomRegular;
   if (anew) plan.edits.changed.assign(members.begin(), members.end());
   decision.directives.publish = coordinator::Publication{.graph = plan.next,
@@ -176,7 +177,7 @@ void ForgetReprieved(const Observed& observed, std::vector<membership::Removal>&
       return pod.name == view.rules.pod && (view.pod_uid.empty() || pod.uid == view.pod_uid) &&
              StateOf(pod) == membership::PodState::kRunning;
     });
-    if (stays && !came_anew) forget.push_back({view.rules.id, "its pod stays after all"});
+    if (stays && !came_anew) forget.push_back({view.rules.id, "its pod is still running"});
   }
 }
 

@@ -26,7 +26,8 @@ uint64_t ApplyChecked(coordinator::Coordinator& coordinator, const coordinator::
   if (directives.publish) {
     const auto violations = graph::Violations(directives.publish->graph, invariants);
     for (const std::string& violation : violations) {
-      LogError("a bug: the graph of job {} breaks a rule: {}", job.name, violation);
+      LogError("internal error: the graph of job {} violates an invariant: {}", job.name,
+               violation);
     }
     GRAPEVINE_CHECK(violations.empty());
   }

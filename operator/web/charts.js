@@ -1,4 +1,4 @@
-// A job's figures over time. index.html loads uPlot.
+// A job's charts. index.html loads uPlot.
 
 import { clock, colors, figure, isKnown, make, percent, say, whole } from './text.js';
 
@@ -6,7 +6,7 @@ const FIGURES = [
   { name: 'loss', title: 'Loss', text: figure, read: (of) => of.loss },
   { name: 'accuracy', title: 'Test accuracy', text: percent, read: (of) => of.accuracy },
   { name: 'samplesPerSecond', title: 'Samples per second', text: figure, read: (of) => of.samplesPerSecond },
-  { name: 'members', title: 'Members', text: whole, read: (of) => of.workers.members },
+  { name: 'members', title: 'Workers', text: whole, read: (of) => of.workers.members },
   { name: 'consensusDistance', title: 'Distance between models', text: figure, read: (of) => of.consensusDistance },
 ];
 const CHANGES = { joined: 'good', left: 'left', lost: 'lost' }; // counts of members, and the colours of their marks

@@ -47,7 +47,7 @@ export class Feed {
       this.close(); // a run's page goes with its program
       this.onRunEnd();
     } else {
-      notice(answer ? trouble : 'Grapevine does not answer. Trying again …');
+      notice(answer ? trouble : 'Grapevine is not responding. Retrying …');
       if (source.readyState === EventSource.CLOSED) this.again = setTimeout(() => this.open(), 1000);
     }
   }

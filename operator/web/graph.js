@@ -1,6 +1,6 @@
 // The picture of a job's members and their exchanges.
 
-import { colors, counted, figure, make, whole } from './text.js';
+import { colors, counted, figure, make, stateText, whole } from './text.js';
 
 const SIDES = ['active', 'passive'];
 const MOST_SINGLE = 100; // members that have a place of their own; more stand in bunches
@@ -496,7 +496,7 @@ export class Graph {
 
   tell(node) {
     const { member } = node;
-    const facts = { state: member.state };
+    const facts = { state: stateText(member) };
     if (isIn(member)) {
       facts.side = `${member.side}, ${counted(this.neighbours.get(node.id)?.size ?? 0, 'neighbour')}`;
       facts['samples/s'] = figure(member.samplesPerSecond);

@@ -1,9 +1,9 @@
-// The page to watch jobs on: one job, or the list of all.
+// The web UI: one job, or the list of all.
 
 import { Charts } from './charts.js';
 import { Feed } from './feed.js';
 import { Graph } from './graph.js';
-import { clock, counted, exact, figure, find, isKnown, make, notice, percent, readColors, say, whole } from './text.js';
+import { clock, counted, exact, figure, find, isKnown, make, notice, percent, readColors, say, stateText, whole } from './text.js';
 
 const OVER = ['Succeeded', 'Failed', 'Stopped'];
 const MOST_ROWS = 100; // members in the table; a search finds the others
@@ -64,13 +64,13 @@ function showProgress() {
   say(find('#percent'), percent(job.progress));
   find('#bar').style.width = `${100 * (job.progress ?? 0)}%`;
   const epochs = [job.dataEpoch ?? 0, job.dataEpochs].map(exact.format);
-  say(find('#epochs'), job.dataEpochs ? `data epoch ${epochs.join(' of ')}` : '');
+  say(find('#epochs'), job.dataEpochs ? `epoch ${epochs.join(' of ')}` : '');
   showTime();
 }
 
 function showTime() {
   const left = isKnown(job.remainingSeconds) ? `, ${clock(job.remainingSeconds)} left` : '';
-  say(find('#time'), took === undefined ? `${clock(age())} so far${left}` : `took ${clock(took)}`);
+  say(find('#time'), took === undefined ? `${clock(age())} elapsed${left}` : `took ${clock(took)}`);
 }
 
 function showGraphText() {
@@ -78,7 +78,7 @@ function showGraphText() {
   const edges = job.complete ? 'complete graph' : counted(job.edges.length, 'edge');
   const exchanges = `${figure(job.exchangesPerSecond)} ${job.algorithm === 'AllReduce' ? 'averages' : 'exchanges'}/s`;
   const bunches = graph.bunches.length > 0 ? ` in ${graph.bunches.length} groups` : '';
-  const about = [job.algorithm, `${whole(members)} of ${counted(desired, 'member')}${bunches}`, edges, exchanges];
+  const about = [job.algorithm, `${whole(members)} of ${counted(desired, 'worker')}${bunches}`, edges, exchanges];
   if (job.exchange) {
     const { encoding, everySteps, megabitsPerSecond } = job.exchange;
     const link = isKnown(megabitsPerSecond) ? ` over ${figure(megabitsPerSecond)} Mbit/s` : '';
@@ -86,11 +86,11 @@ function showGraphText() {
   }
   say(find('#graph-about'), about.filter(Boolean).join(', '));
   find('#nobody').hidden = Object.keys(job.members).length > 0;
-  say(find('#nobody'), isOver(job) ? 'All members have left.' : 'The workers are starting.');
+  say(find('#nobody'), isOver(job) ? 'All workers have left.' : 'The workers are starting.');
 }
 
 function endRun() {
-  if (!job || !isOver(job)) notice('This run has ended.');
+  if (!job || !isOver(job)) notice('The job has ended.');
   graph.freeze();
 }
 
@@ -138,7 +138,7 @@ function fillMember(row, member) {
   const [name, state] = row.cells[0].children;
   name.className = `dot ${member.state}`;
   say(name, member.pod);
-  say(state, member.state === 'training' ? '' : ` ${member.state}`);
+  say(state, member.state === 'training' ? '' : ` ${stateText(member)}`);
   const texts = [figure(member.samplesPerSecond), whole(member.steps), figure(member.loss), figure(member.staleness)];
   texts.forEach((text, i) => say(row.cells[i + 1], text));
   row.classList.toggle('chosen', row.dataset.key === graph.chosen);
@@ -195,7 +195,7 @@ async function press(button) {
   const pod = job.members[graph.chosen]?.pod;
   const victim = pod && (verb === 'kill' || verb === 'slow') ? `/${encodeURIComponent(pod)}` : '';
   const answer = await fetch(`api/jobs/${pathOf(job)}/${verb}${victim}`, { method: 'POST' }).catch(() => undefined);
-  if (!answer?.ok) notice(answer ? await answer.text() : 'Grapevine does not answer.');
+  if (!answer?.ok) notice(answer ? await answer.text() : 'Grapevine is not responding.');
 }
 
 for (const button of buttons) button.addEventListener('click', () => press(button));

@@ -28,7 +28,7 @@ HttpAnswer StaticFile(const std::string& path) {
   const std::string_view name = path == "/" ? "/index.html" : std::string_view(path);
   const auto* const file = std::ranges::find(kFiles, name, &File::path);
   if (file == std::end(kFiles)) {
-    return {.status = 404, .body = "the page is at /, metrics are at /metrics"};
+    return {.status = 404, .body = "the web UI is at /, metrics are at /metrics"};
   }
   return {.type = TypeOf(name), .body = std::string(file->text)};
 }

@@ -31,6 +31,7 @@ export const isKnown = (value) => value !== undefined && value !== null;
 export const figure = (value) => (isKnown(value) ? short.format(value) : '–');
 export const whole = (value) => (isKnown(value) ? long.format(value) : '–');
 export const percent = (value) => (isKnown(value) ? `${(100 * value).toFixed(1)}%` : '–');
+export const stateText = ({ state }) => (state === 'copying' ? 'state transfer' : state);
 export const counted = (count, noun) => `${long.format(count)} ${noun}${count === 1 ? '' : 's'}`;
 
 export function clock(seconds) {

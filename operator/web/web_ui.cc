@@ -16,9 +16,9 @@ constexpr std::string_view kJobs = "/api/jobs";
 constexpr int kHistoryShare = 100;  // of a thread, 1 / kHistoryShare is busy with it
 
 constexpr char kOnlyLocal[] =
-    "This page has buttons that change the run, so it is only served as localhost. Behind a proxy "
-    "such as JupyterHub's it works without them: start the run with --metrics 0.0.0.0:0. Whoever "
-    "reaches this machine can then read the page.";
+    "This web UI can change the job, so it is only served as localhost. For a read-only UI that "
+    "works behind a proxy such as JupyterHub's, start the job with --metrics 0.0.0.0:0. Anyone who "
+    "can reach this node can then read it.";
 
 // Forbids content from other hosts, inline scripts and frames around the page.
 constexpr char kPolicy[] =
@@ -164,14 +164,14 @@ json WebUi::Past(const coordinator::JobKey& key) const {
 }
 
 HttpAnswer WebUi::Press(const HttpRequest& request) const {
-  if (!options_.press) return {.status = 403, .body = "This page can only be read."};
+  if (!options_.press) return {.status = 403, .body = "This web UI is read-only."};
   if (HeaderOf(request, "origin") != "http://" + HeaderOf(request, "host")) {
-    return {.status = 403, .body = "Only the page's own buttons can be pressed."};
+    return {.status = 403, .body = "Cross-origin requests are not allowed."};
   }
   const auto parts = PartsOf(request.path);
   if (!parts || !options_.source.job({(*parts)[0], (*parts)[1]})) return NoSuchJob();
   const auto* const verb = std::ranges::find(kVerbs, (*parts)[2], &Verb::name);
-  if (verb == std::end(kVerbs)) return {.status = 404, .body = "There is no such button."};
+  if (verb == std::end(kVerbs)) return {.status = 404, .body = "There is no such action."};
   options_.press(verb->key, (*parts)[3]);
   return {.status = 202};
 }

@@ -87,7 +87,7 @@ class Bench {
     programs::OperatorProcess grapevine(
         plane_.kubeconfig(), plane_.folder(), name_space,
         {"--namespace", name_space, "--leader-elect", "false", "--topology", "127.0.0.1:0"});
-    GRAPEVINE_CHECK(grapevine.WaitForLog("workers are served"));
+    GRAPEVINE_CHECK(grapevine.WaitForLog("the coordinator listens"));
     const Time begun = clock_.Now();
     for (int i = 0; i < size.jobs; ++i) {
       json job = api::ToJson(MakeJob(name_space, i, size.workers));

@@ -133,9 +133,9 @@ class Bench {
         operator_(plane.kubeconfig(), plane.folder(), name_space_,
                   {"--namespace", name_space_, "--leader-elect", "false", "--lease-namespace",
                    name_space_, "--topology", "127.0.0.1:0"}) {
-    GRAPEVINE_CHECK(operator_.WaitForLog("workers are served"));
+    GRAPEVINE_CHECK(operator_.WaitForLog("the coordinator listens"));
     const std::string log = operator_.Log();
-    const std::string before = "workers are served at ";
+    const std::string before = "the coordinator listens at ";
     const size_t at = log.find(before) + before.size();
     coordinator_ = log.substr(at, log.find_first_of(" \n\"", at) - at);
     watch_ = *client_.OpenWatch(training_job::kPods, name_space_, {},

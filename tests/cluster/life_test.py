@@ -98,7 +98,7 @@ class LifeTest(JobTest):
         before = self.progress("pausing", "samples")
         self.suspend("pausing", False)
         self.await_members("pausing", 2)
-        self.await_event("pausing", "CheckpointLoaded", "training goes on from /checkpoints/")
+        self.await_event("pausing", "CheckpointLoaded", "training resumes from /checkpoints/")
         self.assertGreaterEqual(self.progress("pausing", "samples"), before)
 
     def suspend(self, name, whether):

@@ -91,7 +91,7 @@ class RoomTest : public ClusterTest {
       Await(job, "condition=Succeeded");
     }
     EXPECT_THAT(Kubectl({"events", "--for=tj/second"}).value_or(""),
-                ::testing::HasSubstr("gives its pods back until job first trains"));
+                ::testing::HasSubstr("releases its pods until job first trains"));
   }
 
   std::unique_ptr<OperatorProcess> operator_;

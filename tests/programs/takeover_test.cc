@@ -173,12 +173,13 @@ class TakeoverTest : public ClusterTest {
     const auto before = Measure();
     const Time begun = clock_.Now();
     from.Signal(signal);
-    const bool served = WaitUntil([&] { return Count(to.Log(), "workers are served") > 0; });
+    const bool served = WaitUntil([&] { return Count(to.Log(), "the coordinator listens") > 0; });
     const Time served_at = clock_.Now();
     ASSERT_TRUE(served) << to.Log();
     from.Wait();
     const auto now = Measure();
-    EXPECT_TRUE(WaitUntil([&] { return Count(to.Log(), " is back") == pods.size(); })) << to.Log();
+    EXPECT_TRUE(WaitUntil([&] { return Count(to.Log(), " has reconnected") == pods.size(); }))
+        << to.Log();
     std::printf(
         "signal %d: another one has the lease after %.2f s, serves after %.2f s, has all %zu "
         "members after %.2f s\n",

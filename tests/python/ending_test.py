@@ -48,8 +48,8 @@ class Test(runs.RunTest):
     def test_members_that_cannot_meet_are_told(self):
         report = self.run_shaped("late", "rate 1gbit burst 4kb limit 1mb")  # drops larger packets
         self.assertEqual((report["state"], report["settled"], report["settled_by"]), ("Succeeded", False, None))
-        self.assertIn("had not met the other members", report["warning"])
-        self.assertRegex((self.folder / "output").read_text(), "warning: .* had not met the other members")
+        self.assertIn("had not completed the final average", report["warning"])
+        self.assertRegex((self.folder / "output").read_text(), "warning: .* had not completed the final average")
 
 
 if __name__ == "__main__":

@@ -54,7 +54,7 @@ class ScriptedCluster {
 
   local::ApiServer& server() { return server_; }
   std::vector<nlohmann::json> List(const controller::Resource& resource);
-  // "  3 s  MemberJoined: w-0-0 joined: 1 now", warnings with a !, those since the last call.
+  // "  3 s  MemberJoined: w-0-0 joined: 1 ready", warnings with a !, those since the last call.
   std::string TakeEvents() { return std::exchange(events_, ""); }
 
  private:

@@ -190,12 +190,12 @@ class PageTest(unittest.TestCase):
         run = self.run_digits("--workers", "2")
         page = self.open(run.url)
         self.expect_members(page, 2)
-        page.get_by_role("button", name="More").click()
+        page.get_by_role("button", name="Add worker").click()
         self.expect_members(page, 3)
-        page.get_by_role("button", name="Fewer").click()
+        page.get_by_role("button", name="Remove worker").click()
         self.expect_members(page, 2)
         page.keyboard.press("+")
-        expect(page.get_by_role("button", name="Fewer")).to_be_enabled()
+        expect(page.get_by_role("button", name="Remove worker")).to_be_enabled()
         with page.expect_request("**/api/jobs/default/digits/fewer"):
             page.keyboard.press("-")
         pod = next(iter(run.members().values()))["pod"]
@@ -211,7 +211,7 @@ class PageTest(unittest.TestCase):
     def test_lists_jobs(self) -> None:
         page = self.open(self.simulate(4, 0))
         expect(page.get_by_role("columnheader")).to_have_text(
-            ["Job", "State", "Progress", "Time left", "Members", "Accuracy", "Samples/s"])
+            ["Job", "State", "Progress", "Time left", "Workers", "Accuracy", "Samples/s"])
         expect(page.locator("#jobs tbody td")).to_have_text(
             ["simulated default", "Running", "", "–", "4/4", "–", re.compile(r"^[\d.]+K$")])
 
@@ -242,7 +242,7 @@ class PageTest(unittest.TestCase):
         workers = {**JOB["workers"], "members": 2, "left": 1, "lost": 1}
         page = self.open_made_up({**JOB, "seconds": 4, "workers": workers, "loss": 0.25, "history": history})
         expect(page.locator(".chart h2")).to_have_text(
-            ["Loss", "Test accuracy", "Samples per second", "Members", "Distance between models"])
+            ["Loss", "Test accuracy", "Samples per second", "Workers", "Distance between models"])
         expect(page.locator(".chart output").first).to_have_text("0.25")
         for color in ("--training", "--good", "--left", "--lost"):  # the figure's line, and those of three members
             self.expect_painted(page.locator(".chart canvas").first, color)
@@ -250,7 +250,7 @@ class PageTest(unittest.TestCase):
     def test_writes_the_data_epoch_as_their_number(self) -> None:
         for epoch, epochs, text in ((2.483, 3, "2.48 of 3"), (2480.7, 2500, "2,481 of 2,500"), (0, 1, "0 of 1")):
             page = self.open_made_up({**JOB, "dataEpoch": epoch, "dataEpochs": epochs})
-            expect(page.locator("#epochs")).to_have_text(f"data epoch {text}")
+            expect(page.locator("#epochs")).to_have_text(f"epoch {text}")
 
     def test_follows_a_dark_theme(self) -> None:
         page = self.open(self.simulate(4, 0) + "#/default/simulated", color_scheme="light")
@@ -303,7 +303,7 @@ class PageTest(unittest.TestCase):
     def test_stays_smooth_with_a_thousand_members(self) -> None:
         page = self.open(self.simulate(1000, 0.5) + "#/default/simulated", viewport={"width": 1280, "height": 800})
         self.expect_members(page, 1000)
-        expect(page.locator("#graph-about")).to_contain_text(re.compile(r"1,000 members in \d+ groups"))
+        expect(page.locator("#graph-about")).to_contain_text(re.compile(r"1,000 workers in \d+ groups"))
         frames = page.evaluate(COUNT_FRAMES, 5)
         print(f"frames a second while the graph of 1000 members changes: {frames:.0f}")
         self.assertGreater(frames, 5)

@@ -24,8 +24,8 @@ json OwnedObject(const api::TrainingJob& job, const char* api_version, const cha
 }
 
 absl::Status Taken(const controller::Resource& resource, const std::string& name) {
-  return absl::FailedPreconditionError(
-      fmt::format("there is one named {} in {} that is not this job's", name, resource.plural));
+  return absl::FailedPreconditionError(fmt::format(
+      "the name {} in {} is taken by an object that this job does not own", name, resource.plural));
 }
 
 // Creates `object`. If the job already has it, updates its spec if `update` is set.

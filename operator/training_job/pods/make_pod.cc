@@ -264,8 +264,8 @@ std::string WhyNoImage(const api::TrainingJobSpec& spec) {
     const json image = groups[i].pod_template.value(json::json_pointer(kImage), json());
     if ((image.is_string() && image != "") || !groups[i].template_from.empty()) continue;
     return api::PathOfGroup(i) +
-           ".template.spec.containers[0].image: found nothing, allowed is an image with the "
-           "training script, PyTorch and the package grapevine-train";
+           ".template.spec.containers[0].image must be set to an image with the training script, "
+           "PyTorch and the package grapevine-train";
   }
   return "";
 }

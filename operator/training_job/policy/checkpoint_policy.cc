@@ -59,8 +59,8 @@ CheckpointProblem Describe(const std::string& pod, const std::string& folder,
   switch (why.code()) {
     case absl::StatusCode::kResourceExhausted:
       return trouble("VolumeFull",
-                     "; enlarge the volume or lower checkpoint.keep: there must be room for one "
-                     "more, because an old one is only deleted once the new one is complete");
+                     "; enlarge the volume or lower checkpoint.keep: it needs space for one extra "
+                     "checkpoint, because an old one is only deleted once the new one is complete");
     case absl::StatusCode::kPermissionDenied:
       return trouble("VolumeNotWritable",
                      "; mount a volume there that the workers' user may write to: see readOnly "
@@ -160,8 +160,9 @@ std::optional<CheckpointProblem> LastCheckpointProblem(const Observed& observed)
   const std::string folder = fmt::format("{}/{}", job.spec.checkpoint.path, job.metadata.uid);
   const std::vector<MemberId> members = ConnectedMembers(coordinator);
   if (!members.empty() && CheckpointWriters(coordinator, members).empty()) {
-    return CheckpointProblem{"VolumeGone",
-                             fmt::format("nothing is saved: no member's machine sees {}", folder)};
+    return CheckpointProblem{
+        "VolumeGone",
+        fmt::format("no checkpoint is written: no worker's node can access {}", folder)};
   }
   if (coordinator.saving.request &&
       observed.now - coordinator.saving.request->since >= WriteLimit(observed)) {

@@ -137,37 +137,38 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
     const std::string unsaved = Unsaved(observed, *result);
     if (!AllIsTrained(observed)) return Ending{false, "Stopped", "stopped by the user" + unsaved};
     return Ending{true, unsaved.empty() ? "Completed" : api::kNotSaved,
-                  "all samples were trained on" + unsaved};
+                  "training is complete" + unsaved};
   }
   if (coordinator.ending.finalize_errors >= kMostFinalizeErrors) {
     return Ending{false, "FinalizeFailed", coordinator.ending.final_result->error};
   }
   if (const int32_t failed = FailedScripts(observed); failed >= kMostFinalizeErrors) {
     return Ending{false, "FinalizeFailed",
-                  fmt::format("{} failed after training had ended; the last: {}",
+                  fmt::format("{} failed after training had ended; last failure: {}",
                               Counted(failed, "script"), failures.last)};
   }
   if (!failures.ended_early.empty()) {
     return Ending{false, "ScriptEnded",
                   fmt::format("the script of pod {} ended without calling grapevine.finish(); call "
-                              "it after the training loop, or start a script with Hugging Face's "
-                              "Trainer by python -m grapevine",
+                              "it after the training loop, or, if the script uses Hugging Face's "
+                              "Trainer, start it with python -m grapevine",
                               failures.ended_early)};
   }
   if (failures.too_many) {
     return Ending{false, "TooManyRestarts",
                   fmt::format("{} failed, maxRestarts is {}{}{}", Counted(failures.restarts, "pod"),
                               observed.job.spec.failure_policy.max_restarts,
-                              failures.last.empty() ? "" : "; the last: ", failures.last)};
+                              failures.last.empty() ? "" : "; last failure: ", failures.last)};
   }
   if (failures.alike) {
-    return Ending{false, "WorkersFailAlike",
-                  fmt::format("{} failed at once, all for the same cause; the last: {}",
-                              Counted(failures.restarts, "pod"), failures.last)};
+    return Ending{
+        false, "WorkersFailAlike",
+        fmt::format("{} failed right after starting, all with the same error; last failure: {}",
+                    Counted(failures.restarts, "pod"), failures.last)};
   }
   if (DeadlineIsOver(observed)) {
     return Ending{false, "DeadlineExceeded",
-                  fmt::format("longer than activeDeadlineSeconds, {}",
+                  fmt::format("the job ran longer than activeDeadlineSeconds ({})",
                               *observed.job.spec.active_deadline_seconds)};
   }
   if (StopRequested(observed) && Members(observed).empty() && !script_runs_on) {

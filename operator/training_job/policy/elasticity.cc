@@ -64,7 +64,7 @@ PodChanges Scale(const Observed& observed, const std::string& group, size_t desi
   });
   active.resize(active.size() - desired);
   const std::string reason =
-      fmt::format("{} wanted{}{}", desired, group.empty() ? "" : " in group ", group);
+      fmt::format("scaled down to {}{}{}", desired, group.empty() ? "" : " in group ", group);
   for (const WorkerPod* pod : active) changes.remove.push_back({pod->name, pod->uid, reason});
   return changes;
 }

@@ -68,8 +68,9 @@ std::string DescribeGivingWay(const Observed& observed) {
   if (!observed.gives_way_to) return "";
   // Who may read this job may have no right to know the jobs of other namespaces.
   const bool near = observed.gives_way_to->name_space == observed.job.metadata.name_space;
-  return fmt::format("the job gives its pods back until {} trains: there is no room for both",
-                     near ? "job " + observed.gives_way_to->name : "a job of another namespace");
+  return fmt::format(
+      "the job releases its pods until {} trains: the cluster lacks capacity for both",
+      near ? "job " + observed.gives_way_to->name : "a job of another namespace");
 }
 
 }  // namespace grapevine::training_job

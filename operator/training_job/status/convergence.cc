@@ -10,7 +10,7 @@ namespace {
 constexpr char kNotMet[] = "NotMet";
 constexpr char kNoExchange[] = "NoExchange";
 constexpr char kAllExchangesFailed[] =
-    "all exchanges between members have failed: check the network between the workers";
+    "all exchanges have failed: check the network between the workers";
 
 }  // namespace
 
@@ -20,8 +20,8 @@ std::optional<ConvergenceWarning> CheckConvergence(const Observed& observed) {
   const int64_t failed = coordinator.exchanges_completed == 0 ? coordinator.exchanges_failed : 0;
   if (meeting && !meeting->met()) {
     return ConvergenceWarning{
-        kNotMet, fmt::format("{} had not met the other members {:.0f} s after training ended, so "
-                             "the final model may lack what some have learned{}{}",
+        kNotMet, fmt::format("{} had not completed the final average {:.0f} s after training "
+                             "ended, so the final model may lack some workers' updates{}{}",
                              Names(meeting->apart), meeting->seconds, failed > 0 ? "; " : "",
                              failed > 0 ? kAllExchangesFailed : "")};
   }
@@ -36,7 +36,8 @@ std::optional<ConvergenceWarning> CheckConvergence(const Observed& observed) {
     return ConvergenceWarning{kNoExchange, was->message};
   }
   if (met_only_at_end) {
-    return ConvergenceWarning{kNoExchange, "no exchange completed, so members met only at the end"};
+    return ConvergenceWarning{kNoExchange,
+                              "no exchange completed, so the models were averaged only at the end"};
   }
   return std::nullopt;
 }

@@ -67,7 +67,7 @@ void JobEvents::NoteMembers(const Observed& observed, const coordinator::Publica
   }
   const size_t now = published.graph.size();
   if (!joined.empty()) {
-    Add({false, "MemberJoined", fmt::format("{} joined: {} now", Names(joined), now)});
+    Add({false, "MemberJoined", fmt::format("{} joined: {} ready", Names(joined), now)});
   }
   const std::set<MemberId> lost(published.lost.begin(), published.lost.end());
   // By reason, and whether they were lost.
@@ -79,7 +79,7 @@ void JobEvents::NoteMembers(const Observed& observed, const coordinator::Publica
   for (const auto& [how, pods] : gone) {
     const auto& [reason, unexpected] = how;
     const char* verb = !unexpected ? "left" : pods.size() == 1 ? "was lost" : "were lost";
-    Add({false, "MemberLeft", fmt::format("{} {}, {}: {} now", Names(pods), verb, reason, now)});
+    Add({false, "MemberLeft", fmt::format("{} {}, {}: {} ready", Names(pods), verb, reason, now)});
   }
 }
 
@@ -142,7 +142,7 @@ void JobEvents::NoteTemplates(const Observed& observed) {
     seen = now;
     if (std::ranges::none_of(observed.pods, &WorkerPod::active)) continue;
     Add({false, "TemplateChanged",
-         fmt::format("PodTemplate {} has changed; this holds for new pods only", name)});
+         fmt::format("PodTemplate {} has changed; the change applies only to new pods", name)});
   }
 }
 
@@ -184,7 +184,7 @@ void JobEvents::NoteLife(const Observed& observed, const Decision& decision) {
   const auto is = [&](const char* type) { return api::IsTrue(decision.status.conditions, type); };
   const bool resumed = was(api::kSuspended) && !is(api::kSuspended);
   if (resumed && !std::exchange(resumed_, resumed)) {
-    Add({false, "Resumed", "the job is no longer suspended: its pods are made again"});
+    Add({false, "Resumed", "the job is no longer suspended: its pods are created again"});
   }
   resumed_ = resumed;
   if (!std::exchange(gives_way_, observed.gives_way_to.has_value()) && gives_way_) {
@@ -192,11 +192,12 @@ void JobEvents::NoteLife(const Observed& observed, const Decision& decision) {
   }
   if (directives.start == membership::Start::kSeed && observed.coordinator.samples > 0) {
     Add({true, "StartedAnew",
-         "nobody has the model and there is no checkpoint: training begins again from the seed"});
+         "no worker has the model and there is no checkpoint: training restarts from the "
+         "beginning"});
   }
   if (directives.start == membership::Start::kCheckpoint) {
     Add({false, "CheckpointLoaded",
-         fmt::format("training goes on from {}", directives.start_checkpoint)});
+         fmt::format("training resumes from {}", directives.start_checkpoint)});
   }
   if (observed.coordinator.saving.written_at &&
       observed.coordinator.saving.written_at != checkpointed_at_ && begun_) {
@@ -206,8 +207,7 @@ void JobEvents::NoteLife(const Observed& observed, const Decision& decision) {
   }
   checkpointed_at_ = observed.coordinator.saving.written_at;
   if (directives.finish) {
-    Add({false, "Finishing",
-         "no more batches are assigned; the models are averaged, and one is kept"});
+    Add({false, "Finishing", "no more batches are assigned; computing the final average"});
   }
 }
 

@@ -57,7 +57,7 @@ bool IsResuming(const std::vector<api::Condition>& conditions) {
 }
 
 // What is known now, or else what an earlier leader wrote into the job's status.
-CheckpointProblem CheckpointProblems(const Observed& observed) {
+CheckpointProblem CheckpointProblemOf(const Observed& observed) {
   if (const auto known = LastCheckpointProblem(observed)) return *known;
   const api::Condition* was =
       api::FindCondition(observed.job.status.conditions, api::kCheckpointFailing);
@@ -133,8 +133,8 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   const bool gives_way = observed.gives_way_to.has_value();
   const std::string problems =
       gives_way ? DescribeGivingWay(observed) : DescribePodProblems(observed);
-  const std::string count = fmt::format("{}, {} needed{}{}", Counted(members, "member"), wanted,
-                                        problems.empty() ? "" : "; ", problems);
+  const std::string count = fmt::format("{}, {} needed{}{}", Counted(members, "ready worker"),
+                                        wanted, problems.empty() ? "" : "; ", problems);
   const bool succeeded = over && standing.ending->succeeded;
   const std::optional<std::string> doubt = JudgeLearning(observed);
   const std::string doubtful = doubt ? "; " + *doubt : "";
@@ -148,14 +148,13 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   Conditions conditions(observed, decision);
   conditions.Set(api::kFailed, over && !succeeded, reason, succeeded ? "" : message);
   conditions.Set(api::kSucceeded, succeeded, reason, succeeded ? message : "");
-  const CheckpointProblem trouble = CheckpointProblems(observed);
+  const CheckpointProblem trouble = CheckpointProblemOf(observed);
   const bool lost = standing.suspended && !trouble.reason.empty();
-  conditions.Set(
-      api::kSuspended, standing.suspended,
-      lost                 ? api::kNotSaved
-      : standing.suspended ? kSuspendedReason
-                           : "Wanted",
-      lost ? "what was trained since the last checkpoint is lost: " + trouble.message : "");
+  conditions.Set(api::kSuspended, standing.suspended,
+                 lost                 ? api::kNotSaved
+                 : standing.suspended ? kSuspendedReason
+                                      : "Wanted",
+                 lost ? "progress since the last checkpoint is lost: " + trouble.message : "");
   // A job that never had enough members is not degraded but starting, and so is a resumed one.
   const bool resuming = IsResuming(observed.job.status.conditions);
   const auto held = [&](const char* type) {
@@ -242,11 +241,10 @@ void TellVoidResult(const Observed& observed, Decision& decision) {
   if (!before || before->pod.empty() || (now && now->pod == before->pod)) return;
   const auto pod = std::ranges::find(observed.pods, before->pod, &WorkerPod::name);
   const std::string cause = pod == observed.pods.end() ? "" : pod->cause;
-  decision.events.push_back(
-      {true, "ResultVoid",
-       fmt::format("the script of {} reported the result but then did not end normally{}{}; "
-                   "another script is asked",
-                   before->pod, cause.empty() ? "" : ": ", cause)});
+  decision.events.push_back({true, "ResultVoid",
+                             fmt::format("the script of {} reported the result but then did not "
+                                         "end normally{}{}; another worker will report the result",
+                                         before->pod, cause.empty() ? "" : ": ", cause)});
 }
 
 void FillProgress(const coordinator::Snapshot& coordinator, bool returning,
@@ -316,7 +314,7 @@ void FillStatus(const Observed& observed, const Standing& standing, Decision& de
         {true, "WorkerFailed",
          fmt::format(
              "{} failed, {} so far{}{}", Counted(restarts, "pod"), standing.failures.restarts,
-             standing.failures.last.empty() ? "" : "; the last: ", standing.failures.last)});
+             standing.failures.last.empty() ? "" : "; last failure: ", standing.failures.last)});
   }
   FillConditions(observed, standing, decision);
 }

@@ -113,7 +113,7 @@ std::string DescribePodProblems(const Observed& observed) {
   std::string text;
   const auto add = [&](const std::string& more) { text += (text.empty() ? "" : "; ") + more; };
   if (first != nullptr) {
-    add(fmt::format("pod {} waits: {}", first->name, first->problem.reason));
+    add(fmt::format("pod {} is waiting: {}", first->name, first->problem.reason));
     if (others > 0) text += fmt::format(", and {} more", others);
   }
   if (const WorkerPod* refused = LastRefused(observed)) add(DescribeRefused(*refused));

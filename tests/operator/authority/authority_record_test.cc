@@ -96,15 +96,15 @@ TEST(AuthorityRecordTest, WhatIsWrongWithTheSecretIsNamed) {
     json secret;
     const char* reason;
   } kBad[] = {
-      {json::object(), "data: allowed is a mapping"},
-      {json(3), "data: allowed is a mapping"},
+      {json::object(), "data must be a mapping"},
+      {json(3), "data must be a mapping"},
       {{{"data", json::object()}}, "data.tls.key and data.tls.crt"},
-      {with("version", absl::Base64Escape("2")), "data.version: found 2, which a later release"},
-      {with("tls.key", "%%%"), "data.tls.key: allowed is text in base64"},
-      {with("tls.crt", 7), "data.tls.crt: allowed is text in base64"},
+      {with("version", absl::Base64Escape("2")), "data.version must be 1, got 2: a later release"},
+      {with("tls.key", "%%%"), "data.tls.key must be base64 text"},
+      {with("tls.crt", 7), "data.tls.crt must be base64 text"},
       {with("tls.key", other), "the certificate is for another key"},
       {with("next.key", other), "data.next.key and data.next.crt"},
-      {with("previous.crt", other), "data.previous.crt: allowed is a certificate"},
+      {with("previous.crt", other), "data.previous.crt must be a certificate"},
   };
   for (const auto& bad : kBad) {
     const absl::Status status = FromSecret(bad.secret).status();

@@ -50,7 +50,7 @@ TEST_F(TokenReviewerTest, NoServerIsAskedAboutNoToken) {
   const absl::Status status =
       Review(keeper, std::string(TokenReviewer::kMaxTokenBytes + 1, 't')).get();
   EXPECT_TRUE(absl::IsPermissionDenied(status));
-  EXPECT_THAT(std::string(status.message()), HasSubstr("allowed are 16384"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("must have at most 16384 bytes"));
   EXPECT_EQ(client_.asked, 0);
 }
 

@@ -70,10 +70,9 @@ TEST_F(CoordinatorTest, RefusesIdsAndEpochsThatCannotHaveBeenGiven) {
     return sink->sent().at(0).refused().reason();
   };
   EXPECT_EQ(refusal(18446744073709551614u, 0),
-            "register.member: found 18446744073709551614, allowed is 0 to 4611686018427387904");
+            "register.member must be from 0 to 4611686018427387904, got 18446744073709551614");
   EXPECT_EQ(refusal(0, 18446744073709551615u),
-            "register.view.epoch: found 18446744073709551615, allowed is 0 to "
-            "4611686018427387904");
+            "register.view.epoch must be from 0 to 4611686018427387904, got 18446744073709551615");
   const auto next = std::make_shared<NotingSink>();
   Register(next, "b");
   EXPECT_EQ(next->sent().at(0).assign().member(), 1u);

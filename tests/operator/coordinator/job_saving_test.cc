@@ -98,7 +98,7 @@ TEST_F(UnreadableTest, TheJobCannotGoOnWhenNoneIsLeft) {
   ASSERT_TRUE(job_->Observe().unfit);
   EXPECT_EQ(job_->Observe().unfit->reason, "InvalidCheckpoint");
   EXPECT_EQ(job_->Observe().unfit->message,
-            "no checkpoint can be loaded, the last: /c/30 ends at byte 9");
+            "no checkpoint can be loaded; last error: /c/30 ends at byte 9");
 }
 
 // --- the end of training ---

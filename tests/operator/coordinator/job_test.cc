@@ -96,8 +96,8 @@ TEST_F(JobTest, LearnsFromTheFirstScriptHowTheJobTrains) {
   };
   EXPECT_EQ(refusal(0, 0), "this worker trains a built-in model, but the job runs a script");
   EXPECT_EQ(refusal(1'000'001, 2),
-            "the script's batch size: found 1000001, allowed is 1 to 1000000");
-  EXPECT_EQ(refusal(10, 0), "the script's epochs: found 0, allowed is 1 to 100000");
+            "the script's batch size must be from 1 to 1000000, got 1000001");
+  EXPECT_EQ(refusal(10, 0), "the script's epochs must be from 1 to 100000, got 0");
   EXPECT_EQ(job_->Stats().total_data_epochs, 0);
   EXPECT_EQ(refusal(10, 3), "");
   EXPECT_EQ(job_->Stats().total_data_epochs, 3);
@@ -140,7 +140,7 @@ TEST_F(JobTest, RefusesATrainingSetThatCannotBeCounted) {
     const Worker worker = Register("a");
     EXPECT_FALSE(Tell(worker, BuiltMessage(samples)).ok());
     EXPECT_EQ(worker.Last(HubMessage::kRefused).refused().reason(),
-              "built.samples: found " + std::to_string(samples) + ", allowed is 2 to 1000000000");
+              "built.samples must be from 2 to 1000000000, got " + std::to_string(samples));
   }
   EXPECT_TRUE(Tell(Register("b"), BuiltMessage(1'000'000'000)).ok())
       << "nothing of those refused is the job's";

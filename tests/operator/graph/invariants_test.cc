@@ -19,10 +19,10 @@ TEST(InvariantsTest, HoldForNobodyAndForOne) {
 TEST(InvariantsTest, NameEveryViolation) {
   const std::vector<Edge> edges = {{1, 5}, {1, 6}};
   const Graph graph = *Graph::Make({{1, kA}, {2, kA}, {3, kA}, {4, kA}, {5, kP}, {6, kP}}, edges);
-  EXPECT_THAT(
-      Violations(graph, {.max_degree = 1}),
-      ElementsAre("4 active and 2 passive members differ by more than one",
-                  "member 1 has 2 neighbours, 1 are allowed", "the graph falls into 4 parts"));
+  EXPECT_THAT(Violations(graph, {.max_degree = 1}),
+              ElementsAre("4 active and 2 passive members differ by more than one",
+                          "member 1 must have at most 1 neighbours, got 2",
+                          "the graph has 4 disconnected components"));
   EXPECT_EQ(CheckInvariants(graph, {}).code(), absl::StatusCode::kInternal);
 }
 

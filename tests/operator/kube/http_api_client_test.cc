@@ -178,7 +178,7 @@ TEST_F(HttpApiClientTest, ARefusalIsOneClearLine) {
   } cases[] = {
       {401, Refusal(401, "Unauthorized", "Unauthorized"), "has expired or belongs to another"},
       {403, Refusal(403, "Forbidden", "User \"bob\" cannot list resource \"pods\""),
-       "cannot list resource \"pods\"; grant it by a ClusterRole"},
+       "cannot list resource \"pods\"; grant it with a ClusterRole"},
       {404, "404 page not found", "apply crds/ first"},
   };
   for (const auto& each : cases) {

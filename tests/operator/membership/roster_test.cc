@@ -72,7 +72,8 @@ TEST_F(RosterTest, ABrokenStreamIsForgivenForASecond) {
   Member(2);
   EXPECT_EQ(Decided(), "nothing to do\ncheck again in 0.001 s\n");
   EXPECT_EQ(Decided(kNow + 1ms),
-            "remove 1: its stream has been broken for 1.0 s\ncheck again in 4.999 s\n");
+            "remove 1: its connection has been down for 1.0 s\n"
+            "check again in 4.999 s\n");
 }
 
 TEST_F(RosterTest, SilenceIsForgivenForFiveSecondsThoughTheStreamIsOpen) {
@@ -87,7 +88,7 @@ TEST_F(RosterTest, WhoSaysThatItLeavesLeaves) {
   member.leaving = "asked to end";
   EXPECT_EQ(Decided(), "remove 1: asked to end\n");
   member.leaving = "";
-  EXPECT_EQ(Decided(), "remove 1: it said that it leaves\n");
+  EXPECT_EQ(Decided(), "remove 1: it asked to leave\n");
 }
 
 TEST_F(RosterTest, APodIsOneMemberAtATime) {
@@ -96,8 +97,8 @@ TEST_F(RosterTest, APodIsOneMemberAtATime) {
   again.pod = PodOf(1);
   Member(3);
   EXPECT_EQ(Decided(),
-            "remove 1: its pod w-1 registered anew as member 2\n"
-            "assign 2 copy: the roster has members to copy from\n"
+            "remove 1: its pod w-1 registered again as member 2\n"
+            "assign 2 copy: a ready worker can transfer its state\n"
             "check again in 5.000 s\n");
 }
 
@@ -128,10 +129,10 @@ TEST_F(RosterTest, BesideMembersOnlyCopiesAreAdmitted) {
   Ready(7, Holds::kCopy).assigned = Role::kCopy;
   EXPECT_EQ(Decided(),
             "admit 7\n"
-            "assign 2 copy: the roster has members to copy from\n"
-            "assign 3 copy: the roster has members to copy from\n"
-            "assign 4 copy: the roster has members to copy from\n"
-            "assign 5 copy: the roster has members to copy from\n"
+            "assign 2 copy: a ready worker can transfer its state\n"
+            "assign 3 copy: a ready worker can transfer its state\n"
+            "assign 4 copy: a ready worker can transfer its state\n"
+            "assign 5 copy: a ready worker can transfer its state\n"
             "check again in 5.000 s\n");
 }
 
@@ -142,14 +143,14 @@ TEST_F(RosterTest, FirstMembersAreThoseReadyFromTheSeedInOneDecision) {
   EXPECT_EQ(Decided(),
             "start from the seed\n"
             "admit 1 2\n"
-            "assign 3 copy: the roster has members to copy from\n"
+            "assign 3 copy: a ready worker can transfer its state\n"
             "check again in 5.000 s\n");
 }
 
 TEST_F(RosterTest, WhoRegistersFirstIsToldToBeginFromTheSeed) {
   Waiting(1);
   EXPECT_EQ(Decided(),
-            "assign 1 seed: the roster is empty and there is no checkpoint\n"
+            "assign 1 seed: no worker is ready and there is no checkpoint\n"
             "check again in 5.000 s\n");
 }
 
@@ -160,14 +161,14 @@ TEST_F(RosterTest, ACheckpointIsPreferredOverTheSeed) {
   older.assigned = Role::kCheckpoint;
   older.assigned_checkpoint = older.held_checkpoint = "c1";
   EXPECT_EQ(Decided(),
-            "assign 1 checkpoint c2: the roster is empty and nobody holds the job's state\n"
-            "assign 2 checkpoint c2: the roster is empty and nobody holds the job's state\n"
+            "assign 1 checkpoint c2: no worker is ready and none holds the job's state\n"
+            "assign 2 checkpoint c2: no worker is ready and none holds the job's state\n"
             "check again in 5.000 s\n");
   older.assigned_checkpoint = older.held_checkpoint = "c2";
   EXPECT_EQ(Decided(),
             "start from checkpoint c2\n"
             "admit 2\n"
-            "assign 1 copy: the roster has members to copy from\n"
+            "assign 1 copy: a ready worker can transfer its state\n"
             "check again in 5.000 s\n");
 }
 
@@ -179,8 +180,8 @@ TEST_F(RosterTest, ASurvivorIsPreferredOverACheckpointAndAwaited) {
   Registrant& survivor = Waiting(2);
   survivor.holds = Holds::kState;
   EXPECT_EQ(Decided(),
-            "assign 1 copy: another registrant holds the job's state\n"
-            "assign 2 keep: the roster is empty and it holds the job's state\n"
+            "assign 1 copy: another worker holds the job's state\n"
+            "assign 2 keep: no worker is ready and it holds the job's state\n"
             "check again in 5.000 s\n");
   survivor.ready_since = kNow - 100ms;
   survivor.assigned = Role::kKeep;
@@ -195,7 +196,7 @@ TEST_F(RosterTest, ASurvivorWhoseStreamBreaksHoldsNobodyUpForMoreThanASecond) {
   survivor.assigned = Role::kKeep;
   EXPECT_THAT(Now().admit, IsEmpty());
   EXPECT_EQ(Decided(kNow + 500ms),
-            "forget 2: its stream has been broken for 1.0 s\n"
+            "forget 2: its connection has been down for 1.0 s\n"
             "start from the seed\n"
             "admit 1\n"
             "check again in 4.500 s\n");
@@ -207,7 +208,7 @@ TEST_F(RosterTest, WhoWasCopyingWhenTheRosterEmptiedIsAssignedAgain) {
   Waiting(2).assigned = Role::kCopy;
   EXPECT_EQ(Decided(),
             "remove 1: asked to end\n"
-            "assign 2 checkpoint c1: the roster is empty and nobody holds the job's state\n"
+            "assign 2 checkpoint c1: no worker is ready and none holds the job's state\n"
             "check again in 5.000 s\n");
 }
 
@@ -228,8 +229,8 @@ TEST_F(RosterTest, WhatWasReadyBeforeItWasToldOtherwiseDoesNotCount) {
   loaded.held_checkpoint = "c1";
   loaded.assigned = Role::kCopy;
   EXPECT_EQ(Decided(),
-            "assign 1 checkpoint c1: the roster is empty and nobody holds the job's state\n"
-            "assign 2 checkpoint c1: the roster is empty and nobody holds the job's state\n"
+            "assign 1 checkpoint c1: no worker is ready and none holds the job's state\n"
+            "assign 2 checkpoint c1: no worker is ready and none holds the job's state\n"
             "check again in 5.000 s\n");
 }
 
@@ -267,7 +268,7 @@ TEST_F(RosterTest, WhenAllAreLostAfterFinishTheJobTrainsOn) {
   EXPECT_EQ(Decided(),
             "remove 1: no report for 6.0 s\n"
             "leave finish: all members are lost\n"
-            "assign 2 checkpoint c1: the roster is empty and nobody holds the job's state\n"
+            "assign 2 checkpoint c1: no worker is ready and none holds the job's state\n"
             "check again in 5.000 s\n");
 }
 

@@ -362,7 +362,7 @@ TEST(LedgerTest, DescribesItself) {
   const Lease lease = *ledger.Grant(3, 1);
   ASSERT_TRUE(ledger.Report(3, lease.id, 1, kStart).ok());
   EXPECT_EQ(ledger.Describe(),
-            "1 of 20 batches done, 10 of 200 samples (5.0 %), 0 of 2 data epochs complete\n"
+            "1 of 20 batches done, 10 of 200 samples (5.0 %), 0 of 2 epochs complete\n"
             "free: 0:2-10 1:0-10\n"
             "lease 1 of 3: 0:0-2, 1 done\n");
 }

@@ -136,7 +136,7 @@ TEST_F(ButtonsTest, CannotBePressedByAnotherSite) {
   EXPECT_EQ(Post(kill, "example.org:99", "http://example.org:99"), 403) << "whose name leads here";
   const HttpAnswer refusal = Get(page_, "/", {{"host", "example.org"}});
   EXPECT_EQ(refusal.status, 403);
-  EXPECT_THAT(refusal.body, HasSubstr("start the run with --metrics 0.0.0.0:0")) << "the way out";
+  EXPECT_THAT(refusal.body, HasSubstr("start the job with --metrics 0.0.0.0:0")) << "the way out";
   EXPECT_EQ(Get(page_, "/api/jobs", {{"host", "example.org"}}).status, 403);
   EXPECT_EQ(Get(page_, "/api/jobs", {{"host", "localhost"}}).status, 200);
   EXPECT_THAT(pressed_, IsEmpty());

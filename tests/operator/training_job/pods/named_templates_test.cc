@@ -67,7 +67,7 @@ TEST_F(NamedTemplatesTest, AChangeHoldsForNewPodsOnly) {
   OfferImage("default", "new");
   Settle(TemplateReader::kTemplatesRefresh);
   EXPECT_EQ(WorkerOf("job-0-0")["image"], "old");
-  EXPECT_THAT(events_["TemplateChanged"], ElementsAre(HasSubstr("new pods only")));
+  EXPECT_THAT(events_["TemplateChanged"], ElementsAre(HasSubstr("only to new pods")));
   EXPECT_THAT(events_["PodsDeleted"], IsEmpty());
   OfferImage("default", "newest");
   RemovePod("job-0-0");

@@ -268,7 +268,7 @@ TEST(Saving, OnlyMembersThatSeeTheFolderAreAsked) {
   EXPECT_EQ(Asked(observed), 5u);
   observed.coordinator.registrants[1].rules.lacks_checkpoints = true;
   EXPECT_EQ(Asked(observed), 0u);
-  EXPECT_THAT(LastCheckpointProblem(observed)->message, HasSubstr("nothing is saved"));
+  EXPECT_THAT(LastCheckpointProblem(observed)->message, HasSubstr("no checkpoint is written"));
 }
 
 TEST(Saving, AMemberThatSeesTheFolderFinalizesIfThereIsOne) {

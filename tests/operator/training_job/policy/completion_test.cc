@@ -47,9 +47,9 @@ TEST(Completion, PodsThatAllFailAtOnceForOneCauseNeedNoTenRestarts) {
   const auto alike = ending(FailedPods(4, "exit code 1: no data"));
   ASSERT_TRUE(alike);
   EXPECT_EQ(alike->reason, "WorkersFailAlike");
-  EXPECT_EQ(
-      alike->message,
-      "4 pods failed at once, all for the same cause; the last: job-0-3, exit code 1: no data");
+  EXPECT_EQ(alike->message,
+            "4 pods failed right after starting, all with the same error; last failure: job-0-3, "
+            "exit code 1: no data");
   EXPECT_FALSE(ending(FailedPods(3, "exit code 1: no data")));
   EXPECT_FALSE(ending(FailedPods(4, "")));
   EXPECT_FALSE(ending(FailedPods(4, "exit code 1")));
@@ -75,7 +75,7 @@ TEST(Completion, PodsThatAllFailAtOnceForOneCauseNeedNoTenRestarts) {
   const auto many = ending(FailedPods(11, "exit code 1: no data", false));
   ASSERT_TRUE(many);
   EXPECT_EQ(many->message,
-            "11 pods failed, maxRestarts is 10; the last: job-0-10, exit code 1: no data");
+            "11 pods failed, maxRestarts is 10; last failure: job-0-10, exit code 1: no data");
 }
 
 }  // namespace

@@ -129,7 +129,7 @@ TEST_F(GangAdmissionTest, TheYoungerJobSaysSoAndGetsPodsAgainWhenTheOlderIsDelet
   EXPECT_THAT(PodNames(), ElementsAre("a-0-0", "a-1-0"));
   const api::Condition waiting = ConditionOf("b", api::kWaiting);
   EXPECT_EQ(waiting.reason, kGivingWay);
-  EXPECT_THAT(waiting.message, HasSubstr("gives its pods back until job a trains"));
+  EXPECT_THAT(waiting.message, HasSubstr("releases its pods until job a trains"));
   EXPECT_THAT(events_[kGivingWay], ElementsAre(waiting.message));
   Withdraw("a");
   Settle();

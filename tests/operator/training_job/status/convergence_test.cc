@@ -67,7 +67,7 @@ TEST_F(ConvergenceTest, ANewLeaderKeepsThatMembersHadNotMet) {
   const api::Condition succeeded = End({true, "Completed", "done"});
   EXPECT_EQ(succeeded.reason, "ModelsApart");
   EXPECT_THAT(succeeded.message,
-              HasSubstr("job-1-0 and job-2-0 had not met the other members 31 s after"));
+              HasSubstr("job-1-0 and job-2-0 had not completed the final average 31 s after"));
   EXPECT_EQ(events_, 1);
 }
 
@@ -84,7 +84,7 @@ TEST_F(ConvergenceTest, DoesNotReplaceAnotherReason) {
   for (const Ending& ending : {Ending{true, api::kNotSaved, "a"}, Ending{false, "Stopped", "b"}}) {
     const api::Condition over = End(ending);
     EXPECT_EQ(over.reason, ending.reason);
-    EXPECT_THAT(over.message, HasSubstr("had not met"));
+    EXPECT_THAT(over.message, HasSubstr("had not completed"));
   }
 }
 
@@ -97,7 +97,7 @@ TEST(ConvergenceInAJob, NamesTheMemberThatHasNotMet) {
     rig.Run(1s);
     const api::Condition* done = api::FindCondition(rig.job.status.conditions, api::kSucceeded);
     EXPECT_EQ(done->reason, "ModelsApart");
-    EXPECT_THAT(done->message, HasSubstr("trained on; digits-2-0 had not met"));
+    EXPECT_THAT(done->message, HasSubstr("training is complete; digits-2-0 had not completed"));
     EXPECT_EQ(std::ranges::count(rig.events, "ModelsApart"), 1);
   }
 }

@@ -46,7 +46,7 @@ TEST(JobEvents, WhoJoinsAndWhoLeavesIsToldTogether) {
   decision.directives.publish = coordinator::Publication{.graph = Complete({1, 2, 3, 4, 5})};
   events.Note(observed, decision);
   EXPECT_THAT(Told(events),
-              ElementsAre("MemberJoined: job-1-0, job-2-0, job-3-0 and 2 more joined: 5 now"));
+              ElementsAre("MemberJoined: job-1-0, job-2-0, job-3-0 and 2 more joined: 5 ready"));
   observed.coordinator.graph = std::make_shared<const graph::Graph>(Complete({1, 2, 3, 4, 5}));
   decision.directives.publish =
       coordinator::Publication{.graph = Complete({1, 5}),
@@ -56,8 +56,8 @@ TEST(JobEvents, WhoJoinsAndWhoLeavesIsToldTogether) {
                                .lost = {2}};
   events.Note(observed, decision);
   EXPECT_THAT(Told(events),
-              ElementsAre("MemberLeft: job-3-0 and job-4-0 left, its pod is being deleted: 2 now",
-                          "MemberLeft: job-2-0 was lost, its stream is broken: 2 now"));
+              ElementsAre("MemberLeft: job-3-0 and job-4-0 left, its pod is being deleted: 2 ready",
+                          "MemberLeft: job-2-0 was lost, its stream is broken: 2 ready"));
   events.Note(observed, Decision());
   EXPECT_THAT(Told(events), IsEmpty());
 }
@@ -153,10 +153,8 @@ TEST(JobEvents, BeginningAgainFromTheSeedIsAWarningOnceThereWasSomethingToLose) 
   EXPECT_THAT(Told(events), IsEmpty()) << "its first start";
   observed.coordinator.samples = 320;
   events.Note(observed, decision);
-  EXPECT_THAT(
-      Told(events),
-      ElementsAre("! StartedAnew: nobody has the model and there is no checkpoint: training "
-                  "begins again from the seed"));
+  EXPECT_THAT(Told(events), ElementsAre("! StartedAnew: no worker has the model and there is no "
+                                        "checkpoint: training restarts from the beginning"));
 }
 
 TEST(JobEvents, ResumingLoadingAndFinishingAreTold) {
@@ -169,10 +167,9 @@ TEST(JobEvents, ResumingLoadingAndFinishingAreTold) {
   decision.directives.finish = true;
   events.Note(observed, decision);
   EXPECT_THAT(Told(events),
-              ElementsAre("Resumed: the job is no longer suspended: its pods are made again",
-                          "CheckpointLoaded: training goes on from /c/uid/a",
-                          "Finishing: no more batches are assigned; the models are averaged, and "
-                          "one is kept"));
+              ElementsAre("Resumed: the job is no longer suspended: its pods are created again",
+                          "CheckpointLoaded: training resumes from /c/uid/a",
+                          "Finishing: no more batches are assigned; computing the final average"));
 }
 
 TEST(JobEvents, PodsAreToldTogetherAndByReason) {

@@ -130,7 +130,8 @@ TEST(PodProblems, StandInTheConditionsOfTheJob) {
   const Decision decision = Decide(Waiting({"ImagePullBackOff"}));
   const api::Condition* running = api::FindCondition(decision.status.conditions, api::kRunning);
   ASSERT_NE(running, nullptr);
-  EXPECT_EQ(running->message, "0 members, 1 needed; pod job-0-0 waits: ImagePullBackOff");
+  EXPECT_EQ(running->message,
+            "0 ready workers, 1 needed; pod job-0-0 is waiting: ImagePullBackOff");
 }
 
 }  // namespace
