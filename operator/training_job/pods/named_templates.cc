@@ -61,22 +61,22 @@ const controller::Resource kPodTemplates = {"", "v1", "podtemplates"};
 
 TemplateProblems JudgeTemplates(const api::TrainingJobSpec& spec,
                                 const std::map<std::string, TemplateProblem>& lacking) {
-  TemplateProblems troubles;
+  TemplateProblems problems;
   const std::vector<api::WorkerGroup> groups = api::GroupsOf(spec);
   for (size_t i = 0; i < groups.size(); ++i) {
     const api::WorkerGroup& group = groups[i];
     if (group.template_from.empty() || group.replicas == 0) continue;
     if (!spec.base_templates.contains(group.template_from)) {
       const auto why = lacking.find(group.template_from);
-      troubles[group.name] = why == lacking.end() ? TemplateProblem() : why->second;
+      problems[group.name] = why == lacking.end() ? TemplateProblem() : why->second;
     } else if (const char* lack = spec.scripted ? LackForScript(group.pod_template) : nullptr) {
-      troubles[group.name] = {
+      problems[group.name] = {
           "TemplateIncomplete",
           fmt::format("the first containers of PodTemplate {} and of {}.template have no {}",
                       group.template_from, api::PathOfGroup(i), lack)};
     }
   }
-  return troubles;
+  return problems;
 }
 
 const NamedTemplates& TemplateReader::Read(controller::ApiClient& client,

@@ -51,26 +51,26 @@ std::string PodOf(const coordinator::Snapshot& coordinator, MemberId id) {
 
 CheckpointProblem Describe(const std::string& pod, const std::string& folder,
                            const absl::Status& why) {
-  const auto trouble = [&](const char* reason, const char* remedy) {
+  const auto problem = [&](const char* reason, const char* remedy) {
     return CheckpointProblem{
         reason, fmt::format("pod {} could not write a checkpoint to {}: {}{}", pod, folder,
                             Beginning(std::string(why.message()), kMostSaid), remedy)};
   };
   switch (why.code()) {
     case absl::StatusCode::kResourceExhausted:
-      return trouble("VolumeFull",
+      return problem("VolumeFull",
                      "; enlarge the volume or lower checkpoint.keep: it needs space for one extra "
                      "checkpoint, because an old one is only deleted once the new one is complete");
     case absl::StatusCode::kPermissionDenied:
-      return trouble("VolumeNotWritable",
+      return problem("VolumeNotWritable",
                      "; mount a volume there that the workers' user may write to: see readOnly "
                      "and securityContext.fsGroup in the template");
     case absl::StatusCode::kNotFound:
-      return trouble("VolumeGone", "");
+      return problem("VolumeGone", "");
     case absl::StatusCode::kDeadlineExceeded:
-      return trouble("NoAnswer", "; the volume may hang");
+      return problem("NoAnswer", "; the volume may hang");
     default:
-      return trouble("WriteFailed", "");
+      return problem("WriteFailed", "");
   }
 }
 

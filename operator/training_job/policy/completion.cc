@@ -48,9 +48,9 @@ int32_t FailedScripts(const Observed& observed) {
 // Text to append to a job's last message if the final model is not saved; else empty.
 std::string Unsaved(const Observed& observed, const api::ResultStatus& result) {
   if (!result.checkpoint.empty() || observed.job.spec.checkpoint.path.empty()) return "";
-  const auto trouble = LastCheckpointProblem(observed);
+  const auto problem = LastCheckpointProblem(observed);
   return fmt::format("; the final model is not saved{}",
-                     trouble && !trouble->message.empty() ? ": " + trouble->message : "");
+                     problem && !problem->message.empty() ? ": " + problem->message : "");
 }
 
 // Picks another member after an error, since the cause may be the last one's disk. For scripts it

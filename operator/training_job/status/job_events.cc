@@ -84,12 +84,12 @@ void JobEvents::NoteMembers(const Observed& observed, const coordinator::Publica
 }
 
 void JobEvents::NotePodProblems(const Observed& observed) {
-  std::set<std::pair<std::string, std::string>> hindered;
+  std::set<std::pair<std::string, std::string>> current;
   std::map<std::string, std::pair<std::vector<std::string>, std::string>> fresh;  // by reason
   for (const WorkerPod& pod : observed.pods) {
     const std::string& reason = pod.problem.reason;
     if (!pod.active() || reason.empty() || reason == kSchedulingGated) continue;
-    hindered.emplace(pod.uid, reason);
+    current.emplace(pod.uid, reason);
     if (pod_problems_.contains({pod.uid, reason})) continue;
     auto& [pods, message] = fresh[reason];
     pods.push_back(pod.name);
@@ -100,7 +100,7 @@ void JobEvents::NotePodProblems(const Observed& observed) {
     Add({true, "PodWaiting",
          fmt::format("{}: {}{}{}", Names(pods), reason, message.empty() ? "" : ": ", message)});
   }
-  pod_problems_ = std::move(hindered);
+  pod_problems_ = std::move(current);
 }
 
 void JobEvents::NoteRefused(const Observed& observed) {
@@ -128,12 +128,12 @@ void JobEvents::NoteOrphans(const Observed& observed) {
 }
 
 void JobEvents::NoteTemplates(const Observed& observed) {
-  std::set<std::string> troubles;
-  for (const auto& [group, trouble] : observed.template_problems) {
-    if (trouble.reason.empty() || !troubles.insert(trouble.message).second) continue;
-    if (!template_problems_.contains(trouble.message)) Add({true, trouble.reason, trouble.message});
+  std::set<std::string> problems;
+  for (const auto& [group, problem] : observed.template_problems) {
+    if (problem.reason.empty() || !problems.insert(problem.message).second) continue;
+    if (!template_problems_.contains(problem.message)) Add({true, problem.reason, problem.message});
   }
-  template_problems_ = std::move(troubles);
+  template_problems_ = std::move(problems);
   const std::set<std::string> named = api::TemplateNamesOf(observed.job.spec);
   std::erase_if(templates_, [&](const auto& seen) { return !named.contains(seen.first); });
   for (const auto& [name, now] : observed.job.spec.base_templates) {

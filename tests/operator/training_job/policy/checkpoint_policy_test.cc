@@ -30,7 +30,7 @@ MemberId Asked(const Observed& observed) {
   return directives.write_checkpoint ? directives.write_checkpoint->member : 0;
 }
 
-TEST(Saving, ACheckpointThatIsNotAnsweredIsAskedOfTheNext) {
+TEST(CheckpointPolicy, ACheckpointThatIsNotAnsweredIsAskedOfTheNext) {
   Observed observed = Saving({3, 5});
   observed.coordinator.saving.tried_at = observed.now;
   observed.coordinator.saving.request = coordinator::Pending{.member = 3, .since = observed.now};
@@ -40,7 +40,7 @@ TEST(Saving, ACheckpointThatIsNotAnsweredIsAskedOfTheNext) {
   EXPECT_EQ(Asked(observed), 5u);
 }
 
-TEST(Saving, AfterOneThatFailedTheNextIsAskedSoonAndEverLater) {
+TEST(CheckpointPolicy, AfterOneThatFailedTheNextIsAskedSoonAndEverLater) {
   Observed observed = Saving({3, 5});
   observed.coordinator.saving.tried_at = observed.now;
   struct Case {
@@ -64,7 +64,7 @@ TEST(Saving, AfterOneThatFailedTheNextIsAskedSoonAndEverLater) {
   EXPECT_EQ(Asked(observed), 3u) << "that one is gone";
 }
 
-TEST(Saving, WhatIsWrongIsToldByTheKindOfError) {
+TEST(CheckpointPolicy, WhatIsWrongIsToldByTheKindOfError) {
   Observed observed = Saving({3});
   EXPECT_FALSE(LastCheckpointProblem(observed)) << "nothing was tried yet";
   const auto reason = [&] { return LastCheckpointProblem(observed)->reason; };
@@ -92,7 +92,7 @@ TEST(Saving, WhatIsWrongIsToldByTheKindOfError) {
   EXPECT_EQ(reason(), "");
 }
 
-TEST(Saving, WhatAnEarlierLeaderSaidStaysUntilMoreIsKnown) {
+TEST(CheckpointPolicy, WhatAnEarlierLeaderSaidStaysUntilMoreIsKnown) {
   Observed observed = Saving({3});
   observed.job.status.conditions = {{.type = api::kCheckpointFailing,
                                      .status = "True",
@@ -108,7 +108,7 @@ TEST(Saving, WhatAnEarlierLeaderSaidStaysUntilMoreIsKnown) {
   EXPECT_EQ(Decide(observed).events.back().reason, "CheckpointRecovered");
 }
 
-TEST(Saving, PodsGoOnceTheCheckpointIsWrittenOrWasTriedOften) {
+TEST(CheckpointPolicy, PodsGoOnceTheCheckpointIsWrittenOrWasTriedOften) {
   Observed observed = Saving({3, 5});
   observed.job.spec.suspend = true;
   coordinator::Snapshot& coordinator = observed.coordinator;
@@ -152,7 +152,7 @@ TEST(Saving, PodsGoOnceTheCheckpointIsWrittenOrWasTriedOften) {
   EXPECT_TRUE(ready().first) << "there is nobody to ask";
 }
 
-TEST(Saving, PodsStayUntilTheMembersOfAnEarlierLeaderAreBack) {
+TEST(CheckpointPolicy, PodsStayUntilTheMembersOfAnEarlierLeaderAreBack) {
   Observed observed = Saving({3});
   observed.job.spec.suspend = true;
   observed.pods.push_back({.name = "job-3-0", .uid = "uid-3", .state = WorkerPod::State::kRunning});
@@ -169,7 +169,7 @@ TEST(Saving, PodsStayUntilTheMembersOfAnEarlierLeaderAreBack) {
 
 // --- whole jobs ---
 
-class SavingJob : public ::testing::Test {
+class CheckpointingJob : public ::testing::Test {
  protected:
   void Start(int replicas, const absl::Status& disk, int epochs = 2) {
     rig_ = std::make_unique<JobRig>(replicas, epochs);
@@ -192,7 +192,7 @@ class SavingJob : public ::testing::Test {
   std::unique_ptr<JobRig> rig_;
 };
 
-TEST_F(SavingJob, TheFinalModelIsSavedByWhoeverCan) {
+TEST_F(CheckpointingJob, TheFinalModelIsSavedByWhoeverCan) {
   Start(3, absl::PermissionDeniedError("read-only"));
   rig_->workers[2]->disk = absl::OkStatus();
   ASSERT_TRUE(Succeeds(20s));
@@ -203,7 +203,7 @@ TEST_F(SavingJob, TheFinalModelIsSavedByWhoeverCan) {
   EXPECT_EQ(rig_->job.status.result->samples, FakeWorker::kTestSamples);
 }
 
-TEST_F(SavingJob, AResultThatCannotBeSavedIsAResult) {
+TEST_F(CheckpointingJob, AResultThatCannotBeSavedIsAResult) {
   Start(2, absl::ResourceExhaustedError("no room"));
   ASSERT_TRUE(Succeeds(20s));
   EXPECT_EQ(Finalized(), kMostTries + 1u);
@@ -215,14 +215,14 @@ TEST_F(SavingJob, AResultThatCannotBeSavedIsAResult) {
   EXPECT_EQ(std::ranges::count(rig_->events, api::kCheckpointFailing), 1);
 }
 
-TEST_F(SavingJob, ADiskThatHangsHoldsUpTheEndButOnce) {
+TEST_F(CheckpointingJob, ADiskThatHangsHoldsUpTheEndButOnce) {
   Start(1, absl::DeadlineExceededError("hangs"));
   ASSERT_TRUE(Succeeds(kCheckpointLimit + 20s));
   EXPECT_EQ(Finalized(), 2u);
   EXPECT_EQ(Condition(api::kCheckpointFailing).reason, "NoAnswer");
 }
 
-TEST_F(SavingJob, NothingIsLostByASuspension) {
+TEST_F(CheckpointingJob, NothingIsLostByASuspension) {
   Start(3, absl::OkStatus(), 1000);
   ASSERT_TRUE(rig_->RunUntil(20s, [&] { return rig_->Stats().samples > 1000; }));
   rig_->job.spec.suspend = true;
@@ -236,7 +236,7 @@ TEST_F(SavingJob, NothingIsLostByASuspension) {
   EXPECT_EQ(saved, counted);
 }
 
-TEST_F(SavingJob, NoCheckpointIsMissedWhereNoneIsWanted) {
+TEST_F(CheckpointingJob, NoCheckpointIsMissedWhereNoneIsWanted) {
   Start(1, absl::UnavailableError("broken"));
   rig_->job.spec.checkpoint.path = "";
   ASSERT_TRUE(Succeeds(20s));
@@ -246,7 +246,7 @@ TEST_F(SavingJob, NoCheckpointIsMissedWhereNoneIsWanted) {
 }
 
 // A mount that is broken on one node: what others train on is there.
-TEST_F(SavingJob, AJoinerThatMissesTheDataSetFailsAloneWhileOthersTrain) {
+TEST_F(CheckpointingJob, AJoinerThatMissesTheDataSetFailsAloneWhileOthersTrain) {
   Start(2, absl::OkStatus(), 1000);
   rig_->workers[1]->paused = true;
   ASSERT_TRUE(rig_->RunUntil(5s, [&] { return rig_->Members().size() == 1; }));
@@ -261,7 +261,7 @@ TEST_F(SavingJob, AJoinerThatMissesTheDataSetFailsAloneWhileOthersTrain) {
   EXPECT_THAT(rig_->Members(), SizeIs(1));
 }
 
-TEST(Saving, OnlyMembersThatSeeTheFolderAreAsked) {
+TEST(CheckpointPolicy, OnlyMembersThatSeeTheFolderAreAsked) {
   Observed observed = Saving({3, 5});
   observed.now += 300s;
   observed.coordinator.registrants[0].rules.lacks_checkpoints = true;
@@ -271,7 +271,7 @@ TEST(Saving, OnlyMembersThatSeeTheFolderAreAsked) {
   EXPECT_THAT(LastCheckpointProblem(observed)->message, HasSubstr("no checkpoint is written"));
 }
 
-TEST(Saving, AMemberThatSeesTheFolderFinalizesIfThereIsOne) {
+TEST(CheckpointPolicy, AMemberThatSeesTheFolderFinalizesIfThereIsOne) {
   Observed observed = Saving({3, 5});
   observed.coordinator.ending = {.finish_since = observed.now, .idle = true};
   const auto finalize = [&] {

@@ -24,7 +24,7 @@ Observed HalfPlaced(const std::string& reason) {
   return observed;
 }
 
-TEST(GivingWay, AJobIsStuckIfSchedulerQueueOrQuotaHaveNoRoom) {
+TEST(GangAdmission, AJobIsBlockedIfSchedulerQueueOrQuotaLackCapacity) {
   for (const char* reason : {"Unschedulable", "SchedulingGated"}) {
     const GangDemand need = GangDemandOf(HalfPlaced(reason)).value();
     EXPECT_TRUE(need.blocked && need.can_give_way && !need.trains) << reason;
@@ -41,7 +41,7 @@ TEST(GivingWay, AJobIsStuckIfSchedulerQueueOrQuotaHaveNoRoom) {
   EXPECT_FALSE(GangDemandOf(observed));
 }
 
-TEST(GivingWay, AJobThatOnlyWaitsInAQueueTakesNobodysPods) {
+TEST(GangAdmission, AJobThatOnlyWaitsInAQueueTakesNobodysPods) {
   for (const std::string reason : {"Unschedulable", "SchedulingGated"}) {
     Observed observed = HalfPlaced(reason);
     observed.pods.erase(observed.pods.begin());
@@ -49,7 +49,7 @@ TEST(GivingWay, AJobThatOnlyWaitsInAQueueTakesNobodysPods) {
   }
 }
 
-TEST(GivingWay, AJobKeepsAWorkerThatIsCutOffWithAModelThatIsNotSaved) {
+TEST(GangAdmission, AJobKeepsAWorkerThatIsCutOffWithAModelThatIsNotSaved) {
   Observed observed = HalfPlaced("Unschedulable");
   observed.job.spec.checkpoint.path = "/c";
   observed.coordinator.samples = 32;
@@ -59,14 +59,14 @@ TEST(GivingWay, AJobKeepsAWorkerThatIsCutOffWithAModelThatIsNotSaved) {
   EXPECT_FALSE(GangDemandOf(observed).value().can_give_way);
 }
 
-TEST(GivingWay, AWaitingPodInAPodGroupOfItsTemplateIsKept) {
+TEST(GangAdmission, AWaitingPodInAPodGroupOfItsTemplateIsKept) {
   Observed observed = HalfPlaced("Unschedulable");
   observed.job.spec.workers.min_replicas = 1;
   observed.pods[1].pod_group = "own";
   EXPECT_THAT(Decide(observed).remove, IsEmpty());
 }
 
-TEST(GivingWay, AJobKeepsItsPodsIfItsTrainingWouldBeLostOrItsMinimumIsOne) {
+TEST(GangAdmission, AJobKeepsItsPodsIfItsTrainingWouldBeLostOrItsMinimumIsOne) {
   Observed observed = HalfPlaced("Unschedulable");
   observed.coordinator.samples = 32;
   EXPECT_FALSE(GangDemandOf(observed)->can_give_way);
@@ -79,7 +79,7 @@ TEST(GivingWay, AJobKeepsItsPodsIfItsTrainingWouldBeLostOrItsMinimumIsOne) {
   EXPECT_FALSE(GangDemandOf(observed)->can_give_way);
 }
 
-TEST(GivingWay, AJobThatHasTrainedSavesFirstAndContinuesFromThere) {
+TEST(GangAdmission, AJobThatHasTrainedSavesFirstAndContinuesFromThere) {
   JobRig rig(2, 1000);
   rig.job.spec.checkpoint.path = "/c";
   rig.Run(3s);
@@ -136,7 +136,7 @@ TEST_F(GangAdmissionTest, TheYoungerJobSaysSoAndGetsPodsAgainWhenTheOlderIsDelet
   EXPECT_THAT(PodNames(), ::testing::IsSupersetOf({"b-0-0", "b-1-0"}));
 }
 
-TEST_F(GangAdmissionTest, JobsThatShareTheQuotaOfAQueueTakeTurnsToo) {
+TEST_F(GangAdmissionTest, AlsoAppliesToJobsThatShareTheQuotaOfAQueue) {
   Deadlock("SchedulingGated");
   EXPECT_THAT(PodNames(), ElementsAre("a-0-0", "a-1-0"));
 }

@@ -16,21 +16,21 @@ namespace {
 class GangQueueTest : public ::testing::Test {
  protected:
   // Jobs are the older the earlier they are added.
-  GangDemand& Stuck(const std::string& job, int32_t held, int32_t minimum) {
-    return needs_[job] = {.created = std::to_string(added_++),
-                          .minimum = minimum,
-                          .held = held,
-                          .blocked = true,
-                          .can_give_way = true};
+  GangDemand& Blocked(const std::string& job, int32_t held, int32_t minimum) {
+    return demands_[job] = {.created = std::to_string(added_++),
+                            .minimum = minimum,
+                            .held = held,
+                            .blocked = true,
+                            .can_give_way = true};
   }
   // Who gives way to whom after `time`: "b>a c>a ".
   std::string After(Duration time) {
     std::string ways;
     for (const Time end = now_ + time; now_ <= end; now_ += 1s) {
-      for (const auto& [job, need] : needs_) gang_queue_.Report({"", job}, need, now_);
+      for (const auto& [job, need] : demands_) gang_queue_.Report({"", job}, need, now_);
     }
     now_ -= 1s;
-    for (const auto& [job, need] : needs_) {
+    for (const auto& [job, need] : demands_) {
       if (const auto to = gang_queue_.Report({"", job}, need, now_))
         ways += job + ">" + to->name + " ";
     }
@@ -39,81 +39,81 @@ class GangQueueTest : public ::testing::Test {
 
   GangQueue gang_queue_;
   Time now_{1000s};
-  std::map<std::string, GangDemand> needs_;
+  std::map<std::string, GangDemand> demands_;
   int added_ = 0;
 };
 
 TEST_F(GangQueueTest, OthersGiveWayToTheOldestUntilItTrains) {
-  Stuck("b", 1, 2);
-  Stuck("a", 1, 2);
+  Blocked("b", 1, 2);
+  Blocked("a", 1, 2);
   EXPECT_EQ(After(GangQueue::kDebounce - 1s), "");
   EXPECT_EQ(After(1s), "a>b ");
-  needs_["a"].held = 0;
-  needs_["a"].blocked = needs_["b"].blocked = false;
-  needs_["b"].held = 2;
+  demands_["a"].held = 0;
+  demands_["a"].blocked = demands_["b"].blocked = false;
+  demands_["b"].held = 2;
   EXPECT_EQ(After(10s), "a>b ");
-  needs_["b"].trains = true;
+  demands_["b"].trains = true;
   EXPECT_EQ(After(0s), "");
 }
 
 TEST_F(GangQueueTest, AJobWhoseMinimumDoesNotFitIsSkipped) {
-  Stuck("a", 1, 4);
-  Stuck("b", 1, 3);
+  Blocked("a", 1, 4);
+  Blocked("b", 1, 3);
   EXPECT_EQ(After(1000s), "");
-  Stuck("c", 1, 2);
+  Blocked("c", 1, 2);
   EXPECT_EQ(After(GangQueue::kDebounce), "a>b c>b ");
 }
 
 TEST_F(GangQueueTest, AJobAloneKeepsItsPods) {
-  Stuck("a", 3, 4);
-  Stuck("starting", 1, 2).blocked = false;
+  Blocked("a", 3, 4);
+  Blocked("starting", 1, 2).blocked = false;
   EXPECT_EQ(After(1000s), "");
 }
 
-TEST_F(GangQueueTest, AJobThatCannotGiveKeepsItsPodsAndMayHaveTheTurn) {
-  Stuck("a", 1, 2);
-  Stuck("b", 1, 2).can_give_way = false;
+TEST_F(GangQueueTest, AJobThatCannotGiveWayKeepsItsPodsAndMayGetTheReservation) {
+  Blocked("a", 1, 2);
+  Blocked("b", 1, 2).can_give_way = false;
   EXPECT_EQ(After(GangQueue::kDebounce), "a>b ");
 }
 
-TEST_F(GangQueueTest, AJobWithoutRoomGivesWayOnlyOnceItTakesSome) {
-  Stuck("a", 1, 2);
-  Stuck("b", 1, 2);
-  Stuck("c", 0, 2);
+TEST_F(GangQueueTest, AJobWithoutCapacityGivesWayOnlyOnceItTakesSome) {
+  Blocked("a", 1, 2);
+  Blocked("b", 1, 2);
+  Blocked("c", 0, 2);
   EXPECT_EQ(After(GangQueue::kDebounce), "b>a ");
-  needs_["b"].held = 0;
-  needs_["c"].held = 1;
+  demands_["b"].held = 0;
+  demands_["c"].held = 1;
   EXPECT_EQ(After(0s), "b>a c>a ");
 }
 
 TEST_F(GangQueueTest, AJobThatGetsItsMinimumWhileItSavesKeepsIt) {
-  Stuck("a", 1, 2);
-  Stuck("b", 1, 2);
+  Blocked("a", 1, 2);
+  Blocked("b", 1, 2);
   EXPECT_EQ(After(GangQueue::kDebounce), "b>a ");
-  needs_["b"].held = 2;
-  needs_["b"].blocked = false;
+  demands_["b"].held = 2;
+  demands_["b"].blocked = false;
   EXPECT_EQ(After(0s), "");
 }
 
-TEST_F(GangQueueTest, ATurnEndsWithItsJob) {
-  Stuck("a", 1, 2);
-  Stuck("b", 1, 2);
+TEST_F(GangQueueTest, AReservationEndsWithItsJob) {
+  Blocked("a", 1, 2);
+  Blocked("b", 1, 2);
   EXPECT_EQ(After(GangQueue::kDebounce), "b>a ");
-  needs_.erase("a");
+  demands_.erase("a");
   gang_queue_.Report({"", "a"}, std::nullopt, now_);
   EXPECT_EQ(After(0s), "");
 }
 
-TEST_F(GangQueueTest, ATurnInVainPassesToTheNextJob) {
-  Stuck("a", 1, 2);
-  Stuck("b", 1, 2);
+TEST_F(GangQueueTest, AFailedReservationPassesToTheNextJob) {
+  Blocked("a", 1, 2);
+  Blocked("b", 1, 2);
   EXPECT_EQ(After(GangQueue::kDebounce), "b>a ");
-  needs_["b"].held = 0;
-  needs_["b"].leaving = 1;
-  EXPECT_EQ(After(2 * GangQueue::kStartTimeout), "b>a ") << "the room is not free yet";
-  needs_["b"].leaving = 0;
+  demands_["b"].held = 0;
+  demands_["b"].leaving = 1;
+  EXPECT_EQ(After(2 * GangQueue::kStartTimeout), "b>a ") << "the capacity is not free yet";
+  demands_["b"].leaving = 0;
   EXPECT_EQ(After(GangQueue::kStartTimeout), "");
-  needs_["b"].held = 1;
+  demands_["b"].held = 1;
   EXPECT_EQ(After(GangQueue::kDebounce), "a>b ");
   EXPECT_EQ(After(GangQueue::kMaxReservation), "") << "the pods of a never go";
 }
@@ -147,7 +147,7 @@ class CrowdedCluster {
     }
   }
 
-  // Whether a job is left that the cluster has room for.
+  // Whether a job is left that the cluster has capacity for.
   bool HasWork() const {
     return std::ranges::any_of(
         jobs, [&](const Job& job) { return job.work > 0 && job.need.minimum <= room_[job.pool]; });
@@ -204,7 +204,7 @@ class CrowdedCluster {
   int second_ = 0;
 };
 
-TEST(GangQueueOfAnyJobs, OnLikeNodesRoomIsIdleForUnderAMinuteAndNoJobFlaps) {
+TEST(GangQueueOfAnyJobs, OnEqualNodesCapacityIsIdleForUnderAMinuteAndNoJobFlaps) {
   for (unsigned seed = 0; seed < 1000; ++seed) {
     CrowdedCluster cluster(seed, 1);
     for (int idle = 0; cluster.HasWork(); idle = cluster.Step() ? 0 : idle + 1) {
@@ -216,7 +216,7 @@ TEST(GangQueueOfAnyJobs, OnLikeNodesRoomIsIdleForUnderAMinuteAndNoJobFlaps) {
   }
 }
 
-TEST(GangQueueOfAnyJobs, OnUnlikeNodesAllEndThatCanAndTurnsInVainBecomeRare) {
+TEST(GangQueueOfAnyJobs, OnMixedNodesAllFinishThatCanAndFailedReservationsBecomeRare) {
   for (unsigned seed = 0; seed < 40; ++seed) {
     CrowdedCluster cluster(seed, 3);
     for (int second = 0; cluster.HasWork(); ++second) {
@@ -224,7 +224,7 @@ TEST(GangQueueOfAnyJobs, OnUnlikeNodesAllEndThatCanAndTurnsInVainBecomeRare) {
       cluster.Step();
     }
     for (int second = 0; second < 3 * 3600; ++second) cluster.Step();
-    // Four hours have room for nine turns of each job.
+    // Four hours allow nine reservations for each job.
     for (const auto& job : cluster.jobs) ASSERT_LE(job.gave, 9 * std::ssize(cluster.jobs)) << seed;
   }
 }

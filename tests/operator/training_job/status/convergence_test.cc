@@ -59,7 +59,7 @@ TEST_F(ConvergenceTest, TheLastAverageDoesNotHideThatAllExchangesFailed) {
   EXPECT_THAT(succeeded.message, HasSubstr("done; no exchange completed"));
 }
 
-TEST_F(ConvergenceTest, ANewLeaderKeepsThatMembersHadNotMet) {
+TEST_F(ConvergenceTest, ANewLeaderKeepsTheWarningOfAnIncompleteFinalAverage) {
   observed_.coordinator.ending.meeting =
       api::Meeting{.seconds = 31, .apart = {"job-1-0", "job-2-0"}};
   EXPECT_EQ(Reason(), "NotMet");
@@ -88,7 +88,7 @@ TEST_F(ConvergenceTest, DoesNotReplaceAnotherReason) {
   }
 }
 
-TEST(ConvergenceInAJob, NamesTheMemberThatHasNotMet) {
+TEST(ConvergenceInAJob, NamesTheWorkerThatMissedTheFinalAverage) {
   for (const bool scripted : {false, true}) {
     JobRig rig(3, 1, scripted);
     rig.workers[2]->settles = false;
