@@ -1,10 +1,11 @@
-// The program `grapevine`. `grapevine run` is the operator on this machine: the same reconciler and
-// coordinator as in a cluster, with an API server in memory and child processes as pods.
+// The command line of `grapevine`. docs/cli.md is generated from the help texts in this file.
 
 #include <signal.h>
 
 #include <algorithm>
 #include <cstdio>
+#include <memory>
+#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,44 +23,107 @@
 namespace grapevine {
 namespace {
 
-constexpr char kPortsHelp[] = "where this machine's workers listen: 7071-7099; default: any ports";
+constexpr char kPortsHelp[] =
+    "FIRST-LAST: the TCP ports on which this node's workers listen, such as 7071-7099. The range "
+    "must have at least two more ports than the node has workers. Default: any free ports.";
+constexpr char kKubeconfigHelp[] =
+    "The kubeconfig file. Default: $KUBECONFIG, then the pod's service account, then "
+    "~/.kube/config.";
+constexpr char kContextHelp[] = "The kubeconfig context. Default: the current context.";
+
+constexpr char kRunFooter[] =
+    R"(To train a script, put its command after --. Each worker runs that command:
+  grapevine run --workers 4 -- python train.py
+
+Actions for --events:
+  scale=N          set the number of workers to N, within minReplicas and maxReplicas
+  kill=N           send SIGKILL to N workers
+  slow=NxF         make N workers F times slower
+  pause=NxSECONDS  suspend N workers for that many seconds
+
+Keys on a terminal:
+  + adds a worker, - removes one, k kills one, s makes one 10 times slower, q stops the job.
+  Ctrl-C also stops the job, after a final average and a checkpoint. Press it twice to exit at once.
+
+Exit status:
+  0    the job succeeded
+  1    the job failed, or an entry of --events never fired
+  2    invalid input: an option, a field, a device, a data set, a model or a checkpoint
+  130  the job was stopped)";
+
+// Wraps the description of each option, so that the help fits into 100 columns.
+class WrappingFormatter : public CLI::Formatter {
+ public:
+  std::string make_option_desc(const CLI::Option* option) const override {
+    const size_t width = 100 - get_column_width();
+    std::istringstream words(option->get_description());
+    std::string text;
+    std::string line;
+    for (std::string word; words >> word;) {
+      if (!line.empty() && line.size() + 1 + word.size() > width) {
+        text += std::exchange(line, "") + "\n";
+      }
+      line += (line.empty() ? "" : " ") + word;
+    }
+    return text + line;
+  }
+};
 
 CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
   CLI::App* run =
-      app.add_subcommand("run", "Train a job on this machine, its workers as processes.");
-  run->add_option("job", options.job.file, "the job, a YAML file; not needed for a script");
-  run->footer(
-      "-- COMMAND ARGS...  runs a training script as each worker:\n"
-      "  grapevine run --workers 4 -- python train.py");
-  run->add_option("--dataset-path", options.job.dataset_path, "folder of the data set");
+      app.add_subcommand("run",
+                         "Train a job without Kubernetes, with a process for each worker.\n"
+                         "With --listen, other nodes can add their workers.");
+  run->footer(kRunFooter);
+  run->add_option("job", options.job.file,
+                  "A YAML file with one TrainingJob. Optional if a command follows --.");
+  run->add_option("--dataset-path", options.job.dataset_path,
+                  "The folder with the data set of a built-in model. Default: "
+                  "spec.training.dataset.path.");
   run->add_option("--workers", options.job.workers,
-                  "number of workers; widens the job's minimum and maximum to include it")
+                  "The number of workers on this node; 0 requires --listen. Widens minReplicas and "
+                  "maxReplicas to include it. Default: spec.workers.replicas, or 1. With --listen "
+                  "under Slurm: as many as the task has GPUs for.")
       ->check(CLI::Range(0, 1000));
-  run->add_option(
-         "--gpus-per-worker", options.gpus_per_worker,
-         "GPUs of each worker of a script; default: one for each process that the command names")
+  run->add_option("--gpus-per-worker", options.gpus_per_worker,
+                  "The number of GPUs for each worker of a script, also on nodes that join. "
+                  "Default: the template's nvidia.com/gpu limit or the number of processes that "
+                  "torchrun or accelerate starts, whichever is larger, or 1.")
       ->check(CLI::Range(1, 1000));
-  run->add_option("--set", options.job.set, "set a field of the job's spec: training.epochs=3")
+  run->add_option("--set", options.job.set,
+                  "FIELD=VALUE: set a field of the job's spec to a YAML value, such as "
+                  "training.epochs=3. Can be repeated. Applied after the other options.")
       ->take_all()
       ->allow_extra_args(false);
-  run->add_option("--events", options.events, "30%:scale=6,50%:kill=1,20s:slow=1x10,1s:pause=1x20");
-  run->add_option("--report", options.report, "write the outcome as JSON to this file");
+  run->add_option("--events", options.events,
+                  "WHEN:ACTION,...: scale the job or inject faults while it trains. WHEN is a time "
+                  "since the start (20s) or the job's progress (50%). The actions are listed below "
+                  "and affect only this node's workers. Example: 30%:scale=6,50%:kill=1. Default: "
+                  "none.");
+  run->add_option("--report", options.report,
+                  "A file to which the job's result is written as JSON. Default: no report.");
   run->add_option("--resume", options.resume,
-                  "continue from the checkpoint of the run with this uid");
-  run->add_option("--metrics", options.metrics, "host:port of the page and the Prometheus metrics");
+                  "The UID of an earlier job, to continue from its checkpoint. It is the name of "
+                  "the job's folder in ./checkpoints or spec.checkpoint.path. Repeat that job's "
+                  "other options. Default: start a new job.");
+  run->add_option("--metrics", options.metrics,
+                  "HOST:PORT on which to serve the web UI and the Prometheus metrics. Default: a "
+                  "free port on 127.0.0.1.");
   run->add_option("--profile", options.profile,
-                  "write what each worker does and when to a file in this folder, for "
-                  "ui.perfetto.dev");
+                  "A folder to which each worker writes a trace of its steps and exchanges, for "
+                  "ui.perfetto.dev. Default: no traces.");
   CLI::Option* listen =
       run->add_option_function<std::string>(
              "--listen", [&options](const std::string& address) { options.listen = address; },
-             "let other machines join at host:port or at a port; without a value: at a free port")
+             "[HOST:]PORT: make this node the head, which other nodes connect to with grapevine "
+             "join. Without a host, it listens on all addresses; without a value, on a free port. "
+             "Default: no other node can join.")
           ->expected(0, 1);
   run->add_option("--ports", options.ports, kPortsHelp)->needs(listen);
   return run;
 }
 
-// `--listen job.yaml` has no address.
+// In `--listen job.yaml`, the value is the job file and not an address.
 void TakeJobFromListen(cli::RunOptions& options) {
   const std::string address = options.listen.value_or("");
   if (!options.job.file.empty() ||
@@ -71,22 +135,28 @@ void TakeJobFromListen(cli::RunOptions& options) {
 }
 
 CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
-  CLI::App* join =
-      app.add_subcommand("join", "Add this machine's workers to a run that has --listen.");
-  join->add_option(
-      "address", options.invitation.address,
-      "host:port of the run; default: the one that this user has started in this folder");
+  CLI::App* join = app.add_subcommand(
+      "join", "Add this node's workers to a job started with grapevine run --listen.");
+  join->footer(
+      "The workers run the command that the head sends, so start this in the script's folder.\n"
+      "Ctrl-C makes this node's workers leave the job. Press it twice to kill them.\n"
+      "The exit status has the same meaning as for grapevine run.");
+  join->add_option("address", options.invitation.address,
+                   "HOST:PORT of the head. Default: the head that you started in the same folder, "
+                   "if both nodes share your home folder.");
   join->add_option("--token", options.invitation.token,
-                   "as the run shows it; goes with the address");
-  join->footer("The workers' command comes from the run. Start this in the folder of its script.");
+                   "The token that the head shows, and writes to a file in ~/.grapevine. Required "
+                   "with an address.");
   join->add_option("--workers", options.workers,
-                   "default: as many as there are GPUs for, or else one")
+                   "The number of workers on this node. Default: as many as it has GPUs for, or 1.")
       ->check(CLI::Range(1, 1000));
   join->add_option("--gpus-per-worker", options.gpus_per_worker,
-                   "GPUs of each worker of a script on this machine; default: as in the run")
+                   "The number of GPUs for each worker of a script on this node. Default: the same "
+                   "as on the head.")
       ->check(CLI::Range(1, 1000));
   join->add_option("--dataset-path", options.dataset_path,
-                   "folder of the data set on this machine");
+                   "The folder with the data set of a built-in model on this node. Default: the "
+                   "same path as on the head.");
   join->add_option("--ports", options.ports, kPortsHelp);
   return join;
 }
@@ -104,55 +174,74 @@ std::vector<std::string> TakeCommand(int& argc, char** argv) {
 
 CLI::App* AddDemo(CLI::App& app) {
   CLI::App* demo = app.add_subcommand(
-      "demo",
-      "Train handwritten digits with four workers, add two, kill one and slow one down.\n"
-      "Takes the options of run.");
+      "demo", "Train a small built-in model while workers join, fail and slow down.");
+  demo->footer(
+      "Trains on handwritten digits with four workers, then adds two, kills one and slows one "
+      "down.\nTakes the options of grapevine run; --events replaces these three events.");
   return demo->prefix_command();
 }
 
 CLI::App* AddOperator(CLI::App& app, assembly::OperateOptions& options) {
-  CLI::App* operate = app.add_subcommand("operator", "Run the TrainingJobs of a cluster.");
-  operate->add_option("--kubeconfig", options.kubeconfig,
-                      "how to reach the API server; default: $KUBECONFIG, the pod's service "
-                      "account, ~/.kube/config");
-  operate->add_option("--context", options.context, "of the kubeconfig; default: its current one");
+  CLI::App* operate =
+      app.add_subcommand("operator", "Run the Kubernetes operator, which manages TrainingJobs.");
+  operate->add_option("--kubeconfig", options.kubeconfig, kKubeconfigHelp);
+  operate->add_option("--context", options.context, kContextHelp);
   operate
       ->add_option("--namespace", options.name_spaces,
-                   "only run the jobs of this namespace; can be repeated; default: all")
+                   "A namespace whose jobs to manage. Can be repeated. Default: all namespaces.")
       ->take_all()
       ->allow_extra_args(false);
-  operate->add_option("--topology", options.topology, "host:port that listens for workers")
+  operate
+      ->add_option("--topology", options.topology,
+                   "HOST:PORT on which the coordinator listens for workers.")
       ->capture_default_str();
   operate->add_option("--topology-address", options.topology_address,
-                      "host:port by which pods reach it; default: $POD_IP");
+                      "HOST:PORT at which workers reach the coordinator. Default: $POD_IP and the "
+                      "port of --topology.");
   operate
-      ->add_option("--worker-image", options.worker_image, "image of pods whose template has none")
+      ->add_option("--worker-image", options.worker_image,
+                   "The image for workers whose pod template does not name one.")
       ->capture_default_str();
-  operate->add_option("--metrics", options.metrics, "host:port of the Prometheus metrics")
+  operate
+      ->add_option("--metrics", options.metrics,
+                   "HOST:PORT on which to serve the Prometheus metrics.")
       ->capture_default_str();
-  operate->add_option("--page", options.page, "serve a page to watch jobs on at that port")
+  operate
+      ->add_option("--page", options.page,
+                   "true or false: whether to serve the web UI on the port of --metrics.")
       ->capture_default_str();
-  operate->add_option("--health", options.health, "host:port of /healthz and /readyz")
+  operate
+      ->add_option("--health", options.health, "HOST:PORT on which to serve /healthz and /readyz.")
       ->capture_default_str();
-  operate->add_option("--leader-elect", options.leader_elect, "run jobs only while holding a Lease")
+  operate
+      ->add_option("--leader-elect", options.leader_elect,
+                   "true or false: whether to use leader election, so that only one replica of the "
+                   "operator manages jobs at a time.")
       ->capture_default_str();
   operate->add_option("--lease-namespace", options.lease_name_space,
-                      "of the Lease and of the Secret with the certificate authority; default: "
-                      "$POD_NAMESPACE, the kubeconfig's");
-  operate->add_option("--threads", options.threads, "jobs that are reconciled at once")
+                      "The namespace of the leader election's Lease and of the certificate "
+                      "authority's Secret. Default: $POD_NAMESPACE, then the context's namespace.");
+  operate->add_option("--threads", options.threads, "The number of jobs to reconcile in parallel.")
       ->capture_default_str()
       ->check(CLI::Range(1, 64));
   return operate;
 }
 
 CLI::App* AddWait(CLI::App& app, cli::WaitOptions& options) {
-  CLI::App* wait = app.add_subcommand("wait", "Wait until a TrainingJob of a cluster is over.");
-  wait->add_option("job", options.job, "its name")->required();
-  wait->add_option("--kubeconfig", options.kubeconfig, "as for grapevine operator");
-  wait->add_option("--context", options.context, "of the kubeconfig; default: its current one");
+  CLI::App* wait = app.add_subcommand(
+      "wait", "Wait for a TrainingJob in a cluster to finish, and show progress.");
+  wait->footer(
+      "Exit status:\n"
+      "  0    the job succeeded\n"
+      "  1    the job failed, does not exist, or did not finish in time\n"
+      "  2    invalid input\n"
+      "  130  interrupted; the job keeps running");
+  wait->add_option("job", options.job, "The name of the TrainingJob.")->required();
+  wait->add_option("--kubeconfig", options.kubeconfig, kKubeconfigHelp);
+  wait->add_option("--context", options.context, kContextHelp);
   wait->add_option("--namespace", options.name_space,
-                   "of the job; default: this pod's, or the kubeconfig's");
-  wait->add_option("--seconds", options.seconds, "how long it may take")
+                   "The job's namespace. Default: the context's namespace, or that of this pod.");
+  wait->add_option("--seconds", options.seconds, "The timeout, in seconds.")
       ->capture_default_str()
       ->check(CLI::Range(1, 1'000'000));
   return wait;
@@ -161,14 +250,14 @@ CLI::App* AddWait(CLI::App& app, cli::WaitOptions& options) {
 // The wheel's command `grapevine` runs `submit` in Python, without starting this program.
 CLI::App* AddSubmit(CLI::App& app) {
   return app
-      .add_subcommand("submit", "Train a job on a cluster; needs the command of the Python wheel.")
+      .add_subcommand("submit", "Train a job on a Kubernetes cluster. Requires the Python package.")
       ->prefix_command();
 }
 
 int ExplainSubmit() {
   std::fputs(
-      "grapevine: submit is part of the Python package. Install that, and use its command "
-      "grapevine:\n  ./dev wheel small && pip install build/wheel/small/*.whl\n",
+      "grapevine: submit is part of the Python package. Install it, and use the grapevine command "
+      "that it provides:\n  ./dev wheel small && pip install build/wheel/small/*.whl\n",
       stderr);
   return kBadInput;
 }
@@ -193,7 +282,9 @@ int main(int argc, char** argv) {
   if (!IsIgnored(SIGHUP)) sigaddset(&signals, SIGHUP);
   sigprocmask(SIG_BLOCK, &signals, nullptr);
 
-  CLI::App app("Trains neural networks by gossip.", "grapevine");
+  CLI::App app("Trains neural networks by gossip (AD-PSGD), with workers that can join and leave.",
+               "grapevine");
+  app.formatter(std::make_shared<WrappingFormatter>());
   app.set_version_flag("--version", "grapevine " GRAPEVINE_VERSION);
   app.require_subcommand(1);
   cli::RunOptions run_options;
@@ -208,8 +299,9 @@ int main(int argc, char** argv) {
   CLI::App* wait = AddWait(app, wait_options);
   run_options.job.command = TakeCommand(argc, argv);
   std::string format = "text";
-  for (CLI::App* each : {run, operate}) {
-    each->add_option("--log-format", format, "text or json")
+  for (CLI::App* each : {run, join, operate}) {
+    each->add_option("--log-format", format,
+                     "The format of this process's log on standard error. Default: text.")
         ->check(CLI::IsMember({"text", "json"}));
   }
   try {
