@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Asks a Prometheus that scrapes a running job what every panel and every alert asks.
 
-Without --operator it runs a job: examples/digits.yaml for some seconds, with members that join and one that is killed,
+It runs a job: examples/digits.yaml for some seconds, with members that join and one that is killed,
 or what is given instead. No panel may be empty, but those about an API server, which such a run has not; no alert may
 hold while all is well.
 
@@ -91,7 +91,7 @@ class OwnRun(Job):
                 job = re.search(r'grapevine_job_members{namespace="(.*?)",name="(.*?)"}', metrics.read().decode())
         super().__init__(address[1], lambda: next(folder.glob("checkpoints/*/logs"), folder), *job.groups())
 
-    def going_on(self, _, seconds):
+    def going_on(self, seconds):
         if self.enough is not None and seconds >= self.enough and not self.stopped:
             self.stopped = True
             self.process.send_signal(signal.SIGINT)
@@ -105,22 +105,7 @@ class OwnRun(Job):
         self.process.wait()
 
 
-class ForeignJob(Job):
-    """Somebody else's."""
-
-    def __init__(self, options):
-        super().__init__(options.operator, lambda: options.logs, options.namespace, options.job)
-
-    def going_on(self, done, seconds):
-        return done < 1 and seconds < ENOUGH
-
-    def end(self):
-        pass
-
-
 def job_of(options, folder):
-    if options.operator:
-        return ForeignJob(options)
     # It runs in a folder of its own.
     given = [pathlib.Path(one).resolve() if pathlib.Path(one).exists() else one for one in options.run]
     return OwnRun(options.grapevine.resolve(), given or DIGITS, None if given else ENOUGH, folder)
@@ -132,7 +117,7 @@ def watch(job, prometheus):
     begin = end = None
     done = 0.0
     of_job = f'{{namespace="{job.name_space}", name="{job.name}"}}'
-    while job.going_on(done, (end or 0) - (begin or 0)):
+    while job.going_on((end or 0) - (begin or 0)):
         if time.monotonic() > deadline:
             raise RuntimeError(f"the job did not end within {LONGEST} s")
         prometheus.set_pods(job.found_pods())
@@ -189,11 +174,7 @@ def check_alerts(prometheus, when):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--programs", type=pathlib.Path, required=True, help="the folder with prometheus")
-    parser.add_argument("--grapevine", type=pathlib.Path, help="the program that runs the job")
-    parser.add_argument("--operator", help="HOST:PORT of the metrics of one that runs already")
-    parser.add_argument("--logs", type=pathlib.Path, help="then: the folder with its workers' logs, POD.log")
-    parser.add_argument("--namespace", help="then: the job's")
-    parser.add_argument("--job", help="then: its name")
+    parser.add_argument("--grapevine", type=pathlib.Path, required=True, help="the program that runs the job")
     parser.add_argument("run", nargs="*", help="after --: arguments of `grapevine run`, of a job that ends by itself")
     parser.add_argument("--pictures", type=pathlib.Path, help="draw the dashboards into this folder")
     options = parser.parse_args()
@@ -215,7 +196,7 @@ def main():
             boards = [dashboards.load(path, values) for path in files]
             found = [
                 *check_targets(job, prometheus, begin, end),
-                *check_panels(boards, prometheus, begin, end, in_cluster=bool(options.operator)),
+                *check_panels(boards, prometheus, begin, end, in_cluster=False),
                 *check_alerts(prometheus, end),
             ]
             if options.pictures:

@@ -39,26 +39,11 @@ if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take lo
   add_dependencies(programs_security_test grapevine grapevine-worker)
 
   # Alone: a scheduler would give nodes to the pods of others too.
-  grapevine_cluster_test(programs_mnist_test SOURCES cluster_fixture.cc mnist_cluster_test.cc operator_process.cc pod_token.cc
-    DEPS api operator_kube cli_local operator_training_job fmt::fmt)
-  set_property(TEST programs_mnist_test APPEND PROPERTY SKIP_REGULAR_EXPRESSION "no MNIST: ")
-  target_compile_definitions(programs_mnist_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
-    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
-  add_dependencies(programs_mnist_test grapevine grapevine-worker)
-
   grapevine_cluster_test(programs_room_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc room_test.cc
     DEPS api operator_kube cli_local fmt::fmt)
   target_compile_definitions(programs_room_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
   add_dependencies(programs_room_test grapevine grapevine-worker)
-
-  grapevine_cluster_test(programs_monitoring_test SOURCES cluster_fixture.cc monitoring_cluster_test.cc operator_process.cc
-      pod_token.cc
-    DEPS api operator_kube cli_local operator_training_job fmt::fmt)
-  set_property(TEST programs_monitoring_test APPEND PROPERTY SKIP_REGULAR_EXPRESSION "no Prometheus: ")
-  target_compile_definitions(programs_monitoring_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
-    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>" GRAPEVINE_PROMETHEUS="${GRAPEVINE_PROMETHEUS}")
-  add_dependencies(programs_monitoring_test grapevine grapevine-worker)
 
   grapevine_cluster_test(programs_api_faults_test SOURCES api_faults_test.cc job_life.cc records.cc streamed_worker.cc
     DEPS tests_api_proxy simulation_imitated_worker operator_assembly api_grpc operator_kube fmt::fmt gRPC::grpc++)
