@@ -51,11 +51,14 @@ std::string PhaseOf(const json& pod) {
   return phase.is_string() ? phase.get<std::string>() : "Pending";
 }
 
-absl::StatusOr<int> OpenLog(const std::string& directory, const std::string& pod) {
+absl::StatusOr<ChildProcess> StartWithLog(const Command& command, const std::string& directory,
+                                          const std::string& pod) {
   const std::string path = fmt::format("{}/{}.log", directory, pod);
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (fd < 0) return absl::InternalError(fmt::format("{}: {}", path, std::strerror(errno)));
-  return fd;
+  absl::StatusOr<ChildProcess> child = ChildProcess::Start(command, fd);
+  close(fd);
+  return child;
 }
 
 // The end of a pod's log, with everything but plain text replaced. It is as much as a kubelet
@@ -65,7 +68,7 @@ std::string EndOfLog(const std::string& directory, const std::string& pod) {
   constexpr size_t kOfKubelet = 2048;
   constexpr std::streamoff kMost = 32768;
   std::ifstream log(fmt::format("{}/{}.log", directory, pod), std::ios::binary | std::ios::ate);
-  if (directory.empty() || !log) return "";
+  if (!log) return "";
   const std::streamoff size = log.tellg();
   log.seekg(std::max<std::streamoff>(0, size - kMost));
   std::string text(kMost, '\0');
@@ -237,25 +240,11 @@ void ProcessKubelet::StartPod(const json& pod) {
   absl::StatusOr<Command> command = CommandOf(pod, OwnEnvironment());
   absl::Status failure = command.status();
   if (failure.ok() && options_.mount) failure = options_.mount(pod, *command);
-  int log_fd = -1;
-  if (failure.ok() && options_.log_directory.empty()) {
-    absl::StatusOr<OutputLines> lines =
-        OutputLines::Create(fmt::format("[{}] ", key.name), STDERR_FILENO);
-    failure = lines.status();
-    if (failure.ok()) process.output.emplace(*std::move(lines));
-  } else if (failure.ok()) {
-    absl::StatusOr<int> opened = OpenLog(options_.log_directory, key.name);
-    failure = opened.status();
-    if (failure.ok()) log_fd = *opened;
-  }
   if (failure.ok()) {
-    absl::StatusOr<ChildProcess> child =
-        ChildProcess::Start(*command, process.output ? process.output->write_fd() : log_fd);
+    absl::StatusOr<ChildProcess> child = StartWithLog(*command, options_.log_directory, key.name);
     failure = child.status();
     if (failure.ok()) process.child.emplace(*std::move(child));
   }
-  if (log_fd >= 0) close(log_fd);
-  if (process.output) process.output->CloseWriteEnd();
   {
     MutexLock lock(mutex_);
     processes_.emplace(key, std::move(process));
@@ -294,13 +283,10 @@ void ProcessKubelet::Reap() {
   {
     MutexLock lock(mutex_);
     for (auto& [key, process] : processes_) {
-      if (process.output) process.output->PassOn();
       if (!process.child) continue;
       const std::optional<ExitStatus> exit = process.child->TryWait();
       if (!exit) continue;
       process.child.reset();
-      if (process.output) process.output->Finish();
-      process.output.reset();
       all.push_back({key, process.uid, *exit});
     }
   }
@@ -330,9 +316,6 @@ void ProcessKubelet::WaitForWork() {
     MutexLock lock(mutex_);
     if (stopped_ || !dirty_.empty()) return;
     for (const auto& [key, process] : processes_) {
-      if (process.output && process.output->read_fd() >= 0) {
-        fds.push_back({process.output->read_fd(), POLLIN, 0});
-      }
       if (!process.child) continue;
       if (process.child->exit_fd() >= 0) {
         fds.push_back({process.child->exit_fd(), POLLIN, 0});

@@ -16,7 +16,6 @@
 #include "base/child_process.h"
 #include "base/clock.h"
 #include "base/mutex.h"
-#include "cli/local/output_lines.h"
 #include "nlohmann/json.hpp"
 #include "operator/controller/api_client.h"
 #include "operator/controller/informer.h"
@@ -28,8 +27,7 @@ struct ProcessKubeletOptions {
   std::string name_space;           // whose pods it runs; empty: all
   std::string node_name = "local";  // it takes pods that have no node or this one
   bool binds = true;                // false: a scheduler gives pods their nodes
-  // Where each pod's output goes, as <pod>.log. Empty: to standard error, each line after "[pod] ".
-  std::string log_directory;
+  std::string log_directory;        // required: each pod's output goes to <pod>.log there
   // Changes the command before its process starts, as a volume or a device plugin would in a
   // cluster; may be empty.
   std::function<absl::Status(const nlohmann::json& pod, Command& command)> mount;
@@ -62,8 +60,7 @@ class ProcessKubelet {
   struct Process {
     std::string uid;                    // of the pod
     std::optional<ChildProcess> child;  // empty once it has exited, or when it never started
-    std::optional<OutputLines> output;
-    std::optional<Time> kill_at;  // set once SIGTERM was sent
+    std::optional<Time> kill_at;        // set once SIGTERM was sent
     bool killed = false;
   };
 

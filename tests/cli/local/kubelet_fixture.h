@@ -2,11 +2,11 @@
 
 #include <functional>
 #include <string>
-#include <thread>
 
 #include "base/clock.h"
 #include "gtest/gtest.h"
 #include "nlohmann/json.hpp"
+#include "tests/eventually.h"
 
 namespace grapevine::local {
 
@@ -19,11 +19,9 @@ class KubeletFixture : public ::testing::Test {
   // Until `done` holds of the pod; null once it is gone.
   nlohmann::json WaitFor(const std::string& name,
                          const std::function<bool(const nlohmann::json&)>& done) {
-    while (true) {
-      nlohmann::json pod = Get(name);
-      if (done(pod)) return pod;
-      std::this_thread::sleep_for(1ms);
-    }
+    nlohmann::json pod;
+    EXPECT_TRUE(Eventually([&] { return done(pod = Get(name)); })) << name << ": " << pod;
+    return pod;
   }
   nlohmann::json WaitForPhase(const std::string& name, const std::string& phase) {
     return WaitFor(

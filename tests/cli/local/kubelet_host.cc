@@ -8,11 +8,13 @@
 #include "cli/local/process_kubelet.h"
 
 // A process for a test to kill: runs one pod, prints the pid of its child, and waits for its end.
-int main() {
+// The argument is the folder for the pod's log.
+int main(int argc, char** argv) {
+  if (argc != 2) return EXIT_FAILURE;
   using namespace grapevine;  // NOLINT(google-build-using-namespace)
   RealClock clock;
   local::ApiServer server;
-  local::ProcessKubelet kubelet(&server, &clock, {});
+  local::ProcessKubelet kubelet(&server, &clock, {.log_directory = argv[1]});
   kubelet.Start();
   const nlohmann::json pod = {
       {"metadata", {{"name", "worker"}, {"namespace", "default"}}},

@@ -6,7 +6,6 @@
 #include <csignal>
 #include <filesystem>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "cli/local/api_server.h"
@@ -14,6 +13,7 @@
 #include "gtest/gtest.h"
 #include "operator/controller/object_store.h"
 #include "tests/cli/local/kubelet_fixture.h"
+#include "tests/eventually.h"
 #include "tests/read_file.h"
 
 namespace grapevine::local {
@@ -59,7 +59,7 @@ class ProcessKubeletTest : public KubeletFixture {
   }
   // The log is there, with this in it, before anything is done to the process.
   void WaitForLog(const std::string& name, const std::string& text) {
-    while (LogOf(name).find(text) == std::string::npos) std::this_thread::sleep_for(1ms);
+    ASSERT_TRUE(Eventually([&] { return LogOf(name).find(text) != std::string::npos; })) << text;
   }
   std::string LogOf(const std::string& name) { return ReadFile(directory_ / (name + ".log")); }
 
@@ -155,7 +155,7 @@ TEST_F(ProcessKubeletTest, TakesWhatIsItsOwnAlone) {
   create("d", "default", "local");
   other.Start();
   WaitForPhase("d", "Running");
-  while (other.Running().empty()) std::this_thread::sleep_for(1ms);
+  ASSERT_TRUE(Eventually([&] { return !other.Running().empty(); }));
   EXPECT_THAT(other.Running(), ElementsAre(Request{"other", "b"}));
   EXPECT_THAT(kubelet_->Running(), ElementsAre(Request{"default", "d"}));
   // Nor does it end what others run.
@@ -217,7 +217,7 @@ TEST_F(ProcessKubeletTest, APodDeletedAtOnceLeavesNoProcess) {
     ASSERT_TRUE(server_.Delete(kPods, "default", name, {.grace_period_seconds = i % 2}).ok());
   }
   for (int i = 0; i < 30; ++i) WaitUntilGone("brief-" + std::to_string(i));
-  while (!kubelet_->Running().empty()) std::this_thread::sleep_for(1ms);
+  EXPECT_TRUE(Eventually([&] { return kubelet_->Running().empty(); }));
 }
 
 TEST_F(ProcessKubeletTest, FindsAndSignalsWhatRuns) {
