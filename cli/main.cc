@@ -141,10 +141,10 @@ CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
       "The workers run the command that the head sends, so start this in the script's folder.\n"
       "Ctrl-C makes this node's workers leave the job. Press it twice to kill them.\n"
       "The exit status has the same meaning as for grapevine run.");
-  join->add_option("address", options.invitation.address,
+  join->add_option("address", options.credentials.address,
                    "HOST:PORT of the head. Default: the head that you started in the same folder, "
                    "if both nodes share your home folder.");
-  join->add_option("--token", options.invitation.token,
+  join->add_option("--token", options.credentials.token,
                    "The token that the head shows, and writes to a file in ~/.grapevine. Required "
                    "with an address.");
   join->add_option("--workers", options.workers,

@@ -35,7 +35,7 @@ std::string Averaged(const files::Outcome& outcome) {
 }  // namespace
 
 Display::Display(const std::string& log_folder, std::string page, std::string join)
-    : page_(std::move(page)), join_(std::move(join)), terminal_(Terminal::Open()) {
+    : web_ui_(std::move(page)), join_(std::move(join)), terminal_(Terminal::Open()) {
   if (terminal_ == nullptr) return;
   const std::string path = log_folder + "/grapevine.log";
   const int log = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
@@ -54,7 +54,7 @@ void Display::Show(RunSession& session, Time now) {
     while (const auto key = terminal_->ReadKey()) session.OnKey(*key, now);
     if (now - drawn_ >= kDrawEvery) {
       RunView view = session.View(now);
-      view.page = page_;
+      view.page = web_ui_;
       view.join = join_;
       std::erase_if(view.events, [](const std::string& event) {  // the same, without the token
         return event.find("grapevine join ") != std::string::npos;

@@ -28,7 +28,7 @@ class Display {
 
   static constexpr size_t kNewsLeft = 20;
 
-  const std::string page_;
+  const std::string web_ui_;
   const std::string join_;
   std::unique_ptr<Terminal> terminal_;
   int standard_error_ = -1;  // the original one, while it is redirected

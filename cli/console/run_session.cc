@@ -32,11 +32,11 @@ bool IsDoubtful(const api::Condition& condition) {
 
 }  // namespace
 
-RunSession::RunSession(api::TrainingJob job, std::vector<faults::Fault> script, Verbs verbs,
-                       Time started)
+RunSession::RunSession(api::TrainingJob job, std::vector<faults::Fault> script,
+                       JobControls controls, Time started)
     : job_(std::move(job)),
       script_(std::move(script)),
-      verbs_(std::move(verbs)),
+      controls_(std::move(controls)),
       started_(started),
       rng_(static_cast<uint64_t>(job_.spec.training.seed)),
       desired_(job_.spec.workers.replicas),
@@ -90,7 +90,7 @@ void RunSession::Scale(int replicas, Time now) {
 void RunSession::RequestStop(Time now) {
   if (stop_requested_) return;
   stop_requested_ = true;
-  const absl::Status status = verbs_.stop();
+  const absl::Status status = controls_.stop();
   Say(now, status.ok() ? "stopping: the models are averaged, then a checkpoint is written"
                        : fmt::format("cannot stop: {}", std::string(status.message())));
 }
@@ -98,7 +98,7 @@ void RunSession::RequestStop(Time now) {
 void RunSession::FireDue(Time now) {
   if (over() || stop_requested_ || stats_.stage > Stage::kTraining) return;
   for (size_t i = 0; i < script_.size(); ++i) {
-    if (fired_script_[i] || !script_[i].due.Reached(now - started_, stats_.fraction)) continue;
+    if (fired_script_[i] || !script_[i].trigger.Reached(now - started_, stats_.fraction)) continue;
     fired_script_[i] = Fire(script_[i].action, i, now);
   }
 }
@@ -106,7 +106,7 @@ void RunSession::FireDue(Time now) {
 bool RunSession::Fire(const faults::Action& action, size_t record, Time now) {
   Fired fired{.record = record, .kind = action.kind, .at = now};
   if (action.kind == faults::Action::Kind::kScale) {
-    const absl::Status status = verbs_.scale(action.workers);
+    const absl::Status status = controls_.scale(action.workers);
     if (!status.ok()) {
       Say(now, fmt::format("{} refused: {}", action.Text(), std::string(status.message())));
       return false;
@@ -130,17 +130,17 @@ bool RunSession::Fire(const faults::Action& action, size_t record, Time now) {
 }
 
 bool RunSession::Hit(const faults::Action& action, Fired& fired, Time now) {
-  for (const std::string& pod : PickVictims(action)) {
+  for (const std::string& pod : PickTargets(action)) {
     absl::Status status;
     switch (action.kind) {
       case faults::Action::Kind::kKill:
-        status = verbs_.kill(pod);
+        status = controls_.kill(pod);
         break;
       case faults::Action::Kind::kSlow:
-        status = verbs_.slow(pod, action.amount);
+        status = controls_.slow(pod, action.amount);
         break;
       case faults::Action::Kind::kPause:
-        status = verbs_.pause(pod, action.amount);
+        status = controls_.pause(pod, action.amount);
         break;
       case faults::Action::Kind::kScale:
         break;
@@ -152,15 +152,15 @@ bool RunSession::Hit(const faults::Action& action, Fired& fired, Time now) {
   return true;
 }
 
-std::vector<std::string> RunSession::PickVictims(const faults::Action& action) {
+std::vector<std::string> RunSession::PickTargets(const faults::Action& action) {
   // Slowing or pausing a worker that is slowed or paused already would show no effect. But it can
   // be killed.
   const bool any = action.kind == faults::Action::Kind::kKill;
   std::vector<std::string> pods;
   for (const coordinator::MemberStats& member : stats_.members) {
     if (!action.pod.empty() && member.pod != action.pod) continue;
-    if (verbs_.is_elsewhere(member.pod)) continue;
-    if (member.alive && (any || verbs_.state(member.pod).empty())) pods.push_back(member.pod);
+    if (controls_.is_remote(member.pod)) continue;
+    if (member.alive && (any || controls_.state(member.pod).empty())) pods.push_back(member.pod);
   }
   std::shuffle(pods.begin(), pods.end(), rng_);
   if (static_cast<int>(pods.size()) > action.workers) pods.resize(action.workers);
@@ -304,10 +304,10 @@ RunView RunSession::View(Time now) const {
   view.edges = stats_.graph_edges;
   view.spectral_gap = status_.graph.spectral_gap;
   view.desired_workers = desired_ + api::AllReplicas(job_.spec) - job_.spec.workers.replicas +
-                         verbs_.workers_elsewhere();
+                         controls_.remote_workers();
   for (const coordinator::MemberStats& member : stats_.members) {
     if (!member.alive) continue;
-    const std::string fault = verbs_.state(member.pod);
+    const std::string fault = controls_.state(member.pod);
     view.members.push_back({.id = member.id,
                             .pod = member.pod,
                             .device = member.device,

@@ -18,7 +18,7 @@
 namespace grapevine::console {
 
 // What a run can do to its job and its workers. All return soon.
-struct Verbs {
+struct JobControls {
   std::function<absl::Status(int replicas)> scale;
   std::function<absl::Status(const std::string& pod)> kill;
   std::function<absl::Status(const std::string& pod, double factor)> slow;
@@ -26,10 +26,8 @@ struct Verbs {
   std::function<absl::Status()> stop;                        // after last consensus and checkpoint
   std::function<std::string(const std::string& pod)> state;  // "slowed", "paused" or ""
   // Workers on other machines cannot be hit or scaled.
-  std::function<bool(const std::string& pod)> is_elsewhere = [](const std::string&) {
-    return false;
-  };
-  std::function<int()> workers_elsewhere = [] { return 0; };
+  std::function<bool(const std::string& pod)> is_remote = [](const std::string&) { return false; };
+  std::function<int()> remote_workers = [] { return 0; };
 };
 
 // The user's side of one `grapevine run`: fires the scripted events when they are due, does what
@@ -38,7 +36,8 @@ struct Verbs {
 // Thread-compatible.
 class RunSession {
  public:
-  RunSession(api::TrainingJob job, std::vector<faults::Fault> script, Verbs verbs, Time started);
+  RunSession(api::TrainingJob job, std::vector<faults::Fault> script, JobControls controls,
+             Time started);
 
   // Call this about ten times a second: it takes the job's current state, then fires the events
   // that are due.
@@ -77,7 +76,7 @@ class RunSession {
   bool Fire(const faults::Action& action, size_t record, Time now);
   bool Hit(const faults::Action& action, Fired& fired, Time now);
   void Scale(int replicas, Time now);
-  std::vector<std::string> PickVictims(const faults::Action& action);
+  std::vector<std::string> PickTargets(const faults::Action& action);
   void Notice(const coordinator::RosterChange& change);
   void TellChanges(Time now);
   void TellDoubt(Time now);
@@ -88,7 +87,7 @@ class RunSession {
 
   const api::TrainingJob job_;
   const std::vector<faults::Fault> script_;
-  const Verbs verbs_;
+  const JobControls controls_;
   const Time started_;
   std::mt19937_64 rng_;
 

@@ -22,38 +22,38 @@ FaultInjector::~FaultInjector() {
   changed_.NotifyAll();
   thread_.join();
   MutexLock lock(mutex_);
-  for (const auto& [pod, victim] : victims_) {
-    if (victim.stopped) send_(pod, SIGCONT).IgnoreError();
+  for (const auto& [pod, target] : targets_) {
+    if (target.stopped) send_(pod, SIGCONT).IgnoreError();
   }
 }
 
 absl::Status FaultInjector::Kill(const std::string& pod) {
   MutexLock lock(mutex_);
-  victims_.erase(pod);
+  targets_.erase(pod);
   return send_(pod, SIGKILL);
 }
 
 absl::Status FaultInjector::Slow(const std::string& pod, double factor) {
   MutexLock lock(mutex_);
-  victims_[pod].factor = factor;
+  targets_[pod].factor = factor;
   changed_.NotifyAll();
   return absl::OkStatus();
 }
 
 absl::Status FaultInjector::Pause(const std::string& pod, Duration length) {
   MutexLock lock(mutex_);
-  Victim& victim = victims_[pod];
+  Target& target = targets_[pod];
   const Time now = RealClock().Now();
-  victim.paused_until = std::max(victim.paused_until, now + length);
-  victim.stopped = true;
+  target.paused_until = std::max(target.paused_until, now + length);
+  target.stopped = true;
   changed_.NotifyAll();
   return send_(pod, SIGSTOP);
 }
 
 FaultInjector::State FaultInjector::StateOf(const std::string& pod) const {
   MutexLock lock(mutex_);
-  const auto found = victims_.find(pod);
-  if (found == victims_.end()) return State::kRunning;
+  const auto found = targets_.find(pod);
+  if (found == targets_.end()) return State::kRunning;
   if (found->second.paused_until > RealClock().Now()) return State::kPaused;
   return found->second.factor > 1 ? State::kSlowed : State::kRunning;
 }
@@ -70,22 +70,22 @@ void FaultInjector::Run() {
 Time FaultInjector::SendDueLocked(Time now) {
   Time next = now + kIdle;
   const Duration phase = now.time_since_epoch() % kPeriod;
-  for (auto it = victims_.begin(); it != victims_.end();) {
-    Victim& victim = it->second;
-    const Duration runs = FromSeconds(ToSeconds(kPeriod) / victim.factor);
+  for (auto it = targets_.begin(); it != targets_.end();) {
+    Target& target = it->second;
+    const Duration runs = FromSeconds(ToSeconds(kPeriod) / target.factor);
     bool stop = false;
-    if (now < victim.paused_until) {
+    if (now < target.paused_until) {
       stop = true;
-      next = std::min(next, victim.paused_until);
-    } else if (victim.factor > 1) {
+      next = std::min(next, target.paused_until);
+    } else if (target.factor > 1) {
       stop = phase >= runs;
       next = std::min(next, now - phase + (stop ? kPeriod : runs));
     }
     absl::Status sent;
-    if (stop != victim.stopped) sent = send_(it->first, stop ? SIGSTOP : SIGCONT);
-    victim.stopped = stop;
-    const bool over = !stop && victim.factor <= 1;
-    it = over || !sent.ok() ? victims_.erase(it) : std::next(it);
+    if (stop != target.stopped) sent = send_(it->first, stop ? SIGSTOP : SIGCONT);
+    target.stopped = stop;
+    const bool over = !stop && target.factor <= 1;
+    it = over || !sent.ok() ? targets_.erase(it) : std::next(it);
   }
   return next;
 }

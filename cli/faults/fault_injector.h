@@ -11,7 +11,7 @@
 
 namespace grapevine::faults {
 
-// Kills, slows down or pauses worker processes, for keys and scripted events. A slowed process runs
+// Kills, slows down or pauses worker processes, for keys and --events. A slowed process runs
 // for the first 1/factor of every 100 ms and is stopped for the rest. The destructor resumes all
 // stopped processes. Thread-safe; owns one thread, which sends the signals that are due.
 class FaultInjector {
@@ -33,7 +33,7 @@ class FaultInjector {
   State StateOf(const std::string& pod) const;
 
  private:
-  struct Victim {
+  struct Target {
     double factor = 1;
     Time paused_until{};
     bool stopped = false;
@@ -46,7 +46,7 @@ class FaultInjector {
   const Send send_;
   mutable Mutex mutex_;
   CondVar changed_;
-  std::map<std::string, Victim> victims_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, Target> targets_ ABSL_GUARDED_BY(mutex_);
   bool ending_ ABSL_GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };

@@ -32,16 +32,16 @@ std::optional<int> ParseCount(absl::string_view text, int low) {
   return value;
 }
 
-std::optional<Due> ParseDue(absl::string_view text) {
+std::optional<Trigger> ParseTrigger(absl::string_view text) {
   if (absl::ConsumeSuffix(&text, "%")) {
     const auto percent = ParseNumber(text, 0, 100);
     if (!percent) return std::nullopt;
-    return Due{.kind = Due::Kind::kFraction, .fraction = *percent / 100};
+    return Trigger{.kind = Trigger::Kind::kFraction, .fraction = *percent / 100};
   }
   if (absl::ConsumeSuffix(&text, "s")) {
     const auto seconds = ParseNumber(text, 0, kMaxSeconds);
     if (!seconds) return std::nullopt;
-    return Due{.kind = Due::Kind::kElapsed, .elapsed = FromSeconds(*seconds)};
+    return Trigger{.kind = Trigger::Kind::kElapsed, .elapsed = FromSeconds(*seconds)};
   }
   return std::nullopt;
 }
@@ -93,22 +93,22 @@ std::string Action::Text() const {
 }
 
 absl::StatusOr<std::vector<Fault>> ParseFaults(std::string_view text) {
-  std::vector<Fault> events;
+  std::vector<Fault> faults;
   std::vector<std::string> wrong;
   // The distribution's Abseil has its own string_view type.
-  const absl::string_view script(text.data(), text.size());
-  if (absl::StripAsciiWhitespace(script).empty()) return events;
-  for (absl::string_view entry : absl::StrSplit(script, ',')) {
+  const absl::string_view plan(text.data(), text.size());
+  if (absl::StripAsciiWhitespace(plan).empty()) return faults;
+  for (absl::string_view entry : absl::StrSplit(plan, ',')) {
     entry = absl::StripAsciiWhitespace(entry);
     const size_t colon = entry.find(':');
-    std::optional<Due> due;
+    std::optional<Trigger> trigger;
     std::optional<Action> action;
     if (colon != absl::string_view::npos) {
-      due = ParseDue(entry.substr(0, colon));
+      trigger = ParseTrigger(entry.substr(0, colon));
       action = ParseAction(entry.substr(colon + 1));
     }
-    if (due && action) {
-      events.push_back({*due, *action, std::string(entry)});
+    if (trigger && action) {
+      faults.push_back({*trigger, *action, std::string(entry)});
     } else {
       wrong.push_back(absl::StrCat("'", entry, "'"));
     }
@@ -120,7 +120,7 @@ absl::StatusOr<std::vector<Fault>> ParseFaults(std::string_view text) {
         "from 0% to 100%, N from 1 to {1}, F from 1 to {2:g}, SECONDS from 0 to {3:.0f}",
         absl::StrJoin(wrong, ", "), kMaxWorkers, kMaxSlowdown, kMaxSeconds));
   }
-  return events;
+  return faults;
 }
 
 }  // namespace grapevine::faults

@@ -9,8 +9,8 @@
 
 namespace grapevine::faults {
 
-// When a scripted event is due: after some time, or once a fraction of the job is done.
-struct Due {
+// When a fault fires: after some time, or once a fraction of the job is done.
+struct Trigger {
   enum class Kind { kElapsed, kFraction };
   Kind kind = Kind::kElapsed;
   Duration elapsed{};   // since the job was submitted
@@ -25,16 +25,16 @@ struct Due {
 struct Action {
   enum class Kind { kScale, kKill, kSlow, kPause };
   Kind kind = Kind::kScale;
-  int workers = 0;    // the new number of workers (kScale), else how many are hit
+  int workers = 0;    // the new number of workers (kScale), else how many are affected
   double amount = 0;  // kSlow: how many times slower; kPause: seconds
-  std::string pod;    // the only one that may be hit; empty: any
+  std::string pod;    // the only pod that may be affected; empty: any
 
   // "scale=6", "kill=1", "slow=1x10", "pause=1x20".
   std::string Text() const;
 };
 
 struct Fault {
-  Due due;
+  Trigger trigger;
   Action action;
   std::string text;  // as written
 };

@@ -1,7 +1,7 @@
 grapevine_protocol(machine.proto cli_nodes_proto cli_nodes_grpc_service)
 
 grapevine_library(cli_nodes
-  SOURCES fingerprints.cc fleet.cc invitation.cc pod_mirror.cc pod_setup.cc slurm.cc
+  SOURCES fingerprints.cc node_registry.cc join_credentials.cc pod_mirror.cc pod_setup.cc slurm.cc
   DEPS api base cli_local cli_nodes_proto operator_controller
   PRIVATE_DEPS base_tls absl::strings fmt::fmt)
 

@@ -9,10 +9,10 @@
 #include "base/run_to_end.h"
 #include "base/text.h"
 #include "cli/local/api_server.h"
+#include "cli/local/memory_file.h"
 #include "cli/local/process_kubelet.h"
-#include "cli/local/this_machine.h"
-#include "cli/nodes/fleet.h"
 #include "cli/nodes/joined_run.h"
+#include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_mirror.h"
 #include "fmt/format.h"
 #include "operator/kube/https.h"
@@ -21,18 +21,18 @@ namespace grapevine::nodes {
 namespace {
 
 constexpr Duration kSyncEvery = 200ms;
-constexpr Duration kSyncPatience = 3s;
+constexpr Duration kSyncTimeout = 3s;
 constexpr Duration kTellEvery = 30s;   // the run's progress
 constexpr Duration kLookEvery = 2s;    // for a run that is away
 constexpr Duration kAwaitStart = 60s;  // under Slurm, where the run may start after this job
-constexpr Duration kAwaitReturn = Fleet::kLongAway;
+constexpr Duration kAwaitReturn = NodeRegistry::kMaxOutage;
 constexpr Duration kOwnEnd = 3s;  // for workers to end after the run has
 
 // True unless Slurm says otherwise.
 bool MayBePreempted(const SlurmTask& task) {
   const Ended shown = RunToEnd({.arguments = {"scontrol", "show", "job", task.job},
                                 .environment = kube::InheritedEnvironment()},
-                               kSyncPatience);
+                               kSyncTimeout);
   return shown.output.find("PreemptTime=None") == std::string::npos;
 }
 
@@ -40,7 +40,7 @@ bool MayBePreempted(const SlurmTask& task) {
 class Joiner {
  public:
   Joiner(JoinOptions options, const sigset_t& signals)
-      : options_(std::move(options)), signals_(signals), invitation_(options_.invitation) {}
+      : options_(std::move(options)), signals_(signals), credentials_(options_.credentials) {}
 
   int Run();
 
@@ -60,8 +60,8 @@ class Joiner {
   };
 
   void Say(const std::string& text) const;
-  std::optional<Invitation> ReadOwnInvitation() const;
-  absl::StatusOr<JoinedRun> Await(Duration patience);
+  std::optional<JoinCredentials> FindCredentials() const;
+  absl::StatusOr<JoinedRun> Await(Duration timeout);
   void SayWelcome(const JoinedRun& run) const;
   int TakePart();
   // False if none came.
@@ -78,7 +78,7 @@ class Joiner {
   const sigset_t& signals_;
   const RealClock clock_;
   const Time started_ = clock_.Now();
-  Invitation invitation_;
+  JoinCredentials credentials_;
   bool has_joined_ = false;
   std::vector<int> signals_seen_;
 };
@@ -105,14 +105,14 @@ void Joiner::Say(const std::string& text) const {
   std::fflush(stdout);
 }
 
-std::optional<Invitation> Joiner::ReadOwnInvitation() const {
-  if (!options_.invitation.address.empty()) return options_.invitation;
-  return ReadInvitation(InvitationFileOf(options_.key.empty() ? WorkingFolder() : options_.key));
+std::optional<JoinCredentials> Joiner::FindCredentials() const {
+  if (!options_.credentials.address.empty()) return options_.credentials;
+  return ReadCredentials(CredentialsFileOf(options_.key.empty() ? WorkingFolder() : options_.key));
 }
 
 // Cancelled by a signal.
-absl::StatusOr<JoinedRun> Joiner::Await(Duration patience) {
-  const Time deadline = clock_.Now() + patience;
+absl::StatusOr<JoinedRun> Joiner::Await(Duration timeout) {
+  const Time deadline = clock_.Now() + timeout;
   for (bool first = true;; first = false) {
     absl::StatusOr<JoinedRun> run = absl::UnavailableError(fmt::format(
         "no run of this user listens in {}; on another machine, pass the address and --token that "
@@ -121,10 +121,10 @@ absl::StatusOr<JoinedRun> Joiner::Await(Duration patience) {
     if (!options_.key.empty())
       run = absl::UnavailableError(
           "task 0 has not started the run, or this node does not share its home folder");
-    const auto invitation = ReadOwnInvitation();
-    if (invitation && (!has_joined_ || invitation->token == invitation_.token)) {
-      invitation_ = *invitation;
-      run = JoinRun(invitation_, options_);
+    const auto credentials = FindCredentials();
+    if (credentials && (!has_joined_ || credentials->token == credentials_.token)) {
+      credentials_ = *credentials;
+      run = JoinRun(credentials_, options_);
     }
     if (!absl::IsUnavailable(run.status()) || clock_.Now() >= deadline) return run;
     if (first) Say("waiting for the run");
@@ -133,7 +133,7 @@ absl::StatusOr<JoinedRun> Joiner::Await(Duration patience) {
 }
 
 void Joiner::SayWelcome(const JoinedRun& run) const {
-  Say(fmt::format("joined {} at {} as {}, with {}", run.job, invitation_.address,
+  Say(fmt::format("joined {} at {} as {}, with {}", run.job, credentials_.address,
                   run.welcome.name(), Counted(run.pods.workers, "worker")));
   Say(fmt::format("their output is in {}", run.log_folder));
   if (!run.saves) Say("this machine does not see the run's checkpoints, so its workers save none");
@@ -167,13 +167,13 @@ int Joiner::Run() {
 
 int Joiner::TakePart() {
   int status = kAgain;
-  for (Duration patience = OwnSlurmTask() ? kAwaitStart : 0s; status == kAgain;
-       patience = kAwaitReturn) {
-    absl::StatusOr<JoinedRun> run = Await(patience);
+  for (Duration timeout = OwnSlurmTask() ? kAwaitStart : 0s; status == kAgain;
+       timeout = kAwaitReturn) {
+    absl::StatusOr<JoinedRun> run = Await(timeout);
     if (!run.ok()) return absl::IsCancelled(run.status()) ? kStopped : Fail(run.status());
     has_joined_ = true;
     SayWelcome(*run);
-    Stay stay(*std::move(run), invitation_.token, &clock_);
+    Stay stay(*std::move(run), credentials_.token, &clock_);
     std::optional<int> end;
     while (!end) end = Tick(stay);
     status = *end;
@@ -195,7 +195,7 @@ std::optional<int> Joiner::Tick(Stay& stay) {
   }
   machine::v1::State state = stay.mirror.Report();
   state.set_key(stay.run.welcome.key());
-  const auto orders = stay.run.client->Sync(state, kSyncPatience);
+  const auto orders = stay.run.client->Sync(state, kSyncTimeout);
   if (stay.mirror.leaving()) return std::nullopt;
   const std::string why(orders.status().message());
   if (absl::IsFailedPrecondition(orders.status())) {
@@ -225,12 +225,12 @@ std::optional<int> Joiner::OnSilence(Stay& stay) {
   }
   if (now < stay.next_look) return std::nullopt;
   stay.next_look = now + kLookEvery;
-  const auto newest = ReadOwnInvitation();
-  if (newest && newest->token == invitation_.token && newest->address != invitation_.address) {
+  const auto newest = FindCredentials();
+  if (newest && newest->token == credentials_.token && newest->address != credentials_.address) {
     Say("the run has moved; this machine joins again, with new workers");
     return kAgain;
   }
-  if (AnotherRunListens(invitation_)) {
+  if (AnotherHeadListens(credentials_)) {
     return Fail(absl::AbortedError("the run is gone: another one has its address"));
   }
   // Nobody can resume a run within its step of Slurm.
@@ -255,14 +255,14 @@ void Joiner::SayGone(const Stay& stay) {
   machine::v1::State state;
   state.set_key(stay.run.welcome.key());
   state.set_gone(true);
-  stay.run.client->Sync(state, kSyncPatience).IgnoreError();  // then it counts as lost
+  stay.run.client->Sync(state, kSyncTimeout).IgnoreError();  // then it counts as lost
 }
 
 }  // namespace
 
 int Join(const JoinOptions& options, const sigset_t& signals) {
-  if (options.invitation != Invitation()) {
-    const absl::Status status = CheckInvitation(options.invitation);
+  if (options.credentials != JoinCredentials()) {
+    const absl::Status status = CheckCredentials(options.credentials);
     if (!status.ok()) return Fail(status);
   }
   return Joiner(options, signals).Run();

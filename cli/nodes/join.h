@@ -5,14 +5,14 @@
 #include <optional>
 #include <string>
 
-#include "cli/nodes/invitation.h"
+#include "cli/nodes/join_credentials.h"
 
 namespace grapevine::nodes {
 
 // The command line of `grapevine join`; docs/run.md says what each means.
 struct JoinOptions {
-  Invitation invitation;  // empty: read from ~/.grapevine
-  std::string key;        // names that file: a step of Slurm; empty: the working folder
+  JoinCredentials credentials;  // empty: read from ~/.grapevine
+  std::string key;              // names that file: a step of Slurm; empty: the working folder
   std::optional<int> workers;
   std::optional<int> gpus_per_worker;  // nullopt: as the run's job says
   std::string dataset_path;

@@ -10,7 +10,8 @@
 #include "base/tcp_address.h"
 #include "cli/files/run_folder.h"
 #include "cli/local/gpus.h"
-#include "cli/local/this_machine.h"
+#include "cli/local/host.h"
+#include "cli/local/probe_port.h"
 #include "cli/nodes/fingerprints.h"
 #include "fmt/format.h"
 #include "operator/authority/authority_record.h"
@@ -20,8 +21,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr Duration kCallPatience = 10s;
-constexpr Duration kConnectPatience = 5s;
+constexpr Duration kCallTimeout = 10s;
+constexpr Duration kConnectTimeout = 5s;
 
 absl::Status InWords(const absl::Status& call, const std::string& address) {
   const std::string why(call.message());
@@ -40,7 +41,7 @@ absl::Status InWords(const absl::Status& call, const std::string& address) {
 
 absl::Status CheckPort(const std::string& address) {
   const int port = std::stoi(address.substr(address.rfind(':') + 1));
-  absl::Status status = TryToConnect(HostIn(address), port, kConnectPatience);
+  absl::Status status = TryToConnect(HostIn(address), port, kConnectTimeout);
   if (status.ok()) return status;
   return absl::UnavailableError(
       fmt::format("cannot connect to {}: {}; {}", address, std::string(status.message()),
@@ -49,14 +50,15 @@ absl::Status CheckPort(const std::string& address) {
                       : "check the address, and that grapevine run --listen runs there"));
 }
 
-absl::Status CheckGreeting(const machine::v1::Greeting& greeting, const Invitation& invitation) {
+absl::Status CheckGreeting(const machine::v1::Greeting& greeting,
+                           const JoinCredentials& credentials) {
   if (greeting.release() != GRAPEVINE_VERSION) {
     return absl::InvalidArgumentError(
         fmt::format("the run has grapevine {:.20}, this machine has {}; install the same release",
                     absl::CHexEscape(greeting.release()), GRAPEVINE_VERSION));
   }
-  if (!IsTokenOf(invitation.token, greeting.authority())) {
-    return InWords(absl::UnauthenticatedError(""), invitation.address);
+  if (!IsTokenOf(credentials.token, greeting.authority())) {
+    return InWords(absl::UnauthenticatedError(""), credentials.address);
   }
   const double now = ToSeconds(std::chrono::system_clock::now().time_since_epoch());
   const double ahead = now - static_cast<double>(greeting.unix_seconds());
@@ -132,21 +134,21 @@ absl::Status Fit(const machine::v1::Description& run, const JoinOptions& options
 absl::Status MakeOffer(const machine::v1::Description& run, const std::string& address,
                        JoinedRun& joined) {
   const std::string& peers = joined.pods.variables["GRAPEVINE_LISTEN"];
-  const auto trial = local::TrialPort::Open(peers);
-  if (!trial.ok()) {
+  const auto probe = local::ProbePort::Open(peers);
+  if (!probe.ok()) {
     return absl::InvalidArgumentError(fmt::format("--ports: cannot listen at {}: {}", peers,
-                                                  std::string(trial.status().message())));
+                                                  std::string(probe.status().message())));
   }
   const auto slurm = OwnSlurmTask();
   machine::v1::Offer offer;
   offer.set_name(slurm && !slurm->node.empty() ? slurm->node : local::HostName());
   offer.set_saves(joined.saves);
   offer.set_places(joined.pods.workers);
-  offer.set_probe_port((*trial)->port());
+  offer.set_probe_port((*probe)->port());
   offer.set_reaches_workers(
       run.probe_port() == 0 ||
-      TryToConnect(HostIn(address), static_cast<int>(run.probe_port()), kConnectPatience).ok());
-  auto welcome = joined.client->Join(offer, kCallPatience);
+      TryToConnect(HostIn(address), static_cast<int>(run.probe_port()), kConnectTimeout).ok());
+  auto welcome = joined.client->Join(offer, kCallTimeout);
   if (!welcome.ok()) return InWords(welcome.status(), address);
   joined.welcome = *std::move(welcome);
   const std::string& host = joined.welcome.host();
@@ -161,24 +163,24 @@ absl::Status MakeOffer(const machine::v1::Description& run, const std::string& a
 
 }  // namespace
 
-absl::StatusOr<JoinedRun> JoinRun(const Invitation& invitation, const JoinOptions& options) {
-  const std::string& address = invitation.address;
+absl::StatusOr<JoinedRun> JoinRun(const JoinCredentials& credentials, const JoinOptions& options) {
+  const std::string& address = credentials.address;
   if (absl::Status status = CheckPort(address); !status.ok()) return status;
-  const auto greeting = RunClient::Greet(address, kCallPatience);
+  const auto greeting = RunClient::Greet(address, kCallTimeout);
   if (!greeting.ok()) return InWords(greeting.status(), address);
-  if (absl::Status status = CheckGreeting(*greeting, invitation); !status.ok()) return status;
+  if (absl::Status status = CheckGreeting(*greeting, credentials); !status.ok()) return status;
   JoinedRun joined{
-      .client = std::make_unique<RunClient>(address, greeting->authority(), invitation.token)};
-  const auto run = joined.client->Describe(kCallPatience);
+      .client = std::make_unique<RunClient>(address, greeting->authority(), credentials.token)};
+  const auto run = joined.client->Describe(kCallTimeout);
   if (!run.ok()) return InWords(run.status(), address);
   if (absl::Status status = Fit(*run, options, joined); !status.ok()) return status;
   if (absl::Status status = MakeOffer(*run, address, joined); !status.ok()) return status;
   return joined;
 }
 
-bool AnotherRunListens(const Invitation& invitation) {
-  const auto greeting = RunClient::Greet(invitation.address, 1s);
-  return greeting.ok() && !IsTokenOf(invitation.token, greeting->authority());
+bool AnotherHeadListens(const JoinCredentials& credentials) {
+  const auto greeting = RunClient::Greet(credentials.address, 1s);
+  return greeting.ok() && !IsTokenOf(credentials.token, greeting->authority());
 }
 
 }  // namespace grapevine::nodes

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "cli/nodes/invitation.h"
 #include "cli/nodes/join.h"
+#include "cli/nodes/join_credentials.h"
 #include "cli/nodes/machine.pb.h"
 #include "cli/nodes/pod_setup.h"
 #include "cli/nodes/run_client.h"
@@ -24,9 +24,9 @@ struct JoinedRun {
 
 // Checks that the run and this machine fit each other, and joins it. Unavailable if it may work
 // later; InvalidArgument says what the user has to change.
-absl::StatusOr<JoinedRun> JoinRun(const Invitation& invitation, const JoinOptions& options);
+absl::StatusOr<JoinedRun> JoinRun(const JoinCredentials& credentials, const JoinOptions& options);
 
 // True if another run answers at its address.
-bool AnotherRunListens(const Invitation& invitation);
+bool AnotherHeadListens(const JoinCredentials& credentials);
 
 }  // namespace grapevine::nodes

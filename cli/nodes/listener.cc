@@ -24,7 +24,7 @@ using nlohmann::json;
 
 constexpr int kNodesFormat = 1;
 constexpr char kAuthoritySpace[] = "default";
-constexpr Duration kTrialPatience = 2s;
+constexpr Duration kTrialTimeout = 2s;
 constexpr Duration kBetweenWarnings = 60s;
 constexpr Duration kClosingTurn = 20ms;
 
@@ -91,10 +91,10 @@ absl::Status Listener::ChooseAddresses() {
   listen_ = HostPort(host, ports->first);
   const json& earlier = api::Child(before_, "port");
   if (ports->first == 0 && earlier.is_number_integer() &&
-      local::TrialPort::Open(HostPort(host, earlier)).ok()) {
+      local::ProbePort::Open(HostPort(host, earlier)).ok()) {
     listen_ = HostPort(host, earlier);
   }
-  const auto tried = local::TrialPort::Open(listen_);
+  const auto tried = local::ProbePort::Open(listen_);
   if (!tried.ok()) {
     return absl::InvalidArgumentError(fmt::format("--listen {}: cannot listen there: {}", asked,
                                                   std::string(tried.status().message())));
@@ -112,13 +112,13 @@ absl::Status Listener::ChooseAddresses() {
     return absl::InvalidArgumentError(
         fmt::format("--ports {}: allowed is a range without the port of --listen", options_.ports));
   }
-  auto trial = local::TrialPort::Open(peer_address_);
-  if (!trial.ok()) {
+  auto probe = local::ProbePort::Open(peer_address_);
+  if (!probe.ok()) {
     return absl::InvalidArgumentError(fmt::format("--ports {}: cannot listen there: {}",
                                                   options_.ports,
-                                                  std::string(trial.status().message())));
+                                                  std::string(probe.status().message())));
   }
-  trial_port_ = *std::move(trial);
+  probe_port_ = *std::move(probe);
   return absl::OkStatus();
 }
 
@@ -140,8 +140,8 @@ absl::Status Listener::ChooseSecrets() {
   secret_ = WithoutVersion(*secret);
   authority_ = authority.trusted();
   const std::string earlier = api::Text(before_, "token");
-  invitation_.token = IsTokenOf(earlier, authority_) ? earlier : MakeToken(authority_);
-  token_file_.emplace(invitation_.token);
+  credentials_.token = IsTokenOf(earlier, authority_) ? earlier : MakeToken(authority_);
+  token_file_.emplace(credentials_.token);
   return absl::OkStatus();
 }
 
@@ -150,7 +150,7 @@ void Listener::Describe() {
   description_.set_job_json(options_.file.object.dump());
   description_.set_folder(WorkingFolder());
   description_.set_worker(options_.worker);
-  if (options_.own_workers) description_.set_probe_port(trial_port_->port());
+  if (options_.own_workers) description_.set_probe_port(probe_port_->port());
   const Fingerprints script = OfScript(spec.workers.pod_template);
   description_.mutable_script()->insert(script.begin(), script.end());
   const Fingerprints dataset = OfDataset(spec.training.dataset.path);
@@ -162,14 +162,14 @@ void Listener::Describe() {
 void Listener::Configure(assembly::JobEngineOptions& engine) {
   engine.server.listen = listen_;
   engine.authentication.authority_name_space = kAuthoritySpace;
-  engine.authentication.run_token = invitation_.token;
+  engine.authentication.run_token = credentials_.token;
   engine.hooks.mutate_spec = [this](api::TrainingJobSpec& spec) {
     if (!own_workers_) spec.workers.replicas = 0;
     spec.resumes = options_.resumes;
-    fleet_->AddGroups(spec);
+    registry_->AddGroups(spec);
   };
   engine.server.extra_service = MakeRunService(
-      {.token = invitation_.token,
+      {.token = credentials_.token,
        .greet =
            [this] {
              v1::Greeting greeting;
@@ -182,9 +182,9 @@ void Listener::Configure(assembly::JobEngineOptions& engine) {
        .join =
            [this](const v1::Offer& offer, const std::string& host) {
              const auto port = static_cast<int>(offer.probe_port());
-             return fleet_->Join(offer, host, TryToConnect(host, port, kTrialPatience));
+             return registry_->Join(offer, host, TryToConnect(host, port, kTrialTimeout));
            },
-       .sync = [this](const v1::State& state) { return fleet_->Sync(state); },
+       .sync = [this](const v1::State& state) { return registry_->Sync(state); },
        .on_wrong_token =
            [this](const std::string& host) {
              const Time now = clock_->Now();
@@ -207,13 +207,13 @@ void Listener::Attach(controller::ApiClient* client, const Clock* clock,
   clock_ = clock;
   engine_ = engine;
   client->Create(authority::kSecrets, secret_).IgnoreError();  // it is empty, so this works
-  fleet_ = std::make_unique<Fleet>(
-      FleetParts{.client = client,
-                 .clock = clock,
-                 .job = options_.file.job,
-                 .on_change = [this] { engine_->Enqueue(Key()); },
-                 .members = [this] { return Members(); },
-                 .has_own_workers = [this] { return own_workers_.load(); }});
+  registry_ = std::make_unique<NodeRegistry>(
+      NodeRegistryOptions{.client = client,
+                          .clock = clock,
+                          .job = options_.file.job,
+                          .on_change = [this] { engine_->Enqueue(Key()); },
+                          .members = [this] { return Members(); },
+                          .has_own_workers = [this] { return own_workers_.load(); }});
   if (!description_.mark().empty()) std::ofstream(description_.mark()).put('\n');
   RestoreMachines();
 }
@@ -227,7 +227,7 @@ void Listener::RestoreMachines() {
     return;
   }
   try {
-    fleet_->Restore(before_.at("machines"));
+    registry_->Restore(before_.at("machines"));
     const json& graph = before_.at("graph");
     auto made = client_->Create(training_job::kCommunicationGraphs, graph);
     if (!made.ok()) return;  // members report their views when they register
@@ -242,21 +242,21 @@ void Listener::RestoreMachines() {
 void Listener::Announce() {
   const std::string asked = HostIn(listen_);
   const std::string host = IsEverywhere(asked) ? local::OwnAddress() : asked;
-  invitation_.address = HostPort(host.empty() ? "127.0.0.1" : host, engine_->topology_port());
+  credentials_.address = HostPort(host.empty() ? "127.0.0.1" : host, engine_->topology_port());
   Save(/*with_machines=*/true);
   std::vector<std::string> keys = {WorkingFolder()};
   if (const auto slurm = OwnSlurmTask(); slurm && slurm->tasks > 1) keys.push_back(slurm->step);
   for (const std::string& key : keys) {
-    const std::string file = InvitationFileOf(key);
+    const std::string file = CredentialsFileOf(key);
     const absl::Status status = file.empty()
                                     ? absl::NotFoundError("HOME is not set")
-                                    : WritePrivately(file, ToArguments(invitation_) + "\n");
-    if (status.ok()) invitation_files_.push_back(file);
+                                    : WritePrivately(file, ToArguments(credentials_) + "\n");
+    if (status.ok()) credentials_files_.push_back(file);
     if (!status.ok()) news_.Put(fmt::format("warning: {}", std::string(status.message())));
   }
   news_.Put(fmt::format("to add a machine: grapevine join {} --token TOKEN; the token is in {}",
-                        invitation_.address,
-                        invitation_files_.empty() ? StateFile() : invitation_files_.front()));
+                        credentials_.address,
+                        credentials_files_.empty() ? StateFile() : credentials_files_.front()));
   news_.Put(fmt::format("if this machine is lost, --resume {} takes the others back",
                         options_.file.job.metadata.uid));
   if (host.empty() || description_.loopback()) {
@@ -268,39 +268,39 @@ void Listener::Announce() {
   }
 }
 
-std::string Listener::JoinCommand() const { return "grapevine join " + ToArguments(invitation_); }
+std::string Listener::JoinCommand() const { return "grapevine join " + ToArguments(credentials_); }
 
 std::vector<std::string> Listener::Tick(const std::string& progress) {
-  trial_port_->Drain();
-  fleet_->Tick(progress, "");
+  probe_port_->Drain();
+  registry_->Tick(progress, "");
   Save(/*with_machines=*/true);
   const bool waits = !own_workers_ && Members().empty();
   const std::string why =
-      waits ? fleet_->WhyNoneCanBegin(files::HasCheckpoint(options_.run_folder + "/logs")) : "";
+      waits ? registry_->CanStartTraining(files::HasCheckpoint(options_.run_folder + "/logs")) : "";
   if (std::exchange(why_waiting_, why) != why && !why.empty()) news_.Put("warning: " + why);
   std::vector<std::string> news;
   for (std::string& line : news_.TakeAll()) news.push_back(std::move(line));
-  for (std::string& line : fleet_->TakeNews()) news.push_back(std::move(line));
+  for (std::string& line : registry_->TakeNews()) news.push_back(std::move(line));
   return news;
 }
 
 void Listener::Save(bool with_machines) {
   const controller::Request key = Key();
-  const bool has_machines = with_machines && fleet_->places() > 0;
+  const bool has_machines = with_machines && registry_->workers() > 0;
   const auto graph =
       has_machines ? client_->Get(training_job::kCommunicationGraphs, key.name_space, key.name)
                    : absl::NotFoundError("not needed");
   const std::string versions =
-      has_machines ? fmt::format("{} {}", fleet_->revision(),
+      has_machines ? fmt::format("{} {}", registry_->revision(),
                                  graph.ok() ? controller::ResourceVersionOf(*graph) : "")
                    : "none";
   if (saved_ == versions) return;
   const json state = {{"format", kNodesFormat},
-                      {"token", invitation_.token},
+                      {"token", credentials_.token},
                       {"port", engine_->topology_port()},
                       {"secret", secret_},
                       {"terms", terms_},
-                      {"machines", has_machines ? fleet_->Save() : json()},
+                      {"machines", has_machines ? registry_->Save() : json()},
                       {"graph", graph.ok() ? WithoutVersion(*graph) : json()}};
   const absl::Status status = WritePrivately(StateFile(), state.dump());
   if (!status.ok() && !unsaved_told_)
@@ -309,17 +309,17 @@ void Listener::Save(bool with_machines) {
   if (status.ok()) saved_ = versions;
 }
 
-void Listener::Close(const std::string& ending, Duration patience) {
+void Listener::Close(const std::string& ending, Duration timeout) {
   std::error_code ignored;
-  for (const std::string& file : invitation_files_) {
+  for (const std::string& file : credentials_files_) {
     // A later run in the same folder may have replaced it.
-    if (ReadInvitation(file) == invitation_) std::filesystem::remove(file, ignored);
+    if (ReadCredentials(file) == credentials_) std::filesystem::remove(file, ignored);
   }
   std::filesystem::remove(description_.mark(), ignored);
   Save(/*with_machines=*/false);
-  fleet_->Tick("", ending);
-  const Time deadline = clock_->Now() + patience;
-  while (fleet_->AnyHeard(patience) && clock_->Now() < deadline) {
+  registry_->Tick("", ending);
+  const Time deadline = clock_->Now() + timeout;
+  while (registry_->AnyActiveWithin(timeout) && clock_->Now() < deadline) {
     std::this_thread::sleep_for(kClosingTurn);
   }
 }

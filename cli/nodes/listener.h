@@ -11,9 +11,11 @@
 #include "absl/status/statusor.h"
 #include "base/inbox.h"
 #include "cli/files/job_file.h"
-#include "cli/local/this_machine.h"
-#include "cli/nodes/fleet.h"
-#include "cli/nodes/invitation.h"
+#include "cli/local/host.h"
+#include "cli/local/memory_file.h"
+#include "cli/local/probe_port.h"
+#include "cli/nodes/join_credentials.h"
+#include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_setup.h"
 #include "nlohmann/json.hpp"
 #include "operator/assembly/job_engine.h"
@@ -49,11 +51,11 @@ class Listener {
   std::vector<std::string> Tick(const std::string& progress);
   // After --workers 0: the job's own replicas count from now on.
   void StartOwnWorkers() { own_workers_ = true; }
-  int places() const { return fleet_->places(); }
+  int places() const { return registry_->workers(); }
   std::string JoinCommand() const;  // with the token
 
-  // Tells the machines how the run has ended, and waits for them for at most `patience`.
-  void Close(const std::string& ending, Duration patience);
+  // Tells the machines how the run has ended, and waits for them for at most `timeout`.
+  void Close(const std::string& ending, Duration timeout);
 
  private:
   explicit Listener(ListenerOptions options);
@@ -75,18 +77,18 @@ class Listener {
   std::string peer_address_;
   nlohmann::json secret_;  // with the authority
   std::string authority_;
-  Invitation invitation_;
+  JoinCredentials credentials_;
   std::optional<local::MemoryFile> token_file_;
-  std::unique_ptr<local::TrialPort> trial_port_;
+  std::unique_ptr<local::ProbePort> probe_port_;
   v1::Description description_;
   std::string terms_;
 
   controller::ApiClient* client_ = nullptr;
   const Clock* clock_ = nullptr;
   assembly::JobEngine* engine_ = nullptr;
-  std::unique_ptr<Fleet> fleet_;
-  std::vector<std::string> invitation_files_;
-  std::string saved_;        // the fleet's and the graph's versions at the last write
+  std::unique_ptr<NodeRegistry> registry_;
+  std::vector<std::string> credentials_files_;
+  std::string saved_;        // the registry's and the graph's versions at the last write
   std::string why_waiting_;  // as last told
   bool unsaved_told_ = false;
   std::atomic<Time> next_warning_{};  // of a wrong token

@@ -9,8 +9,8 @@
 #include "base/tcp_address.h"
 #include "base/text.h"
 #include "cli/local/gpus.h"
-#include "cli/local/this_machine.h"
-#include "cli/nodes/invitation.h"
+#include "cli/local/host.h"
+#include "cli/nodes/join_credentials.h"
 #include "fmt/format.h"
 
 namespace grapevine::nodes {
@@ -154,9 +154,9 @@ std::string WorkingFolder() {
   return std::filesystem::current_path(ignored);
 }
 
-std::string InvitationFileOf(const std::string& key) {
+std::string CredentialsFileOf(const std::string& key) {
   const char* home = std::getenv("HOME");
-  return home == nullptr || *home == '\0' ? "" : InvitationFile(home, key);
+  return home == nullptr || *home == '\0' ? "" : CredentialsFile(home, key);
 }
 
 }  // namespace grapevine::nodes

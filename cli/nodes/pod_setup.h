@@ -56,7 +56,7 @@ absl::StatusOr<std::string> PeerAddress(const std::string& host, const std::stri
 // Of this process.
 std::optional<SlurmTask> OwnSlurmTask();
 std::string WorkingFolder();
-// The file with the invitation of the run that `key` names; empty if this user has no home.
-std::string InvitationFileOf(const std::string& key);
+// The file with the credentials of the run that `key` names; empty if this user has no home.
+std::string CredentialsFileOf(const std::string& key);
 
 }  // namespace grapevine::nodes

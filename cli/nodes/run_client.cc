@@ -37,10 +37,10 @@ template <typename Request, typename Reply>
 absl::StatusOr<Reply> CallRun(RunStub& stub,
                               ::grpc::Status (RunStub::*method)(::grpc::ClientContext*,
                                                                 const Request&, Reply*),
-                              const Request& request, const std::string& token, Duration patience) {
+                              const Request& request, const std::string& token, Duration timeout) {
   ::grpc::ClientContext call;
   call.set_deadline(std::chrono::system_clock::now() +
-                    std::chrono::duration_cast<std::chrono::system_clock::duration>(patience));
+                    std::chrono::duration_cast<std::chrono::system_clock::duration>(timeout));
   if (!token.empty()) call.AddMetadata(kTokenMetadata, token);
   Reply reply;
   const ::grpc::Status status = (stub.*method)(&call, request, &reply);
@@ -56,9 +56,9 @@ struct RunClient::Channel {
 };
 
 absl::StatusOr<machine::v1::Greeting> RunClient::Greet(const std::string& address,
-                                                       Duration patience) {
+                                                       Duration timeout) {
   return CallRun(*StubOf(address, TlsClientOfStranger()), &RunStub::Greet, machine::v1::Nothing(),
-                 "", patience);
+                 "", timeout);
 }
 
 RunClient::RunClient(const std::string& address, const std::string& authority, std::string token)
@@ -66,19 +66,19 @@ RunClient::RunClient(const std::string& address, const std::string& authority, s
 
 RunClient::~RunClient() = default;
 
-absl::StatusOr<machine::v1::Description> RunClient::Describe(Duration patience) const {
+absl::StatusOr<machine::v1::Description> RunClient::Describe(Duration timeout) const {
   return CallRun(*channel_->stub, &RunStub::Describe, machine::v1::Nothing(), channel_->token,
-                 patience);
+                 timeout);
 }
 
 absl::StatusOr<machine::v1::Welcome> RunClient::Join(const machine::v1::Offer& offer,
-                                                     Duration patience) const {
-  return CallRun(*channel_->stub, &RunStub::Join, offer, channel_->token, patience);
+                                                     Duration timeout) const {
+  return CallRun(*channel_->stub, &RunStub::Join, offer, channel_->token, timeout);
 }
 
 absl::StatusOr<machine::v1::Orders> RunClient::Sync(const machine::v1::State& state,
-                                                    Duration patience) const {
-  return CallRun(*channel_->stub, &RunStub::Sync, state, channel_->token, patience);
+                                                    Duration timeout) const {
+  return CallRun(*channel_->stub, &RunStub::Sync, state, channel_->token, timeout);
 }
 
 }  // namespace grapevine::nodes

@@ -15,25 +15,25 @@ namespace mv1 = machine::v1;
 
 class RunService final : public mv1::Run::Service {
  public:
-  explicit RunService(RunAnswers answers) : answers_(std::move(answers)) {}
+  explicit RunService(RunHandlers handlers) : handlers_(std::move(handlers)) {}
 
   ::grpc::Status Greet(::grpc::ServerContext* /*call*/, const mv1::Nothing* /*request*/,
                        mv1::Greeting* reply) override {
-    *reply = answers_.greet();
+    *reply = handlers_.greet();
     return ::grpc::Status::OK;
   }
   ::grpc::Status Describe(::grpc::ServerContext* call, const mv1::Nothing* /*request*/,
                           mv1::Description* reply) override {
-    return Answer(*call, *reply, answers_.describe);
+    return Answer(*call, *reply, handlers_.describe);
   }
   ::grpc::Status Join(::grpc::ServerContext* call, const mv1::Offer* offer,
                       mv1::Welcome* reply) override {
     return Answer(*call, *reply,
-                  [&] { return answers_.join(*offer, HostOfGrpcPeer(call->peer())); });
+                  [&] { return handlers_.join(*offer, HostOfGrpcPeer(call->peer())); });
   }
   ::grpc::Status Sync(::grpc::ServerContext* call, const mv1::State* state,
                       mv1::Orders* reply) override {
-    return Answer(*call, *reply, [&] { return answers_.sync(*state); });
+    return Answer(*call, *reply, [&] { return handlers_.sync(*state); });
   }
 
  private:
@@ -41,8 +41,8 @@ class RunService final : public mv1::Run::Service {
   ::grpc::Status Answer(const ::grpc::ServerContext& call, Reply& reply, const Make& make) const {
     const auto token = call.client_metadata().find(kTokenMetadata);
     if (token == call.client_metadata().end() ||
-        !IsSameSecret({token->second.data(), token->second.size()}, answers_.token)) {
-      answers_.on_wrong_token(HostOfGrpcPeer(call.peer()));
+        !IsSameSecret({token->second.data(), token->second.size()}, handlers_.token)) {
+      handlers_.on_wrong_token(HostOfGrpcPeer(call.peer()));
       return {::grpc::StatusCode::UNAUTHENTICATED, "the token is wrong"};
     }
     absl::StatusOr<Reply> made = make();
@@ -51,13 +51,13 @@ class RunService final : public mv1::Run::Service {
             std::string(made.status().message())};
   }
 
-  const RunAnswers answers_;
+  const RunHandlers handlers_;
 };
 
 }  // namespace
 
-std::shared_ptr<::grpc::Service> MakeRunService(RunAnswers answers) {
-  return std::make_shared<RunService>(std::move(answers));
+std::shared_ptr<::grpc::Service> MakeRunService(RunHandlers handlers) {
+  return std::make_shared<RunService>(std::move(handlers));
 }
 
 }  // namespace grapevine::nodes

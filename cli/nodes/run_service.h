@@ -17,7 +17,7 @@ inline constexpr char kTokenMetadata[] = "grapevine-token";
 
 // What a run answers to machines; see machine.proto. All are called on gRPC's threads and may
 // block. `host` is the address that the call came from.
-struct RunAnswers {
+struct RunHandlers {
   std::string token;
   std::function<machine::v1::Greeting()> greet;
   std::function<machine::v1::Description()> describe;
@@ -29,6 +29,6 @@ struct RunAnswers {
 };
 
 // For TopologyServerOptions.
-std::shared_ptr<::grpc::Service> MakeRunService(RunAnswers answers);
+std::shared_ptr<::grpc::Service> MakeRunService(RunHandlers handlers);
 
 }  // namespace grapevine::nodes

@@ -18,7 +18,7 @@ namespace {
 
 using training_job::kTrainingJobs;
 
-constexpr Duration kPodTurn = 10ms;  // between checks whether the pods have ended
+constexpr Duration kPodPollPeriod = 10ms;  // between checks whether the pods have ended
 constexpr int kWriteTries = 5;
 
 }  // namespace
@@ -27,7 +27,7 @@ LocalOperator::LocalOperator(const LocalOperatorOptions& options)
     : options_(options),
       metrics_({.jobs = [this] { return engine_.Sample(); }}),
       engine_(&server_, &clock_, &metrics_, MakeEngine()),
-      page_(MakePage()) {}
+      web_ui_(MakeWebUi()) {}
 
 assembly::JobEngineOptions LocalOperator::MakeEngine() {
   assembly::JobEngineOptions options;
@@ -41,7 +41,7 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
   return options;
 }
 
-web::WebUiOptions LocalOperator::MakePage() {
+web::WebUiOptions LocalOperator::MakeWebUi() {
   web::WebUiOptions options{.source = engine_.WebUiSource()};
   options.source.job = [this, job = options.source.job](const coordinator::JobKey& key) {
     std::optional<web::JobNow> now = job(key);
@@ -50,13 +50,13 @@ web::WebUiOptions LocalOperator::MakePage() {
     return now;
   };
   if (web::IsLoopback(options_.metrics_address)) {
-    options.press = [this](char key, const std::string& pod) { presses_.Put({key, pod}); };
+    options.press = [this](char key, const std::string& pod) { button_presses_.Put({key, pod}); };
   }
   return options;
 }
 
 void LocalOperator::Note(bool warning, const std::string& text) {
-  page_.Note({key_.name_space, key_.name}, warning, text);
+  web_ui_.Note({key_.name_space, key_.name}, warning, text);
 }
 
 absl::Status LocalOperator::Start(const nlohmann::json& job) {
@@ -88,7 +88,7 @@ std::vector<Part> LocalOperator::Parts() {
                      kubelet_ = std::make_unique<local::ProcessKubelet>(
                          &server_, &clock_,
                          local::ProcessKubeletOptions{
-                             .node_name = nodes::kFirstMachine,
+                             .node_name = nodes::kHeadNode,
                              .log_directory = options_.log_folder,
                              .mount = [this](const nlohmann::json& pod, Command& command) {
                                nodes::Prepare(options_.pods, pod, command);
@@ -121,7 +121,7 @@ absl::Status LocalOperator::ServeMetrics() {
   metrics_.SetLeading(true);  // there is no other
   const absl::Status served =
       metrics_.Serve(options_.metrics_address,
-                     [this](const HttpRequest& request) { return page_.Answer(request); });
+                     [this](const HttpRequest& request) { return web_ui_.Answer(request); });
   if (served.ok()) return absl::OkStatus();
   return absl::InvalidArgumentError(
       fmt::format("--metrics {}: cannot listen there; allowed is host:port with an address of this "
@@ -142,7 +142,7 @@ void LocalOperator::WaitForPodsToEnd() {
   }
   const Time deadline = clock_.Now() + end_grace_;
   while (!kubelet_->Running().empty() && clock_.Now() < deadline) {
-    std::this_thread::sleep_for(kPodTurn);
+    std::this_thread::sleep_for(kPodPollPeriod);
   }
 }
 
@@ -208,7 +208,7 @@ std::string LocalOperator::StateOf(const std::string& pod) {
   return "";
 }
 
-console::Verbs LocalOperator::Verbs() {
+console::JobControls LocalOperator::Controls() {
   return {
       .scale =
           [this](int replicas) {
@@ -245,12 +245,12 @@ console::Verbs LocalOperator::Verbs() {
             });
           },
       .state = [this](const std::string& pod) { return StateOf(pod); },
-      .is_elsewhere =
+      .is_remote =
           [this](const std::string& pod) {
             return options_.listener != nullptr && !kubelet_->PidOf({key_.name_space, pod});
           },
-      .workers_elsewhere =
-          [this] { return options_.listener != nullptr ? options_.listener->places() : 0; }};
+      .remote_workers =
+          [this] { return options_.listener != nullptr ? options_.listener->workers() : 0; }};
 }
 
 std::string LocalOperator::Url() const {

@@ -36,7 +36,7 @@ struct LocalOperatorOptions {
 };
 
 // A button on the page, which stands for a key of the terminal.
-struct Press {
+struct ButtonPress {
   char key;
   std::string pod;  // to hit; empty: any
 };
@@ -59,10 +59,10 @@ class LocalOperator {
   // Call this several times a second. Returns a line for each pod that failed since the last call,
   // with the cause, and for what happened to other machines. These get `progress`.
   std::vector<std::string> Tick(const std::string& progress);
-  console::Verbs Verbs();
+  console::JobControls Controls();
   std::string Url() const;  // of the page; the metrics are below it
   // Buttons pressed on the page since the last call.
-  std::deque<Press> TakePresses() { return presses_.TakeAll(); }
+  std::deque<ButtonPress> TakeButtonPresses() { return button_presses_.TakeAll(); }
 
  private:
   assembly::JobEngineOptions MakeEngine();
@@ -70,7 +70,7 @@ class LocalOperator {
   absl::Status ServeMetrics();
   void WaitForPodsToEnd();
   absl::Status Change(const std::function<void(nlohmann::json&)>& change);
-  web::WebUiOptions MakePage();
+  web::WebUiOptions MakeWebUi();
   // Shows an event on the page.
   void Note(bool warning, const std::string& text);
   absl::Status Scale(int replicas);
@@ -86,8 +86,8 @@ class LocalOperator {
   std::vector<std::string> failures_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> slowed_ ABSL_GUARDED_BY(mutex_);  // pods
   assembly::JobEngine engine_;
-  Inbox<Press> presses_;
-  web::WebUi page_;
+  Inbox<ButtonPress> button_presses_;
+  web::WebUi web_ui_;
   std::unique_ptr<local::ProcessKubelet> kubelet_;
   std::unique_ptr<faults::FaultInjector> faults_;
   std::unique_ptr<Supervisor> supervisor_;

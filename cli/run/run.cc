@@ -25,7 +25,7 @@
 namespace grapevine::cli {
 namespace {
 
-constexpr Duration kConsoleTurn = 100ms;  // between checks of keys, events and the job
+constexpr Duration kTickPeriod = 100ms;  // between checks of keys, events and the job
 
 absl::Status CheckScript(const std::vector<faults::Fault>& script, const api::Workers& workers) {
   for (const faults::Fault& event : script) {
@@ -149,7 +149,7 @@ api::TrainingJobStatus StatusOf(const absl::StatusOr<api::TrainingJob>& job) {
 void Watch(LocalOperator& local, console::RunSession& session, console::Display& display,
            bool listens, const sigset_t& signals) {
   const RealClock clock;
-  const timespec turn{.tv_sec = 0, .tv_nsec = kConsoleTurn.count()};
+  const timespec turn{.tv_sec = 0, .tv_nsec = kTickPeriod.count()};
   bool asked = false;
   while (!session.over()) {
     const int signal = sigtimedwait(&signals, nullptr, &turn);
@@ -159,7 +159,8 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
       asked = true;
       session.RequestStop(now);
     }
-    for (const Press& press : local.TakePresses()) session.OnKey(press.key, now, press.pod);
+    for (const ButtonPress& press : local.TakeButtonPresses())
+      session.OnKey(press.key, now, press.pod);
     const api::TrainingJobStatus status = StatusOf(local.Job());
     session.Tick(now, local.Stats(), status);  // if `status` is the last, the stats have the result
     const std::string progress = listens ? console::ProgressLine(session.View(now)) : "";
@@ -216,7 +217,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     return Fail(status);
   }
   if (!plan->own_workers) plan->file.job.spec.workers.replicas = 0;
-  console::RunSession session(plan->file.job, plan->script, local.Verbs(), started);
+  console::RunSession session(plan->file.job, plan->script, local.Controls(), started);
   session.Say(started, fmt::format("page at {0} and metrics at {0}metrics", local.Url()));
   if (plan->file.job.spec.scripted) {
     session.Say(started, fmt::format("the scripts' output is in {}", plan->log_folder));

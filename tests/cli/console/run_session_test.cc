@@ -21,40 +21,40 @@ api::TrainingJobStatus With(const char* type, const std::string& reason = "Becau
   return status;
 }
 
-// A session whose verbs are noted and whose job has `members` workers in training.
+// A session whose controls are noted and whose job has `members` workers in training.
 class RunSessionTest : public ::testing::Test {
  protected:
   RunSession Session(const std::string& script) {
     api::TrainingJob job;
     job.metadata.name = "digits";
     job.spec.workers.replicas = 4;
-    Verbs verbs;
-    verbs.scale = [this](int replicas) {
+    JobControls controls;
+    controls.scale = [this](int replicas) {
       if (replicas > 8) return absl::InvalidArgumentError("maxReplicas is 8");
       calls_.push_back("scale " + std::to_string(replicas));
       return absl::OkStatus();
     };
-    verbs.kill = [this](const std::string& pod) {
+    controls.kill = [this](const std::string& pod) {
       calls_.push_back("kill");
       faults_[hit_ = pod] = "killed";
       return absl::OkStatus();
     };
-    verbs.slow = [this](const std::string& pod, double factor) {
+    controls.slow = [this](const std::string& pod, double factor) {
       calls_.push_back("slow " + std::to_string(static_cast<int>(factor)));
       faults_[hit_ = pod] = "slowed";
       return absl::OkStatus();
     };
-    verbs.pause = [this](const std::string& pod, double) {
+    controls.pause = [this](const std::string& pod, double) {
       calls_.push_back("pause");
       faults_[hit_ = pod] = "paused";
       return absl::OkStatus();
     };
-    verbs.stop = [this] {
+    controls.stop = [this] {
       calls_.push_back("stop");
       return absl::OkStatus();
     };
-    verbs.state = [this](const std::string& pod) { return faults_[pod]; };
-    return RunSession(job, *faults::ParseFaults(script), verbs, kStart);
+    controls.state = [this](const std::string& pod) { return faults_[pod]; };
+    return RunSession(job, *faults::ParseFaults(script), controls, kStart);
   }
 
   static JobStats Training(int members, double fraction) {

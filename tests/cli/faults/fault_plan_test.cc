@@ -8,27 +8,27 @@ namespace {
 
 using ::testing::HasSubstr;
 
-TEST(ParseFaults, ReadsEveryKindOfEvent) {
+TEST(FaultPlan, ParsesEveryAction) {
   const auto events = ParseFaults("30%:scale=6, 50%:kill=1,20s:slow=1x10,1.5s:pause=2x20");
   ASSERT_TRUE(events.ok()) << events.status();
   ASSERT_EQ(events->size(), 4u);
-  EXPECT_EQ((*events)[0].due.kind, Due::Kind::kFraction);
-  EXPECT_DOUBLE_EQ((*events)[0].due.fraction, 0.3);
+  EXPECT_EQ((*events)[0].trigger.kind, Trigger::Kind::kFraction);
+  EXPECT_DOUBLE_EQ((*events)[0].trigger.fraction, 0.3);
   EXPECT_EQ((*events)[0].action.Text(), "scale=6");
   EXPECT_EQ((*events)[1].action.Text(), "kill=1");
   EXPECT_EQ((*events)[1].text, "50%:kill=1");
-  EXPECT_EQ((*events)[2].due.elapsed, 20s);
+  EXPECT_EQ((*events)[2].trigger.elapsed, 20s);
   EXPECT_EQ((*events)[2].action.Text(), "slow=1x10");
-  EXPECT_EQ((*events)[3].due.elapsed, 1500ms);
+  EXPECT_EQ((*events)[3].trigger.elapsed, 1500ms);
   EXPECT_EQ((*events)[3].action.Text(), "pause=2x20");
 }
 
-TEST(ParseFaults, EmptyMeansNone) {
+TEST(FaultPlan, EmptyMeansNone) {
   EXPECT_TRUE(ParseFaults("")->empty());
   EXPECT_TRUE(ParseFaults("  ")->empty());
 }
 
-TEST(ParseFaults, NamesEveryWrongEntryAndWhatIsAllowed) {
+TEST(FaultPlan, NamesEveryInvalidEntryAndTheValidForms) {
   const auto events = ParseFaults("30%:scale=6,101%:kill=1,20:kill=1,20s:dance=1");
   ASSERT_FALSE(events.ok());
   EXPECT_EQ(events.status().code(), absl::StatusCode::kInvalidArgument);
@@ -42,7 +42,7 @@ TEST(ParseFaults, NamesEveryWrongEntryAndWhatIsAllowed) {
   EXPECT_THAT(message, ::testing::Not(HasSubstr("scale=6,")));
 }
 
-TEST(ParseFaults, RefusesEdges) {
+TEST(FaultPlan, RejectsValuesOutOfRange) {
   for (const char* text : {"20s:scale=0", "20s:kill=0", "20s:kill=-1", "20s:kill=1.5", "20s:slow=1",
                            "20s:slow=1x0.5", "20s:slow=1x10x2", "-1s:kill=1", "nan%:kill=1",
                            "infs:kill=1", "20s:kill=", "20s", ":kill=1", "20s:kill=1,",
@@ -51,11 +51,11 @@ TEST(ParseFaults, RefusesEdges) {
   }
 }
 
-TEST(Due, IsReachedAtItsTimeOrShare) {
-  const Due time{.kind = Due::Kind::kElapsed, .elapsed = 2s};
+TEST(Trigger, IsReachedAtItsTimeOrProgress) {
+  const Trigger time{.kind = Trigger::Kind::kElapsed, .elapsed = 2s};
   EXPECT_FALSE(time.Reached(1999ms, 1));
   EXPECT_TRUE(time.Reached(2s, 0));
-  const Due share{.kind = Due::Kind::kFraction, .fraction = 0.5};
+  const Trigger share{.kind = Trigger::Kind::kFraction, .fraction = 0.5};
   EXPECT_FALSE(share.Reached(3600s, 0.49));
   EXPECT_TRUE(share.Reached(0s, 0.5));
 }

@@ -1,5 +1,5 @@
 grapevine_test(cli_nodes_test
-  SOURCES fingerprints_test.cc fleet_test.cc invitation_test.cc pod_mirror_test.cc slurm_test.cc
+  SOURCES fingerprints_test.cc node_registry_test.cc join_credentials_test.cc pod_mirror_test.cc slurm_test.cc
   DEPS cli_nodes cli_local fmt::fmt)
 if(GRAPEVINE_GRPC)
   grapevine_test(cli_nodes_join_test SOURCES joined_run_test.cc DEPS cli_nodes_join base_tls fmt::fmt)

@@ -84,7 +84,7 @@ TEST(Listener, WrongTokensLeaveNothingBehind) {
   LocalOperator local({.metrics_address = "127.0.0.1:0", .listener = listener.get()});
   ASSERT_TRUE(local.Start(file.object).ok());
   local.Tick("");
-  const auto [address, token] = ReadInvitation(InvitationFileOf(WorkingFolder())).value();
+  const auto [address, token] = ReadCredentials(CredentialsFileOf(WorkingFolder())).value();
   const std::string authority = RunClient::Greet(address, 60s)->authority();
   const auto knock = [&, address = address](int connections) {
     for (int i = 0; i < connections; ++i) {

@@ -1,11 +1,11 @@
 #include "cli/nodes/pod_mirror.h"
 
-#include "tests/cli/nodes/fleet_rig.h"
+#include "tests/cli/nodes/node_registry_fixture.h"
 
 namespace grapevine::nodes {
 namespace {
 
-class PodMirrorTest : public FleetRig {
+class PodMirrorTest : public NodeRegistryFixture {
  protected:
   void SetUp() override {
     MakePod("a", "lab");

@@ -36,7 +36,7 @@ TEST(LocalOperator, ThePageHasButtonsOnALoopbackAddressOnly) {
     EXPECT_THAT(Browse(port, "GET /api/jobs"), HasSubstr(fmt::format("\"buttons\":{}", loopback)));
     EXPECT_THAT(Browse(port, "POST /api/jobs/default/digits/stop"),
                 StartsWith(loopback ? "HTTP/1.1 202" : "HTTP/1.1 403"));
-    EXPECT_THAT(local.TakePresses(), SizeIs(loopback ? 1 : 0));
+    EXPECT_THAT(local.TakeButtonPresses(), SizeIs(loopback ? 1 : 0));
     local.Stop("Stopped");
   }
 }

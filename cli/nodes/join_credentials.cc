@@ -1,4 +1,4 @@
-#include "cli/nodes/invitation.h"
+#include "cli/nodes/join_credentials.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -28,8 +28,8 @@ bool IsTokenOf(std::string_view token, std::string_view authority) {
   return token.starts_with(HashText(authority, kHalfToken));
 }
 
-absl::Status CheckInvitation(const Invitation& invitation) {
-  const std::string& address = invitation.address;
+absl::Status CheckCredentials(const JoinCredentials& credentials) {
+  const std::string& address = credentials.address;
   const size_t colon = address.rfind(':');
   const auto ports =
       colon == std::string::npos ? std::nullopt : ParsePorts(address.substr(colon + 1));
@@ -41,7 +41,7 @@ absl::Status CheckInvitation(const Invitation& invitation) {
     return absl::InvalidArgumentError(fmt::format(
         "the address: found '{}', allowed is an IPv6 address in brackets: [HOST]:PORT", address));
   }
-  const std::string& token = invitation.token;
+  const std::string& token = credentials.token;
   if (token.size() != 2 * kHalfToken ||
       token.find_first_not_of(kSecretLetters) != std::string::npos) {
     return absl::InvalidArgumentError(fmt::format(
@@ -51,24 +51,24 @@ absl::Status CheckInvitation(const Invitation& invitation) {
   return absl::OkStatus();
 }
 
-std::string ToArguments(const Invitation& invitation) {
-  return fmt::format("{} --token {}", invitation.address, invitation.token);
+std::string ToArguments(const JoinCredentials& credentials) {
+  return fmt::format("{} --token {}", credentials.address, credentials.token);
 }
 
-std::string InvitationFile(const std::string& home, std::string_view key) {
+std::string CredentialsFile(const std::string& home, std::string_view key) {
   return fmt::format("{}/.grapevine/{}", home, HashText(key, 8));
 }
 
-std::optional<Invitation> ReadInvitation(const std::string& file) {
+std::optional<JoinCredentials> ReadCredentials(const std::string& file) {
   // Opening the folder makes an NFS client forget that the file was missing.
   std::error_code ignored;
   const std::filesystem::directory_iterator folder(std::filesystem::path(file).parent_path(),
                                                    ignored);
-  Invitation invitation;
+  JoinCredentials credentials;
   std::string option;
-  std::ifstream(file) >> invitation.address >> option >> invitation.token;
-  if (option != "--token" || !CheckInvitation(invitation).ok()) return std::nullopt;
-  return invitation;
+  std::ifstream(file) >> credentials.address >> option >> credentials.token;
+  if (option != "--token" || !CheckCredentials(credentials).ok()) return std::nullopt;
+  return credentials;
 }
 
 absl::Status WritePrivately(const std::string& file, std::string_view text) {

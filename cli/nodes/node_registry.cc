@@ -1,4 +1,4 @@
-#include "cli/nodes/fleet.h"
+#include "cli/nodes/node_registry.h"
 
 #include <algorithm>
 #include <set>
@@ -59,18 +59,18 @@ std::string WhyAllMustListen(const api::TrainingJobSpec& spec) {
 
 }  // namespace
 
-Fleet::Fleet(FleetParts parts)
+NodeRegistry::NodeRegistry(NodeRegistryOptions parts)
     : parts_(std::move(parts)), turned_(parts_.clock->Now()), swept_(turned_) {}
 
-absl::Status Fleet::JudgeLocked(const v1::Offer& offer, const std::string& host,
-                                const absl::Status& reachable) const {
+absl::Status NodeRegistry::JudgeLocked(const v1::Offer& offer, const std::string& host,
+                                       const absl::Status& reachable) const {
   std::string why;
   if (!ending_.empty()) {
     why = "the run is over";
-  } else if (offer.places() < 1 || offer.places() > kMostPlaces) {
-    why = fmt::format("--workers: found {}, allowed is 1 to {}", offer.places(), kMostPlaces);
-  } else if (machines_.size() >= kMostMachines) {
-    why = fmt::format("the run has {} machines already", kMostMachines);
+  } else if (offer.places() < 1 || offer.places() > kMaxWorkers) {
+    why = fmt::format("--workers: found {}, allowed is 1 to {}", offer.places(), kMaxWorkers);
+  } else if (machines_.size() >= kMaxNodes) {
+    why = fmt::format("the run has {} machines already", kMaxNodes);
   } else if (!offer.reaches_workers()) {
     why =
         "it reaches the run's port, but not those of the run's workers; start the run with --ports "
@@ -86,16 +86,18 @@ absl::Status Fleet::JudgeLocked(const v1::Offer& offer, const std::string& host,
   return why.empty() ? absl::OkStatus() : absl::FailedPreconditionError(why);
 }
 
-bool Fleet::IsAloneLocked() const { return machines_.size() == 1 && !parts_.has_own_workers(); }
+bool NodeRegistry::IsAloneLocked() const {
+  return machines_.size() == 1 && !parts_.has_own_workers();
+}
 
-bool Fleet::OthersTrain(const Machine& machine) const {
+bool NodeRegistry::OthersTrain(const Machine& machine) const {
   std::set<std::string> members = parts_.members();
   for (const json& pod : PodsOf(machine.name)) members.erase(controller::KeyOf(pod).name);
   return !members.empty();
 }
 
-std::string Fleet::FreeNameLocked(const std::string& wish) const {
-  std::set<std::string> taken = {kFirstMachine};
+std::string NodeRegistry::FreeNameLocked(const std::string& wish) const {
+  std::set<std::string> taken = {kHeadNode};
   for (const api::WorkerGroup& group : parts_.job.spec.worker_groups) taken.insert(group.name);
   for (const auto& [key, machine] : machines_) taken.insert(machine.name);
   std::string name = wish;
@@ -103,8 +105,8 @@ std::string Fleet::FreeNameLocked(const std::string& wish) const {
   return name;
 }
 
-absl::StatusOr<v1::Welcome> Fleet::Join(const v1::Offer& offer, const std::string& host,
-                                        const absl::Status& reachable) {
+absl::StatusOr<v1::Welcome> NodeRegistry::Join(const v1::Offer& offer, const std::string& host,
+                                               const absl::Status& reachable) {
   MutexLock lock(mutex_);
   const std::string name = FreeNameLocked(ToMachineName(offer.name()));
   if (absl::Status status = JudgeLocked(offer, host, reachable); !status.ok()) {
@@ -131,7 +133,7 @@ absl::StatusOr<v1::Welcome> Fleet::Join(const v1::Offer& offer, const std::strin
   return welcome;
 }
 
-absl::StatusOr<v1::Orders> Fleet::Sync(const v1::State& state) {
+absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
   MutexLock lock(mutex_);
   const auto found = machines_.find(state.key());
   if (found == machines_.end()) return absl::NotFoundError("the run has given this machine up");
@@ -174,7 +176,7 @@ absl::StatusOr<v1::Orders> Fleet::Sync(const v1::State& state) {
   return orders;
 }
 
-absl::Status Fleet::TakeStatusLocked(Machine& machine, const std::string& text, json& pod) {
+absl::Status NodeRegistry::TakeStatusLocked(Machine& machine, const std::string& text, json& pod) {
   const json status = text.size() > kLongestStatus ? json() : json::parse(text, nullptr, false);
   const std::string phase = PhaseIn(status);
   if (phase != "Running" && phase != "Succeeded" && phase != "Failed") {
@@ -183,11 +185,11 @@ absl::Status Fleet::TakeStatusLocked(Machine& machine, const std::string& text, 
   if (phase == PhaseIn(pod["status"])) return absl::OkStatus();  // it has missed the last answer
   const auto started = machine.started.find(UidOf(pod));
   const bool soon =
-      started != machine.started.end() && machine.heard - started->second < kShortLife;
+      started != machine.started.end() && machine.heard - started->second < kEarlyFailure;
   const int failures = phase == "Running"          ? machine.failures
                        : phase == "Failed" && soon ? machine.failures + 1
                                                    : 0;
-  if (phase == "Failed" && failures >= kMostFailures && !IsAloneLocked()) {
+  if (phase == "Failed" && failures >= kMaxFailures && !IsAloneLocked()) {
     return absl::FailedPreconditionError(
         fmt::format("{} of its workers failed soon after their start; the last: {}", failures,
                     CauseIn(status)));
@@ -204,7 +206,7 @@ absl::Status Fleet::TakeStatusLocked(Machine& machine, const std::string& text, 
   return absl::OkStatus();
 }
 
-void Fleet::Tick(const std::string& progress, const std::string& ending) {
+void NodeRegistry::Tick(const std::string& progress, const std::string& ending) {
   MutexLock lock(mutex_);
   progress_ = progress;
   ending_ = ending;
@@ -214,14 +216,15 @@ void Fleet::Tick(const std::string& progress, const std::string& ending) {
     const auto machine = it++;
     if (paused) machine->second.heard = now;
     const Duration silent = now - machine->second.heard;
-    if (silent < kLost || (silent < kLongAway && !OthersTrain(machine->second))) continue;
+    if (silent < kHeartbeatTimeout || (silent < kMaxOutage && !OthersTrain(machine->second)))
+      continue;
     DropLocked(machine, fmt::format("machine {} is lost: no word for {} s", machine->second.name,
                                     silent / 1s));
   }
   if (now - swept_ >= kSweep) RemoveHomelessLocked();
 }
 
-void Fleet::DropLocked(Machines::iterator machine, const std::string& news) {
+void NodeRegistry::DropLocked(Machines::iterator machine, const std::string& news) {
   if (ending_.empty()) SayLocked(news);
   machines_.erase(machine);
   ++revision_;
@@ -230,34 +233,34 @@ void Fleet::DropLocked(Machines::iterator machine, const std::string& news) {
 }
 
 // No kubelet would ever remove them. The operator may make one just after its machine has gone.
-void Fleet::RemoveHomelessLocked() {
+void NodeRegistry::RemoveHomelessLocked() {
   swept_ = parts_.clock->Now();
-  std::set<std::string> nodes = {"", kFirstMachine};
+  std::set<std::string> nodes = {"", kHeadNode};
   for (const auto& [key, machine] : machines_) nodes.insert(machine.name);
   for (const json& pod : PodsOf("")) {
     if (!nodes.contains(NodeOf(pod))) Remove(pod);
   }
 }
 
-void Fleet::SayLocked(std::string news) {
-  if (news_.size() < kMostMachines) news_.push_back(std::move(news));
+void NodeRegistry::SayLocked(std::string news) {
+  if (news_.size() < kMaxNodes) news_.push_back(std::move(news));
 }
 
-json Fleet::PodsOf(const std::string& machine) const {
+json NodeRegistry::PodsOf(const std::string& machine) const {
   const std::string selector =
       machine.empty() ? "" : fmt::format("{}={}", api::kWorkerGroupLabel, machine);
   auto list = parts_.client->List(kPods, parts_.job.metadata.name_space, {.selector = selector});
   return list.ok() ? std::move((*list)["items"]) : json::array();
 }
 
-void Fleet::Remove(const json& pod) const {
+void NodeRegistry::Remove(const json& pod) const {
   const controller::Request key = controller::KeyOf(pod);
   parts_.client
       ->Delete(kPods, key.name_space, key.name, {.uid = UidOf(pod), .grace_period_seconds = 0})
       .IgnoreError();  // it is gone already
 }
 
-void Fleet::AddGroups(api::TrainingJobSpec& spec) const {
+void NodeRegistry::AddGroups(api::TrainingJobSpec& spec) const {
   MutexLock lock(mutex_);
   for (const auto& [key, machine] : machines_) {
     api::WorkerGroup& group =
@@ -269,14 +272,14 @@ void Fleet::AddGroups(api::TrainingJobSpec& spec) const {
   }
 }
 
-int Fleet::places() const {
+int NodeRegistry::places() const {
   MutexLock lock(mutex_);
   int places = 0;
   for (const auto& [key, machine] : machines_) places += machine.places;
   return places;
 }
 
-std::string Fleet::WhyNoneCanBegin(bool saved) const {
+std::string NodeRegistry::CanStartTraining(bool saved) const {
   MutexLock lock(mutex_);
   if (machines_.empty() || parts_.has_own_workers()) return "";
   for (const auto& [key, machine] : machines_) {
@@ -286,24 +289,24 @@ std::string Fleet::WhyNoneCanBegin(bool saved) const {
                      saved ? " and sees the checkpoints" : "");
 }
 
-bool Fleet::AnyHeard(Duration time) const {
+bool NodeRegistry::AnyActiveWithin(Duration time) const {
   MutexLock lock(mutex_);
   const Time since = parts_.clock->Now() - time;
   return std::ranges::any_of(machines_,
                              [&](const auto& each) { return each.second.heard > since; });
 }
 
-std::vector<std::string> Fleet::TakeNews() {
+std::vector<std::string> NodeRegistry::TakeNews() {
   MutexLock lock(mutex_);
   return std::exchange(news_, {});
 }
 
-int64_t Fleet::revision() const {
+int64_t NodeRegistry::revision() const {
   MutexLock lock(mutex_);
   return revision_;
 }
 
-json Fleet::Save() const {
+json NodeRegistry::Save() const {
   MutexLock lock(mutex_);
   json saved;
   for (const auto& [key, machine] : machines_) {
@@ -316,7 +319,7 @@ json Fleet::Save() const {
   return saved;
 }
 
-void Fleet::Restore(const json& saved) {
+void NodeRegistry::Restore(const json& saved) {
   MutexLock lock(mutex_);
   for (const auto& [key, machine] : saved.items()) {
     const std::string name = machine.at("name");

@@ -20,9 +20,9 @@ namespace grapevine::nodes {
 
 namespace v1 = machine::v1;
 
-inline constexpr char kFirstMachine[] = "local";  // the node of the run's own pods
+inline constexpr char kHeadNode[] = "local";  // the node of the run's own pods
 
-struct FleetParts {
+struct NodeRegistryOptions {
   controller::ApiClient* client = nullptr;
   const Clock* clock = nullptr;
   api::TrainingJob job;
@@ -35,22 +35,22 @@ struct FleetParts {
 // spec.workers, whose pods are bound to it. So the operator makes and replaces their pods as all
 // others, and their names tell the machine. A machine sees and reports only its own pods.
 //
-// A machine is dropped with its pods when it says that it is gone, or has been silent for kLost.
-// While no other machine has a member, a silent one may have the only model, and stays for
-// kLongAway. The failures of its workers only count against the job if it is the only machine with
-// workers; otherwise it is sent away if they keep failing.
+// A machine is dropped with its pods when it says that it is gone, or has been silent for
+// kHeartbeatTimeout. While no other machine has a member, a silent one may have the only model, and
+// stays for kMaxOutage. The failures of its workers only count against the job if it is the only
+// machine with workers; otherwise it is sent away if they keep failing.
 //
 // Thread-safe.
-class Fleet {
+class NodeRegistry {
  public:
-  static constexpr Duration kLost = 30s;
-  static constexpr Duration kLongAway = 3600s;
-  static constexpr size_t kMostMachines = 1000;
-  static constexpr int kMostPlaces = 1000;
-  static constexpr int kMostFailures = 3;  // in a row, each within kShortLife of the pod's start
-  static constexpr Duration kShortLife = 600s;
+  static constexpr Duration kHeartbeatTimeout = 30s;
+  static constexpr Duration kMaxOutage = 3600s;
+  static constexpr size_t kMaxNodes = 1000;
+  static constexpr int kMaxWorkers = 1000;
+  static constexpr int kMaxFailures = 3;  // in a row, each within kEarlyFailure of the pod's start
+  static constexpr Duration kEarlyFailure = 600s;
 
-  explicit Fleet(FleetParts parts);
+  explicit NodeRegistry(NodeRegistryOptions parts);
 
   // The calls of machine.proto, with its errors. `host` is where the call came from; `reachable`
   // says how a connection to the offer's port ended.
@@ -65,9 +65,9 @@ class Fleet {
   int places() const;
   // Why no machine's workers can be the first members; empty if some can, or there are none.
   // `saved`: the job has a checkpoint.
-  std::string WhyNoneCanBegin(bool saved) const;
+  std::string CanStartTraining(bool saved) const;
   // Whether a machine has called within the last `time`.
-  bool AnyHeard(Duration time) const;
+  bool AnyActiveWithin(Duration time) const;
   // What happened since the last call, a line each.
   std::vector<std::string> TakeNews();
 
@@ -108,7 +108,7 @@ class Fleet {
   nlohmann::json PodsOf(const std::string& machine) const;
   void Remove(const nlohmann::json& pod) const;
 
-  const FleetParts parts_;
+  const NodeRegistryOptions parts_;
   mutable Mutex mutex_;
   Machines machines_ ABSL_GUARDED_BY(mutex_);
   std::vector<std::string> news_ ABSL_GUARDED_BY(mutex_);

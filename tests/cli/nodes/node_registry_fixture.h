@@ -6,22 +6,22 @@
 #include "api/labels.h"
 #include "cli/local/api_server.h"
 #include "cli/local/pod_process.h"
-#include "cli/nodes/fleet.h"
+#include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_mirror.h"
 #include "gtest/gtest.h"
 #include "tests/manual_clock.h"
 
 namespace grapevine::nodes {
 
-// A run's fleet, and one machine with its mirror. The test is the operator and the kubelet.
-class FleetRig : public ::testing::Test {
+// A run's registry, and one machine with its mirror. The test is the operator and the kubelet.
+class NodeRegistryFixture : public ::testing::Test {
  protected:
-  FleetParts PartsOn(local::ApiServer& server) {
-    FleetParts parts{.client = &server,
-                     .clock = &clock_,
-                     .on_change = [] {},
-                     .members = [this] { return members_; },
-                     .has_own_workers = [this] { return own_workers_; }};
+  NodeRegistryOptions OptionsFor(local::ApiServer& server) {
+    NodeRegistryOptions parts{.client = &server,
+                              .clock = &clock_,
+                              .on_change = [] {},
+                              .members = [this] { return members_; },
+                              .has_own_workers = [this] { return own_workers_; }};
     parts.job.metadata.name = "job";
     parts.job.metadata.name_space = "default";
     return parts;
@@ -34,7 +34,7 @@ class FleetRig : public ::testing::Test {
     return offer;
   }
   v1::Welcome Join(const std::string& name) {
-    return fleet_.Join(OfferOf(name), "10.0.0.2", absl::OkStatus()).value();
+    return registry_.Join(OfferOf(name), "10.0.0.2", absl::OkStatus()).value();
   }
   void MakePod(const std::string& name, const std::string& machine) {
     const nlohmann::json pod = {
@@ -54,18 +54,18 @@ class FleetRig : public ::testing::Test {
     pod["status"] = local::ExitedStatus(pod, {.code = code}, "", {});
     ASSERT_TRUE(machine_.UpdateStatus(controller::kPods, pod).ok());
   }
-  absl::Status Sync(Fleet& fleet) {
+  absl::Status Sync(NodeRegistry& registry) {
     v1::State state = mirror_.Report();
     state.set_key(key_);
-    const auto orders = fleet.Sync(state);
+    const auto orders = registry.Sync(state);
     if (orders.ok()) mirror_.Follow(*orders);
     return orders.status();
   }
-  absl::Status Sync() { return Sync(fleet_); }
+  absl::Status Sync() { return Sync(registry_); }
   void Pass(Duration time) {
     for (; time > 0s; time -= 1s) {
       clock_.Advance(1s);
-      fleet_.Tick("", "");
+      registry_.Tick("", "");
     }
   }
 
@@ -73,7 +73,7 @@ class FleetRig : public ::testing::Test {
   std::set<std::string> members_ = {"job-0-0"};
   bool own_workers_ = true;
   local::ApiServer run_, machine_;
-  Fleet fleet_{PartsOn(run_)};
+  NodeRegistry registry_{OptionsFor(run_)};
   PodMirror mirror_{&machine_};
   const std::string key_ = Join("lab").key();
 };

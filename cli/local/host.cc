@@ -1,23 +1,17 @@
-#include "cli/local/this_machine.h"
+#include "cli/local/host.h"
 
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netdb.h>
 #include <sched.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <climits>
-#include <filesystem>
 #include <fstream>
 #include <sstream>
 #include <thread>
-
-#include "base/check.h"
-#include "base/tcp_address.h"
-#include "fmt/format.h"
 
 namespace grapevine::local {
 namespace {
@@ -32,7 +26,7 @@ std::string InterfaceOfDefaultRoute() {
   return "";
 }
 
-// Empty if it is of no use to other machines.
+// Empty if it is of no use to other nodes.
 std::string AddressIn(const ifaddrs& entry) {
   const bool usable = (entry.ifa_flags & IFF_UP) != 0 && (entry.ifa_flags & IFF_LOOPBACK) == 0;
   char host[NI_MAXHOST] = "";
@@ -75,47 +69,6 @@ std::string OwnAddress() {
   }
   freeifaddrs(first);
   return best;
-}
-
-absl::StatusOr<std::unique_ptr<TrialPort>> TrialPort::Open(const std::string& address) {
-  const absl::StatusOr<int> socket = ListenAt(address);
-  if (!socket.ok()) return socket.status();
-  return std::unique_ptr<TrialPort>(new TrialPort(*socket));
-}
-
-TrialPort::~TrialPort() { close(socket_); }
-
-std::string TrialPort::host() const {
-  sockaddr_storage address{};
-  socklen_t length = sizeof address;
-  getsockname(socket_, reinterpret_cast<sockaddr*>(&address), &length);
-  char host[NI_MAXHOST] = "";
-  getnameinfo(reinterpret_cast<sockaddr*>(&address), length, host, sizeof host, nullptr, 0,
-              NI_NUMERICHOST);
-  return host;
-}
-
-int TrialPort::port() const { return PortOf(socket_); }
-
-void TrialPort::Drain() const {
-  for (int i = 0; i < SOMAXCONN; ++i) {
-    const int connection = accept4(socket_, nullptr, nullptr, SOCK_CLOEXEC);
-    if (connection < 0) return;
-    close(connection);
-  }
-}
-
-MemoryFile::MemoryFile(const std::string& text) : fd_(memfd_create("grapevine", MFD_CLOEXEC)) {
-  GRAPEVINE_CHECK(fd_ >= 0 && write(fd_, text.data(), text.size()) == std::ssize(text));
-}
-
-MemoryFile::~MemoryFile() { close(fd_); }
-
-// Not by getpid: /proc may be that of an outer PID namespace.
-std::string MemoryFile::path() const {
-  std::error_code ignored;
-  return fmt::format("/proc/{}/fd/{}",
-                     std::filesystem::read_symlink("/proc/self", ignored).string(), fd_);
 }
 
 }  // namespace grapevine::local

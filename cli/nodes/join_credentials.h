@@ -9,13 +9,13 @@
 namespace grapevine::nodes {
 
 // What a machine needs to join a run.
-struct Invitation {
+struct JoinCredentials {
   std::string address;  // host:port
   // Its first half is a hash of the run's certificate authority, by which the machine knows the
   // run. The second half is random, and the run knows the machine by it.
   std::string token;
 
-  bool operator==(const Invitation&) const = default;
+  bool operator==(const JoinCredentials&) const = default;
 };
 
 // `authority`: PEM.
@@ -23,16 +23,16 @@ std::string MakeToken(std::string_view authority);
 bool IsTokenOf(std::string_view token, std::string_view authority);
 
 // InvalidArgument names the part that has the wrong form. It never quotes the token.
-absl::Status CheckInvitation(const Invitation& invitation);
+absl::Status CheckCredentials(const JoinCredentials& credentials);
 
 // "ADDRESS --token TOKEN", as `grapevine join` takes it.
-std::string ToArguments(const Invitation& invitation);
+std::string ToArguments(const JoinCredentials& credentials);
 
-// A run leaves its invitation in a file in the user's home, for machines that share it. `key` says
+// A run leaves its credentials in a file in the user's home, for machines that share it. `key` says
 // which run is meant: its working folder, or its step in Slurm.
-std::string InvitationFile(const std::string& home, std::string_view key);
+std::string CredentialsFile(const std::string& home, std::string_view key);
 // nullopt if the file has none.
-std::optional<Invitation> ReadInvitation(const std::string& file);
+std::optional<JoinCredentials> ReadCredentials(const std::string& file);
 
 // Replaces `file` at once by one that only this user can read. Makes its folders.
 absl::Status WritePrivately(const std::string& file, std::string_view text);
