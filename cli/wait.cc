@@ -5,6 +5,8 @@
 #include "api/training_job.h"
 #include "base/clock.h"
 #include "base/program_exit.h"
+#include "cli/output/message_format.h"
+#include "cli/output/progress_line.h"
 #include "fmt/format.h"
 #include "operator/assembly/exec_plugin.h"
 #include "operator/kube/http_api_client.h"
@@ -16,22 +18,31 @@ namespace {
 
 using nlohmann::json;
 
-constexpr timespec kLookAgain{.tv_sec = 1};
+constexpr timespec kPollPeriod{.tv_sec = 1};
 
 // The first condition that is true: they are listed by importance.
-api::Condition Telling(const api::TrainingJobStatus& status) {
+api::Condition MainCondition(const api::TrainingJobStatus& status) {
   for (const api::Condition& condition : status.conditions) {
     if (condition.status == "True") return condition;
   }
   return {.type = "Waiting", .message = "no operator has started it"};
 }
 
-std::string Describe(const api::TrainingJobStatus& status) {
-  const api::Condition condition = Telling(status);
-  std::string text = fmt::format("{}, {} %, {} members", condition.type, status.progress.percent,
-                                 status.workers.members);
-  if (!condition.message.empty()) text += fmt::format(": {}", condition.message);
-  return text;
+output::Message Describe(const api::TrainingJobStatus& status) {
+  const api::Condition condition = MainCondition(status);
+  const std::string message = condition.message.empty() ? "" : ": " + condition.message;
+  output::Progress progress{.fraction = status.progress.percent / 100.0,
+                            .epochs = static_cast<double>(status.progress.data_epoch),
+                            .ready_workers = status.workers.members,
+                            .desired_workers = status.workers.desired,
+                            .samples_per_second = status.progress.samples_per_second};
+  if (status.progress.remaining_seconds > 0) {
+    progress.remaining_seconds = static_cast<double>(status.progress.remaining_seconds);
+  }
+  return {
+      .text = fmt::format("{}  {}{}", output::FormatProgress(progress), condition.type, message),
+      .plain = fmt::format("{}, {} %, {} members{}", condition.type, status.progress.percent,
+                           status.workers.members, message)};
 }
 
 }  // namespace
@@ -45,7 +56,7 @@ int Wait(const WaitOptions& options, const sigset_t& signals) {
   const RealClock clock;
   kube::HttpApiClient client(*access, &clock, {.run_plugin = assembly::RunExecPlugin});
   const Time deadline = clock.Now() + Duration(std::chrono::seconds(options.seconds));
-  std::string said;
+  std::string printed;
   while (true) {
     const auto job = client.Get(training_job::kTrainingJobs, name_space, options.job);
     if (absl::IsNotFound(job.status())) {
@@ -54,18 +65,19 @@ int Wait(const WaitOptions& options, const sigset_t& signals) {
     }
     const auto status = job.ok() ? api::StatusFromJson(job->value("status", json::object()))
                                  : api::TrainingJobStatus();
-    // If the API server is away, wait for it to come back.
-    const std::string now = job.ok() ? Describe(status) : std::string(job.status().message());
-    if (now != said) fmt::print("{}: {}\n", options.job, now);
+    // If the API server is unavailable, wait for it to come back.
+    const std::string now = job.ok() ? Describe(status).Line(output::StyleOfStdout())
+                                     : std::string(job.status().message());
+    if (now != printed) fmt::print("{}: {}\n", options.job, now);
     std::fflush(stdout);
-    said = now;
+    printed = now;
     if (api::IsTrue(status.conditions, api::kSucceeded)) return 0;
     if (api::IsTrue(status.conditions, api::kFailed)) return kFailure;
     if (clock.Now() >= deadline) {
       return Fail(fmt::format("{} has not finished after {} s", options.job, options.seconds),
                   kFailure);
     }
-    if (sigtimedwait(&signals, nullptr, &kLookAgain) > 0) return kStopped;
+    if (sigtimedwait(&signals, nullptr, &kPollPeriod) > 0) return kStopped;
   }
 }
 

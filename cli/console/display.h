@@ -10,13 +10,12 @@
 
 namespace grapevine::console {
 
-// What the user sees of a run: a screen on a terminal, plain lines elsewhere. Lives on one thread.
+// Shows a job: as a live view on a terminal, otherwise as lines. Lives on one thread.
 class Display {
  public:
-  // While there is a screen, standard error goes to a file in `log_folder`, so as not to disturb
-  // it. The screen names `page`, the address for a browser, and the command `join`. That has
-  // a token, so it is in no plain line: these end up in logs.
-  Display(const std::string& log_folder, std::string page, std::string join);
+  // During the live view, standard error goes to a file in `log_folder`. Only the live view shows
+  // `join_command`: it contains the token, and printed lines end up in logs.
+  Display(const std::string& log_folder, std::string web_ui, std::string join_command);
 
   // Call this about ten times a second: it handles keys, and draws when it is time to.
   void Show(RunSession& session, Time now);
@@ -24,19 +23,17 @@ class Display {
   void Close(RunSession& session);
 
  private:
-  void TellNews(RunSession& session);
+  void PrintMessages(RunSession& session);
 
-  static constexpr size_t kNewsLeft = 20;
+  static constexpr size_t kLinesKept = 20;
 
   const std::string web_ui_;
-  const std::string join_;
+  const std::string join_command_;
+  const output::Style style_ = output::StyleOfStdout();
   std::unique_ptr<Terminal> terminal_;
   int standard_error_ = -1;  // the original one, while it is redirected
-  std::deque<std::string> last_news_;
+  std::deque<std::string> last_lines_;
   Time drawn_{};
 };
-
-// After the run: how it ended, and where its checkpoint and its logs are.
-void PrintSummary(const files::Outcome& outcome, const std::string& log_folder);
 
 }  // namespace grapevine::console

@@ -6,6 +6,8 @@
 #include "absl/strings/str_join.h"
 #include "api/leave_reason.h"
 #include "api/meeting.h"
+#include "base/program_exit.h"
+#include "cli/output/messages.h"
 #include "fmt/format.h"
 #include "operator/coordinator/last_evaluation.h"
 
@@ -25,23 +27,23 @@ bool IsBadInput(std::string_view reason) {
          reason == "InvalidCheckpoint";
 }
 
-bool IsDoubtful(const api::Condition& condition) {
+bool IsWarning(const api::Condition& condition) {
   return condition.reason == api::kNotLearning || condition.reason == api::kNotSaved ||
          condition.reason == api::kModelsApart;
 }
 
 }  // namespace
 
-RunSession::RunSession(api::TrainingJob job, std::vector<faults::Fault> script,
-                       JobControls controls, Time started)
+RunSession::RunSession(api::TrainingJob job, std::vector<faults::Fault> plan, JobControls controls,
+                       Time started)
     : job_(std::move(job)),
-      script_(std::move(script)),
+      plan_(std::move(plan)),
       controls_(std::move(controls)),
       started_(started),
       rng_(static_cast<uint64_t>(job_.spec.training.seed)),
       desired_(job_.spec.workers.replicas),
-      fired_script_(script_.size(), false) {
-  for (const faults::Fault& event : script_) records_.push_back({.what = event.text});
+      fired_(plan_.size(), false) {
+  for (const faults::Fault& event : plan_) records_.push_back({.what = event.text});
 }
 
 void RunSession::Tick(Time now, coordinator::JobStats stats, api::TrainingJobStatus status) {
@@ -49,9 +51,9 @@ void RunSession::Tick(Time now, coordinator::JobStats stats, api::TrainingJobSta
   status_ = std::move(status);
   if (!first_member_ && stats_.joined > 0) first_member_ = now;
   if (first_member_ && !training_end_ && stats_.stage > Stage::kTraining) training_end_ = now;
-  TellChanges(now);
-  TellDoubt(now);
-  TellThinLink(now);
+  ReportChanges(now);
+  ReportWarnings(now);
+  ReportSlowLink(now);
   FireDue(now);
 }
 
@@ -77,7 +79,7 @@ void RunSession::OnKey(char key, Time now, const std::string& pod) {
   records_.push_back({.what = action.Text()});
   if (!Fire(action, records_.size() - 1, now)) {
     records_.pop_back();
-    Say(now, fmt::format("{}: no worker to hit", action.Text()));
+    Add(now, output::kNoTarget(action.Text()));
   }
 }
 
@@ -91,15 +93,16 @@ void RunSession::RequestStop(Time now) {
   if (stop_requested_) return;
   stop_requested_ = true;
   const absl::Status status = controls_.stop();
-  Say(now, status.ok() ? "stopping: the models are averaged, then a checkpoint is written"
-                       : fmt::format("cannot stop: {}", std::string(status.message())));
+  Add(now,
+      output::Info(status.ok() ? "stopping: the models are averaged, then a checkpoint is written"
+                               : fmt::format("cannot stop: {}", std::string(status.message()))));
 }
 
 void RunSession::FireDue(Time now) {
   if (over() || stop_requested_ || stats_.stage > Stage::kTraining) return;
-  for (size_t i = 0; i < script_.size(); ++i) {
-    if (fired_script_[i] || !script_[i].trigger.Reached(now - started_, stats_.fraction)) continue;
-    fired_script_[i] = Fire(script_[i].action, i, now);
+  for (size_t i = 0; i < plan_.size(); ++i) {
+    if (fired_[i] || !plan_[i].trigger.Reached(now - started_, stats_.fraction)) continue;
+    fired_[i] = Fire(plan_[i].action, i, now);
   }
 }
 
@@ -108,13 +111,14 @@ bool RunSession::Fire(const faults::Action& action, size_t record, Time now) {
   if (action.kind == faults::Action::Kind::kScale) {
     const absl::Status status = controls_.scale(action.workers);
     if (!status.ok()) {
-      Say(now, fmt::format("{} refused: {}", action.Text(), std::string(status.message())));
+      Add(now, output::Info(
+                   fmt::format("{} refused: {}", action.Text(), std::string(status.message()))));
       return false;
     }
-    Say(now, fmt::format("{} (was {})", action.Text(), desired_));
+    Add(now, output::Info(fmt::format("{} (was {})", action.Text(), desired_)));
     fired.grows = action.workers > desired_;
     desired_ = action.workers;
-  } else if (!Hit(action, fired, now)) {
+  } else if (!Inject(action, fired, now)) {
     return false;
   }
   records_[record].at = Elapsed(now);
@@ -129,7 +133,7 @@ bool RunSession::Fire(const faults::Action& action, size_t record, Time now) {
   return true;
 }
 
-bool RunSession::Hit(const faults::Action& action, Fired& fired, Time now) {
+bool RunSession::Inject(const faults::Action& action, Fired& fired, Time now) {
   for (const std::string& pod : PickTargets(action)) {
     absl::Status status;
     switch (action.kind) {
@@ -148,7 +152,7 @@ bool RunSession::Hit(const faults::Action& action, Fired& fired, Time now) {
     if (status.ok()) fired.pods.insert(pod);
   }
   if (fired.pods.empty()) return false;
-  Say(now, fmt::format("{}: {}", action.Text(), absl::StrJoin(fired.pods, ", ")));
+  Add(now, output::Info(fmt::format("{}: {}", action.Text(), absl::StrJoin(fired.pods, ", "))));
   return true;
 }
 
@@ -167,7 +171,7 @@ std::vector<std::string> RunSession::PickTargets(const faults::Action& action) {
   return pods;
 }
 
-void RunSession::Notice(const coordinator::RosterChange& change) {
+void RunSession::MatchToFault(const coordinator::RosterChange& change) {
   for (auto it = awaiting_.begin(); it != awaiting_.end(); ++it) {
     const bool ours = it->kind == faults::Action::Kind::kScale
                           ? (it->grows ? change.joined : !change.joined && !change.lost)
@@ -180,81 +184,82 @@ void RunSession::Notice(const coordinator::RosterChange& change) {
   }
 }
 
-void RunSession::TellChanges(Time now) {
+void RunSession::ReportChanges(Time now) {
   const int64_t all = stats_.joined + stats_.left + stats_.lost;
   const auto kept = static_cast<int64_t>(stats_.changes.size());
-  for (int64_t i = kept - std::min(kept, all - changes_told_); i < kept; ++i) {
+  for (int64_t i = kept - std::min(kept, all - changes_reported_); i < kept; ++i) {
     const coordinator::RosterChange& change = stats_.changes[i];
     const char* verb = change.joined ? "joined" : change.lost ? "lost" : "left";
-    Say(change.noticed,
-        fmt::format("member {} ({}) {}: {}", change.member, change.pod, verb, change.reason));
-    Notice(change);
+    Add(change.noticed, output::kWorkerChanged(change.member, change.pod, verb, change.reason));
+    MatchToFault(change);
     if (change.reason.starts_with(api::kScriptFailed)) {
       failed_script_ = fmt::format("{}: {}", change.pod, change.reason);
     }
   }
-  changes_told_ = all;
+  changes_reported_ = all;
   const size_t evaluations = stats_.evaluations.size();
-  for (size_t i = std::min(evaluations_told_, evaluations); i < evaluations; ++i) {
+  for (size_t i = std::min(evaluations_reported_, evaluations); i < evaluations; ++i) {
     const coordinator::Evaluation& found = stats_.evaluations[i];
     if (found.accuracy <= best_accuracy_ && now < next_accuracy_) continue;
-    // Not among the events on the screen: it would crowd out the others, and the latest value is
-    // shown above.
-    news_.push_back(Stamped(
-        now, fmt::format("accuracy {:.2f}% loss {:.4f} at data epoch {:.2f} (member {})",
-                         found.accuracy * 100, found.loss, found.data_epochs, found.member)));
+    Add(now, output::kEvaluated(found.accuracy * 100, found.loss, found.data_epochs, found.member));
     best_accuracy_ = std::max(best_accuracy_, found.accuracy);
     next_accuracy_ = now + kAccuracyPeriod;
   }
-  evaluations_told_ = evaluations;
+  evaluations_reported_ = evaluations;
   const std::optional<api::Meeting>& meeting = stats_.meeting;
-  if (meeting && !meeting_told_ && meeting->way != api::Meeting::Way::kNone) {
-    Say(now, fmt::format("the members have met after {:.1f} s, by {}", meeting->seconds,
-                         meeting->way == api::Meeting::Way::kTree ? "the tree" : "exchanges"));
+  if (meeting && !meeting_reported_ && meeting->way != api::Meeting::Way::kNone) {
+    Add(now, meeting->way == api::Meeting::Way::kTree
+                 ? output::kAveragedByTree(meeting->seconds)
+                 : output::kAveragedByExchanges(meeting->seconds));
   }
-  meeting_told_ = meeting.has_value();
-  if (stats_.stage != stage_told_) {
-    stage_told_ = stats_.stage;
-    Say(now, fmt::format("now {}", coordinator::StageName(stage_told_)));
+  meeting_reported_ = meeting.has_value();
+  if (stats_.stage != stage_reported_) {
+    stage_reported_ = stats_.stage;
+    Add(now, output::Info(fmt::format("now {}", coordinator::StageName(stage_reported_))));
   }
 }
 
-void RunSession::TellDoubt(Time now) {
+void RunSession::ReportWarnings(Time now) {
   const api::Condition* running = FindTrue(api::kRunning);
-  const bool doubtful = running != nullptr && IsDoubtful(*running);
-  if (doubtful && !doubt_told_) Say(now, "warning: " + running->message);
-  doubt_told_ = doubtful;
+  const bool warns = running != nullptr && IsWarning(*running);
+  if (warns && !warning_reported_) Add(now, output::Warning(running->message));
+  warning_reported_ = warns;
   const api::Condition* failing = FindTrue(api::kCheckpointFailing);
-  if (failing != nullptr && !unsaved_told_) Say(now, "warning: " + failing->message);
-  unsaved_told_ = failing != nullptr;
+  if (failing != nullptr && !unsaved_reported_) Add(now, output::Warning(failing->message));
+  unsaved_reported_ = failing != nullptr;
   for (const char* type : {api::kWorkerWarning, api::kModelsApart}) {
     const api::Condition* warning = FindTrue(type);
-    if (warning == nullptr || warning->message == warnings_told_[type]) continue;
-    warnings_told_[type] = warning->message;
-    Say(now, "warning: " + warning->message);
+    if (warning == nullptr || warning->message == warnings_reported_[type]) continue;
+    warnings_reported_[type] = warning->message;
+    Add(now, output::Warning(warning->message));
   }
 }
 
-void RunSession::TellThinLink(Time now) {
+void RunSession::ReportSlowLink(Time now) {
   const std::optional<api::ExchangeStatus>& exchange = stats_.exchange;
   if (!exchange || exchange->megabits_per_second == 0) return;
-  if (!encodings_told_.insert(exchange->encoding).second) return;
-  Say(now, fmt::format("the slowest link has {} Mbit/s; exchanges over it are in {}",
-                       exchange->megabits_per_second, exchange->encoding));
+  if (!encodings_reported_.insert(exchange->encoding).second) return;
+  Add(now, output::kSlowLink(exchange->megabits_per_second, exchange->encoding));
 }
 
 std::string RunSession::Stamped(Time now, const std::string& text) const {
   return fmt::format("{:6.1f}s  {}", Elapsed(now), text);
 }
 
-void RunSession::Say(Time now, const std::string& text) {
-  const std::string line = Stamped(now, text);
-  news_.push_back(line);
-  events_.push_back(line);
+void RunSession::Add(Time now, const output::Message& message) {
+  unprinted_.emplace_back(now, message);
+  if (message.kind == output::Kind::kDetail) return;
+  events_.push_back(Stamped(now, message.Line(output::Style::kTerminal)));
   if (events_.size() > kMaxEvents) events_.erase(events_.begin());
 }
 
-std::vector<std::string> RunSession::TakeNews() { return std::exchange(news_, {}); }
+std::vector<std::string> RunSession::TakeLines(output::Style style) {
+  std::vector<std::string> lines;
+  for (const auto& [time, message] : std::exchange(unprinted_, {})) {
+    lines.push_back(Stamped(time, message.Line(style)));
+  }
+  return lines;
+}
 
 const api::Condition* RunSession::FindTrue(const char* type) const {
   const api::Condition* found = api::FindCondition(status_.conditions, type);
@@ -265,10 +270,15 @@ bool RunSession::over() const {
   return FindTrue(api::kSucceeded) != nullptr || FindTrue(api::kFailed) != nullptr;
 }
 
+files::JobResult RunSession::Result() const {
+  if (const api::Condition* failed = FindTrue(api::kFailed)) {
+    return failed->reason == "Stopped" ? files::JobResult::kStopped : files::JobResult::kFailed;
+  }
+  return over() ? files::JobResult::kSucceeded : files::JobResult::kStopped;
+}
+
 std::string RunSession::State() const {
-  const api::Condition* failed = FindTrue(api::kFailed);
-  if (failed != nullptr) return failed->reason == "Stopped" ? "Stopped" : "Failed";
-  if (FindTrue(api::kSucceeded) != nullptr) return "Succeeded";
+  if (over()) return files::ToString(Result());
   if (stop_requested_) return "Stopping";
   if (stats_.stage == Stage::kFinishing || stats_.stage == Stage::kFinalizing) return "Finishing";
   if (FindTrue(api::kDegraded) != nullptr) return "Degraded";
@@ -276,13 +286,12 @@ std::string RunSession::State() const {
 }
 
 int RunSession::ExitStatus() const {
-  const std::string state = State();
-  if (state == "Stopped" || state == "Stopping") return 130;
+  if (Result() == files::JobResult::kStopped) return kStopped;
   const api::Condition* failed = FindTrue(api::kFailed);
-  if (failed != nullptr && IsBadInput(failed->reason)) return 2;
+  if (failed != nullptr && IsBadInput(failed->reason)) return kBadInput;
   const bool all_fired =
-      std::all_of(fired_script_.begin(), fired_script_.end(), [](bool fired) { return fired; });
-  return state == "Succeeded" && all_fired ? 0 : 1;
+      std::all_of(fired_.begin(), fired_.end(), [](bool fired) { return fired; });
+  return Result() == files::JobResult::kSucceeded && all_fired ? 0 : kFailure;
 }
 
 RunView RunSession::View(Time now) const {
@@ -290,7 +299,7 @@ RunView RunSession::View(Time now) const {
                .algorithm = api::ToString(job_.spec.algorithm),
                .state = State(),
                .elapsed_seconds = Elapsed(now)};
-  view.remaining_seconds = stats_.remaining_seconds.value_or(-1);
+  view.remaining_seconds = stats_.remaining_seconds;
   view.fraction = stats_.fraction;
   view.data_epochs = stats_.data_epochs;
   view.total_data_epochs = stats_.total_data_epochs;
@@ -300,7 +309,7 @@ RunView RunSession::View(Time now) const {
   if (view.accuracy && std::isnan(*view.accuracy)) view.accuracy.reset();
   view.exchanges_per_second = stats_.exchanges_per_second.value_or(0);
   view.consensus_distance = stats_.consensus_distance.value_or(std::nan(""));
-  view.epoch = stats_.graph_epoch;
+  view.graph_version = stats_.graph_epoch;
   view.edges = stats_.graph_edges;
   view.spectral_gap = status_.graph.spectral_gap;
   view.desired_workers = desired_ + api::AllReplicas(job_.spec) - job_.spec.workers.replicas +
@@ -327,7 +336,7 @@ files::Outcome RunSession::MakeOutcome(Time now) const {
   files::Outcome outcome{.job = job_.metadata.name,
                          .uid = job_.metadata.uid,
                          .algorithm = api::ToString(job_.spec.algorithm),
-                         .state = State() == "Stopping" ? "Stopped" : State(),
+                         .result = Result(),
                          .seconds = Elapsed(now)};
   if (const api::Condition* failed = FindTrue(api::kFailed)) {
     outcome.reason = failed->reason;
@@ -336,7 +345,7 @@ files::Outcome RunSession::MakeOutcome(Time now) const {
   const api::Condition* succeeded = FindTrue(api::kSucceeded);
   const api::Condition* warning = FindTrue(api::kWorkerWarning);
   std::vector<std::string> warnings;
-  if (succeeded != nullptr && IsDoubtful(*succeeded)) warnings.push_back(succeeded->message);
+  if (succeeded != nullptr && IsWarning(*succeeded)) warnings.push_back(succeeded->message);
   if (warning != nullptr) warnings.push_back(warning->message);
   if (succeeded != nullptr && !failed_script_.empty()) warnings.push_back(failed_script_);
   outcome.warning = absl::StrJoin(warnings, "; ");

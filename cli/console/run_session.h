@@ -6,6 +6,7 @@
 #include <random>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "api/training_job.h"
@@ -13,42 +14,43 @@
 #include "cli/console/run_view.h"
 #include "cli/faults/fault_plan.h"
 #include "cli/files/report.h"
+#include "cli/output/message_format.h"
 #include "operator/coordinator/job_stats.h"
 
 namespace grapevine::console {
 
-// What a run can do to its job and its workers. All return soon.
+// The actions on a job and its workers. None blocks for long.
 struct JobControls {
   std::function<absl::Status(int replicas)> scale;
   std::function<absl::Status(const std::string& pod)> kill;
   std::function<absl::Status(const std::string& pod, double factor)> slow;
   std::function<absl::Status(const std::string& pod, double seconds)> pause;
-  std::function<absl::Status()> stop;                        // after last consensus and checkpoint
+  std::function<absl::Status()> stop;  // with a final average and a checkpoint
   std::function<std::string(const std::string& pod)> state;  // "slowed", "paused" or ""
-  // Workers on other machines cannot be hit or scaled.
+  // Faults and scaling do not affect workers on other nodes.
   std::function<bool(const std::string& pod)> is_remote = [](const std::string&) { return false; };
   std::function<int()> remote_workers = [] { return 0; };
 };
 
-// The user's side of one `grapevine run`: fires the scripted events when they are due, does what
+// The user's side of one `grapevine run`: fires the entries of --events on time, does what
 // keys ask for, records the effects, and keeps the text for the screen, the plain lines and the
 // report. It reads no clock and controls no process itself: the caller passes in both.
 // Thread-compatible.
 class RunSession {
  public:
-  RunSession(api::TrainingJob job, std::vector<faults::Fault> script, JobControls controls,
+  RunSession(api::TrainingJob job, std::vector<faults::Fault> plan, JobControls controls,
              Time started);
 
   // Call this about ten times a second: it takes the job's current state, then fires the events
   // that are due.
   void Tick(Time now, coordinator::JobStats stats, api::TrainingJobStatus status);
 
-  // + - k s q; others are ignored. k and s hit `pod`, or any one if it is empty.
+  // + - k s q; others are ignored. k and s affect `pod`, or any worker if it is empty.
   void OnKey(char key, Time now, const std::string& pod = "");
   void RequestStop(Time now);
 
-  // Shows `text` on the screen and as news.
-  void Say(Time now, const std::string& text);
+  // Adds `message` to the output, and to the live view's events unless it is a detail.
+  void Add(Time now, const output::Message& message);
 
   // The job has Succeeded, Failed or was stopped.
   bool over() const;
@@ -57,36 +59,38 @@ class RunSession {
 
   RunView View(Time now) const;
   files::Outcome MakeOutcome(Time now) const;
-  // What happened since the last call, a line each.
-  std::vector<std::string> TakeNews();
+  // The messages since the last call, each after its time.
+  std::vector<std::string> TakeLines(output::Style style);
 
  private:
   struct Fired {
     size_t record;  // of records_
     faults::Action::Kind kind;
     Time at;
-    std::set<std::string> pods;  // those that were hit
+    std::set<std::string> pods;  // the affected ones
     bool grows = false;          // a scale to more workers
     Time until = Time::max();    // later changes are not caused by it
   };
 
   std::string Stamped(Time now, const std::string& text) const;
   void FireDue(Time now);
-  // Returns false if it had no effect: there is no worker to hit, or a scale is refused.
+  // Returns false if it had no effect: there is no matching worker, or a scale is refused.
   bool Fire(const faults::Action& action, size_t record, Time now);
-  bool Hit(const faults::Action& action, Fired& fired, Time now);
+  bool Inject(const faults::Action& action, Fired& fired, Time now);
   void Scale(int replicas, Time now);
   std::vector<std::string> PickTargets(const faults::Action& action);
-  void Notice(const coordinator::RosterChange& change);
-  void TellChanges(Time now);
-  void TellDoubt(Time now);
-  void TellThinLink(Time now);
+  void MatchToFault(const coordinator::RosterChange& change);
+  void ReportChanges(Time now);
+  void ReportWarnings(Time now);
+  void ReportSlowLink(Time now);
   double Elapsed(Time now) const { return ToSeconds(now - started_); }
+  // Stopped also while the job is not over.
+  files::JobResult Result() const;
   std::string State() const;
   const api::Condition* FindTrue(const char* type) const;
 
   const api::TrainingJob job_;
-  const std::vector<faults::Fault> script_;
+  const std::vector<faults::Fault> plan_;
   const JobControls controls_;
   const Time started_;
   std::mt19937_64 rng_;
@@ -94,25 +98,25 @@ class RunSession {
   int desired_;
   coordinator::JobStats stats_;
   api::TrainingJobStatus status_;
-  std::vector<bool> fired_script_;
-  std::vector<files::EventRecord> records_;  // the script's first, then the keys'
+  std::vector<bool> fired_;
+  std::vector<files::EventRecord> records_;  // those of --events first, then those of keys
   std::vector<Fired> awaiting_;              // fired, not yet noticed
-  int64_t changes_told_ = 0;
-  size_t evaluations_told_ = 0;
+  int64_t changes_reported_ = 0;
+  size_t evaluations_reported_ = 0;
   double best_accuracy_ = 0;  // the best one reported
   Time next_accuracy_;        // when to report one that is no better
-  bool doubt_told_ = false;
-  bool unsaved_told_ = false;
-  bool meeting_told_ = false;
-  std::map<std::string, std::string> warnings_told_;  // by condition
-  std::set<std::string> encodings_told_;              // of thin links
-  std::string failed_script_;                         // the last one
-  coordinator::Stage stage_told_ = coordinator::Stage::kWaiting;
+  bool warning_reported_ = false;
+  bool unsaved_reported_ = false;
+  bool meeting_reported_ = false;
+  std::map<std::string, std::string> warnings_reported_;  // by condition
+  std::set<std::string> encodings_reported_;              // of slow links
+  std::string failed_script_;                             // the last one
+  coordinator::Stage stage_reported_ = coordinator::Stage::kWaiting;
   std::optional<Time> first_member_;
   std::optional<Time> training_end_;
   bool stop_requested_ = false;
   std::vector<std::string> events_;  // for the screen, the last kMaxEvents
-  std::vector<std::string> news_;
+  std::vector<std::pair<Time, output::Message>> unprinted_;
 
   static constexpr size_t kMaxEvents = 100;
 };

@@ -5,27 +5,25 @@
 #include <deque>
 #include <map>
 
+#include "cli/output/progress_line.h"
 #include "fmt/format.h"
 
 namespace grapevine::console {
 namespace {
 
-constexpr int kBarMargin = 26;  // columns beside the bar: percent and remaining time
 constexpr int kMinEventLines = 4;
 constexpr size_t kEventIndent = 9;  // an event's time stands before its text
 constexpr int kMinWrapped = 20;     // in a window of fewer columns events are cut off
 constexpr int kMemberColumns = 65;  // of a member's line, without its pod's name
 
-std::string Clock(double seconds) {
-  const int64_t whole = static_cast<int64_t>(std::max(0.0, seconds) + 0.5);
-  if (whole >= 3600) {
-    return fmt::format("{}:{:02}:{:02}", whole / 3600, whole / 60 % 60, whole % 60);
-  }
-  return fmt::format("{}:{:02}", whole / 60, whole % 60);
-}
-
-std::string Remaining(const RunView& view) {
-  return view.remaining_seconds < 0 ? "--:--" : Clock(view.remaining_seconds);
+std::string ProgressOf(const RunView& view) {
+  return output::FormatProgress({.fraction = view.fraction,
+                                 .epochs = view.data_epochs,
+                                 .total_epochs = view.total_data_epochs,
+                                 .ready_workers = static_cast<int>(view.members.size()),
+                                 .desired_workers = view.desired_workers,
+                                 .samples_per_second = view.samples_per_second,
+                                 .remaining_seconds = view.remaining_seconds});
 }
 
 std::string Optional(const std::optional<double>& value, std::string_view format) {
@@ -48,7 +46,7 @@ std::string Bar(double fraction, int width) {
   return fmt::format("[{}{}]", std::string(filled, '#'), std::string(width - filled, '.'));
 }
 
-// A long name loses that of the job, and then its middle. So machine and slot stay.
+// Drops the job's name from a long pod name, and then its middle, so that node and slot remain.
 std::string Shortened(std::string pod, const std::string& job, size_t width) {
   if (pod.size() > width && pod.starts_with(job + "-")) pod.erase(0, job.size() + 1);
   if (pod.size() > width) pod.replace(width / 2 - 1, pod.size() - width + 1, "~");
@@ -76,26 +74,26 @@ std::string Gpus(const std::vector<MemberRow>& members) {
   return text;
 }
 
-void AddMembers(const RunView& view, int width, int room, std::vector<Line>& lines) {
+void AddMembers(const RunView& view, int width, int max_lines, std::vector<Line>& lines) {
   const int pod_width = std::clamp(width - kMemberColumns, 8, 30);
   lines.push_back(
-      {fmt::format("{:>4}  {:<{}} {:<7} {:<9} {:>7} {:>9} {:>7} {:>5} {:>8}", "id", "pod",
+      {fmt::format("{:>4}  {:<{}} {:<7} {:<9} {:>7} {:>9} {:>7} {:>5} {:>8}", "id", "worker",
                    pod_width, "side", "state", "step", "samples/s", "loss", "stale", "exch."),
        Line::Style::kHeading});
   const int all = static_cast<int>(view.members.size());
-  const int shown = all <= room ? all : std::max(0, room - 1);
+  const int shown = all <= max_lines ? all : std::max(0, max_lines - 1);
   for (int i = 0; i < shown; ++i) lines.push_back(MemberLine(view.members[i], view.job, pod_width));
   if (shown < all) {
     lines.push_back({fmt::format("      ... and {} more", all - shown), Line::Style::kFaint});
   }
 }
 
-// The newest events in at most `room` lines; events that are too wide continue in the next line,
-// indented to the text.
-void AddEvents(const RunView& view, int width, int room, std::vector<Line>& lines) {
+// The newest events in at most `max_lines` lines; events that are too wide continue in the next
+// line, indented to the text.
+void AddEvents(const RunView& view, int width, int max_lines, std::vector<Line>& lines) {
   std::deque<std::string> shown;
   for (auto event = view.events.rbegin();
-       event != view.events.rend() && static_cast<int>(shown.size()) < room; ++event) {
+       event != view.events.rend() && static_cast<int>(shown.size()) < max_lines; ++event) {
     std::vector<std::string> parts{*event};
     while (static_cast<int>(parts.back().size()) > width && width >= kMinWrapped) {
       const size_t space = parts.back().rfind(' ', width);
@@ -107,7 +105,7 @@ void AddEvents(const RunView& view, int width, int room, std::vector<Line>& line
     }
     shown.insert(shown.begin(), parts.begin(), parts.end());
   }
-  while (static_cast<int>(shown.size()) > std::max(0, room)) shown.pop_front();
+  while (static_cast<int>(shown.size()) > std::max(0, max_lines)) shown.pop_front();
   for (std::string& text : shown) lines.push_back({std::move(text)});
 }
 
@@ -116,20 +114,17 @@ void AddEvents(const RunView& view, int width, int room, std::vector<Line>& line
 std::vector<Line> Render(const RunView& view, int width, int height) {
   std::vector<Line> lines;
   lines.push_back({fmt::format("grapevine  {}  {}  {}  {}{}", view.job, view.algorithm, view.state,
-                               Clock(view.elapsed_seconds), Gpus(view.members)),
+                               output::FormatDuration(view.elapsed_seconds), Gpus(view.members)),
                    Line::Style::kTitle});
-  const int bar = std::max(10, width - kBarMargin);
-  lines.push_back({fmt::format("{} {:5.1f}%  {} left", Bar(view.fraction, bar), view.fraction * 100,
-                               Remaining(view)),
-                   Line::Style::kGood});
-  lines.push_back({fmt::format("data epoch {:.2f}/{}   {:.0f} samples/s   loss {}   accuracy {}",
-                               view.data_epochs, view.total_data_epochs, view.samples_per_second,
-                               Optional(view.loss, "{:.4f}"), Percent(view.accuracy))});
+  lines.push_back({Bar(view.fraction, std::max(10, width - 2)), Line::Style::kGood});
+  lines.push_back({ProgressOf(view)});
   lines.push_back(
-      {fmt::format("members {}/{}   edges {}   gap {:.2f}   epoch {}   {}   distance {}",
-                   view.members.size(), view.desired_workers, view.edges, view.spectral_gap,
-                   view.epoch, Averaging(view), Optional(view.consensus_distance, "{:.3g}"))});
-  if (!view.join.empty()) lines.push_back({view.join, Line::Style::kFaint});
+      {fmt::format("loss {}  accuracy {}  consensus distance {}", Optional(view.loss, "{:.4f}"),
+                   Percent(view.accuracy), Optional(view.consensus_distance, "{:.3g}"))});
+  lines.push_back(
+      {fmt::format("graph version {}  edges {}  spectral gap {:.2f}  {}", view.graph_version,
+                   view.edges, view.spectral_gap, Averaging(view))});
+  if (!view.join_command.empty()) lines.push_back({view.join_command, Line::Style::kFaint});
   lines.emplace_back();
   const int fixed = static_cast<int>(lines.size()) + 1 /* heading */ + 2 /* blank, keys */;
   const int events = std::min<int>(kMinEventLines, static_cast<int>(view.events.size()));
@@ -137,8 +132,8 @@ std::vector<Line> Render(const RunView& view, int width, int height) {
   lines.emplace_back();
   AddEvents(view, width, height - static_cast<int>(lines.size()) - 1, lines);
   while (static_cast<int>(lines.size()) < height - 1) lines.emplace_back();
-  lines.push_back(
-      {fmt::format("+ more  - fewer  k kill  s slow  q stop  {}", view.page), Line::Style::kFaint});
+  lines.push_back({fmt::format("+ add  - remove  k kill  s slow  q stop  web UI: {}", view.web_ui),
+                   Line::Style::kFaint});
   if (static_cast<int>(lines.size()) > height) lines.resize(std::max(0, height));
   for (Line& line : lines) {
     if (static_cast<int>(line.text.size()) > width) line.text.resize(std::max(0, width));
@@ -146,14 +141,15 @@ std::vector<Line> Render(const RunView& view, int width, int height) {
   return lines;
 }
 
-std::string ProgressLine(const RunView& view) {
-  return fmt::format(
+output::Message ProgressLine(const RunView& view) {
+  const std::string plain = fmt::format(
       "{:5.1f}%  data epoch {:.2f}/{}  members {}/{}  {:.0f} samples/s  loss {}  accuracy {}  {}  "
       "distance {}  {} left",
       view.fraction * 100, view.data_epochs, view.total_data_epochs, view.members.size(),
       view.desired_workers, view.samples_per_second, Optional(view.loss, "{:.4f}"),
       Percent(view.accuracy), Averaging(view), Optional(view.consensus_distance, "{:.3g}"),
-      Remaining(view));
+      output::FormatDuration(view.remaining_seconds));
+  return {.text = ProgressOf(view), .plain = plain};
 }
 
 }  // namespace grapevine::console

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "api/member.h"
+#include "cli/output/message_format.h"
 
 namespace grapevine::console {
 
@@ -21,29 +22,29 @@ struct MemberRow {
   int64_t exchanges = 0;
 };
 
-// All that the screen shows of a job, at one moment.
+// All that the live view shows of a job, at one moment.
 struct RunView {
   std::string job;
   std::string algorithm;  // ADPSGD, AllReduce, ...
   std::string state;      // Starting, Running, Degraded, Finishing, Succeeded, ...
   double elapsed_seconds = 0;
-  double remaining_seconds = -1;  // negative: not known yet
-  double fraction = 0;            // of the job's samples
+  std::optional<double> remaining_seconds;
+  double fraction = 0;  // of the job's samples
   double data_epochs = 0;
   int64_t total_data_epochs = 0;
   double samples_per_second = 0;
   std::optional<double> loss;
   std::optional<double> accuracy;   // latest evaluation, a fraction
-  double exchanges_per_second = 0;  // with AllReduce, averages of all members
+  double exchanges_per_second = 0;  // with AllReduce, all-reduces per second
   double consensus_distance = 0;
-  uint64_t epoch = 0;
+  uint64_t graph_version = 0;
   size_t edges = 0;
   double spectral_gap = 0;
   int desired_workers = 0;
   std::vector<MemberRow> members;
   std::vector<std::string> events;  // oldest first
-  std::string page;                 // where a browser shows the same; empty: nowhere
-  std::string join;                 // the command by which a machine joins; empty: none may
+  std::string web_ui;               // its URL
+  std::string join_command;         // empty without --listen
 };
 
 struct Line {
@@ -52,11 +53,11 @@ struct Line {
   Style style = Style::kPlain;
 };
 
-// The screen as text: at most `height` lines of at most `width` columns. Members that do not fit
+// The screen as text: at most `height` lines of at most `width` columns. Workers that do not fit
 // are counted in a separate line; the events get the remaining lines, the newest last. Pure.
 std::vector<Line> Render(const RunView& view, int width, int height);
 
-// One line for logs and pipes, without the events.
-std::string ProgressLine(const RunView& view);
+// The progress in one line, for output without the live view.
+output::Message ProgressLine(const RunView& view);
 
 }  // namespace grapevine::console

@@ -114,11 +114,12 @@ absl::StatusOr<std::vector<Fault>> ParseFaults(std::string_view text) {
     }
   }
   if (!wrong.empty()) {
-    return absl::InvalidArgumentError(fmt::format(
-        "--events: {0}: allowed are T:scale=N, T:kill=N, T:slow=NxF and "
-        "T:pause=NxSECONDS, with T a time (20s) from 0s to {3:.0f}s or a share of the job (50%) "
-        "from 0% to 100%, N from 1 to {1}, F from 1 to {2:g}, SECONDS from 0 to {3:.0f}",
-        absl::StrJoin(wrong, ", "), kMaxWorkers, kMaxSlowdown, kMaxSeconds));
+    return absl::InvalidArgumentError(
+        fmt::format("each entry of --events must be WHEN:scale=N, WHEN:kill=N, WHEN:slow=NxF or "
+                    "WHEN:pause=NxSECONDS, got {0}\n"
+                    "WHEN is a time from 0s to {3:.0f}s or a progress from 0% to 100%; "
+                    "N from 1 to {1}, F from 1 to {2:g}, SECONDS from 0 to {3:.0f}",
+                    absl::StrJoin(wrong, ", "), kMaxWorkers, kMaxSlowdown, kMaxSeconds));
   }
   return faults;
 }

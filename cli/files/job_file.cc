@@ -9,7 +9,6 @@
 #include <system_error>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "api/decimal.h"
 #include "api/field_reader.h"
@@ -17,6 +16,7 @@
 #include "api/object_fields.h"
 #include "api/validation.h"
 #include "api/yaml.h"
+#include "cli/files/object_name.h"
 #include "fmt/format.h"
 
 namespace grapevine::files {
@@ -35,7 +35,7 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
     return absl::NotFoundError(fmt::format("{}: no such file", path));
   }
   if (error) {
-    return absl::InvalidArgumentError(fmt::format("{}: cannot be read: {}", path, error.message()));
+    return absl::InvalidArgumentError(fmt::format("cannot read {}: {}", path, error.message()));
   }
   std::ifstream file(path);
   // Reads one byte too many if the file is too large, so that the parser reports it.
@@ -43,7 +43,7 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (!file.is_open() || file.bad()) {
     return absl::InvalidArgumentError(
-        fmt::format("{}: cannot be read: {}", path, std::strerror(errno)));
+        fmt::format("cannot read {}: {}", path, std::strerror(errno)));
   }
   text.resize(static_cast<size_t>(file.gcount()));
   return text;
@@ -77,23 +77,25 @@ void SetWorkers(json& spec, int replicas) {
   }
 }
 
-// A job's name may only have lower-case letters, digits and dashes.
-std::string ToJobName(std::string text) {
-  for (char& c : text) c = absl::ascii_isalnum(c) ? absl::ascii_tolower(c) : '-';
-  text.resize(std::min(text.size(), kLongestName));
-  const size_t first = text.find_first_not_of('-');
-  if (first == std::string::npos) return "job";
-  return text.substr(first, text.find_last_not_of('-') + 1 - first);
+// The Python file that `command` runs, or else its program. After `-c CODE` or `-m MODULE`, files
+// are only arguments, unless the module is grapevine itself.
+std::filesystem::path ScriptOrProgram(const std::vector<std::string>& command) {
+  std::string_view previous;
+  for (const std::string& word : command) {
+    if (previous == "-c" || (previous == "-m" && word != "grapevine")) break;
+    if (word.ends_with(".py") && !word.starts_with('-')) return word;
+    previous = word;
+  }
+  return command.front();
 }
 
-// A job named after the script, or else after the program.
+// The job for a command without a job file.
 json JobOf(const std::vector<std::string>& command) {
-  const auto script =
-      std::ranges::find_if(command, [](const std::string& each) { return each.ends_with(".py"); });
-  const std::filesystem::path named = script == command.end() ? command.front() : *script;
+  const std::string name =
+      ToObjectName(ScriptOrProgram(command).stem().string(), kLongestName, "job");
   return {{"apiVersion", api::kApiVersion},
           {"kind", api::kTrainingJobKind},
-          {"metadata", {{"name", ToJobName(named.stem())}}}};
+          {"metadata", {{"name", name}}}};
 }
 
 // The objects of a file, including those in a List, which `kubectl get -o yaml` may print.
@@ -128,15 +130,15 @@ absl::StatusOr<json> ChooseJob(std::vector<json> objects) {
   kinds.resize(std::min(kinds.size(), kMostNamed));
   names.resize(std::min(names.size(), kMostNamed));
   return absl::InvalidArgumentError(
-      names.empty() ? fmt::format("it has no TrainingJob; found {}",
+      names.empty() ? fmt::format("the file must contain a TrainingJob, got {}",
                                   kinds.empty() ? "nothing" : absl::StrJoin(kinds, ", "))
-                    : fmt::format("it has several TrainingJobs, but a run takes only one: {}",
+                    : fmt::format("the file must contain only one TrainingJob, got {}",
                                   absl::StrJoin(names, ", ")));
 }
 
 // Removes what an API server adds to an object and `kubectl get -o yaml` prints. Also removes a
 // request to stop the job, which was for an earlier run.
-void DropServersOwn(json& object) {
+void DropServerFields(json& object) {
   if (!object.is_object()) return;
   object.erase("status");
   json* const metadata = api::Inner(object, "metadata");
@@ -155,18 +157,18 @@ void DropServersOwn(json& object) {
 absl::StatusOr<json> ReadJob(const JobFileOptions& options) {
   if (options.file.empty() && options.command.empty()) {
     return absl::InvalidArgumentError(
-        "nothing to run: name a job file, or a script's command after --, as in "
+        "nothing to run: pass a job file, or a command after --, as in: "
         "grapevine run -- python train.py");
   }
   if (!options.command.empty() && !options.dataset_path.empty()) {
     return absl::InvalidArgumentError(
-        "--dataset-path: only for built-in models; for a script, pass the path in its own "
+        "--dataset-path applies only to built-in models; for a script, pass the path in its own "
         "arguments, after --");
   }
   if (options.file.empty()) return JobOf(options.command);
   if (options.file.ends_with(".py")) {
     return absl::InvalidArgumentError(
-        fmt::format("{} is a script, not a job; to run it: grapevine run -- python {}",
+        fmt::format("{} is a script, not a job file; to run it: grapevine run -- python {}",
                     options.file, options.file));
   }
   const absl::StatusOr<std::string> text =
@@ -179,7 +181,7 @@ absl::StatusOr<json> ReadJob(const JobFileOptions& options) {
     return absl::InvalidArgumentError(
         fmt::format("{}: {}", options.file, std::string(object.status().message())));
   }
-  DropServersOwn(*object);
+  DropServerFields(*object);
   return object;
 }
 
@@ -224,7 +226,7 @@ absl::Status MakeAbsolute(json* section) {
   const std::filesystem::path absolute = std::filesystem::absolute(path, error);
   if (error) {
     return absl::InvalidArgumentError(
-        fmt::format("{}: cannot be made absolute: {}", path, error.message()));
+        fmt::format("cannot make the path {} absolute: {}", path, error.message()));
   }
   (*section)["path"] = absolute.lexically_normal();
   return absl::OkStatus();
@@ -288,18 +290,20 @@ absl::Status CheckCommand(const JobFileOptions& options, const json& object) {
   if (!spec.is_object() || Lacks(spec, "training")) return absl::OkStatus();
   return absl::InvalidArgumentError(
       fmt::format("{}: spec.training trains a built-in model, but the command after -- runs a "
-                  "script; leave out one of them",
+                  "script; remove one of them",
                   options.file.empty() ? "--set" : options.file));
 }
 
 // These fields are valid in a cluster, but here nobody else would ever start the job.
-void RefuseToWait(const api::TrainingJobSpec& spec, std::vector<api::Violation>& violations) {
+void RejectDeferredStart(const api::TrainingJobSpec& spec,
+                         std::vector<api::Violation>& violations) {
   if (spec.suspend) {
-    violations.push_back({"spec.suspend", "true", "false: a run starts immediately"});
+    violations.push_back(
+        {"spec.suspend", "true", "false", "grapevine run starts the job immediately"});
   }
   if (!spec.managed_by.empty()) {
-    violations.push_back(
-        {"spec.managedBy", api::Found(spec.managed_by), "nothing: a run manages its job itself"});
+    violations.push_back({"spec.managedBy", api::Found(spec.managed_by), "unset",
+                          "grapevine run manages the job itself"});
   }
 }
 
@@ -362,7 +366,7 @@ absl::StatusOr<JobFile> LoadJobFile(const JobFileOptions& options, const std::st
   };
   if (const auto bad_text = api::FindBadText(*object); !bad_text.empty()) return refuse(bad_text);
   api::ParsedTrainingJob parsed = api::ParseTrainingJob(*object);
-  RefuseToWait(parsed.job.spec, parsed.violations);
+  RejectDeferredStart(parsed.job.spec, parsed.violations);
   if (!parsed.violations.empty()) return refuse(parsed.violations);
   JobFile file{*std::move(object), std::move(parsed.job), std::move(warnings)};
   LeaveOutTimeToLive(file);

@@ -84,6 +84,18 @@ json Members(const std::vector<coordinator::MemberStats>& members) {
 
 }  // namespace
 
+const char* ToString(JobResult result) {
+  switch (result) {
+    case JobResult::kSucceeded:
+      return "Succeeded";
+    case JobResult::kFailed:
+      return "Failed";
+    case JobResult::kStopped:
+      return "Stopped";
+  }
+  return "";
+}
+
 json ReportJson(const Outcome& outcome) {
   const coordinator::JobStats& stats = outcome.stats;
   const coordinator::Evaluation* last = LastEvaluation(stats);
@@ -91,14 +103,14 @@ json ReportJson(const Outcome& outcome) {
   if (last != nullptr) {
     for (const auto& [name, value] : last->metrics) metrics[name] = Number(value);
   }
-  // If the roster had to start again, there may be fewer samples than when the first one began.
+  // After a restart from a checkpoint, the count may be lower than it was at the start.
   const int64_t trained = std::max<int64_t>(0, stats.samples - stats.samples_before);
   const double rate =
       outcome.training_seconds > 0 ? static_cast<double>(trained) / outcome.training_seconds : 0;
   return {{"job", outcome.job},
           {"uid", outcome.uid},
           {"algorithm", outcome.algorithm},
-          {"state", outcome.state},
+          {"state", ToString(outcome.result)},
           {"message", outcome.message},
           {"warning", outcome.warning},
           {"seconds", outcome.seconds},
@@ -128,15 +140,14 @@ absl::Status CheckReportPath(const std::string& path) {
   std::error_code error;
   const std::filesystem::file_status found = std::filesystem::status(path, error);
   if (std::filesystem::exists(found) && !std::filesystem::is_regular_file(found)) {
-    return absl::InvalidArgumentError(
-        fmt::format("--report {}: not a regular file; allowed is a new or existing file", path));
+    return absl::InvalidArgumentError(fmt::format("--report must be a regular file, got {}", path));
   }
   const std::string unfinished = path + kUnfinished;
   const bool writable = std::ofstream(unfinished, std::ios::trunc).good();
   const int reason = errno;
   if (!writable) {
     return absl::InvalidArgumentError(
-        fmt::format("--report {}: cannot be written: {}", path, std::strerror(reason)));
+        fmt::format("--report: cannot write {}: {}", path, std::strerror(reason)));
   }
   std::filesystem::remove(unfinished, error);
   return absl::OkStatus();
@@ -147,10 +158,10 @@ absl::Status WriteReport(const std::string& path, const json& report) {
   std::ofstream file(unfinished, std::ios::trunc);
   file << report.dump(2) << '\n';
   file.close();
-  if (!file) return absl::UnavailableError(fmt::format("--report {}: cannot be written", path));
+  if (!file) return absl::UnavailableError(fmt::format("--report: cannot write {}", path));
   if (std::rename(unfinished.c_str(), path.c_str()) != 0) {
     return absl::UnavailableError(
-        fmt::format("--report {}: the finished file cannot be renamed to this", path));
+        fmt::format("--report: cannot rename {} to {}", unfinished, path));
   }
   return absl::OkStatus();
 }

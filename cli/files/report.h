@@ -11,19 +11,23 @@
 namespace grapevine::files {
 
 // A key or an entry of --events, and its effect. Times are in seconds; nullopt if it did not
-// happen, or cannot, as for an event that does not change the roster.
+// happen, or cannot, as for an event that does not change the membership.
 struct EventRecord {
   std::string what;
   std::optional<double> at;               // since the job was submitted; nullopt: it never fired
-  std::optional<double> noticed_after;    // from firing to the first change of the roster by it
-  std::optional<double> published_after;  // from there to the last new view sent
+  std::optional<double> noticed_after;    // from firing to the membership change that it caused
+  std::optional<double> published_after;  // from there until all workers had their new neighbours
 };
+
+enum class JobResult { kSucceeded, kFailed, kStopped };
+// "Succeeded", "Failed" or "Stopped".
+const char* ToString(JobResult result);
 
 struct Outcome {
   std::string job;
   std::string uid;
-  std::string algorithm;        // ADPSGD, AllReduce, ...
-  std::string state;            // Succeeded, Failed, Stopped
+  std::string algorithm;  // ADPSGD, AllReduce, ...
+  JobResult result = JobResult::kFailed;
   std::string reason;           // of Failed: InvalidCheckpoint, ...; empty otherwise
   std::string message;          // why it failed; empty otherwise
   std::string warning;          // what is doubtful about a success; empty for nothing

@@ -13,18 +13,15 @@
 #include "fmt/format.h"
 
 namespace grapevine::files {
-namespace {
 
-bool HoldsCheckpoint(const std::filesystem::path& folder) {
+bool RunFolder::HasCheckpoint() const {
   std::error_code error;
-  std::filesystem::directory_iterator entry(folder, error);
+  std::filesystem::directory_iterator entry(path_, error);
   for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
     if (entry->path().extension() == api::kCheckpointExtension) return true;
   }
   return false;
 }
-
-}  // namespace
 
 absl::StatusOr<std::string> ChooseUid(const std::string& resume, const std::string& checkpoints) {
   if (resume.empty()) {
@@ -35,37 +32,37 @@ absl::StatusOr<std::string> ChooseUid(const std::string& resume, const std::stri
   const bool plain = std::ranges::all_of(resume, [](char c) {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-';
   });
-  const std::filesystem::path folder = std::filesystem::path(checkpoints) / resume;
+  const RunFolder folder(std::filesystem::path(checkpoints) / resume);
   std::error_code error;
   if (!plain ||
-      !(HoldsCheckpoint(folder) || std::filesystem::exists(folder / kMachinesFile, error))) {
+      !(folder.HasCheckpoint() || std::filesystem::exists(folder.head_state_file(), error))) {
     return absl::InvalidArgumentError(fmt::format(
-        "--resume {}: allowed is the uid of a run with checkpoints in {}", resume, checkpoints));
+        "--resume must be the UID of a job with checkpoints in {}, got {}", checkpoints, resume));
   }
   return resume;
 }
 
-absl::StatusOr<std::string> MakeLogFolder(const std::string& checkpoints, const std::string& uid) {
+absl::StatusOr<RunFolder> RunFolder::Create(const std::string& checkpoints,
+                                            const std::string& uid) {
   std::error_code error;
-  std::filesystem::path folder = checkpoints;
-  if (checkpoints.empty()) folder = std::filesystem::temp_directory_path(error) / "grapevine";
+  std::filesystem::path parent = checkpoints;
+  if (checkpoints.empty()) parent = std::filesystem::temp_directory_path(error) / "grapevine";
+  if (error) {
+    return absl::InvalidArgumentError(fmt::format(
+        "TMPDIR must be a folder, for the logs of a job without checkpoints: {}", error.message()));
+  }
+  RunFolder folder(parent / uid);
+  std::filesystem::create_directories(folder.logs(), error);
   if (error) {
     return absl::InvalidArgumentError(
-        fmt::format("TMPDIR: {}; allowed is a folder, for the logs of a job without checkpoints",
-                    error.message()));
+        fmt::format("spec.checkpoint.path: cannot create {}: {}", folder.logs(), error.message()));
   }
-  folder = folder / uid / "logs";
-  std::filesystem::create_directories(folder, error);
-  if (error) {
-    return absl::InvalidArgumentError(fmt::format("spec.checkpoint.path: {} cannot be created: {}",
-                                                  folder.string(), error.message()));
-  }
-  return folder.string();
+  return folder;
 }
 
-std::string NoteAlgorithm(const std::string& log_folder, const std::string& algorithm) {
+std::string RunFolder::RecordAlgorithm(const std::string& algorithm) const {
   constexpr int kLongest = 32;
-  const std::string path = log_folder + "/algorithm";
+  const std::string path = logs() + "/algorithm";
   std::string before;
   std::ifstream(path) >> std::setw(kLongest) >> before;
   std::ofstream(path) << algorithm << '\n';
@@ -81,14 +78,10 @@ absl::StatusOr<std::string> MakeProfileFolder(const std::string& path) {
     error.assign(errno, std::generic_category());
   }
   if (error) {
-    return absl::InvalidArgumentError(fmt::format(
-        "--profile {}: {}; allowed is a writable folder, new or existing", path, error.message()));
+    return absl::InvalidArgumentError(
+        fmt::format("--profile must be a writable folder, got {}: {}", path, error.message()));
   }
   return folder.string();
-}
-
-bool HasCheckpoint(const std::string& log_folder) {
-  return HoldsCheckpoint(std::filesystem::path(log_folder).parent_path());
 }
 
 }  // namespace grapevine::files

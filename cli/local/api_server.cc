@@ -173,10 +173,10 @@ absl::StatusOr<json> ApiServer::List(const Resource& resource, std::string_view 
 absl::StatusOr<json> ApiServer::Create(const Resource& resource, const json& object) {
   if (const std::optional<std::string> pod = PodToBind(resource)) return Bind(*pod, object);
   if (!At(object, "metadata").is_object() || KeyOf(object).name.empty()) {
-    return absl::InvalidArgumentError("metadata.name: a name is required");
+    return absl::InvalidArgumentError("metadata.name must be set");
   }
   if (!ResourceVersionOf(object).empty()) {
-    return absl::InvalidArgumentError("metadata.resourceVersion: nothing is allowed in Create");
+    return absl::InvalidArgumentError("metadata.resourceVersion must be unset for a new object");
   }
   const Collection collection{resource.group, resource.plural};
   json created = object;
@@ -206,7 +206,7 @@ absl::StatusOr<json> ApiServer::Create(const Resource& resource, const json& obj
 
 absl::StatusOr<json> ApiServer::Bind(const std::string& pod, const json& binding) {
   const json& node = At(At(binding, "target"), "name");
-  if (!node.is_string()) return absl::InvalidArgumentError("target.name: a node is required");
+  if (!node.is_string()) return absl::InvalidArgumentError("target.name must be set");
   const json& name_space = MetadataAt(binding, "namespace");
   const Request key{name_space.is_string() ? name_space.get<std::string>() : "default", pod};
   const Collection pods{"", "pods"};
@@ -374,7 +374,7 @@ absl::StatusOr<ApiServer::Object> ApiServer::FindLocked(const Collection& collec
 absl::StatusOr<ApiServer::Object> ApiServer::FindToWriteLocked(const Resource& resource,
                                                                const json& object) const {
   if (!At(object, "metadata").is_object() || ResourceVersionOf(object).empty()) {
-    return absl::InvalidArgumentError("metadata.resourceVersion: the version read is required");
+    return absl::InvalidArgumentError("metadata.resourceVersion must be set for an update");
   }
   const Collection collection{resource.group, resource.plural};
   Request key = KeyOf(object);

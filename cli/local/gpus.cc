@@ -84,7 +84,7 @@ size_t ProcessesOf(const json& pod, size_t gpus, size_t cores) {
   return std::max<size_t>(processes, 1);
 }
 
-// The batch of a built-in model would have to divide by the number, which this machine may lower.
+// The batch of a built-in model would have to divide by the number, which this node may lower.
 size_t GpusOf(const json& pod, bool scripted, size_t gpus) {
   return std::min(scripted ? GpusWanted(pod) : 1, gpus);
 }
@@ -100,8 +100,8 @@ absl::Status CheckGpuLimit(int count, const json& pod, bool scripted, bool amd) 
         "a worker with a built-in model uses one GPU; use more workers instead");
   }
   if (const char* variable = OwnSelection(pod, amd)) {
-    return absl::InvalidArgumentError(
-        fmt::format("the job's template selects GPUs by {}; leave out one of them", variable));
+    return absl::InvalidArgumentError(fmt::format(
+        "the job's template also selects GPUs, with {}; remove one of the two", variable));
   }
   const size_t processes = CountIn(AskedOfLauncher(FirstContainer(pod)));
   if (processes <= static_cast<size_t>(count)) return absl::OkStatus();

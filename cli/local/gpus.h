@@ -10,11 +10,11 @@
 
 namespace grapevine::local {
 
-// How many processes train in a pod, on a machine with so many GPUs and cores: as many as its
+// How many processes train in a pod, on a node with so many GPUs and cores: as many as its
 // command tells torchrun or accelerate to start, or else one.
 size_t ProcessesOf(const nlohmann::json& pod, size_t gpus, size_t cores);
 
-// How many of a machine's `gpus` a pod gets: one, or if it is `scripted`, as many as its limit of
+// How many of a node's `gpus` a pod gets: one, or if it is `scripted`, as many as its limit of
 // nvidia.com/gpu or the number of processes in its command. Never more than there are.
 size_t GpusOf(const nlohmann::json& pod, bool scripted, size_t gpus);
 

@@ -32,15 +32,18 @@ absl::StatusOr<std::string> FieldOf(const api::ObjectMeta& metadata, const std::
     const auto found = values->find(key);
     return found == values->end() ? std::string() : found->second;
   }
-  return absl::InvalidArgumentError(fmt::format("fieldPath {} is not known here", field));
+  return absl::InvalidArgumentError(
+      fmt::format("fieldPath must be metadata.name, metadata.namespace, metadata.uid, a label, an "
+                  "annotation or status.podIP outside a cluster, got {}",
+                  field));
 }
 
 absl::StatusOr<std::string> ValueOf(const json& variable, const api::ObjectMeta& metadata) {
   const auto from = variable.find("valueFrom");
   if (from == variable.end()) return variable.value("value", "");
   if (!from->contains("fieldRef")) {
-    return absl::InvalidArgumentError(
-        fmt::format("valueFrom of {} is not a fieldRef", variable.value("name", "")));
+    return absl::InvalidArgumentError(fmt::format(
+        "valueFrom of {} must be a fieldRef outside a cluster", variable.value("name", "")));
   }
   return FieldOf(metadata, from->at("fieldRef").at("fieldPath").get<std::string>());
 }

@@ -20,7 +20,7 @@ struct VisibleGpus {
 };
 
 // Returns the GPUs that a variable names, or else those whose device files can be opened. AMD's
-// count only on a machine without NVIDIA's. `variable` is as getenv, and `root` has dev, proc, sys
+// count only on a node without NVIDIA's. `variable` is as getenv, and `root` has dev, proc, sys
 // and usr. This may take seconds: it wakes idle GPUs, and may run nvidia-smi.
 VisibleGpus FindGpus(const std::function<const char*(const char*)>& variable,
                      const std::filesystem::path& root = "/");

@@ -1,8 +1,9 @@
 grapevine_protocol(machine.proto cli_nodes_proto cli_nodes_grpc_service)
 
 grapevine_library(cli_nodes
-  SOURCES fingerprints.cc node_registry.cc join_credentials.cc pod_mirror.cc pod_setup.cc slurm.cc
-  DEPS api base cli_local cli_nodes_proto operator_controller
+  SOURCES fingerprints.cc head_authority.cc head_state.cc join_credentials.cc listen_options.cc node_registry.cc
+    pod_mirror.cc pod_setup.cc slurm.cc
+  DEPS api base cli_files cli_local cli_nodes_proto cli_output operator_authority operator_controller
   PRIVATE_DEPS base_tls absl::strings fmt::fmt)
 
 if(GRAPEVINE_GRPC)
@@ -15,6 +16,6 @@ if(GRAPEVINE_GRPC)
     PRIVATE_DEPS base_tls cli_nodes_grpc_service fmt::fmt)
   grapevine_library(cli_nodes_join
     SOURCES join.cc joined_run.cc listener.cc
-    DEPS cli_files cli_nodes cli_nodes_grpc operator_assembly operator_authority operator_kube operator_training_job
+    DEPS cli_nodes cli_nodes_grpc operator_assembly operator_kube operator_training_job
     PRIVATE_DEPS base_tls absl::strings fmt::fmt)
 endif()

@@ -42,7 +42,7 @@ std::vector<fs::path> EntriesOf(const fs::path& folder) {
 
 absl::Status Differs(const fs::path& file, const std::string& here, const std::string& there) {
   return absl::InvalidArgumentError(fmt::format(
-      "{} differs from the run's: found {}, the run has {}", file.string(), here, there));
+      "{} differs from the head's copy: must be {}, got {}", file.string(), there, here));
 }
 
 }  // namespace
@@ -80,8 +80,8 @@ Fingerprints OfDataset(const std::string& folder) {
   return found;
 }
 
-absl::Status CheckScript(const Fingerprints& of_run) {
-  for (const auto& [file, there] : of_run) {
+absl::Status CheckScript(const Fingerprints& of_head) {
+  for (const auto& [file, there] : of_head) {
     const std::string here = FingerprintOf(file);
     if (here.empty()) {
       return absl::InvalidArgumentError(
@@ -92,19 +92,19 @@ absl::Status CheckScript(const Fingerprints& of_run) {
   return absl::OkStatus();
 }
 
-absl::Status CheckDataset(const Fingerprints& of_run, const std::string& folder) {
+absl::Status CheckDataset(const Fingerprints& of_head, const std::string& folder) {
   std::error_code ignored;
-  bool found = of_run.empty() && fs::is_directory(folder, ignored);
-  for (const auto& [name, there] : of_run) {
+  bool found = of_head.empty() && fs::is_directory(folder, ignored);
+  for (const auto& [name, there] : of_head) {
     const fs::path file = fs::path(folder) / name;
     const std::string here = FingerprintOf(file);
     if (!here.empty() && here != there) return Differs(file, here, there);
     found = found || !here.empty();
   }
   if (found) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      fmt::format("{} lacks the run's data set{}{}; --dataset-path DIR names its folder", folder,
-                  of_run.empty() ? "" : ", such as ", of_run.empty() ? "" : of_run.begin()->first));
+  return absl::InvalidArgumentError(fmt::format(
+      "{} does not contain the job's data set{}{}; pass its folder with --dataset-path", folder,
+      of_head.empty() ? "" : ", such as ", of_head.empty() ? "" : of_head.begin()->first));
 }
 
 }  // namespace grapevine::nodes

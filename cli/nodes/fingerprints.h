@@ -9,7 +9,7 @@
 
 namespace grapevine::nodes {
 
-// Each machine trains with its own code and data. Fingerprints show if they differ from the run's.
+// Each node trains with its own code and data. Fingerprints show if they differ from the head's.
 
 // By path. A fingerprint has the size of a file and a hash of its first MiB.
 using Fingerprints = std::map<std::string, std::string>;
@@ -20,8 +20,8 @@ Fingerprints OfScript(const nlohmann::json& pod_template);
 Fingerprints OfDataset(const std::string& folder);
 
 // InvalidArgument names the first file that is missing here, or differs.
-absl::Status CheckScript(const Fingerprints& of_run);
+absl::Status CheckScript(const Fingerprints& of_head);
 // The same, but it is enough if one of the files is here: a folder may have others beside the data.
-absl::Status CheckDataset(const Fingerprints& of_run, const std::string& folder);
+absl::Status CheckDataset(const Fingerprints& of_head, const std::string& folder);
 
 }  // namespace grapevine::nodes

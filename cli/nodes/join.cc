@@ -14,19 +14,20 @@
 #include "cli/nodes/joined_run.h"
 #include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_mirror.h"
+#include "cli/output/messages.h"
 #include "fmt/format.h"
 #include "operator/kube/https.h"
 
 namespace grapevine::nodes {
 namespace {
 
-constexpr Duration kSyncEvery = 200ms;
+constexpr Duration kSyncPeriod = 200ms;
 constexpr Duration kSyncTimeout = 3s;
-constexpr Duration kTellEvery = 30s;   // the run's progress
-constexpr Duration kLookEvery = 2s;    // for a run that is away
-constexpr Duration kAwaitStart = 60s;  // under Slurm, where the run may start after this job
-constexpr Duration kAwaitReturn = NodeRegistry::kMaxOutage;
-constexpr Duration kOwnEnd = 3s;  // for workers to end after the run has
+constexpr Duration kProgressPeriod = 30s;  // between progress lines
+constexpr Duration kSearchPeriod = 2s;     // between searches for a head that does not answer
+constexpr Duration kStartTimeout = 60s;    // under Slurm, where the head may start after this job
+constexpr Duration kOutageTimeout = NodeRegistry::kMaxOutage;
+constexpr Duration kExitGrace = 3s;  // for workers to end after the head has
 
 // True unless Slurm says otherwise.
 bool MayBePreempted(const SlurmTask& task) {
@@ -37,42 +38,42 @@ bool MayBePreempted(const SlurmTask& task) {
 }
 
 // One `grapevine join`. Lives on the main thread.
-class Joiner {
+class NodeAgent {
  public:
-  Joiner(JoinOptions options, const sigset_t& signals)
+  NodeAgent(JoinOptions options, const sigset_t& signals)
       : options_(std::move(options)), signals_(signals), credentials_(options_.credentials) {}
 
   int Run();
 
  private:
-  // One membership in the run, during which this machine keeps its name and its pods.
-  struct Stay {
-    Stay(JoinedRun joined, const std::string& token, const Clock* clock);
+  // Lasts from joining until leaving or joining again. The node keeps its name and its pods.
+  struct Session {
+    Session(JoinedRun joined, const std::string& token, const Clock* clock);
 
     JoinedRun run;
     local::MemoryFile token_file;
     local::ApiServer server;
     PodMirror mirror{&server};
     local::ProcessKubelet kubelet;
-    std::optional<Time> away_since;  // the run does not answer
-    Time next_look{};
+    std::optional<Time> silent_since;  // the head does not answer
+    Time next_search{};
     Time next_progress{};
   };
 
-  void Say(const std::string& text) const;
+  void Print(const output::Message& message) const;
   std::optional<JoinCredentials> FindCredentials() const;
-  absl::StatusOr<JoinedRun> Await(Duration timeout);
-  void SayWelcome(const JoinedRun& run) const;
-  int TakePart();
-  // False if none came.
+  absl::StatusOr<JoinedRun> JoinWithin(Duration timeout);
+  void PrintJoined(const JoinedRun& run) const;
+  int RunSessions();
+  // False if no signal arrives within `time`.
   bool AwaitSignal(Duration time);
-  // These return the exit status, or kAgain to join again; nullopt: the stay goes on.
-  std::optional<int> Tick(Stay& stay);
-  std::optional<int> OnSilence(Stay& stay);
-  int End(Stay& stay, const std::string& ending);
-  static void SayGone(const Stay& stay);
+  // These return the exit status, or kRejoin to join again; nullopt: the session goes on.
+  std::optional<int> Tick(Session& session);
+  std::optional<int> OnNoAnswer(Session& session);
+  int End(Session& session, const v1::Orders& orders);
+  static void SendGone(const Session& session);
 
-  static constexpr int kAgain = -1;
+  static constexpr int kRejoin = -1;
 
   const JoinOptions options_;
   const sigset_t& signals_;
@@ -83,7 +84,7 @@ class Joiner {
   std::vector<int> signals_seen_;
 };
 
-Joiner::Stay::Stay(JoinedRun joined, const std::string& token, const Clock* clock)
+NodeAgent::Session::Session(JoinedRun joined, const std::string& token, const Clock* clock)
     : run(std::move(joined)),
       token_file(token),
       kubelet(&server, clock,
@@ -94,168 +95,166 @@ Joiner::Stay::Stay(JoinedRun joined, const std::string& token, const Clock* cloc
                  return absl::OkStatus();
                }}) {
   run.pods.variables["GRAPEVINE_TOKEN"] = token_file.path();
-  next_progress = clock->Now() + kTellEvery;
+  next_progress = clock->Now() + kProgressPeriod;
   kubelet.Start();
 }
 
-void Joiner::Say(const std::string& text) const {
+void NodeAgent::Print(const output::Message& message) const {
   // Not fmt::print, which throws once the terminal is closed.
-  std::fputs(fmt::format("{:6.1f}s  {}\n", ToSeconds(clock_.Now() - started_), text).c_str(),
+  std::fputs(fmt::format("{:6.1f}s  {}\n", ToSeconds(clock_.Now() - started_),
+                         message.Line(output::StyleOfStdout()))
+                 .c_str(),
              stdout);
   std::fflush(stdout);
 }
 
-std::optional<JoinCredentials> Joiner::FindCredentials() const {
+std::optional<JoinCredentials> NodeAgent::FindCredentials() const {
   if (!options_.credentials.address.empty()) return options_.credentials;
   return ReadCredentials(CredentialsFileOf(options_.key.empty() ? WorkingFolder() : options_.key));
 }
 
 // Cancelled by a signal.
-absl::StatusOr<JoinedRun> Joiner::Await(Duration timeout) {
+absl::StatusOr<JoinedRun> NodeAgent::JoinWithin(Duration timeout) {
   const Time deadline = clock_.Now() + timeout;
   for (bool first = true;; first = false) {
-    absl::StatusOr<JoinedRun> run = absl::UnavailableError(fmt::format(
-        "no run of this user listens in {}; on another machine, pass the address and --token that "
-        "grapevine run --listen shows",
-        WorkingFolder()));
-    if (!options_.key.empty())
-      run = absl::UnavailableError(
-          "task 0 has not started the run, or this node does not share its home folder");
+    absl::StatusOr<JoinedRun> run = absl::UnavailableError(
+        options_.key.empty()
+            ? fmt::format("found no head that you started in {}; pass the address and --token that "
+                          "grapevine run --listen shows",
+                          WorkingFolder())
+            : "task 0 has not started the head, or this node does not share its home folder");
     const auto credentials = FindCredentials();
     if (credentials && (!has_joined_ || credentials->token == credentials_.token)) {
       credentials_ = *credentials;
       run = JoinRun(credentials_, options_);
     }
     if (!absl::IsUnavailable(run.status()) || clock_.Now() >= deadline) return run;
-    if (first) Say("waiting for the run");
-    if (AwaitSignal(kSyncEvery)) return absl::CancelledError("stopped");
+    if (first) Print(output::kWaitingForHead());
+    if (AwaitSignal(kSyncPeriod)) return absl::CancelledError("stopped");
   }
 }
 
-void Joiner::SayWelcome(const JoinedRun& run) const {
-  Say(fmt::format("joined {} at {} as {}, with {}", run.job, credentials_.address,
-                  run.welcome.name(), Counted(run.pods.workers, "worker")));
-  Say(fmt::format("their output is in {}", run.log_folder));
-  if (!run.saves) Say("this machine does not see the run's checkpoints, so its workers save none");
-  if (run.welcome.reachable()) return;
-  Say(
-      fmt::format("the run cannot connect to this machine ({}), so its workers only dial out; to "
-                  "change that, open the range of --ports in its firewall or router",
-                  run.welcome.host()));
+void NodeAgent::PrintJoined(const JoinedRun& run) const {
+  Print(output::Info(fmt::format("joined {} at {} as {}, with {}", run.job, credentials_.address,
+                                 run.welcome.name(), Counted(run.pods.workers, "worker"))));
+  Print(output::kNodeLogs(run.log_folder));
+  if (!run.saves) Print(output::kNoSharedCheckpoints());
+  if (!run.welcome.reachable()) Print(output::kOutgoingOnly(run.welcome.host()));
 }
 
-bool Joiner::AwaitSignal(Duration time) {
+bool NodeAgent::AwaitSignal(Duration time) {
   const timespec limit{.tv_sec = time / 1s, .tv_nsec = (time % 1s).count()};
   const int signal = sigtimedwait(&signals_, nullptr, &limit);
   if (signal > 0) signals_seen_.push_back(signal);
   return signal > 0;
 }
 
-// Slurm requeues a preempted job only if that still runs at the end of its grace time. The tasks of
-// a whole run do not wait for that: it would start again from nothing.
-int Joiner::Run() {
-  const int status = TakePart();
+// Slurm requeues a preempted job only if that still runs at the end of its grace time. Nodes in the
+// same Slurm step as their head do not wait for that: the training would start from the beginning.
+int NodeAgent::Run() {
+  const int status = RunSessions();
   const auto slurm = OwnSlurmTask();
   if (slurm && options_.key.empty() && signals_seen_ == std::vector{SIGTERM} &&
       MayBePreempted(*slurm)) {
-    Say("waiting for Slurm to end this job, so that it is requeued");
-    const Time deadline = clock_.Now() + kAwaitReturn;
+    Print(output::Info("waiting for Slurm to end this job, so that it is requeued"));
+    const Time deadline = clock_.Now() + kOutageTimeout;
     while (clock_.Now() < deadline && !AwaitSignal(1s)) continue;
   }
   return status;
 }
 
-int Joiner::TakePart() {
-  int status = kAgain;
-  for (Duration timeout = OwnSlurmTask() ? kAwaitStart : 0s; status == kAgain;
-       timeout = kAwaitReturn) {
-    absl::StatusOr<JoinedRun> run = Await(timeout);
+int NodeAgent::RunSessions() {
+  int status = kRejoin;
+  for (Duration timeout = OwnSlurmTask() ? kStartTimeout : 0s; status == kRejoin;
+       timeout = kOutageTimeout) {
+    absl::StatusOr<JoinedRun> run = JoinWithin(timeout);
     if (!run.ok()) return absl::IsCancelled(run.status()) ? kStopped : Fail(run.status());
     has_joined_ = true;
-    SayWelcome(*run);
-    Stay stay(*std::move(run), credentials_.token, &clock_);
+    PrintJoined(*run);
+    Session session(*std::move(run), credentials_.token, &clock_);
     std::optional<int> end;
-    while (!end) end = Tick(stay);
+    while (!end) end = Tick(session);
     status = *end;
   }
   return status;
 }
 
-std::optional<int> Joiner::Tick(Stay& stay) {
-  const bool signalled = AwaitSignal(kSyncEvery);
-  if (stay.mirror.leaving() && (signalled || stay.kubelet.Running().empty())) {
-    stay.kubelet.Stop();
-    SayGone(stay);
-    Say("left the run");
+std::optional<int> NodeAgent::Tick(Session& session) {
+  const bool signalled = AwaitSignal(kSyncPeriod);
+  if (session.mirror.leaving() && (signalled || session.kubelet.Running().empty())) {
+    session.kubelet.Stop();
+    SendGone(session);
+    Print(output::kLeft());
     return kStopped;
   }
   if (signalled) {
-    Say("leaving: the workers exchange a last time and hand their batches back");
-    stay.mirror.Leave();
+    Print(output::kLeaving());
+    session.mirror.Leave();
   }
-  machine::v1::State state = stay.mirror.Report();
-  state.set_key(stay.run.welcome.key());
-  const auto orders = stay.run.client->Sync(state, kSyncTimeout);
-  if (stay.mirror.leaving()) return std::nullopt;
+  machine::v1::State state = session.mirror.Report();
+  state.set_key(session.run.welcome.key());
+  const auto orders = session.run.client->Sync(state, kSyncTimeout);
+  if (session.mirror.leaving()) return std::nullopt;
   const std::string why(orders.status().message());
   if (absl::IsFailedPrecondition(orders.status())) {
     return Fail(absl::AbortedError(
-        fmt::format("the run sends this machine away: {}\nlogs in {}", why, stay.run.log_folder)));
+        fmt::format("the head removed this node: {}\nlogs in {}", why, session.run.log_folder)));
   }
   if (absl::IsNotFound(orders.status())) {
-    Say(why + "; it joins again, with new workers");
-    return kAgain;
+    Print(output::kRemovedByHead());
+    return kRejoin;
   }
-  if (!orders.ok()) return OnSilence(stay);
-  if (std::exchange(stay.away_since, std::nullopt)) Say("the run is back");
-  if (!orders->ending().empty()) return End(stay, orders->ending());
-  for (const std::string& line : stay.mirror.Follow(*orders)) Say(line);
-  if (clock_.Now() >= stay.next_progress) {
-    stay.next_progress = clock_.Now() + kTellEvery;
-    Say(orders->progress());
+  if (!orders.ok()) return OnNoAnswer(session);
+  if (std::exchange(session.silent_since, std::nullopt)) Print(output::kHeadReconnected());
+  if (!orders->ending().empty()) return End(session, *orders);
+  for (const std::string& line : session.mirror.Follow(*orders)) Print(output::Info(line));
+  if (clock_.Now() >= session.next_progress) {
+    session.next_progress = clock_.Now() + kProgressPeriod;
+    Print({.text = orders->terminal_progress(), .plain = orders->progress()});
   }
   return std::nullopt;
 }
 
-std::optional<int> Joiner::OnSilence(Stay& stay) {
+std::optional<int> NodeAgent::OnNoAnswer(Session& session) {
   const Time now = clock_.Now();
-  if (!stay.away_since) {
-    stay.away_since = now;
-    Say("the run does not answer; the workers train on, and nothing is saved");
+  if (!session.silent_since) {
+    session.silent_since = now;
+    Print(output::kHeadSilent());
   }
-  if (now < stay.next_look) return std::nullopt;
-  stay.next_look = now + kLookEvery;
+  if (now < session.next_search) return std::nullopt;
+  session.next_search = now + kSearchPeriod;
   const auto newest = FindCredentials();
   if (newest && newest->token == credentials_.token && newest->address != credentials_.address) {
-    Say("the run has moved; this machine joins again, with new workers");
-    return kAgain;
+    Print(output::kHeadMoved());
+    return kRejoin;
   }
   if (AnotherHeadListens(credentials_)) {
-    return Fail(absl::AbortedError("the run is gone: another one has its address"));
+    return Fail(absl::AbortedError("the head is gone: another job now listens on its address"));
   }
-  // Nobody can resume a run within its step of Slurm.
-  const bool worth_waiting = options_.key.empty() && !stay.kubelet.Running().empty();
-  const Duration away = now - *stay.away_since;
-  if (away < (worth_waiting ? kAwaitReturn : kAwaitStart)) return std::nullopt;
+  // A head cannot be resumed within its own Slurm step.
+  const bool worth_waiting = options_.key.empty() && !session.kubelet.Running().empty();
+  const Duration away = now - *session.silent_since;
+  if (away < (worth_waiting ? kOutageTimeout : kStartTimeout)) return std::nullopt;
   return Fail(
-      absl::AbortedError(fmt::format("the run is gone: it has not answered for {} s", away / 1s)));
+      absl::AbortedError(fmt::format("the head is gone: it has not answered for {} s", away / 1s)));
 }
 
-int Joiner::End(Stay& stay, const std::string& ending) {
-  const Time deadline = clock_.Now() + kOwnEnd;
-  while (!stay.kubelet.Running().empty() && clock_.Now() < deadline) {
+int NodeAgent::End(Session& session, const v1::Orders& orders) {
+  const Time deadline = clock_.Now() + kExitGrace;
+  while (!session.kubelet.Running().empty() && clock_.Now() < deadline) {
     if (AwaitSignal(10ms)) break;
   }
-  SayGone(stay);
-  Say(fmt::format("{} {}", stay.run.job, ending));
-  return ending == "Succeeded" ? 0 : ending == "Stopped" ? kStopped : kFailure;
+  SendGone(session);
+  Print(output::Info(fmt::format("{} {}", session.run.job, orders.ending())));
+  if (orders.result() == v1::Orders::SUCCEEDED) return 0;
+  return orders.result() == v1::Orders::STOPPED ? kStopped : kFailure;
 }
 
-void Joiner::SayGone(const Stay& stay) {
+void NodeAgent::SendGone(const Session& session) {
   machine::v1::State state;
-  state.set_key(stay.run.welcome.key());
+  state.set_key(session.run.welcome.key());
   state.set_gone(true);
-  stay.run.client->Sync(state, kSyncTimeout).IgnoreError();  // then it counts as lost
+  session.run.client->Sync(state, kSyncTimeout).IgnoreError();  // then it counts as lost
 }
 
 }  // namespace
@@ -265,7 +264,7 @@ int Join(const JoinOptions& options, const sigset_t& signals) {
     const absl::Status status = CheckCredentials(options.credentials);
     if (!status.ok()) return Fail(status);
   }
-  return Joiner(options, signals).Run();
+  return NodeAgent(options, signals).Run();
 }
 
 }  // namespace grapevine::nodes

@@ -35,18 +35,18 @@ absl::Status CheckCredentials(const JoinCredentials& credentials) {
       colon == std::string::npos ? std::nullopt : ParsePorts(address.substr(colon + 1));
   if (!ports || ports->first == 0 || ports->first != ports->last || HostIn(address).empty()) {
     return absl::InvalidArgumentError(
-        fmt::format("the address: found '{}', allowed is HOST:PORT, as the run shows it", address));
+        fmt::format("the address must be HOST:PORT, as the head shows it, got '{}'", address));
   }
   if (address.find(':') != colon && !address.starts_with('[')) {
-    return absl::InvalidArgumentError(fmt::format(
-        "the address: found '{}', allowed is an IPv6 address in brackets: [HOST]:PORT", address));
+    return absl::InvalidArgumentError(
+        fmt::format("an IPv6 address must be [HOST]:PORT, with brackets, got '{}'", address));
   }
   const std::string& token = credentials.token;
   if (token.size() != 2 * kHalfToken ||
       token.find_first_not_of(kSecretLetters) != std::string::npos) {
     return absl::InvalidArgumentError(fmt::format(
-        "--token: found {} characters, allowed are the {} digits and letters that the run shows",
-        token.size(), 2 * kHalfToken));
+        "--token must be the {} digits and letters that the head shows, got {} characters",
+        2 * kHalfToken, token.size()));
   }
   return absl::OkStatus();
 }

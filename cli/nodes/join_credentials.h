@@ -8,11 +8,11 @@
 
 namespace grapevine::nodes {
 
-// What a machine needs to join a run.
+// What a node needs to join a head.
 struct JoinCredentials {
   std::string address;  // host:port
-  // Its first half is a hash of the run's certificate authority, by which the machine knows the
-  // run. The second half is random, and the run knows the machine by it.
+  // The first half is a hash of the head's certificate authority, with which the node verifies the
+  // head. The second half is random, and authenticates the node.
   std::string token;
 
   bool operator==(const JoinCredentials&) const = default;
@@ -28,8 +28,8 @@ absl::Status CheckCredentials(const JoinCredentials& credentials);
 // "ADDRESS --token TOKEN", as `grapevine join` takes it.
 std::string ToArguments(const JoinCredentials& credentials);
 
-// A run leaves its credentials in a file in the user's home, for machines that share it. `key` says
-// which run is meant: its working folder, or its step in Slurm.
+// The head writes its credentials to a file in the user's home folder, for nodes that share it.
+// `key` identifies the head: its working folder, or its Slurm step.
 std::string CredentialsFile(const std::string& home, std::string_view key);
 // nullopt if the file has none.
 std::optional<JoinCredentials> ReadCredentials(const std::string& file);

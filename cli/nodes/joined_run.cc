@@ -13,6 +13,7 @@
 #include "cli/local/host.h"
 #include "cli/local/probe_port.h"
 #include "cli/nodes/fingerprints.h"
+#include "cli/nodes/listen_options.h"
 #include "fmt/format.h"
 #include "operator/authority/authority_record.h"
 
@@ -24,18 +25,19 @@ namespace fs = std::filesystem;
 constexpr Duration kCallTimeout = 10s;
 constexpr Duration kConnectTimeout = 5s;
 
-absl::Status InWords(const absl::Status& call, const std::string& address) {
+absl::Status ExplainCallError(const absl::Status& call, const std::string& address) {
   const std::string why(call.message());
   switch (call.code()) {
     case absl::StatusCode::kUnauthenticated:
       return absl::InvalidArgumentError(
-          fmt::format("--token: the run at {} has another token", address));
+          fmt::format("--token is wrong for the head at {}", address));
     case absl::StatusCode::kFailedPrecondition:
-      return absl::InvalidArgumentError("the run refuses this machine: " + why);
+      return absl::InvalidArgumentError("the head rejected this node: " + why);
     case absl::StatusCode::kUnimplemented:
-      return absl::InvalidArgumentError(fmt::format("{} is not a run with --listen", address));
+      return absl::InvalidArgumentError(
+          fmt::format("the server at {} is not a grapevine run --listen", address));
     default:
-      return absl::UnavailableError(fmt::format("no run answers at {}: {}", address, why));
+      return absl::UnavailableError(fmt::format("no head answers at {}: {}", address, why));
   }
 }
 
@@ -46,58 +48,60 @@ absl::Status CheckPort(const std::string& address) {
   return absl::UnavailableError(
       fmt::format("cannot connect to {}: {}; {}", address, std::string(status.message()),
                   absl::IsDeadlineExceeded(status)
-                      ? "the machine is off, or a firewall or router drops connections to this port"
-                      : "check the address, and that grapevine run --listen runs there"));
+                      ? "the head is down, or a firewall or router drops connections to this port"
+                      : "check the address, and that grapevine run --listen is running there"));
 }
 
 absl::Status CheckGreeting(const machine::v1::Greeting& greeting,
                            const JoinCredentials& credentials) {
   if (greeting.release() != GRAPEVINE_VERSION) {
     return absl::InvalidArgumentError(
-        fmt::format("the run has grapevine {:.20}, this machine has {}; install the same release",
+        fmt::format("this node must have the same release as the head, grapevine {:.20}, got {}",
                     absl::CHexEscape(greeting.release()), GRAPEVINE_VERSION));
   }
   if (!IsTokenOf(credentials.token, greeting.authority())) {
-    return InWords(absl::UnauthenticatedError(""), credentials.address);
+    return ExplainCallError(absl::UnauthenticatedError(""), credentials.address);
   }
   const double now = ToSeconds(std::chrono::system_clock::now().time_since_epoch());
   const double ahead = now - static_cast<double>(greeting.unix_seconds());
   if (std::abs(ahead) < ToSeconds(authority::kBackdated)) return absl::OkStatus();
-  return absl::InvalidArgumentError(fmt::format(
-      "this machine's clock is {:.0f} s {} the run's; certificates allow {} s, so set both clocks",
-      std::abs(ahead), ahead > 0 ? "ahead of" : "behind", authority::kBackdated / 1s));
+  return absl::InvalidArgumentError(
+      fmt::format("this node's clock is {:.0f} s {} the head's; certificates require a difference "
+                  "of less than {} s, so synchronize the clocks",
+                  std::abs(ahead), ahead > 0 ? "ahead of" : "behind", authority::kBackdated / 1s));
 }
 
-// --dataset-path, or else the run's folder of data, relative to the working folder if it exists
+// --dataset-path, or else the head's folder of data, relative to the working folder if it exists
 // there.
-std::string DatasetFolder(const std::string& of_run, const machine::v1::Description& run,
+std::string DatasetFolder(const std::string& of_head, const machine::v1::Description& run,
                           const JoinOptions& options) {
   std::error_code ignored;
   if (!options.dataset_path.empty()) return fs::absolute(options.dataset_path, ignored);
-  const fs::path here = WorkingFolder() / fs::path(of_run).lexically_relative(run.folder());
-  return (fs::exists(here, ignored) ? here.lexically_normal() : fs::path(of_run));
+  const fs::path here = WorkingFolder() / fs::path(of_head).lexically_relative(run.folder());
+  return (fs::exists(here, ignored) ? here.lexically_normal() : fs::path(of_head));
 }
 
 absl::Status CheckFiles(const api::TrainingJobSpec& spec, const machine::v1::Description& run,
                         const JoinOptions& options, PodSetup& pods) {
-  const std::string& of_run = spec.training.dataset.path;
-  if (of_run.empty() && !options.dataset_path.empty()) {
-    return absl::InvalidArgumentError("--dataset-path: the run's job names no folder of data");
+  const std::string& of_head = spec.training.dataset.path;
+  if (of_head.empty() && !options.dataset_path.empty()) {
+    return absl::InvalidArgumentError(
+        "--dataset-path cannot be used: the job has no spec.training.dataset.path");
   }
   if (spec.scripted) {
     absl::Status status = CheckProgramOf(spec.workers.pod_template);
     status.Update(CheckScript({run.script().begin(), run.script().end()}));
     return status;
   }
-  if (of_run.empty()) return absl::OkStatus();
+  if (of_head.empty()) return absl::OkStatus();
   const std::string folder = pods.variables["GRAPEVINE_DATASET"] =
-      DatasetFolder(of_run, run, options);
+      DatasetFolder(of_head, run, options);
   return CheckDataset({run.dataset().begin(), run.dataset().end()}, folder);
 }
 
-// Fills all of `joined` that does not depend on the run's answer to the offer.
-absl::Status Fit(const machine::v1::Description& run, const JoinOptions& options,
-                 JoinedRun& joined) {
+// Fills all of `joined` that does not depend on the head's answer to the offer.
+absl::Status SetUpNode(const machine::v1::Description& run, const JoinOptions& options,
+                       JoinedRun& joined) {
   const auto job = api::TrainingJobFromJson(nlohmann::json::parse(run.job_json(), nullptr, false));
   if (!job.ok()) return job.status();
   const auto worker = FindWorker();
@@ -125,10 +129,10 @@ absl::Status Fit(const machine::v1::Description& run, const JoinOptions& options
   const bool shared = fs::exists(run.mark(), ignored);
   joined.saves = shared || run.mark().empty();
   if (!joined.saves) pods.variables["GRAPEVINE_CHECKPOINTS"] = "none";
-  auto logs = files::MakeLogFolder(
+  const auto folder = files::RunFolder::Create(
       shared ? job->spec.checkpoint.path : WorkingFolder() + "/checkpoints", job->metadata.uid);
-  if (logs.ok()) joined.log_folder = *logs;
-  return logs.status();
+  if (folder.ok()) joined.log_folder = folder->logs();
+  return folder.status();
 }
 
 absl::Status MakeOffer(const machine::v1::Description& run, const std::string& address,
@@ -136,7 +140,7 @@ absl::Status MakeOffer(const machine::v1::Description& run, const std::string& a
   const std::string& peers = joined.pods.variables["GRAPEVINE_LISTEN"];
   const auto probe = local::ProbePort::Open(peers);
   if (!probe.ok()) {
-    return absl::InvalidArgumentError(fmt::format("--ports: cannot listen at {}: {}", peers,
+    return absl::InvalidArgumentError(fmt::format("--ports: cannot listen on {}: {}", peers,
                                                   std::string(probe.status().message())));
   }
   const auto slurm = OwnSlurmTask();
@@ -149,14 +153,14 @@ absl::Status MakeOffer(const machine::v1::Description& run, const std::string& a
       run.probe_port() == 0 ||
       TryToConnect(HostIn(address), static_cast<int>(run.probe_port()), kConnectTimeout).ok());
   auto welcome = joined.client->Join(offer, kCallTimeout);
-  if (!welcome.ok()) return InWords(welcome.status(), address);
+  if (!welcome.ok()) return ExplainCallError(welcome.status(), address);
   joined.welcome = *std::move(welcome);
   const std::string& host = joined.welcome.host();
-  const bool is_first = host.starts_with("127.") || host == "::1";
+  const bool is_on_head = host.starts_with("127.") || host == "::1";
   joined.pods.variables["GRAPEVINE_HUB"] = address;
   joined.pods.variables["GRAPEVINE_MACHINE"] = joined.welcome.name();
   joined.pods.variables["GRAPEVINE_ADVERTISE"] = !joined.welcome.reachable() ? "none"
-                                                 : is_first                  ? "0.0.0.0"
+                                                 : is_on_head                ? "0.0.0.0"
                                                                              : host;
   return absl::OkStatus();
 }
@@ -167,13 +171,13 @@ absl::StatusOr<JoinedRun> JoinRun(const JoinCredentials& credentials, const Join
   const std::string& address = credentials.address;
   if (absl::Status status = CheckPort(address); !status.ok()) return status;
   const auto greeting = RunClient::Greet(address, kCallTimeout);
-  if (!greeting.ok()) return InWords(greeting.status(), address);
+  if (!greeting.ok()) return ExplainCallError(greeting.status(), address);
   if (absl::Status status = CheckGreeting(*greeting, credentials); !status.ok()) return status;
   JoinedRun joined{
       .client = std::make_unique<RunClient>(address, greeting->authority(), credentials.token)};
   const auto run = joined.client->Describe(kCallTimeout);
-  if (!run.ok()) return InWords(run.status(), address);
-  if (absl::Status status = Fit(*run, options, joined); !status.ok()) return status;
+  if (!run.ok()) return ExplainCallError(run.status(), address);
+  if (absl::Status status = SetUpNode(*run, options, joined); !status.ok()) return status;
   if (absl::Status status = MakeOffer(*run, address, joined); !status.ok()) return status;
   return joined;
 }

@@ -12,21 +12,21 @@
 
 namespace grapevine::nodes {
 
-// A run that has accepted this machine.
+// A job whose head has accepted this node.
 struct JoinedRun {
   std::unique_ptr<RunClient> client;
   machine::v1::Welcome welcome;
   std::string job;  // its name
   std::string log_folder;
-  bool saves = false;  // this machine sees the run's checkpoints
+  bool saves = false;  // this node sees the head's checkpoints
   PodSetup pods;       // without the token
 };
 
-// Checks that the run and this machine fit each other, and joins it. Unavailable if it may work
-// later; InvalidArgument says what the user has to change.
+// Checks that this node matches the head, and joins the job. Unavailable if it may work later;
+// InvalidArgument says what the user has to change.
 absl::StatusOr<JoinedRun> JoinRun(const JoinCredentials& credentials, const JoinOptions& options);
 
-// True if another run answers at its address.
+// True if the head of another job answers at the address.
 bool AnotherHeadListens(const JoinCredentials& credentials);
 
 }  // namespace grapevine::nodes

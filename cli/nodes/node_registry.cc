@@ -10,6 +10,8 @@
 #include "base/secret.h"
 #include "base/tcp_address.h"
 #include "base/text.h"
+#include "cli/files/object_name.h"
+#include "cli/output/messages.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
 
@@ -23,20 +25,28 @@ using nlohmann::json;
 constexpr size_t kLongestName = 20;
 constexpr size_t kKeyLength = 24;
 constexpr size_t kLongestStatus = 64 << 10;
-constexpr size_t kMostQuoted = 300;  // of a pod's last output
-constexpr Duration kOwnPause = 5s;   // between two turns: this process did not run
-constexpr Duration kSweep = 1s;
+constexpr size_t kMostQuoted = 300;   // of a pod's last output
+constexpr Duration kMaxTickGap = 5s;  // a longer gap means that this process was suspended
+constexpr Duration kSweepPeriod = 1s;
 
 std::string PhaseIn(const json& status) { return api::Text(status, "phase"); }
 std::string NodeOf(const json& pod) { return api::Text(api::Child(pod, "spec"), "nodeName"); }
 
-// The first part of a host's name, in the letters that a pod's name may have.
-std::string ToMachineName(const std::string& wish) {
-  std::string name = wish.substr(0, std::min(wish.find('.'), kLongestName));
-  for (char& c : name) c = absl::ascii_isalnum(c) ? absl::ascii_tolower(c) : '-';
-  const size_t first = name.find_first_not_of('-');
-  if (first == std::string::npos) return "machine";
-  return name.substr(first, name.find_last_not_of('-') + 1 - first);
+// The first label of a hostname, in a form that can be part of a pod's name.
+std::string ToNodeName(const std::string& hostname) {
+  return files::ToObjectName(hostname.substr(0, hostname.find('.')), kLongestName, "machine");
+}
+
+v1::Orders::Result ToProto(files::JobResult result) {
+  switch (result) {
+    case files::JobResult::kSucceeded:
+      return v1::Orders::SUCCEEDED;
+    case files::JobResult::kFailed:
+      return v1::Orders::FAILED;
+    case files::JobResult::kStopped:
+      return v1::Orders::STOPPED;
+  }
+  return v1::Orders::RESULT_UNSPECIFIED;
 }
 
 // "exit status 1: ModuleNotFoundError: ...", with the last line of the pod's output.
@@ -50,7 +60,7 @@ std::string CauseIn(const json& status) {
                      output.empty() ? "" : ": ", Beginning(output, kMostQuoted));
 }
 
-// Empty if the job can have members that only dial.
+// The setting that requires all workers to accept connections; empty if there is none.
 std::string WhyAllMustListen(const api::TrainingJobSpec& spec) {
   if (spec.algorithm != api::Algorithm::kAdPsgd) return api::ToString(spec.algorithm);
   const std::string policy = api::ToString(spec.graph.policy);
@@ -59,27 +69,27 @@ std::string WhyAllMustListen(const api::TrainingJobSpec& spec) {
 
 }  // namespace
 
-NodeRegistry::NodeRegistry(NodeRegistryOptions parts)
-    : parts_(std::move(parts)), turned_(parts_.clock->Now()), swept_(turned_) {}
+NodeRegistry::NodeRegistry(NodeRegistryOptions options)
+    : options_(std::move(options)), last_tick_(options_.clock->Now()), last_sweep_(last_tick_) {}
 
-absl::Status NodeRegistry::JudgeLocked(const v1::Offer& offer, const std::string& host,
-                                       const absl::Status& reachable) const {
+absl::Status NodeRegistry::CheckOfferLocked(const v1::Offer& offer, const std::string& host,
+                                            const absl::Status& reachable) const {
   std::string why;
-  if (!ending_.empty()) {
-    why = "the run is over";
+  if (result_) {
+    why = "the job has finished";
   } else if (offer.places() < 1 || offer.places() > kMaxWorkers) {
-    why = fmt::format("--workers: found {}, allowed is 1 to {}", offer.places(), kMaxWorkers);
-  } else if (machines_.size() >= kMaxNodes) {
-    why = fmt::format("the run has {} machines already", kMaxNodes);
+    why = fmt::format("--workers must be from 1 to {}, got {}", kMaxWorkers, offer.places());
+  } else if (nodes_.size() >= kMaxNodes) {
+    why = fmt::format("the job already has the maximum of {} nodes", kMaxNodes);
   } else if (!offer.reaches_workers()) {
     why =
-        "it reaches the run's port, but not those of the run's workers; start the run with --ports "
-        "FIRST-LAST, and open these in the first machine's firewall or router";
-  } else if (const std::string what = WhyAllMustListen(parts_.job.spec);
+        "the node can connect to the head, but not to the head's workers; start grapevine run with "
+        "--ports FIRST-LAST, and open these ports in the head's firewall or router";
+  } else if (const std::string what = WhyAllMustListen(options_.job.spec);
              !reachable.ok() && !what.empty()) {
     why = fmt::format(
-        "the run cannot connect to {} ({}), and with {} all machines must be reachable; join with "
-        "--ports FIRST-LAST, and open these in its firewall or router",
+        "the head cannot connect to {} ({}), and with {} all nodes must be reachable; join with "
+        "--ports FIRST-LAST, and open these ports in the node's firewall or router",
         HostPort(host, static_cast<int>(offer.probe_port())), std::string(reachable.message()),
         what);
   }
@@ -87,68 +97,69 @@ absl::Status NodeRegistry::JudgeLocked(const v1::Offer& offer, const std::string
 }
 
 bool NodeRegistry::IsAloneLocked() const {
-  return machines_.size() == 1 && !parts_.has_own_workers();
+  return nodes_.size() == 1 && !options_.has_own_workers();
 }
 
-bool NodeRegistry::OthersTrain(const Machine& machine) const {
-  std::set<std::string> members = parts_.members();
-  for (const json& pod : PodsOf(machine.name)) members.erase(controller::KeyOf(pod).name);
-  return !members.empty();
+bool NodeRegistry::OthersHaveReadyWorkers(const Node& node) const {
+  std::set<std::string> ready = options_.ready_pods();
+  for (const json& pod : PodsOf(node.name)) ready.erase(controller::KeyOf(pod).name);
+  return !ready.empty();
 }
 
-std::string NodeRegistry::FreeNameLocked(const std::string& wish) const {
+std::string NodeRegistry::FreeNameLocked(const std::string& wanted) const {
   std::set<std::string> taken = {kHeadNode};
-  for (const api::WorkerGroup& group : parts_.job.spec.worker_groups) taken.insert(group.name);
-  for (const auto& [key, machine] : machines_) taken.insert(machine.name);
-  std::string name = wish;
-  for (int number = 2; taken.contains(name); ++number) name = fmt::format("{}-{}", wish, number);
+  for (const api::WorkerGroup& group : options_.job.spec.worker_groups) taken.insert(group.name);
+  for (const auto& [key, node] : nodes_) taken.insert(node.name);
+  std::string name = wanted;
+  for (int number = 2; taken.contains(name); ++number) name = fmt::format("{}-{}", wanted, number);
   return name;
 }
 
 absl::StatusOr<v1::Welcome> NodeRegistry::Join(const v1::Offer& offer, const std::string& host,
                                                const absl::Status& reachable) {
   MutexLock lock(mutex_);
-  const std::string name = FreeNameLocked(ToMachineName(offer.name()));
-  if (absl::Status status = JudgeLocked(offer, host, reachable); !status.ok()) {
-    SayLocked(fmt::format("warning: machine {} ({}) is refused: {}", name, host,
-                          std::string(status.message())));
+  const std::string name = FreeNameLocked(ToNodeName(offer.name()));
+  if (absl::Status status = CheckOfferLocked(offer, host, reachable); !status.ok()) {
+    AddMessageLocked(output::kNodeRejected(name, host, std::string(status.message())));
     return status;
   }
-  RemoveHomelessLocked();  // an earlier machine may have had the name
+  RemoveOrphanedPodsLocked();  // an earlier node may have had the name
   v1::Welcome welcome;
   welcome.set_key(RandomText(kKeyLength));
   welcome.set_name(name);
   welcome.set_host(host);
   welcome.set_reachable(reachable.ok());
-  machines_[welcome.key()] = {.name = name,
-                              .places = offer.places(),
-                              .reachable = reachable.ok(),
-                              .saves = offer.saves(),
-                              .heard = parts_.clock->Now()};
+  nodes_[welcome.key()] = {.name = name,
+                           .workers = offer.places(),
+                           .reachable = reachable.ok(),
+                           .saves = offer.saves(),
+                           .last_call = options_.clock->Now()};
   ++revision_;
-  SayLocked(fmt::format("machine {} ({}) joined with {}{}", name, host,
-                        Counted(offer.places(), "worker"),
-                        reachable.ok() ? "" : "; it cannot be reached, so it only dials out"));
-  parts_.on_change();
+  const auto& joined = reachable.ok() ? output::kNodeJoined : output::kUnreachableNodeJoined;
+  AddMessageLocked(joined(name, host, Counted(offer.places(), "worker")));
+  options_.on_change();
   return welcome;
 }
 
 absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
   MutexLock lock(mutex_);
-  const auto found = machines_.find(state.key());
-  if (found == machines_.end()) return absl::NotFoundError("the run has given this machine up");
-  Machine& machine = found->second;
-  machine.heard = parts_.clock->Now();
-  if (std::exchange(machine.awaited, false))
-    SayLocked(fmt::format("machine {} is back", machine.name));
+  const auto found = nodes_.find(state.key());
+  if (found == nodes_.end()) return absl::NotFoundError("the head has marked this node as lost");
+  Node& node = found->second;
+  node.last_call = options_.clock->Now();
+  if (std::exchange(node.awaited, false)) AddMessageLocked(output::kNodeReconnected(node.name));
   v1::Orders orders;
-  orders.set_progress(progress_);
-  orders.set_ending(ending_);
+  orders.set_progress(progress_.plain);
+  orders.set_terminal_progress(progress_.text);
+  if (result_) {
+    orders.set_result(ToProto(*result_));
+    orders.set_ending(files::ToString(*result_));
+  }
   if (state.gone()) {
-    DropLocked(found, fmt::format("machine {} left", machine.name));
+    DropLocked(found, output::kNodeLeft(node.name));
     return orders;
   }
-  for (json& pod : PodsOf(machine.name)) {
+  for (json& pod : PodsOf(node.name)) {
     const std::string uid = UidOf(pod);
     const bool deleted = pod["metadata"].contains("deletionTimestamp");
     const auto its = std::ranges::find(state.pods(), uid, &v1::State::Pod::uid);
@@ -158,9 +169,8 @@ absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
       continue;
     }
     if (its != state.pods().end() && !its->status_json().empty()) {
-      if (absl::Status status = TakeStatusLocked(machine, its->status_json(), pod); !status.ok()) {
-        DropLocked(found, fmt::format("warning: machine {} is sent away: {}", machine.name,
-                                      std::string(status.message())));
+      if (absl::Status status = TakeStatusLocked(node, its->status_json(), pod); !status.ok()) {
+        DropLocked(found, output::kNodeRemoved(node.name, std::string(status.message())));
         return status;
       }
     }
@@ -170,135 +180,139 @@ absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
     order.set_deleted(deleted);
     if (its == state.pods().end() && order.phase() == "Pending") {
       order.set_json(pod.dump());
-      machine.started[uid] = machine.heard;
+      node.started[uid] = node.last_call;
     }
   }
   return orders;
 }
 
-absl::Status NodeRegistry::TakeStatusLocked(Machine& machine, const std::string& text, json& pod) {
+absl::Status NodeRegistry::TakeStatusLocked(Node& node, const std::string& text, json& pod) {
   const json status = text.size() > kLongestStatus ? json() : json::parse(text, nullptr, false);
   const std::string phase = PhaseIn(status);
   if (phase != "Running" && phase != "Succeeded" && phase != "Failed") {
-    return absl::FailedPreconditionError("it reported a status that no pod can have");
+    return absl::FailedPreconditionError("it reported an invalid pod status");
   }
   if (phase == PhaseIn(pod["status"])) return absl::OkStatus();  // it has missed the last answer
-  const auto started = machine.started.find(UidOf(pod));
+  const auto started = node.started.find(UidOf(pod));
   const bool soon =
-      started != machine.started.end() && machine.heard - started->second < kEarlyFailure;
-  const int failures = phase == "Running"          ? machine.failures
-                       : phase == "Failed" && soon ? machine.failures + 1
+      started != node.started.end() && node.last_call - started->second < kEarlyFailure;
+  const int failures = phase == "Running"          ? node.failures
+                       : phase == "Failed" && soon ? node.failures + 1
                                                    : 0;
   if (phase == "Failed" && failures >= kMaxFailures && !IsAloneLocked()) {
     return absl::FailedPreconditionError(
-        fmt::format("{} of its workers failed soon after their start; the last: {}", failures,
-                    CauseIn(status)));
+        fmt::format("{} of its workers in a row failed soon after starting, the last with {}",
+                    failures, CauseIn(status)));
   }
   json changed = pod;
   changed["status"] = status;
-  // After a conflict the machine reports it again, since the phase still differs.
-  if (auto written = parts_.client->UpdateStatus(kPods, changed); written.ok()) {
+  // After a conflict the node reports it again, since the phase still differs.
+  if (auto written = options_.client->UpdateStatus(kPods, changed); written.ok()) {
     pod = *std::move(written);
-    machine.failures = failures;
-    if (phase != "Running") machine.started.erase(UidOf(pod));
+    node.failures = failures;
+    if (phase != "Running") node.started.erase(UidOf(pod));
     ++revision_;
   }
   return absl::OkStatus();
 }
 
-void NodeRegistry::Tick(const std::string& progress, const std::string& ending) {
+void NodeRegistry::Finish(files::JobResult result) {
+  MutexLock lock(mutex_);
+  result_ = result;
+}
+
+void NodeRegistry::Tick(const output::Message& progress) {
   MutexLock lock(mutex_);
   progress_ = progress;
-  ending_ = ending;
-  const Time now = parts_.clock->Now();
-  const bool paused = now - std::exchange(turned_, now) > kOwnPause;
-  for (auto it = machines_.begin(); it != machines_.end();) {
-    const auto machine = it++;
-    if (paused) machine->second.heard = now;
-    const Duration silent = now - machine->second.heard;
-    if (silent < kHeartbeatTimeout || (silent < kMaxOutage && !OthersTrain(machine->second)))
+  const Time now = options_.clock->Now();
+  const bool paused = now - std::exchange(last_tick_, now) > kMaxTickGap;
+  for (auto it = nodes_.begin(); it != nodes_.end();) {
+    const auto node = it++;
+    if (paused) node->second.last_call = now;
+    const Duration silent = now - node->second.last_call;
+    if (silent < kHeartbeatTimeout ||
+        (silent < kMaxOutage && !OthersHaveReadyWorkers(node->second))) {
       continue;
-    DropLocked(machine, fmt::format("machine {} is lost: no word for {} s", machine->second.name,
-                                    silent / 1s));
+    }
+    DropLocked(node, output::kNodeLost(node->second.name, silent / 1s));
   }
-  if (now - swept_ >= kSweep) RemoveHomelessLocked();
+  if (now - last_sweep_ >= kSweepPeriod) RemoveOrphanedPodsLocked();
 }
 
-void NodeRegistry::DropLocked(Machines::iterator machine, const std::string& news) {
-  if (ending_.empty()) SayLocked(news);
-  machines_.erase(machine);
+void NodeRegistry::DropLocked(Nodes::iterator node, const output::Message& message) {
+  if (!result_) AddMessageLocked(message);
+  nodes_.erase(node);
   ++revision_;
-  RemoveHomelessLocked();
-  parts_.on_change();
+  RemoveOrphanedPodsLocked();
+  options_.on_change();
 }
 
-// No kubelet would ever remove them. The operator may make one just after its machine has gone.
-void NodeRegistry::RemoveHomelessLocked() {
-  swept_ = parts_.clock->Now();
+// No kubelet would ever remove them. The operator may make one just after its node has gone.
+void NodeRegistry::RemoveOrphanedPodsLocked() {
+  last_sweep_ = options_.clock->Now();
   std::set<std::string> nodes = {"", kHeadNode};
-  for (const auto& [key, machine] : machines_) nodes.insert(machine.name);
+  for (const auto& [key, node] : nodes_) nodes.insert(node.name);
   for (const json& pod : PodsOf("")) {
     if (!nodes.contains(NodeOf(pod))) Remove(pod);
   }
 }
 
-void NodeRegistry::SayLocked(std::string news) {
-  if (news_.size() < kMaxNodes) news_.push_back(std::move(news));
+void NodeRegistry::AddMessageLocked(output::Message message) {
+  if (messages_.size() < kMaxNodes) messages_.push_back(std::move(message));
 }
 
-json NodeRegistry::PodsOf(const std::string& machine) const {
+json NodeRegistry::PodsOf(const std::string& node) const {
   const std::string selector =
-      machine.empty() ? "" : fmt::format("{}={}", api::kWorkerGroupLabel, machine);
-  auto list = parts_.client->List(kPods, parts_.job.metadata.name_space, {.selector = selector});
+      node.empty() ? "" : fmt::format("{}={}", api::kWorkerGroupLabel, node);
+  auto list =
+      options_.client->List(kPods, options_.job.metadata.name_space, {.selector = selector});
   return list.ok() ? std::move((*list)["items"]) : json::array();
 }
 
 void NodeRegistry::Remove(const json& pod) const {
   const controller::Request key = controller::KeyOf(pod);
-  parts_.client
+  options_.client
       ->Delete(kPods, key.name_space, key.name, {.uid = UidOf(pod), .grace_period_seconds = 0})
       .IgnoreError();  // it is gone already
 }
 
 void NodeRegistry::AddGroups(api::TrainingJobSpec& spec) const {
   MutexLock lock(mutex_);
-  for (const auto& [key, machine] : machines_) {
+  for (const auto& [key, node] : nodes_) {
     api::WorkerGroup& group =
-        spec.worker_groups.emplace_back(api::WorkerGroup{.name = machine.name,
-                                                         .replicas = machine.places,
+        spec.worker_groups.emplace_back(api::WorkerGroup{.name = node.name,
+                                                         .replicas = node.workers,
                                                          .pod_template = spec.workers.pod_template,
                                                          .may_fail = !IsAloneLocked()});
-    group.pod_template["spec"]["nodeName"] = machine.name;
+    group.pod_template["spec"]["nodeName"] = node.name;
   }
 }
 
-int NodeRegistry::places() const {
+int NodeRegistry::workers() const {
   MutexLock lock(mutex_);
-  int places = 0;
-  for (const auto& [key, machine] : machines_) places += machine.places;
-  return places;
+  int workers = 0;
+  for (const auto& [key, node] : nodes_) workers += node.workers;
+  return workers;
 }
 
-std::string NodeRegistry::CanStartTraining(bool saved) const {
+bool NodeRegistry::BlocksStart(bool has_checkpoint) const {
   MutexLock lock(mutex_);
-  if (machines_.empty() || parts_.has_own_workers()) return "";
-  for (const auto& [key, machine] : machines_) {
-    if (machine.reachable && (machine.saves || !saved)) return "";
-  }
-  return fmt::format("training needs a worker here, or on a machine that can be reached{}",
-                     saved ? " and sees the checkpoints" : "");
+  if (nodes_.empty() || options_.has_own_workers()) return false;
+  return std::ranges::none_of(nodes_, [&](const auto& each) {
+    return each.second.reachable && (each.second.saves || !has_checkpoint);
+  });
 }
 
 bool NodeRegistry::AnyActiveWithin(Duration time) const {
   MutexLock lock(mutex_);
-  const Time since = parts_.clock->Now() - time;
-  return std::ranges::any_of(machines_,
-                             [&](const auto& each) { return each.second.heard > since; });
+  const Time since = options_.clock->Now() - time;
+  return std::ranges::any_of(nodes_,
+                             [&](const auto& each) { return each.second.last_call > since; });
 }
 
-std::vector<std::string> NodeRegistry::TakeNews() {
+std::vector<output::Message> NodeRegistry::TakeMessages() {
   MutexLock lock(mutex_);
-  return std::exchange(news_, {});
+  return std::exchange(messages_, {});
 }
 
 int64_t NodeRegistry::revision() const {
@@ -309,35 +323,35 @@ int64_t NodeRegistry::revision() const {
 json NodeRegistry::Save() const {
   MutexLock lock(mutex_);
   json saved;
-  for (const auto& [key, machine] : machines_) {
-    saved[key] = {{"name", machine.name},
-                  {"places", machine.places},
-                  {"reachable", machine.reachable},
-                  {"saves", machine.saves},
-                  {"pods", PodsOf(machine.name)}};
+  for (const auto& [key, node] : nodes_) {
+    saved[key] = {{"name", node.name},
+                  {"places", node.workers},
+                  {"reachable", node.reachable},
+                  {"saves", node.saves},
+                  {"pods", PodsOf(node.name)}};
   }
   return saved;
 }
 
 void NodeRegistry::Restore(const json& saved) {
   MutexLock lock(mutex_);
-  for (const auto& [key, machine] : saved.items()) {
-    const std::string name = machine.at("name");
-    machines_[key] = {.name = name,
-                      .places = machine.at("places"),
-                      .reachable = machine.at("reachable"),
-                      .saves = machine.at("saves"),
-                      .awaited = true,
-                      .heard = parts_.clock->Now()};
-    for (json pod : machine.at("pods")) {
+  for (const auto& [key, node] : saved.items()) {
+    const std::string name = node.at("name");
+    nodes_[key] = {.name = name,
+                   .workers = node.at("places"),
+                   .reachable = node.at("reachable"),
+                   .saves = node.at("saves"),
+                   .awaited = true,
+                   .last_call = options_.clock->Now()};
+    for (json pod : node.at("pods")) {
       if (pod.at("metadata").contains("deletionTimestamp")) continue;
       pod["metadata"].erase("resourceVersion");
-      auto made = parts_.client->Create(kPods, pod);
+      auto made = options_.client->Create(kPods, pod);
       if (!made.ok()) continue;  // the operator makes another
       (*made)["status"] = pod.at("status");
-      parts_.client->UpdateStatus(kPods, *made).IgnoreError();  // the machine reports it again
+      options_.client->UpdateStatus(kPods, *made).IgnoreError();  // the node reports it again
     }
-    SayLocked(fmt::format("waiting for machine {}", name));
+    AddMessageLocked(output::kWaitingForNode(name));
   }
 }
 

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -12,7 +13,9 @@
 #include "api/training_job.h"
 #include "base/clock.h"
 #include "base/mutex.h"
+#include "cli/files/report.h"
 #include "cli/nodes/machine.pb.h"
+#include "cli/output/message_format.h"
 #include "nlohmann/json.hpp"
 #include "operator/controller/api_client.h"
 
@@ -20,25 +23,25 @@ namespace grapevine::nodes {
 
 namespace v1 = machine::v1;
 
-inline constexpr char kHeadNode[] = "local";  // the node of the run's own pods
+inline constexpr char kHeadNode[] = "local";  // the head's node name
 
 struct NodeRegistryOptions {
   controller::ApiClient* client = nullptr;
   const Clock* clock = nullptr;
   api::TrainingJob job;
-  std::function<void()> on_change;                 // AddGroups now adds others
-  std::function<std::set<std::string>()> members;  // their pods
-  std::function<bool()> has_own_workers;           // the first machine
+  std::function<void()> on_change;                    // called when a node was added or removed
+  std::function<std::set<std::string>()> ready_pods;  // of the job's ready workers
+  std::function<bool()> has_own_workers;              // whether the head has workers
 };
 
-// The machines that have joined a run. For the operator each is a worker group with the template of
-// spec.workers, whose pods are bound to it. So the operator makes and replaces their pods as all
-// others, and their names tell the machine. A machine sees and reports only its own pods.
+// The nodes that have joined a head. The operator sees each as a worker group with the template of
+// spec.workers, whose pods are bound to that node. So it creates and replaces these pods like any
+// others. A node sees and reports only its own pods.
 //
-// A machine is dropped with its pods when it says that it is gone, or has been silent for
-// kHeartbeatTimeout. While no other machine has a member, a silent one may have the only model, and
-// stays for kMaxOutage. The failures of its workers only count against the job if it is the only
-// machine with workers; otherwise it is sent away if they keep failing.
+// A node is removed with its pods when it leaves, or has not called for kHeartbeatTimeout. While no
+// other node has a ready worker, a silent node may have the only copy of the model, and is kept for
+// kMaxOutage. Failures of a node's workers count against the job only if no other node has workers;
+// otherwise the node is removed if they keep failing.
 //
 // Thread-safe.
 class NodeRegistry {
@@ -50,28 +53,30 @@ class NodeRegistry {
   static constexpr int kMaxFailures = 3;  // in a row, each within kEarlyFailure of the pod's start
   static constexpr Duration kEarlyFailure = 600s;
 
-  explicit NodeRegistry(NodeRegistryOptions parts);
+  explicit NodeRegistry(NodeRegistryOptions options);
 
   // The calls of machine.proto, with its errors. `host` is where the call came from; `reachable`
-  // says how a connection to the offer's port ended.
+  // is the result of connecting to the offer's port.
   absl::StatusOr<v1::Welcome> Join(const v1::Offer& offer, const std::string& host,
                                    const absl::Status& reachable);
   absl::StatusOr<v1::Orders> Sync(const v1::State& state);
 
-  // Call this several times a second. `progress` and `ending` are passed on to the machines.
-  void Tick(const std::string& progress, const std::string& ending);
+  // Call this several times a second. `progress` is sent to the nodes.
+  void Tick(const output::Message& progress);
+  // Sends `result` to the nodes, and rejects new ones from now on.
+  void Finish(files::JobResult result);
 
   void AddGroups(api::TrainingJobSpec& spec) const;
-  int places() const;
-  // Why no machine's workers can be the first members; empty if some can, or there are none.
-  // `saved`: the job has a checkpoint.
-  std::string CanStartTraining(bool saved) const;
-  // Whether a machine has called within the last `time`.
+  int workers() const;
+  // True if only joined nodes have workers, and none of them can start the training. For that, a
+  // node must accept connections, and must share the checkpoint folder if the job `has_checkpoint`.
+  bool BlocksStart(bool has_checkpoint) const;
+  // Whether a node has called within the last `time`.
   bool AnyActiveWithin(Duration time) const;
-  // What happened since the last call, a line each.
-  std::vector<std::string> TakeNews();
+  // The messages since the last call.
+  std::vector<output::Message> TakeMessages();
 
-  // The machines and their pods, for a run that resumes this one; null if there are none.
+  // The nodes and their pods, for HeadState; null if there are none.
   nlohmann::json Save() const;
   // Grows when what Save returns has changed.
   int64_t revision() const;
@@ -79,44 +84,44 @@ class NodeRegistry {
   void Restore(const nlohmann::json& saved);
 
  private:
-  struct Machine {
+  struct Node {
     std::string name;
-    int places = 0;
+    int workers = 0;
     bool reachable = true;
     bool saves = true;
-    bool awaited = false;  // by a resumed run
-    Time heard{};
+    bool awaited = false;  // restored, and has not called yet
+    Time last_call{};
     std::map<std::string, Time> started;  // when it got its pods, by uid
     int failures = 0;
   };
-  using Machines = std::map<std::string, Machine>;  // by key
+  using Nodes = std::map<std::string, Node>;  // by key
 
-  absl::Status JudgeLocked(const v1::Offer& offer, const std::string& host,
-                           const absl::Status& reachable) const
+  absl::Status CheckOfferLocked(const v1::Offer& offer, const std::string& host,
+                                const absl::Status& reachable) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsAloneLocked() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  bool OthersTrain(const Machine& machine) const;
-  std::string FreeNameLocked(const std::string& wish) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // FailedPrecondition if the machine is to be sent away.
-  absl::Status TakeStatusLocked(Machine& machine, const std::string& status, nlohmann::json& pod)
+  bool OthersHaveReadyWorkers(const Node& node) const;
+  std::string FreeNameLocked(const std::string& wanted) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // FailedPrecondition if the node must be removed.
+  absl::Status TakeStatusLocked(Node& node, const std::string& status, nlohmann::json& pod)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void DropLocked(Machines::iterator machine, const std::string& news)
+  void DropLocked(Nodes::iterator node, const output::Message& message)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void RemoveHomelessLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void SayLocked(std::string news) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // Empty `machine`: all pods of the job.
-  nlohmann::json PodsOf(const std::string& machine) const;
+  void RemoveOrphanedPodsLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void AddMessageLocked(output::Message message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Empty `node`: all pods of the job.
+  nlohmann::json PodsOf(const std::string& node) const;
   void Remove(const nlohmann::json& pod) const;
 
-  const NodeRegistryOptions parts_;
+  const NodeRegistryOptions options_;
   mutable Mutex mutex_;
-  Machines machines_ ABSL_GUARDED_BY(mutex_);
-  std::vector<std::string> news_ ABSL_GUARDED_BY(mutex_);
-  std::string progress_ ABSL_GUARDED_BY(mutex_);
-  std::string ending_ ABSL_GUARDED_BY(mutex_);
+  Nodes nodes_ ABSL_GUARDED_BY(mutex_);
+  std::vector<output::Message> messages_ ABSL_GUARDED_BY(mutex_);
+  output::Message progress_ ABSL_GUARDED_BY(mutex_);
+  std::optional<files::JobResult> result_ ABSL_GUARDED_BY(mutex_);
   int64_t revision_ ABSL_GUARDED_BY(mutex_) = 0;
-  Time turned_ ABSL_GUARDED_BY(mutex_);
-  Time swept_ ABSL_GUARDED_BY(mutex_);
+  Time last_tick_ ABSL_GUARDED_BY(mutex_);
+  Time last_sweep_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace grapevine::nodes

@@ -11,8 +11,8 @@ namespace grapevine::nodes {
 
 namespace v1 = machine::v1;
 
-// Keeps copies of a machine's pods in an API server of its own, from which its kubelet runs them.
-// So they run on while the run is away, and it learns later how they have fared.
+// Keeps copies of a node's pods in an API server of its own, from which its kubelet runs them.
+// So they keep running while the head is unreachable, and their status is reported later.
 // Thread-compatible.
 class PodMirror {
  public:
@@ -21,11 +21,11 @@ class PodMirror {
 
   // For the next call of Sync, without the key.
   v1::State Report() const;
-  // Makes the pods that are new, ends the deleted ones in order, and kills those that the run no
+  // Makes the pods that are new, ends the deleted ones gracefully, and kills those that the head no
   // longer has. Returns a line for each pod that has started or failed.
   std::vector<std::string> Follow(const v1::Orders& orders);
 
-  // Asks all pods to end. From now on the run hears of no change, and new pods do not start: it
+  // Asks all pods to end. From now on the head hears of no change, and new pods do not start: it
   // would take an ended pod for a failure, and replace it.
   void Leave();
   bool leaving() const { return leaving_; }
@@ -35,7 +35,7 @@ class PodMirror {
   void Delete(const nlohmann::json& pod, int grace_seconds);
 
   controller::ApiClient* const local_;
-  std::map<std::string, std::string> phases_;  // as the run has them, by uid
+  std::map<std::string, std::string> phases_;  // as the head has them, by uid
   bool leaving_ = false;
 };
 

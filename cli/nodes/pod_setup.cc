@@ -6,7 +6,6 @@
 
 #include "api/object_fields.h"
 #include "api/object_meta.h"
-#include "base/tcp_address.h"
 #include "base/text.h"
 #include "cli/local/gpus.h"
 #include "cli/local/host.h"
@@ -22,7 +21,7 @@ bool Unset(const std::string& name, Command& command) {
                        [&](const std::string& each) { return each.starts_with(name + "="); }) > 0;
 }
 
-void SetIfOpen(const std::string& name, const std::string& value, Command& command) {
+void SetDefault(const std::string& name, const std::string& value, Command& command) {
   const bool set = std::ranges::any_of(
       command.environment, [&](const std::string& each) { return each.starts_with(name + "="); });
   if (!set) command.environment.push_back(name + "=" + value);
@@ -49,24 +48,24 @@ bool SlurmGivesNoGpu(const PodSetup& setup) {
 // Why a worker cannot have `count` GPUs here; empty if it can.
 std::string LackOfGpus(int count, const PodSetup& setup) {
   if (SlurmGivesNoGpu(setup))
-    return "Slurm has allocated no GPU to this task; ask it for some with --gpus-per-node";
+    return "Slurm has allocated no GPU to this task; request GPUs with --gpus-per-node";
   const auto found = std::ssize(setup.gpus.ids);
   if (found >= count) return "";
-  if (setup.gpus.amd && !setup.scripted) return "built-in models do not train on AMD's GPUs";
+  if (setup.gpus.amd && !setup.scripted) return "built-in models do not support AMD GPUs";
   const std::string gpus = found == 0 ? "no GPU" : "only " + Counted(found, "GPU");
-  return setup.gpus.selection.empty() ? fmt::format("{} can be opened on this machine", gpus)
+  return setup.gpus.selection.empty() ? fmt::format("{} can be used on this node", gpus)
                                       : fmt::format("{} selects {}", setup.gpus.selection, gpus);
 }
 
 void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& command) {
-  SetIfOpen("GRAPEVINE_WORKER", setup.worker, command);
+  SetDefault("GRAPEVINE_WORKER", setup.worker, command);
   const size_t threads = OwnProcessors() / std::max(1, setup.workers) / RanksOf(setup, pod);
-  SetIfOpen("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
-  SetIfOpen("PYTHONUNBUFFERED", "1", command);  // so that what it prints is in its log at once
+  SetDefault("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
+  SetDefault("PYTHONUNBUFFERED", "1", command);  // so that what it prints is in its log at once
   if (!OwnSlurmTask()) return;
   // Otherwise Lightning takes Slurm's tasks for its own process group.
   Unset("SLURM_JOB_NAME", command);
-  SetIfOpen("SLURM_JOB_NAME", "interactive", command);
+  SetDefault("SLURM_JOB_NAME", "interactive", command);
 }
 
 }  // namespace
@@ -75,7 +74,7 @@ void Prepare(const PodSetup& setup, nlohmann::json pod, Command& command) {
   if (setup.gpu_limit) local::SetGpuLimit(*setup.gpu_limit, pod);
   if (command.arguments.front() == setup.other_worker) command.arguments.front() = setup.worker;
   for (const auto& [name, value] : setup.variables) {
-    if (Unset(name, command) || name != "GRAPEVINE_TOKEN") SetIfOpen(name, value, command);
+    if (Unset(name, command) || name != "GRAPEVINE_TOKEN") SetDefault(name, value, command);
   }
   local::GiveGpus(setup.gpus, setup.groups, setup.scripted, pod, command);
   if (setup.scripted) PrepareScript(setup, pod, command);
@@ -83,7 +82,7 @@ void Prepare(const PodSetup& setup, nlohmann::json pod, Command& command) {
   const std::string file =
       fmt::format("{}/{}.json", setup.profile_folder, api::MetadataOf(pod).name);
   if (setup.scripted) {
-    SetIfOpen("GRAPEVINE_PROFILE", file, command);
+    SetDefault("GRAPEVINE_PROFILE", file, command);
   } else {
     command.arguments.insert(command.arguments.end(), {"--profile", file});
   }
@@ -94,7 +93,8 @@ absl::StatusOr<std::string> FindWorker() {
   const std::filesystem::path path =
       std::filesystem::read_symlink("/proc/self/exe", error).parent_path() / "grapevine-worker";
   if (!std::filesystem::exists(path, error)) {
-    return absl::NotFoundError(fmt::format("{}: no such program; build it first", path.string()));
+    return absl::NotFoundError(fmt::format(
+        "{} does not exist; it must be in the same folder as grapevine", path.string()));
   }
   return path.string();
 }
@@ -106,8 +106,8 @@ absl::Status CheckProgramOf(const nlohmann::json& pod_template) {
   absl::Status status = CheckProgram(
       {.arguments = {program}, .working_directory = api::Text(container, "workingDir")});
   if (status.ok()) return status;
-  return absl::InvalidArgumentError(fmt::format("the command of the training script cannot run: {}",
-                                                std::string(status.message())));
+  return absl::InvalidArgumentError(
+      fmt::format("cannot run the script's command: {}", std::string(status.message())));
 }
 
 local::VisibleGpus OwnGpus(bool scripted) {
@@ -128,21 +128,6 @@ absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,
 int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template) {
   if (SlurmGivesNoGpu(setup)) return 0;
   return static_cast<int>(setup.gpus.ids.size() / RanksOf(setup, pod_template));
-}
-
-absl::StatusOr<std::string> PeerAddress(const std::string& host, const std::string& ports,
-                                        int workers) {
-  std::string address = HostPort(host, 0);
-  if (ports.empty()) return address;
-  // One for each worker, one to try the way there, and one while a pair connects.
-  const int least = workers + 2;
-  const std::optional<PortRange> range = ParsePorts(ports);
-  if (!range || range->last - range->first + 1 < least) {
-    return absl::InvalidArgumentError(fmt::format(
-        "--ports {}: allowed is a range of at least {} ports, such as 7071-7099", ports, least));
-  }
-  address.pop_back();
-  return address + ports;
 }
 
 std::optional<SlurmTask> OwnSlurmTask() {

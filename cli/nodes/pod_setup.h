@@ -14,14 +14,14 @@
 
 namespace grapevine::nodes {
 
-// What a machine gives to the processes of its pods, for `run` and `join`.
+// What a node gives to the processes of its pods, for `run` and `join`.
 struct PodSetup {
   std::string worker;        // the program grapevine-worker
-  std::string other_worker;  // that of another machine, which pods may name; empty: none
+  std::string other_worker;  // that of another node, which pods may name; empty: none
   bool scripted = false;
   local::VisibleGpus gpus;
   std::optional<int> gpu_limit;          // replaces that of each pod
-  int workers = 1;                       // that share this machine's processors
+  int workers = 1;                       // that share this node's processors
   std::vector<api::WorkerGroup> groups;  // that take GPUs before spec.workers
   std::string profile_folder;            // empty: pods write no profiles
   // These replace the pod's own. GRAPEVINE_TOKEN is only set for a pod that has one.
@@ -40,23 +40,18 @@ absl::Status CheckProgramOf(const nlohmann::json& pod_template);
 // The GPUs of this process that a job's workers can train on. May take seconds.
 local::VisibleGpus OwnGpus(bool scripted);
 
-// Checks the option --gpus-per-worker against the job and, if this machine `has_workers`, against
+// Checks the option --gpus-per-worker against the job and, if this node `has_workers`, against
 // its GPUs. InvalidArgument names the option and the cause.
 absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,
                                 const nlohmann::json& pod_template, bool has_workers);
 
-// How many such pods this machine has GPUs for; 0 without a GPU.
+// How many such pods this node has GPUs for; 0 without a GPU.
 int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template);
-
-// Where `workers` listen for peers, as GRAPEVINE_LISTEN says it. `ports` is the option --ports;
-// InvalidArgument if it has too few.
-absl::StatusOr<std::string> PeerAddress(const std::string& host, const std::string& ports,
-                                        int workers);
 
 // Of this process.
 std::optional<SlurmTask> OwnSlurmTask();
 std::string WorkingFolder();
-// The file with the credentials of the run that `key` names; empty if this user has no home.
+// The file with the credentials of the head that `key` names; empty if this user has no home.
 std::string CredentialsFileOf(const std::string& key);
 
 }  // namespace grapevine::nodes

@@ -9,7 +9,7 @@
 
 namespace grapevine::nodes {
 
-// A machine's calls to a run; see machine.proto. Each waits for its answer, at most for `timeout`.
+// A node's calls to the head; see machine.proto. Each waits for its answer, at most for `timeout`.
 // Thread-safe.
 class RunClient {
  public:

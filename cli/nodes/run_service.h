@@ -15,8 +15,8 @@ namespace grapevine::nodes {
 
 inline constexpr char kTokenMetadata[] = "grapevine-token";
 
-// What a run answers to machines; see machine.proto. All are called on gRPC's threads and may
-// block. `host` is the address that the call came from.
+// The head's handlers for the calls of nodes; see machine.proto. All are called on gRPC's threads
+// and may block. `host` is the address that the call came from.
 struct RunHandlers {
   std::string token;
   std::function<machine::v1::Greeting()> greet;

@@ -35,7 +35,7 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
     Note(event.warning, event.note);
     if (event.reason != "WorkerFailed") return;
     MutexLock lock(mutex_);
-    failures_.push_back("warning: " + event.note);
+    failures_.push_back(output::Warning(event.note));
   };
   if (options_.listener != nullptr) options_.listener->Configure(options);
   return options;
@@ -70,8 +70,8 @@ absl::Status LocalOperator::Start(const nlohmann::json& job) {
   return status;
 }
 
-void LocalOperator::Stop(const std::string& ending) {
-  if (options_.listener != nullptr) options_.listener->Close(ending, end_grace_ + 1s);
+void LocalOperator::Stop(files::JobResult result) {
+  if (options_.listener != nullptr) options_.listener->Close(result, end_grace_ + 1s);
   supervisor_->Stop().IgnoreError();
 }
 
@@ -123,10 +123,9 @@ absl::Status LocalOperator::ServeMetrics() {
       metrics_.Serve(options_.metrics_address,
                      [this](const HttpRequest& request) { return web_ui_.Answer(request); });
   if (served.ok()) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      fmt::format("--metrics {}: cannot listen there; allowed is host:port with an address of this "
-                  "machine and a free port",
-                  options_.metrics_address));
+  return absl::InvalidArgumentError(fmt::format(
+      "--metrics must be HOST:PORT with an address of this node and a free port, got {}",
+      options_.metrics_address));
 }
 
 // Workers that were told to stop end by themselves; the kubelet then kills the others. Workers that
@@ -156,17 +155,17 @@ absl::StatusOr<api::TrainingJob> LocalOperator::Job() {
   return job;
 }
 
-std::vector<std::string> LocalOperator::Tick(const std::string& progress) {
-  std::vector<std::string> news;
-  if (options_.listener != nullptr) news = options_.listener->Tick(progress);
-  for (const std::string& line : news) {
-    constexpr std::string_view kWarning = "warning: ";
-    const bool warns = line.starts_with(kWarning);
-    Note(warns, line.substr(warns ? kWarning.size() : 0));
+std::vector<output::Message> LocalOperator::Tick(const output::Message& progress) {
+  std::vector<output::Message> messages;
+  if (options_.listener != nullptr) messages = options_.listener->Tick(progress);
+  for (const output::Message& message : messages) {
+    Note(message.kind == output::Kind::kWarning, message.text);
   }
   MutexLock lock(mutex_);
-  for (std::string& line : std::exchange(failures_, {})) news.push_back(std::move(line));
-  return news;
+  for (output::Message& failure : std::exchange(failures_, {})) {
+    messages.push_back(std::move(failure));
+  }
+  return messages;
 }
 
 // Reads, changes and writes the job's object; tries again if it was written meanwhile.
@@ -187,8 +186,9 @@ absl::Status LocalOperator::Scale(int replicas) {
   if (!job.ok()) return job.status();
   const api::Workers& workers = job->spec.workers;
   if (replicas < workers.min_replicas || replicas > workers.max_replicas) {
-    return absl::InvalidArgumentError(fmt::format("allowed is minReplicas {} to maxReplicas {}",
-                                                  workers.min_replicas, workers.max_replicas));
+    return absl::InvalidArgumentError(fmt::format(
+        "the number of workers must be from {} to {} (minReplicas and maxReplicas), got {}",
+        workers.min_replicas, workers.max_replicas, replicas));
   }
   if (options_.listener != nullptr) options_.listener->StartOwnWorkers();
   engine_.Enqueue(key_);
@@ -213,19 +213,19 @@ console::JobControls LocalOperator::Controls() {
       .scale =
           [this](int replicas) {
             const absl::Status status = Scale(replicas);
-            const std::string asked = fmt::format("{} asked for", Counted(replicas, "worker"));
+            const std::string asked = fmt::format("scaling to {}", Counted(replicas, "worker"));
             Note(!status.ok(),
                  status.ok() ? asked : fmt::format("{}: {}", asked, std::string(status.message())));
             return status;
           },
       .kill =
           [this](const std::string& pod) {
-            Note(false, fmt::format("{} is killed", pod));
+            Note(false, fmt::format("killing {}", pod));
             return faults_->Kill(pod);
           },
       .slow =
           [this](const std::string& pod, double factor) {
-            Note(false, fmt::format("{} is slowed down {} times", pod, factor));
+            Note(false, fmt::format("slowing {} down by a factor of {}", pod, factor));
             {
               MutexLock lock(mutex_);
               slowed_.insert(pod);
@@ -234,12 +234,12 @@ console::JobControls LocalOperator::Controls() {
           },
       .pause =
           [this](const std::string& pod, double seconds) {
-            Note(false, fmt::format("{} is paused for {} s", pod, seconds));
+            Note(false, fmt::format("pausing {} for {} s", pod, seconds));
             return faults_->Pause(pod, FromSeconds(seconds));
           },
       .stop =
           [this] {
-            Note(false, "the run is asked to stop");
+            Note(false, "stopping the job");
             return Change([](nlohmann::json& object) {
               object["metadata"]["annotations"][api::kStopRequestedAnnotation] = "true";
             });

@@ -31,14 +31,14 @@ struct LocalOperatorOptions {
   std::string metrics_address;
   std::string log_folder;  // of the pods
   nodes::PodSetup pods;
-  nodes::Listener* listener =
-      nullptr;  // for other machines; null: none may join. Must outlive the operator
+  // Null without --listen. Must outlive the operator.
+  nodes::Listener* listener = nullptr;
 };
 
-// A button on the page, which stands for a key of the terminal.
+// A click on a button of the web UI, as the key that does the same on a terminal.
 struct ButtonPress {
   char key;
-  std::string pod;  // to hit; empty: any
+  std::string pod;  // the target; empty: any
 };
 
 // The operator of `grapevine run`: runs one job with an API server in memory and child processes as
@@ -48,20 +48,20 @@ class LocalOperator {
   explicit LocalOperator(const LocalOperatorOptions& options);
 
   absl::Status Start(const nlohmann::json& job);
-  // `ending` is for the other machines.
-  void Stop(const std::string& ending);
+  // `result` is sent to the other nodes.
+  void Stop(files::JobResult result);
 
   // Makes Stop kill the workers without waiting for them to end.
   void EndAtOnce() { end_grace_ = Duration::zero(); }
 
   absl::StatusOr<api::TrainingJob> Job();
   coordinator::JobStats Stats() const { return engine_.Stats(key_); }
-  // Call this several times a second. Returns a line for each pod that failed since the last call,
-  // with the cause, and for what happened to other machines. These get `progress`.
-  std::vector<std::string> Tick(const std::string& progress);
+  // Call this several times a second. Returns the messages about failed pods and other nodes since
+  // the last call. `progress` is sent to the other nodes.
+  std::vector<output::Message> Tick(const output::Message& progress);
   console::JobControls Controls();
-  std::string Url() const;  // of the page; the metrics are below it
-  // Buttons pressed on the page since the last call.
+  std::string Url() const;  // of the web UI; the metrics are below it
+  // Buttons pressed on the web UI since the last call.
   std::deque<ButtonPress> TakeButtonPresses() { return button_presses_.TakeAll(); }
 
  private:
@@ -71,7 +71,7 @@ class LocalOperator {
   void WaitForPodsToEnd();
   absl::Status Change(const std::function<void(nlohmann::json&)>& change);
   web::WebUiOptions MakeWebUi();
-  // Shows an event on the page.
+  // Shows an event on the web UI.
   void Note(bool warning, const std::string& text);
   absl::Status Scale(int replicas);
   std::string StateOf(const std::string& pod);
@@ -83,7 +83,7 @@ class LocalOperator {
   local::ApiServer server_;
   metrics::OperatorMetrics metrics_;
   Mutex mutex_;
-  std::vector<std::string> failures_ ABSL_GUARDED_BY(mutex_);
+  std::vector<output::Message> failures_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> slowed_ ABSL_GUARDED_BY(mutex_);  // pods
   assembly::JobEngine engine_;
   Inbox<ButtonPress> button_presses_;

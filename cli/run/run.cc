@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <ctime>
-#include <filesystem>
 #include <memory>
 #include <string>
 #include <utility>
@@ -14,11 +13,13 @@
 #include "base/program_exit.h"
 #include "cli/console/display.h"
 #include "cli/console/run_session.h"
+#include "cli/console/summary.h"
 #include "cli/faults/fault_plan.h"
 #include "cli/files/report.h"
 #include "cli/files/run_folder.h"
 #include "cli/local/gpus.h"
 #include "cli/nodes/join.h"
+#include "cli/output/messages.h"
 #include "cli/run/local_operator.h"
 #include "fmt/format.h"
 
@@ -27,14 +28,14 @@ namespace {
 
 constexpr Duration kTickPeriod = 100ms;  // between checks of keys, events and the job
 
-absl::Status CheckScript(const std::vector<faults::Fault>& script, const api::Workers& workers) {
-  for (const faults::Fault& event : script) {
+absl::Status CheckFaults(const std::vector<faults::Fault>& plan, const api::Workers& workers) {
+  for (const faults::Fault& event : plan) {
     if (event.action.kind != faults::Action::Kind::kScale) continue;
     if (event.action.workers < workers.min_replicas ||
         event.action.workers > workers.max_replicas) {
       return absl::InvalidArgumentError(
-          fmt::format("--events {}: allowed is spec.workers.minReplicas {} to maxReplicas {}",
-                      event.text, workers.min_replicas, workers.max_replicas));
+          fmt::format("--events: scale must be from {} to {} (minReplicas and maxReplicas), got {}",
+                      workers.min_replicas, workers.max_replicas, event.text));
     }
   }
   return absl::OkStatus();
@@ -43,13 +44,14 @@ absl::Status CheckScript(const std::vector<faults::Fault>& script, const api::Wo
 // What is checked before anything starts. The errors InvalidArgument and NotFound mean bad input.
 struct Plan {
   files::JobFile file;
-  std::vector<faults::Fault> script;
-  std::string log_folder;
+  std::vector<faults::Fault> fault_plan;
+  files::RunFolder folder;
+  std::vector<output::Message> warnings;
   nodes::PodSetup pods;
   bool own_workers = true;  // false: --workers 0
 };
 
-// --gpus-per-worker becomes part of the job, so that it holds on machines that join too.
+// --gpus-per-worker becomes part of the job, so that it also applies to nodes that join.
 absl::StatusOr<files::JobFile> LoadWithGpuLimit(const files::JobFileOptions& job,
                                                 const std::string& worker,
                                                 std::optional<int> limit) {
@@ -62,8 +64,8 @@ absl::StatusOr<files::JobFile> LoadWithGpuLimit(const files::JobFileOptions& job
 }
 
 // A job has at least one replica, so one with --workers 0 is loaded with one. Under
-// Slurm, the first machine has as many workers as those that join it. Sets `scripted` and `gpus`
-// of `pods`.
+// Slurm, the head chooses its number of workers like the nodes that join. Sets `scripted` and
+// `gpus` of `pods`.
 absl::StatusOr<files::JobFile> LoadJob(const RunOptions& options, nodes::PodSetup& pods) {
   files::JobFileOptions job = options.job;
   if (job.workers == 0) job.workers = 1;
@@ -82,11 +84,11 @@ absl::StatusOr<files::JobFile> LoadJob(const RunOptions& options, nodes::PodSetu
 absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   Plan plan{.own_workers = options.job.workers != 0};
   if (!plan.own_workers && !options.listen) {
-    return absl::InvalidArgumentError("--workers 0: only allowed together with --listen");
+    return absl::InvalidArgumentError("--workers must be at least 1 without --listen, got 0");
   }
-  auto script = faults::ParseFaults(options.events);
-  if (!script.ok()) return script.status();
-  plan.script = *std::move(script);
+  auto fault_plan = faults::ParseFaults(options.events);
+  if (!fault_plan.ok()) return fault_plan.status();
+  plan.fault_plan = *std::move(fault_plan);
   if (!options.report.empty()) {
     const absl::Status status = files::CheckReportPath(options.report);
     if (!status.ok()) return status;
@@ -103,7 +105,7 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   if (!file.ok()) return file.status();
   plan.file = *std::move(file);
   const api::TrainingJobSpec& spec = plan.file.job.spec;
-  if (absl::Status status = CheckScript(plan.script, spec.workers); !status.ok()) return status;
+  if (absl::Status status = CheckFaults(plan.fault_plan, spec.workers); !status.ok()) return status;
   if (options.gpus_per_worker) {
     const absl::Status status = nodes::CheckGpusPerWorker(
         *options.gpus_per_worker, plan.pods, spec.workers.pod_template, plan.own_workers);
@@ -121,15 +123,16 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   if (!uid.ok()) return uid.status();
   plan.file.object["metadata"]["uid"] = *uid;
   plan.file.job.metadata.uid = *uid;
-  auto log_folder = files::MakeLogFolder(spec.checkpoint.path, *uid);
-  if (!log_folder.ok()) return log_folder.status();
-  plan.log_folder = *std::move(log_folder);
+  auto folder = files::RunFolder::Create(spec.checkpoint.path, *uid);
+  if (!folder.ok()) return folder.status();
+  plan.folder = *std::move(folder);
+  for (const std::string& warning : plan.file.warnings) {
+    plan.warnings.push_back(output::Warning(warning));
+  }
   const std::string algorithm = api::ToString(spec.algorithm);
-  const std::string before = files::NoteAlgorithm(plan.log_folder, algorithm);
+  const std::string before = plan.folder.RecordAlgorithm(algorithm);
   if (!before.empty() && before != algorithm) {
-    plan.file.warnings.push_back(fmt::format(
-        "this run was trained with {} and continues with {}; to keep it: --set algorithm={}",
-        before, algorithm, before));
+    plan.warnings.push_back(output::kAlgorithmChanged(before, algorithm));
   }
   return plan;
 }
@@ -149,10 +152,10 @@ api::TrainingJobStatus StatusOf(const absl::StatusOr<api::TrainingJob>& job) {
 void Watch(LocalOperator& local, console::RunSession& session, console::Display& display,
            bool listens, const sigset_t& signals) {
   const RealClock clock;
-  const timespec turn{.tv_sec = 0, .tv_nsec = kTickPeriod.count()};
+  const timespec period{.tv_sec = 0, .tv_nsec = kTickPeriod.count()};
   bool asked = false;
   while (!session.over()) {
-    const int signal = sigtimedwait(&signals, nullptr, &turn);
+    const int signal = sigtimedwait(&signals, nullptr, &period);
     const Time now = clock.Now();
     if (signal > 0) {
       if (asked) return local.EndAtOnce();
@@ -163,31 +166,29 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
       session.OnKey(press.key, now, press.pod);
     const api::TrainingJobStatus status = StatusOf(local.Job());
     session.Tick(now, local.Stats(), status);  // if `status` is the last, the stats have the result
-    const std::string progress = listens ? console::ProgressLine(session.View(now)) : "";
-    for (const std::string& line : local.Tick(progress)) session.Say(now, line);
+    const output::Message progress =
+        listens ? console::ProgressLine(session.View(now)) : output::Message();
+    for (const output::Message& message : local.Tick(progress)) session.Add(now, message);
     display.Show(session, now);
   }
 }
 
-void PrintFinisher(const coordinator::JobStats& stats) {
+void PrintScriptFilesNode(const coordinator::JobStats& stats) {
   for (const coordinator::MemberStats& member : stats.members) {
     if (!stats.result || member.id != stats.result->member) continue;
-    fmt::print("the files that the script writes after finish() are on the machine of {}\n",
-               member.pod);
+    fmt::print("{}\n", output::kScriptFiles(member.pod).Line(output::StyleOfStdout()));
   }
 }
 
 absl::StatusOr<std::unique_ptr<nodes::Listener>> OpenListener(const RunOptions& options,
                                                               Plan& plan) {
   if (!options.listen) return nullptr;
-  auto listener =
-      nodes::Listener::Open({.listen = *options.listen,
-                             .ports = options.ports,
-                             .file = plan.file,
-                             .run_folder = std::filesystem::path(plan.log_folder).parent_path(),
-                             .worker = plan.pods.worker,
-                             .own_workers = plan.own_workers,
-                             .resumes = files::HasCheckpoint(plan.log_folder)});
+  auto listener = nodes::Listener::Open({.listen = *options.listen,
+                                         .ports = options.ports,
+                                         .file = plan.file,
+                                         .folder = plan.folder,
+                                         .worker = plan.pods.worker,
+                                         .own_workers = plan.own_workers});
   if (listener.ok()) (*listener)->Configure(plan.pods);
   return listener;
 }
@@ -208,7 +209,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   const auto listener = OpenListener(options, *plan);
   if (!listener.ok()) return Fail(listener.status());
   LocalOperator local({.metrics_address = options.metrics,
-                       .log_folder = plan->log_folder,
+                       .log_folder = plan->folder.logs(),
                        .pods = plan->pods,
                        .listener = listener->get()});
   const RealClock clock;
@@ -217,22 +218,18 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     return Fail(status);
   }
   if (!plan->own_workers) plan->file.job.spec.workers.replicas = 0;
-  console::RunSession session(plan->file.job, plan->script, local.Controls(), started);
-  session.Say(started, fmt::format("page at {0} and metrics at {0}metrics", local.Url()));
-  if (plan->file.job.spec.scripted) {
-    session.Say(started, fmt::format("the scripts' output is in {}", plan->log_folder));
-  }
-  for (const std::string& warning : plan->file.warnings) {
-    session.Say(started, fmt::format("warning: {}", warning));
-  }
-  console::Display display(plan->log_folder, local.Url(),
+  console::RunSession session(plan->file.job, plan->fault_plan, local.Controls(), started);
+  session.Add(started, output::kWebUi(local.Url()));
+  if (plan->file.job.spec.scripted) session.Add(started, output::kScriptLogs(plan->folder.logs()));
+  for (const output::Message& warning : plan->warnings) session.Add(started, warning);
+  console::Display display(plan->folder.logs(), local.Url(),
                            *listener ? (*listener)->JoinCommand() : "");
   Watch(local, session, display, options.listen.has_value(), signals);
   const files::Outcome outcome = session.MakeOutcome(clock.Now());
   display.Close(session);
-  local.Stop(outcome.state);
-  console::PrintSummary(outcome, plan->log_folder);
-  if (*listener && plan->pods.scripted) PrintFinisher(outcome.stats);
+  local.Stop(outcome.result);
+  fmt::print("{}", console::Summary(outcome, plan->folder, output::StyleOfStdout()));
+  if (*listener && plan->pods.scripted) PrintScriptFilesNode(outcome.stats);
   if (!options.report.empty()) {
     const absl::Status status = files::WriteReport(options.report, files::ReportJson(outcome));
     if (!status.ok()) return Fail(status);

@@ -9,7 +9,7 @@
 
 namespace grapevine::cli {
 
-// The command line of `grapevine run`; docs/run.md says what each means.
+// The command line of `grapevine run`; its --help explains each option.
 struct RunOptions {
   files::JobFileOptions job;
   std::optional<int> gpus_per_worker;
@@ -22,9 +22,9 @@ struct RunOptions {
   std::string ports;
 };
 
-// Trains the job on this machine, with processes as workers, and shows it until it is over. Returns
-// the exit status. REQUIRES: `signals` are blocked in every thread. The first one stops the job in
-// an orderly way, a second one at once.
+// Trains the job with processes as workers, and shows it until it is over. Returns the exit status.
+// REQUIRES: `signals` are blocked in every thread. The first one stops the job gracefully, a second
+// one immediately.
 int Run(const RunOptions& options, const sigset_t& signals);
 
 }  // namespace grapevine::cli

@@ -98,7 +98,7 @@ TEST(Run, WithAllReduceAllWorkersTakeTheSameSteps) {
   }
 }
 
-TEST(Run, LearnsAsWithOneWorkerWhileTheRosterGrowsAndShrinks) {
+TEST(Run, LearnsAsWithOneWorkerWhileTheJobGrowsAndShrinks) {
   const int epochs = ShortTests() ? 200 : 1000;
   RunProcess run({GRAPEVINE_SOURCE_DIR "/examples/digits.yaml", "--events",
                   "20%:scale=16,70%:scale=2", "--set", fmt::format("training.epochs={}", epochs)});
@@ -358,7 +358,7 @@ TEST(Run, WithoutACheckpointThereIsNothingToResume) {
       Digits(2, 100000) +
       std::vector<std::string>{"--resume", uid, "--set", "checkpoint.path=" + run.checkpoints()});
   EXPECT_EQ(rest.Wait(), 2) << rest.Output();
-  EXPECT_THAT(rest.Output(), HasSubstr("--resume " + uid));
+  EXPECT_THAT(rest.Output(), testing::ContainsRegex("--resume must be .*, got " + uid));
 }
 
 TEST(Run, EveryWorkerThatWasPausedComesBack) {
@@ -513,7 +513,7 @@ struct BadInput {
 
 class BadInputTest : public ::testing::TestWithParam<BadInput> {};
 
-TEST_P(BadInputTest, ExitsWithTwoAndSaysWhatIsAllowed) {
+TEST_P(BadInputTest, ExitsWithTwoAndNamesTheCause) {
   RunProcess run(GetParam().arguments);
   EXPECT_EQ(run.Wait(), 2) << run.Output();
   for (const std::string& text : GetParam().said) EXPECT_THAT(run.Output(), HasSubstr(text));
@@ -529,19 +529,19 @@ INSTANTIATE_TEST_SUITE_P(
                  {"spec.training.batchSize", "spec.training.speed", "spec.exchange.encoding"}},
         BadInput{"Events",
                  Digits(2, 3) + std::vector<std::string>{"--events", "50%:dance=1"},
-                 {"--events", "50%:dance=1", "T:kill=N"}},
+                 {"--events", "50%:dance=1", "WHEN:kill=N"}},
         BadInput{"ScaleOutOfBounds",
                  Digits(2, 3) + std::vector<std::string>{"--events", "50%:scale=999"},
                  {"--events", "scale=999", "maxReplicas"}},
         BadInput{"UnknownRunToResume",
                  Digits(1, 1) + std::vector<std::string>{"--resume", "no-such-uid"},
-                 {"--resume no-such-uid", "checkpoints"}},
+                 {"--resume must be", "checkpoints", "got no-such-uid"}},
         BadInput{"ReportInNoFolder",
                  Digits(1, 1) + std::vector<std::string>{"--report", "/nonexistent/report.json"},
-                 {"--report /nonexistent/report.json", "No such file or directory"}},
+                 {"--report: cannot write /nonexistent/report.json", "No such file or directory"}},
         BadInput{"ProfilesInNoFolder",
                  Digits(1, 1) + std::vector<std::string>{"--profile", "/proc/none"},
-                 {"--profile /proc/none", "No such file or directory"}},
+                 {"--profile must be", "got /proc/none", "No such file or directory"}},
         BadInput{
             "NoGpusPerWorker", {"--gpus-per-worker", "0", "--", "true"}, {"--gpus-per-worker"}},
         BadInput{"SeveralGpusForAModel",
@@ -550,11 +550,11 @@ INSTANTIATE_TEST_SUITE_P(
         BadInput{"MoreGpusThanThereAre",
                  {"--gpus-per-worker", "999", "--", "true"},
                  {"--gpus-per-worker 999: ", " GPU"}},
-        BadInput{"NothingToRun", {}, {"name a job file", "-- python train.py"}},
+        BadInput{"NothingToRun", {}, {"pass a job file", "-- python train.py"}},
         BadInput{"NoSuchProgram", {"--", "no-such-python", "train.py"}, {"no-such-python"}},
         BadInput{"ScriptBesideAModel",
                  Digits(1, 1) + std::vector<std::string>{"--", "python", "train.py"},
-                 {"digits.yaml", "leave out one of them"}},
+                 {"digits.yaml", "remove one of them"}},
         BadInput{"NoSuchFile", {"/nonexistent/job.yaml"}, {"/nonexistent/job.yaml"}},
         BadInput{"NoDataset",
                  {GRAPEVINE_SOURCE_DIR "/examples/mnist-lenet5.yaml", "--dataset-path",
@@ -565,7 +565,7 @@ INSTANTIATE_TEST_SUITE_P(
                  {"spec.training.dataset.path", "UTF-8"}},
         BadInput{"MetricsNowhere",
                  Digits(1, 1) + std::vector<std::string>{"--metrics", "foo"},
-                 {"--metrics foo", "host:port"}},
+                 {"--metrics must be HOST:PORT", "got foo"}},
         BadInput{"UnknownOption", Digits(1, 1) + std::vector<std::string>{"--dance"}, {"--dance"}}),
     [](const auto& found) { return found.param.name; });
 

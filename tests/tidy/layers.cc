@@ -34,6 +34,7 @@ const std::vector<Component>& Components() {
       {"operator/web", 3, {}},
       {"operator/kube", 3, {}},
       {"operator/assembly", 4, {}},
+      {"cli/output", 2, {}},
       {"cli/files", 2, {}},
       {"cli/faults", 2, {}},
       {"cli/console", 3, {}},

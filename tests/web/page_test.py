@@ -180,7 +180,7 @@ class PageTest(unittest.TestCase):
         expect(row).to_contain_text("lost")
         print(f"from the click that kills a member to the page that shows it: {time.monotonic() - begun:.2f} s")
         events = page.get_by_label("Events").get_by_role("listitem")
-        expect(events.filter(has_text=f"{pods[0]} is killed")).to_have_count(1)
+        expect(events.filter(has_text=f"killing {pods[0]}")).to_have_count(1)
         expect(events.filter(has_text=f"{pods[0]} was lost, its ")).to_have_count(1)
         expect(row).to_have_count(0)
         self.expect_members(page, 4)  # it is replaced

@@ -120,7 +120,7 @@ TEST_F(RunSessionTest, AKeyHitsThePodThatIsNamed) {
   EXPECT_THAT(calls_, ElementsAre("slow 10", "kill"));
   EXPECT_EQ(hit_, "digits-2-0");
   session.OnKey('k', kStart + 1s, "digits-9-0");
-  EXPECT_THAT(session.View(kStart + 1s).events.back(), HasSubstr("no worker to hit"));
+  EXPECT_THAT(session.View(kStart + 1s).events.back(), HasSubstr("no matching worker"));
 }
 
 TEST_F(RunSessionTest, SaysHowSoonAKillWasNoticedAndPublished) {
@@ -182,7 +182,7 @@ TEST_F(RunSessionTest, TellsOfAJobThatDoesNotLearn) {
   RunSession session = Session("");
   const auto news = [&session] {
     int warnings = 0;
-    for (const std::string& line : session.TakeNews()) {
+    for (const std::string& line : session.TakeLines(output::Style::kPlain)) {
       warnings += line.find("warning: the loss is high") != std::string::npos;
     }
     return warnings;
@@ -205,16 +205,17 @@ TEST_F(RunSessionTest, TellsOfAJobThatDoesNotLearn) {
   EXPECT_EQ(session.MakeOutcome(kStart).warning, "the loss is high");
 }
 
-TEST_F(RunSessionTest, TellsOnceHowTheMembersMet) {
+TEST_F(RunSessionTest, ReportsTheFinalAverageOnce) {
   RunSession session = Session("");
   JobStats stats = Training(4, 1);
   stats.meeting = api::Meeting{.way = api::Meeting::Way::kTree, .seconds = 8.5};
   session.Tick(kStart, stats, With(api::kRunning));
   session.Tick(kStart, stats, With(api::kRunning));
-  EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("met after 8.5 s, by the tree")).Times(1));
+  EXPECT_THAT(session.TakeLines(output::Style::kPlain),
+              Contains(HasSubstr("met after 8.5 s, by the tree")).Times(1));
 }
 
-TEST_F(RunSessionTest, TellsOfMembersThatHaveNotMet) {
+TEST_F(RunSessionTest, WarnsIfTheFinalAverageFails) {
   RunSession session = Session("");
   api::TrainingJobStatus status = With(api::kSucceeded, api::kModelsApart);
   status.conditions[0].message = "done; a had not met";
@@ -222,7 +223,8 @@ TEST_F(RunSessionTest, TellsOfMembersThatHaveNotMet) {
       {.type = api::kModelsApart, .status = "True", .message = "a had not met"});
   session.Tick(kStart, Training(4, 1), status);
   session.Tick(kStart, Training(4, 1), status);
-  EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("warning: a had not met")).Times(1));
+  EXPECT_THAT(session.TakeLines(output::Style::kPlain),
+              Contains(HasSubstr("warning: a had not met")).Times(1));
   EXPECT_EQ(session.MakeOutcome(kStart).warning, "done; a had not met");
 }
 
@@ -233,7 +235,7 @@ TEST_F(RunSessionTest, TellsWhatWorkersWarnOf) {
       {.type = api::kWorkerWarning, .status = "True", .message = "1 sample is grey"});
   session.Tick(kStart, Training(4, 1), status);
   session.Tick(kStart, Training(4, 1), status);
-  EXPECT_EQ(std::ranges::count_if(session.TakeNews(),
+  EXPECT_EQ(std::ranges::count_if(session.TakeLines(output::Style::kPlain),
                                   [](const std::string& line) {
                                     return line.ends_with("warning: 1 sample is grey");
                                   }),
@@ -262,7 +264,7 @@ TEST_F(RunSessionTest, ExitStatusFollowsTheJob) {
   }
   session.Tick(kStart, Training(4, 1), With(api::kFailed, "Stopped"));
   EXPECT_EQ(session.ExitStatus(), 130);
-  EXPECT_EQ(session.MakeOutcome(kStart).state, "Stopped");
+  EXPECT_EQ(session.MakeOutcome(kStart).result, files::JobResult::kStopped);
 }
 
 TEST_F(RunSessionTest, KeysScaleKillSlowAndStop) {
@@ -278,10 +280,10 @@ TEST_F(RunSessionTest, ARefusedScaleIsSaidAndLeavesTheGoal) {
   session.Tick(kStart, Training(4, 0.1), With(api::kRunning));
   for (int i = 0; i < 6; ++i) session.OnKey('+', kStart + 1s);
   EXPECT_EQ(session.View(kStart + 1s).desired_workers, 8);
-  EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("maxReplicas is 8")));
+  EXPECT_THAT(session.TakeLines(output::Style::kPlain), Contains(HasSubstr("maxReplicas is 8")));
 }
 
-TEST_F(RunSessionTest, FiresNothingOnceTheModelsMeetOrAStopIsAsked) {
+TEST_F(RunSessionTest, FiresNothingDuringTheFinalAverageOrAfterAStop) {
   RunSession finishing = Session("5s:kill=1");
   JobStats stats = Training(4, 1);
   stats.stage = Stage::kFinishing;
@@ -294,12 +296,13 @@ TEST_F(RunSessionTest, FiresNothingOnceTheModelsMeetOrAStopIsAsked) {
   EXPECT_THAT(calls_, ElementsAre("stop"));
 }
 
-TEST_F(RunSessionTest, EvaluationsAreNewsAndTheLatestIsOnTheScreen) {
+TEST_F(RunSessionTest, PrintsEvaluationsAndShowsTheLatest) {
   RunSession session = Session("");
   JobStats stats = Training(2, 0.1);
   stats.evaluations.push_back({.member = 1, .loss = 0.5, .accuracy = 0.75});
   session.Tick(kStart, stats, With(api::kRunning));
-  EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("accuracy 75.00% loss 0.5000")));
+  EXPECT_THAT(session.TakeLines(output::Style::kPlain),
+              Contains(HasSubstr("accuracy 75.00% loss 0.5000")));
   const RunView view = session.View(kStart);
   EXPECT_EQ(view.accuracy, 0.75);
   EXPECT_THAT(view.events, Not(Contains(HasSubstr("accuracy"))));
@@ -307,7 +310,7 @@ TEST_F(RunSessionTest, EvaluationsAreNewsAndTheLatestIsOnTheScreen) {
   const auto turn = [&](Duration after, double accuracy) {
     stats.evaluations.push_back({.member = 2, .loss = 0.4, .accuracy = accuracy});
     session.Tick(kStart + after, stats, With(api::kRunning));
-    return session.TakeNews();
+    return session.TakeLines(output::Style::kPlain);
   };
   EXPECT_THAT(turn(100ms, 0.74), Not(Contains(HasSubstr("accuracy"))));
   EXPECT_THAT(turn(200ms, 0.8), Contains(HasSubstr("accuracy 80.00%")));
@@ -323,17 +326,38 @@ TEST_F(RunSessionTest, ShowsTheRateOfExchangesAsTheCoordinatorMeasuresIt) {
   EXPECT_EQ(session.View(kStart).exchanges_per_second, 12.5);
 }
 
-TEST_F(RunSessionTest, TellsOfAThinLinkOnceForEachEncoding) {
+TEST_F(RunSessionTest, TellsOfASlowLinkOnceForEachEncoding) {
   RunSession session = Session("");
   JobStats stats = Training(2, 0.1);
   const auto news = [&](const api::ExchangeStatus& exchange) {
     stats.exchange = exchange;
     session.Tick(kStart, stats, With(api::kRunning));
-    return session.TakeNews();
+    return session.TakeLines(output::Style::kPlain);
   };
   EXPECT_THAT(news({"Float32", 0, 1}), Not(Contains(HasSubstr("link"))));
   EXPECT_THAT(news({"Delta3", 19.5, 2}), ElementsAre(HasSubstr("19.5 Mbit/s")));
   EXPECT_THAT(news({"Delta3", 18, 2}), ElementsAre());
+}
+
+TEST_F(RunSessionTest, TheLiveViewLeavesOutDetailsWhateverTheirText) {
+  RunSession session = Session("");
+  session.Add(kStart, {.text = "a", .plain = "b", .kind = output::Kind::kDetail});
+  session.Add(kStart + 1s, output::Warning("grapevine join failed"));
+  EXPECT_THAT(session.View(kStart).events, ElementsAre("   1.0s  warning: grapevine join failed"));
+  EXPECT_THAT(session.TakeLines(output::Style::kPlain),
+              ElementsAre("   0.0s  b", "   1.0s  warning: grapevine join failed"));
+}
+
+// Programs parse these lines.
+TEST_F(RunSessionTest, PrintsFaultsAndStagesInTheReleasedPlainForm) {
+  RunSession session = Session("1s:scale=6,1s:kill=1");
+  session.Tick(kStart + 1s, Training(1, 0.1), With(api::kRunning));
+  session.RequestStop(kStart + 2s);
+  EXPECT_THAT(
+      session.TakeLines(output::Style::kPlain),
+      ElementsAre("   1.0s  now training", "   1.0s  scale=6 (was 4)",
+                  "   1.0s  kill=1: digits-0-0",
+                  "   2.0s  stopping: the models are averaged, then a checkpoint is written"));
 }
 
 TEST_F(RunSessionTest, TellsEachChangeOnce) {
@@ -344,9 +368,10 @@ TEST_F(RunSessionTest, TellsEachChangeOnce) {
   stats.changes.push_back(
       {.member = 2, .pod = "b", .joined = true, .reason = "ready", .noticed = kStart});
   session.Tick(kStart, stats, With(api::kRunning));
-  EXPECT_THAT(session.TakeNews(), Contains(HasSubstr("member 2 (b) joined: ready")));
+  EXPECT_THAT(session.TakeLines(output::Style::kPlain),
+              Contains(HasSubstr("member 2 (b) joined: ready")));
   session.Tick(kStart + 1s, stats, With(api::kRunning));
-  EXPECT_THAT(session.TakeNews(), ElementsAre());
+  EXPECT_THAT(session.TakeLines(output::Style::kPlain), ElementsAre());
 }
 
 }  // namespace

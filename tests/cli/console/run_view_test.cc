@@ -44,15 +44,15 @@ std::string Joined(const std::vector<Line>& lines) {
 TEST(Render, ShowsEachMemberAndTheJob) {
   const std::string text = Joined(Render(ExampleView(3, 2), 100, 30));
   EXPECT_THAT(text, HasSubstr("digits  DPSGD  Running  0:12"));
-  EXPECT_THAT(text, HasSubstr(" 25.0%  1:15 left"));
-  EXPECT_THAT(text,
-              HasSubstr("data epoch 1.50/6   1234 samples/s   loss 0.5000   accuracy 97.25%"));
+  EXPECT_THAT(text, HasSubstr(" 25.0%  epoch 1.50/6  workers 3/3  1234 samples/s  1:15 left\n"
+                              "loss 0.5000  accuracy 97.25%  consensus distance 0\n"
+                              "graph version 0  edges 0  spectral gap 0.00  0 exchanges/s\n"));
   EXPECT_THAT(text, HasSubstr("digits-2-0"));
   EXPECT_THAT(text, HasSubstr("event number 1"));
   EXPECT_THAT(text, HasSubstr("q stop"));
 }
 
-TEST(Render, ALongNameKeepsItsMachineAndItsSlot) {
+TEST(Render, ALongNameKeepsItsNodeAndItsSlot) {
   RunView view = ExampleView(2, 0);
   view.members[0].pod = "digits-laptop-0-0";
   view.members[1].pod = "digits-gpu-workstation-02-0-0";
@@ -105,16 +105,23 @@ TEST(Render, KeepsEveryColumnOfAMemberAtEightyColumns) {
   EXPECT_THAT(Joined(Render(view, 80, 24)), HasSubstr(" 12345678\n"));
 }
 
+// Programs parse this line.
+TEST(ProgressLine, HasTheReleasedPlainForm) {
+  EXPECT_EQ(ProgressLine(ExampleView(2, 0)).plain,
+            " 25.0%  data epoch 1.50/6  members 2/2  1234 samples/s  loss 0.5000  accuracy 97.25%  "
+            "0 exchanges/s  distance 0  1:15 left");
+}
+
 TEST(ProgressLine, WithAllReduceItCountsAveragesOfAllMembers) {
   RunView view = ExampleView(2, 0);
   view.exchanges_per_second = 12;
-  EXPECT_THAT(ProgressLine(view), HasSubstr("  12 exchanges/s  "));
+  EXPECT_THAT(ProgressLine(view).plain, HasSubstr("  12 exchanges/s  "));
   view.algorithm = "AllReduce";
-  EXPECT_THAT(ProgressLine(view), HasSubstr("  12 averages/s  "));
+  EXPECT_THAT(ProgressLine(view).plain, HasSubstr("  12 averages/s  "));
 }
 
 TEST(ProgressLine, SaysWhatIsNotKnownYet) {
-  const std::string line = ProgressLine(RunView{});
+  const std::string line = ProgressLine(RunView{}).plain;
   EXPECT_THAT(line, HasSubstr("loss -"));
   EXPECT_THAT(line, HasSubstr("accuracy -"));
   EXPECT_THAT(line, HasSubstr("--:-- left"));

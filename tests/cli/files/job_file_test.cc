@@ -118,9 +118,9 @@ TEST_F(JobFileTest, TakesTheOneJobAmongOtherObjects) {
   const auto message = [this](const std::string& text) {
     return std::string(Load(text).status().message());
   };
-  EXPECT_THAT(message(claim + claim), HasSubstr("it has no TrainingJob; found \"PersistentVol"));
+  EXPECT_THAT(message(claim + claim), HasSubstr("must contain a TrainingJob, got \"PersistentVol"));
   EXPECT_THAT(message(std::string(kJob) + "---" + kJob),
-              HasSubstr("takes only one: \"small\", \"small\""));
+              HasSubstr("only one TrainingJob, got \"small\", \"small\""));
   EXPECT_THAT(message(claim), HasSubstr("kind: found \"PersistentVolumeClaim\", allowed is Trai"));
 }
 
@@ -207,10 +207,6 @@ TEST_F(JobFileTest, AScriptNeedsNoFile) {
   EXPECT_EQ(file->job.spec.checkpoint.path, std::filesystem::absolute("checkpoints"));
   EXPECT_EQ(file->object.at("/spec/workers/template/spec/containers/0/command"_json_pointer),
             nlohmann::json({"python", "-u", "examples/Train_Me.py", "--set", "x"}));
-  for (const auto& [program, name] : {std::pair("/usr/bin/my_trainer", "my-trainer"),
-                                      std::pair("__", "job"), std::pair("./.py", "py")}) {
-    EXPECT_EQ(LoadJobFile({.command = {program}}, kWorker)->job.metadata.name, name);
-  }
   EXPECT_THAT(std::string(LoadJobFile({}, kWorker).status().message()),
               HasSubstr("grapevine run -- python train.py"));
 }
@@ -237,16 +233,31 @@ TEST_F(JobFileTest, RefusesAScriptBesideABuiltInModel) {
     options.command = {"python"};
     return std::string(Load(kJob, std::move(options)).status().message());
   };
-  EXPECT_THAT(message({}), HasSubstr("leave out one of them"));
+  EXPECT_THAT(message({}), HasSubstr("remove one of them"));
   EXPECT_THAT(message({.dataset_path = "/d"}), HasSubstr("--dataset-path"));
 }
 
-TEST_F(JobFileTest, WorkersWidenTheBounds) {
-  EXPECT_EQ(Load(kJob, {.workers = 8})->job.spec.workers.max_replicas, 8);
-  const auto fewer = Load(kJob, {.workers = 1});
-  EXPECT_EQ(fewer->job.spec.workers.replicas, 1);
-  EXPECT_EQ(fewer->job.spec.workers.min_replicas, 1);
-  EXPECT_EQ(fewer->job.spec.workers.max_replicas, 6);
+// tests/python/submit_overrides_test.py runs the same cases through `grapevine submit`.
+TEST_F(JobFileTest, AgreesWithSubmitOnOverridesAndNames) {
+  using nlohmann::json;
+  const json cases = json::parse(std::ifstream(OVERRIDE_CASES));
+  for (const json& each : cases["names"]) {
+    const auto file =
+        LoadJobFile({.command = each["command"].get<std::vector<std::string>>()}, kWorker);
+    ASSERT_TRUE(file.ok()) << each << file.status();
+    EXPECT_EQ(each["name"], file->job.metadata.name) << each;
+  }
+  for (const json& each : cases["overrides"]) {
+    SCOPED_TRACE(each.dump());
+    JobFileOptions options{.set = each.value("set", std::vector<std::string>())};
+    if (each.contains("workers")) options.workers = each["workers"].get<int>();
+    const auto file = Load(cases["job"].dump(), options);
+    EXPECT_EQ(file.ok(), each.contains("expected")) << file.status();
+    if (!file.ok() || !each.contains("expected")) continue;
+    for (const auto& [path, value] : each["expected"].items()) {
+      EXPECT_EQ(file->object["spec"].value(json::json_pointer(path), json()), value) << path;
+    }
+  }
 }
 
 TEST_F(JobFileTest, WorkersDoNotHideABoundThatIsNone) {
@@ -261,13 +272,6 @@ TEST_F(JobFileTest, WorkersDoNotHideABoundThatIsNone) {
   }
 }
 
-TEST_F(JobFileTest, OverridesComeLast) {
-  const auto file = Load(kJob, {.workers = 2, .set = {"training.epochs=7", "workers.replicas=5"}});
-  ASSERT_TRUE(file.ok()) << file.status();
-  EXPECT_EQ(file->job.spec.training.epochs, 7);
-  EXPECT_EQ(file->job.spec.workers.replicas, 5);
-}
-
 TEST_F(JobFileTest, SaysAllThatIsWrongAtOnce) {
   const auto file = Load(kJob, {.set = {"training.epochs=-1", "training.speed=fast"}});
   ASSERT_EQ(file.status().code(), absl::StatusCode::kInvalidArgument);
@@ -280,8 +284,8 @@ TEST_F(JobFileTest, RefusesAJobThatSomebodyElseWouldHaveToStart) {
   const auto file = Load(kJob, {.set = {"suspend=true", "managedBy=another"}});
   ASSERT_EQ(file.status().code(), absl::StatusCode::kInvalidArgument);
   const std::string message(file.status().message());
-  EXPECT_THAT(message, HasSubstr("spec.suspend: found true, allowed is false"));
-  EXPECT_THAT(message, HasSubstr("spec.managedBy: found \"another\", allowed is nothing"));
+  EXPECT_THAT(message, HasSubstr("spec.suspend must be false, got true"));
+  EXPECT_THAT(message, HasSubstr("spec.managedBy must be unset, got \"another\""));
 }
 
 TEST_F(JobFileTest, SaysHowAScriptIsRun) {

@@ -10,7 +10,7 @@ namespace grapevine::files {
 namespace {
 
 Outcome ExampleOutcome() {
-  Outcome outcome{.job = "digits", .uid = "u1", .state = "Succeeded", .seconds = 12.5};
+  Outcome outcome{.job = "digits", .uid = "u1", .result = JobResult::kSucceeded, .seconds = 12.5};
   outcome.training_seconds = 10;
   outcome.events.push_back({"kill=1", 3.5, 0.01, 0.002});
   outcome.events.push_back({"99%:scale=6", std::nullopt, std::nullopt, std::nullopt});
@@ -24,13 +24,37 @@ Outcome ExampleOutcome() {
   return outcome;
 }
 
-TEST(Report, HoldsWhatWasAskedFor) {
+std::string KeysOf(const nlohmann::json& object) {
+  std::string keys;
+  for (const auto& [key, value] : object.items()) keys += (keys.empty() ? "" : " ") + key;
+  return keys;
+}
+
+// Programs read the report, so its keys must not change.
+TEST(Report, HasTheReleasedKeys) {
+  Outcome outcome = ExampleOutcome();
+  outcome.stats.exchange.emplace();
+  const nlohmann::json report = ReportJson(outcome);
+  EXPECT_EQ(KeysOf(report),
+            "accuracy algorithm consensus_distance data_epochs events exchange exchanges "
+            "final_checkpoint graph job loss members message metrics per_member samples "
+            "samples_per_second seconds settled settled_by settling_seconds state test_samples "
+            "total_data_epochs training_seconds uid warning");
+  EXPECT_EQ(KeysOf(report["events"][0]), "at fired noticed_after published_after what");
+  EXPECT_EQ(KeysOf(report["exchange"]), "encoding every_steps megabits_per_second");
+  EXPECT_EQ(KeysOf(report["exchanges"]),
+            "busy completed refused seconds_max seconds_p50 seconds_p99 timed_out torn");
+  EXPECT_EQ(KeysOf(report["graph"]), "changes epoch");
+  EXPECT_EQ(KeysOf(report["members"]), "joined left lost");
+  EXPECT_EQ(
+      KeysOf(report["per_member"][0]),
+      "averages blocked_seconds bytes_received bytes_sent copy_seconds device exchanges id "
+      "mean_staleness_steps missed_averages pod samples samples_per_second steps trainer_seconds");
+}
+
+TEST(Report, HasTheJobsTotals) {
   const nlohmann::json report = ReportJson(ExampleOutcome());
-  for (const char* field : {"state", "seconds", "data_epochs", "samples", "samples_per_second",
-                            "accuracy", "loss", "members", "exchanges", "events",
-                            "consensus_distance", "graph", "final_checkpoint", "per_member"}) {
-    EXPECT_TRUE(report.contains(field)) << field;
-  }
+  EXPECT_EQ(report["state"], "Succeeded");
   EXPECT_EQ(report["samples_per_second"], 200);
   EXPECT_EQ(report["members"]["joined"], 5);
   EXPECT_EQ(report["exchanges"]["completed"], 4);
@@ -128,7 +152,8 @@ TEST(CheckReportPath, RefusesWhatCannotBeWrittenAndLeavesNothingBehind) {
   for (const std::string bad : {"/nonexistent/report.json", "/dev/null", "/"}) {
     const absl::Status status = CheckReportPath(bad);
     EXPECT_TRUE(absl::IsInvalidArgument(status)) << bad;
-    EXPECT_NE(status.message().find("--report " + bad + ":"), std::string::npos);
+    EXPECT_EQ(status.message().find("--report"), 0u);
+    EXPECT_NE(status.message().find(" " + bad), std::string::npos);
   }
 }
 

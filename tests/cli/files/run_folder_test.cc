@@ -26,44 +26,46 @@ TEST_F(RunFolderTest, EachRunHasAUidAndAFolderForLogs) {
   const auto second = ChooseUid("", checkpoints_);
   ASSERT_TRUE(first.ok() && second.ok());
   EXPECT_NE(*first, *second);
-  const auto logs = MakeLogFolder(checkpoints_, *first);
-  ASSERT_TRUE(logs.ok()) << logs.status();
-  EXPECT_TRUE(std::filesystem::is_directory(*logs));
-  EXPECT_FALSE(HasCheckpoint(*logs));
+  const auto folder = RunFolder::Create(checkpoints_, *first);
+  ASSERT_TRUE(folder.ok()) << folder.status();
+  EXPECT_TRUE(std::filesystem::is_directory(folder->logs()));
+  EXPECT_FALSE(folder->HasCheckpoint());
 }
 
 TEST_F(RunFolderTest, OnlyARunWithACheckpointIsResumed) {
-  const auto logs = MakeLogFolder(checkpoints_, "earlier");
+  const auto folder = RunFolder::Create(checkpoints_, "earlier");
   EXPECT_TRUE(absl::IsInvalidArgument(ChooseUid("earlier", checkpoints_).status()));
   std::ofstream(checkpoints_ + "/earlier/0100.safetensors") << "weights";
-  EXPECT_TRUE(HasCheckpoint(*logs));
+  EXPECT_TRUE(folder->HasCheckpoint());
   EXPECT_EQ(*ChooseUid("earlier", checkpoints_), "earlier");
   for (const std::string other : {"../earlier", "earlier/", ".", "..", "none", "earlier\xff"}) {
     const absl::Status status = ChooseUid(other, checkpoints_).status();
     EXPECT_TRUE(absl::IsInvalidArgument(status)) << other;
-    EXPECT_THAT(std::string(status.message()), HasSubstr("--resume " + other + ":"));
+    EXPECT_THAT(
+        std::string(status.message()),
+        ::testing::AllOf(HasSubstr("--resume must be"), ::testing::EndsWith("got " + other)));
   }
 }
 
 TEST_F(RunFolderTest, ARunThatIsResumedHasNotedItsAlgorithm) {
-  const std::string logs = *MakeLogFolder(checkpoints_, "earlier");
-  EXPECT_EQ(NoteAlgorithm(logs, "AllReduce"), "");
-  EXPECT_EQ(NoteAlgorithm(logs, "ADPSGD"), "AllReduce");
-  EXPECT_EQ(NoteAlgorithm(logs, "ADPSGD"), "ADPSGD");
+  const RunFolder folder = *RunFolder::Create(checkpoints_, "earlier");
+  EXPECT_EQ(folder.RecordAlgorithm("AllReduce"), "");
+  EXPECT_EQ(folder.RecordAlgorithm("ADPSGD"), "AllReduce");
+  EXPECT_EQ(folder.RecordAlgorithm("ADPSGD"), "ADPSGD");
 }
 
 TEST_F(RunFolderTest, WithoutCheckpointsTheLogsAreTemporaryFiles) {
   setenv("TMPDIR", checkpoints_.c_str(), 1);
-  EXPECT_EQ(*MakeLogFolder("", "u"), checkpoints_ + "/grapevine/u/logs");
+  EXPECT_EQ(RunFolder::Create("", "u")->logs(), checkpoints_ + "/grapevine/u/logs");
   setenv("TMPDIR", "/nonexistent", 1);
-  const absl::Status status = MakeLogFolder("", "u").status();
+  const absl::Status status = RunFolder::Create("", "u").status();
   unsetenv("TMPDIR");
   EXPECT_TRUE(absl::IsInvalidArgument(status));
-  EXPECT_THAT(std::string(status.message()), HasSubstr("TMPDIR: "));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("TMPDIR must be"));
 }
 
 TEST_F(RunFolderTest, SaysThatTheFolderCannotBeMade) {
-  const absl::Status status = MakeLogFolder("/proc/none", "u").status();
+  const absl::Status status = RunFolder::Create("/proc/none", "u").status();
   EXPECT_TRUE(absl::IsInvalidArgument(status));
   EXPECT_THAT(std::string(status.message()), HasSubstr("/proc/none/u/logs"));
 }
@@ -80,7 +82,8 @@ TEST_F(RunFolderTest, AFolderForProfilesIsMadeUnlessItIsThere) {
   for (const std::string& path : {std::string("/proc/none"), checkpoints_ + "/file"}) {
     const absl::Status status = MakeProfileFolder(path).status();
     EXPECT_TRUE(absl::IsInvalidArgument(status)) << path;
-    EXPECT_THAT(std::string(status.message()), HasSubstr("--profile " + path + ": "));
+    EXPECT_THAT(std::string(status.message()),
+                HasSubstr("--profile must be a writable folder, got " + path));
   }
 }
 

@@ -27,7 +27,7 @@ TEST(JoinCredentials, WrongPartsAreNamedWithoutTheToken) {
   }
   EXPECT_FALSE(CheckCredentials({"::1:7070", token}).ok());
   const std::string message(CheckCredentials({"lab:7070", token + "\n"}).message());
-  EXPECT_THAT(message, ::testing::StartsWith("--token: found 33 characters"));
+  EXPECT_THAT(message, ::testing::MatchesRegex("--token must be .*, got 33 characters"));
   EXPECT_EQ(message.find(token), std::string::npos);
 }
 

@@ -51,25 +51,27 @@ class JoinRunTest : public ::testing::Test {
 };
 
 TEST_F(JoinRunTest, AWrongSecretIsNamed) {
-  EXPECT_THAT(Refusal(), ::testing::StartsWith("--token: the run at 127.0.0.1:"));
+  EXPECT_THAT(Refusal(), ::testing::StartsWith("--token is wrong for the head at 127.0.0.1:"));
   EXPECT_EQ(tokens_seen_, 1);
 }
 
 TEST_F(JoinRunTest, NoOtherServerGetsTheToken) {
   EXPECT_THAT(Refusal(authority_, MakeToken("another")), ::testing::StartsWith("--token"));
   EXPECT_THAT(Refusal(MakeAuthority(day_).value(), token_),
-              ::testing::StartsWith("no run answers"));
+              ::testing::StartsWith("no head answers"));
   EXPECT_EQ(tokens_seen_, 0);
 }
 
 TEST_F(JoinRunTest, AnotherReleaseIsNamed) {
   greeting_.set_release("0.0.1");
-  EXPECT_THAT(Refusal(), ::testing::StartsWith("the run has grapevine 0.0.1, this machine has"));
+  EXPECT_THAT(Refusal(),
+              ::testing::StartsWith(
+                  "this node must have the same release as the head, grapevine 0.0.1, got"));
 }
 
 TEST_F(JoinRunTest, AClockThatIsOffIsNamed) {
   greeting_.set_unix_seconds(greeting_.unix_seconds() + 3600);
-  EXPECT_THAT(Refusal(), ::testing::ContainsRegex("clock is 3[0-9]+ s behind the run's"));
+  EXPECT_THAT(Refusal(), ::testing::ContainsRegex("clock is 3[0-9]+ s behind the head's"));
 }
 
 TEST(Listener, WrongTokensLeaveNothingBehind) {
@@ -78,12 +80,12 @@ TEST(Listener, WrongTokensLeaveNothingBehind) {
   const files::JobFile file = files::LoadJobFile({.command = {"true"}}, "").value();
   const auto listener = Listener::Open({.listen = "127.0.0.1:0",
                                         .file = file,
-                                        .run_folder = folder.path(),
+                                        .folder = files::RunFolder(folder.path()),
                                         .own_workers = false})
                             .value();
-  LocalOperator local({.metrics_address = "127.0.0.1:0", .listener = listener.get()});
+  cli::LocalOperator local({.metrics_address = "127.0.0.1:0", .listener = listener.get()});
   ASSERT_TRUE(local.Start(file.object).ok());
-  local.Tick("");
+  local.Tick({});
   const auto [address, token] = ReadCredentials(CredentialsFileOf(WorkingFolder())).value();
   const std::string authority = RunClient::Greet(address, 60s)->authority();
   const auto knock = [&, address = address](int connections) {
@@ -97,10 +99,11 @@ TEST(Listener, WrongTokensLeaveNothingBehind) {
   const size_t before = mallinfo2().uordblks;
   knock(ShortTests() ? 20 : 1000);
   EXPECT_LT(mallinfo2().uordblks, before + (2 << 20));
-  EXPECT_THAT(local.Tick(""),
-              ::testing::Contains("warning: 127.0.0.1 is refused: its token is wrong"));
+  EXPECT_THAT(local.Tick({}),
+              ::testing::Contains(::testing::Field(&output::Message::plain,
+                                                   "127.0.0.1 is refused: its token is wrong")));
   EXPECT_TRUE(RunClient(address, authority, token).Describe(60s).ok());
-  local.Stop("Stopped");
+  local.Stop(files::JobResult::kStopped);
 }
 
 }  // namespace

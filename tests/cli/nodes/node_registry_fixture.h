@@ -13,18 +13,18 @@
 
 namespace grapevine::nodes {
 
-// A run's registry, and one machine with its mirror. The test is the operator and the kubelet.
+// A head's registry, and one node with its mirror. The test is the operator and the kubelet.
 class NodeRegistryFixture : public ::testing::Test {
  protected:
   NodeRegistryOptions OptionsFor(local::ApiServer& server) {
-    NodeRegistryOptions parts{.client = &server,
-                              .clock = &clock_,
-                              .on_change = [] {},
-                              .members = [this] { return members_; },
-                              .has_own_workers = [this] { return own_workers_; }};
-    parts.job.metadata.name = "job";
-    parts.job.metadata.name_space = "default";
-    return parts;
+    NodeRegistryOptions options{.client = &server,
+                                .clock = &clock_,
+                                .on_change = [] {},
+                                .ready_pods = [this] { return members_; },
+                                .has_own_workers = [this] { return own_workers_; }};
+    options.job.metadata.name = "job";
+    options.job.metadata.name_space = "default";
+    return options;
   }
   static v1::Offer OfferOf(const std::string& name) {
     v1::Offer offer;
@@ -36,11 +36,11 @@ class NodeRegistryFixture : public ::testing::Test {
   v1::Welcome Join(const std::string& name) {
     return registry_.Join(OfferOf(name), "10.0.0.2", absl::OkStatus()).value();
   }
-  void MakePod(const std::string& name, const std::string& machine) {
+  void MakePod(const std::string& name, const std::string& node) {
     const nlohmann::json pod = {
-        {"metadata", {{"name", name}, {"labels", {{api::kWorkerGroupLabel, machine}}}}},
-        {"spec", {{"nodeName", machine}}}};
-    ASSERT_TRUE(run_.Create(controller::kPods, pod).ok());
+        {"metadata", {{"name", name}, {"labels", {{api::kWorkerGroupLabel, node}}}}},
+        {"spec", {{"nodeName", node}}}};
+    ASSERT_TRUE(head_.Create(controller::kPods, pod).ok());
   }
   // "gone" if there is no such pod, "deleted" while it ends.
   static std::string PhaseOn(local::ApiServer& server, const std::string& name) {
@@ -49,10 +49,10 @@ class NodeRegistryFixture : public ::testing::Test {
     if (pod->at("metadata").contains("deletionTimestamp")) return "deleted";
     return pod->at("status").at("phase");
   }
-  void EndOnMachine(const std::string& name, int code) {
-    nlohmann::json pod = machine_.Get(controller::kPods, "default", name).value();
+  void EndOnNode(const std::string& name, int code) {
+    nlohmann::json pod = node_.Get(controller::kPods, "default", name).value();
     pod["status"] = local::ExitedStatus(pod, {.code = code}, "", {});
-    ASSERT_TRUE(machine_.UpdateStatus(controller::kPods, pod).ok());
+    ASSERT_TRUE(node_.UpdateStatus(controller::kPods, pod).ok());
   }
   absl::Status Sync(NodeRegistry& registry) {
     v1::State state = mirror_.Report();
@@ -62,19 +62,24 @@ class NodeRegistryFixture : public ::testing::Test {
     return orders.status();
   }
   absl::Status Sync() { return Sync(registry_); }
+  static std::vector<std::string> TakeLines(NodeRegistry& registry) {
+    std::vector<std::string> lines;
+    for (const output::Message& message : registry.TakeMessages()) lines.push_back(message.plain);
+    return lines;
+  }
   void Pass(Duration time) {
     for (; time > 0s; time -= 1s) {
       clock_.Advance(1s);
-      registry_.Tick("", "");
+      registry_.Tick({});
     }
   }
 
   ManualClock clock_;
   std::set<std::string> members_ = {"job-0-0"};
   bool own_workers_ = true;
-  local::ApiServer run_, machine_;
-  NodeRegistry registry_{OptionsFor(run_)};
-  PodMirror mirror_{&machine_};
+  local::ApiServer head_, node_;
+  NodeRegistry registry_{OptionsFor(head_)};
+  PodMirror mirror_{&node_};
   const std::string key_ = Join("lab").key();
 };
 

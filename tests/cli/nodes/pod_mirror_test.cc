@@ -10,43 +10,43 @@ class PodMirrorTest : public NodeRegistryFixture {
   void SetUp() override {
     MakePod("a", "lab");
     ASSERT_TRUE(Sync().ok());
-    ASSERT_EQ(PhaseOn(machine_, "a"), "Pending");
+    ASSERT_EQ(PhaseOn(node_, "a"), "Pending");
   }
 };
 
-TEST_F(PodMirrorTest, AStatusIsSentUntilTheRunHasIt) {
-  EndOnMachine("a", 1);
+TEST_F(PodMirrorTest, AStatusIsSentUntilTheHeadHasIt) {
+  EndOnNode("a", 1);
   EXPECT_NE(mirror_.Report().pods(0).status_json(), "");  // this call is lost
   ASSERT_TRUE(Sync().ok());
-  EXPECT_EQ(PhaseOn(run_, "a"), "Failed");
+  EXPECT_EQ(PhaseOn(head_, "a"), "Failed");
   EXPECT_EQ(mirror_.Report().pods(0).status_json(), "");
 }
 
-TEST_F(PodMirrorTest, ADeletedPodEndsInOrderAndThenGoesFromTheRun) {
-  ASSERT_TRUE(run_.Delete(controller::kPods, "default", "a", {}).ok());
+TEST_F(PodMirrorTest, ADeletedPodEndsInOrderAndThenGoesFromTheHead) {
+  ASSERT_TRUE(head_.Delete(controller::kPods, "default", "a", {}).ok());
   for (int i = 0; i < 2; ++i) ASSERT_TRUE(Sync().ok());
-  EXPECT_EQ(PhaseOn(machine_, "a"), "deleted");
-  EXPECT_EQ(PhaseOn(run_, "a"), "deleted");
-  ASSERT_TRUE(machine_.Delete(controller::kPods, "default", "a", {.grace_period_seconds = 0}).ok());
+  EXPECT_EQ(PhaseOn(node_, "a"), "deleted");
+  EXPECT_EQ(PhaseOn(head_, "a"), "deleted");
+  ASSERT_TRUE(node_.Delete(controller::kPods, "default", "a", {.grace_period_seconds = 0}).ok());
   ASSERT_TRUE(Sync().ok());
-  EXPECT_EQ(PhaseOn(run_, "a"), "gone");
+  EXPECT_EQ(PhaseOn(head_, "a"), "gone");
 }
 
 TEST_F(PodMirrorTest, APodOfTheSameNameReplacesTheOldOne) {
-  ASSERT_TRUE(run_.Delete(controller::kPods, "default", "a", {.grace_period_seconds = 0}).ok());
+  ASSERT_TRUE(head_.Delete(controller::kPods, "default", "a", {.grace_period_seconds = 0}).ok());
   MakePod("a", "lab");
   ASSERT_TRUE(Sync().ok());
-  EXPECT_EQ(controller::UidOf(*machine_.Get(controller::kPods, "default", "a")),
-            controller::UidOf(*run_.Get(controller::kPods, "default", "a")));
+  EXPECT_EQ(controller::UidOf(*node_.Get(controller::kPods, "default", "a")),
+            controller::UidOf(*head_.Get(controller::kPods, "default", "a")));
 }
 
-TEST_F(PodMirrorTest, ALeavingMachineReportsNoFailureAndStartsNothing) {
-  EndOnMachine("a", 143);
+TEST_F(PodMirrorTest, ALeavingNodeReportsNoFailureAndStartsNothing) {
+  EndOnNode("a", 143);
   mirror_.Leave();
   MakePod("b", "lab");
   ASSERT_TRUE(Sync().ok());
-  EXPECT_EQ(PhaseOn(run_, "a"), "Pending");
-  EXPECT_EQ(PhaseOn(machine_, "b"), "gone");
+  EXPECT_EQ(PhaseOn(head_, "a"), "Pending");
+  EXPECT_EQ(PhaseOn(node_, "b"), "gone");
 }
 
 }  // namespace

@@ -20,7 +20,7 @@ std::string Browse(int port, const std::string& request) {
 }
 
 // Whoever reaches the machine could press them.
-TEST(LocalOperator, ThePageHasButtonsOnALoopbackAddressOnly) {
+TEST(LocalOperator, TheWebUiHasButtonsOnALoopbackAddressOnly) {
   const nlohmann::json job = {
       {"apiVersion", "grapevine.dev/v1alpha1"},
       {"kind", "TrainingJob"},
@@ -37,7 +37,7 @@ TEST(LocalOperator, ThePageHasButtonsOnALoopbackAddressOnly) {
     EXPECT_THAT(Browse(port, "POST /api/jobs/default/digits/stop"),
                 StartsWith(loopback ? "HTTP/1.1 202" : "HTTP/1.1 403"));
     EXPECT_THAT(local.TakeButtonPresses(), SizeIs(loopback ? 1 : 0));
-    local.Stop("Stopped");
+    local.Stop(files::JobResult::kStopped);
   }
 }
 

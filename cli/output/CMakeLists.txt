@@ -1,0 +1,3 @@
+grapevine_library(cli_output
+  SOURCES message_format.cc progress_line.cc
+  DEPS fmt::fmt)

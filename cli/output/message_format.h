@@ -1,0 +1,47 @@
+#pragma once
+
+#include <string>
+
+#include "fmt/core.h"
+
+namespace grapevine::output {
+
+// The style of standard output. Programs parse the plain style, so its lines never change.
+enum class Style { kTerminal, kPlain };
+
+// kTerminal if standard output is a terminal.
+Style StyleOfStdout();
+
+enum class Kind {
+  kInfo,
+  kWarning,
+  kDetail,  // left out of the live view's events, because the view shows the same fact elsewhere
+};
+
+// One line of output, in both styles.
+struct Message {
+  std::string text;  // for a terminal and the web UI
+  std::string plain;
+  Kind kind = Kind::kInfo;
+
+  // Without a line break. A warning starts with "warning: ".
+  std::string Line(Style style) const;
+};
+
+// Messages that are the same in both styles.
+inline Message Info(const std::string& text) { return {text, text}; }
+inline Message Warning(const std::string& text) { return {text, text, Kind::kWarning}; }
+
+// The format strings of a message, which are checked against `Args` at compile time.
+template <typename... Args>
+struct MessageFormat {
+  fmt::format_string<const Args&...> text;
+  fmt::format_string<const Args&...> plain;
+  Kind kind = Kind::kInfo;
+
+  Message operator()(const Args&... args) const {
+    return {fmt::format(text, args...), fmt::format(plain, args...), kind};
+  }
+};
+
+}  // namespace grapevine::output
