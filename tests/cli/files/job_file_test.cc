@@ -121,7 +121,7 @@ TEST_F(JobFileTest, TakesTheOneJobAmongOtherObjects) {
   EXPECT_THAT(message(claim + claim), HasSubstr("must contain a TrainingJob, got \"PersistentVol"));
   EXPECT_THAT(message(std::string(kJob) + "---" + kJob),
               HasSubstr("only one TrainingJob, got \"small\", \"small\""));
-  EXPECT_THAT(message(claim), HasSubstr("kind: found \"PersistentVolumeClaim\", allowed is Trai"));
+  EXPECT_THAT(message(claim), HasSubstr("kind must be TrainingJob, got \"PersistentVolumeClaim\""));
 }
 
 TEST_F(JobFileTest, LeavesOutWhatAServerAdded) {
@@ -267,7 +267,9 @@ TEST_F(JobFileTest, WorkersDoNotHideABoundThatIsNone) {
       const std::string name(bound, std::string_view(bound).find(' '));
       text.replace(text.find(bound), std::string_view(bound).size(), name + " " + wrong);
       const absl::Status status = Load(text, {.workers = 4}).status();
-      EXPECT_THAT(std::string(status.message()), HasSubstr(name + " found " + wrong));
+      EXPECT_THAT(std::string(status.message()),
+                  HasSubstr(name.substr(0, name.size() - 1) +
+                            " must be an integer from 1 to 10000, got " + wrong));
     }
   }
 }
@@ -312,13 +314,14 @@ TEST_F(JobFileTest, RefusesTextThatIsNotUtf8WhereverItComesFrom) {
     EXPECT_TRUE(absl::IsInvalidArgument(status)) << status;
     return std::string(status.message());
   };
-  EXPECT_THAT(message({.dataset_path = "/d\xff"}), HasSubstr("spec.training.dataset.path: found"));
+  EXPECT_THAT(message({.dataset_path = "/d\xff"}),
+              HasSubstr("spec.training.dataset.path must be UTF-8"));
   EXPECT_THAT(message({.set = {"checkpoint.path=/c\xff"}}), HasSubstr("checkpoint.path=/c"));
   EXPECT_THAT(message({.set = {"workers.template.a\xff=1"}}),
-              HasSubstr("spec.workers.template: found the field"));
+              HasSubstr("spec.workers.template must be a mapping with UTF-8 keys"));
   std::ofstream(path_) << kJob;
   EXPECT_THAT(std::string(LoadJobFile({.file = path_}, "/w\xff").status().message()),
-              HasSubstr("spec.workers.template.spec.containers[0].command[0]: found"));
+              HasSubstr("spec.workers.template.spec.containers[0].command[0] must be UTF-8"));
 }
 
 TEST_F(JobFileTest, NamesAFileThatIsMissingOrNoYaml) {
