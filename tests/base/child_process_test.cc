@@ -266,18 +266,5 @@ TEST(ChildProcessTest, IsKilledWhenItsOwnerGoesWithoutWaiting) {
   EXPECT_FALSE(IsAlive(pid));
 }
 
-TEST(ChildProcessTest, DiesStoppedOrNotWhenAProcessAboveIsKilled) {
-  for (const bool stopped : {false, true}) {
-    OutputPipe output;
-    ChildProcess host = Started({KUBELET_HOST}, output.write_fd());
-    const pid_t worker = std::stoi(output.ReadLine());
-    ASSERT_TRUE(IsAlive(worker));
-    if (stopped) kill(worker, SIGSTOP);
-    kill(host.pid(), SIGKILL);  // the host alone: the worker has a group of its own
-    EXPECT_EQ(WaitFor(host).signal, SIGKILL);
-    WaitUntilGone(worker);
-  }
-}
-
 }  // namespace
 }  // namespace grapevine

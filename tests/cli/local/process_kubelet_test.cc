@@ -1,5 +1,6 @@
 #include "cli/local/process_kubelet.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +15,7 @@
 #include "operator/controller/object_store.h"
 #include "tests/cli/local/kubelet_fixture.h"
 #include "tests/eventually.h"
+#include "tests/process_state.h"
 #include "tests/read_file.h"
 
 namespace grapevine::local {
@@ -242,6 +244,27 @@ TEST_F(ProcessKubeletTest, StopKillsEverything) {
   kubelet_->Stop();
   EXPECT_NE(kill(*pid, 0), 0);
   EXPECT_THAT(kubelet_->Running(), ElementsAre());
+}
+
+TEST_F(ProcessKubeletTest, RunningAndStoppedPodsDieWithTheKubeletsProcess) {
+  for (const bool stopped : {false, true}) {
+    const int log =
+        open((directory_ / "host.log").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    auto host = ChildProcess::Start(
+        {.arguments = {KUBELET_HOST, directory_.string()}, .environment = {"PATH=/usr/bin:/bin"}},
+        log);
+    close(log);
+    ASSERT_TRUE(host.ok()) << host.status();
+    WaitForLog("host", "\n");
+    const pid_t worker = std::stoi(LogOf("host"));
+    ASSERT_TRUE(IsAlive(worker));
+    if (stopped) kill(worker, SIGSTOP);
+    kill(host->pid(), SIGKILL);  // only the host: the worker has its own process group
+    std::optional<ExitStatus> exit;
+    ASSERT_TRUE(Eventually([&] { return (exit = host->TryWait()).has_value(); }));
+    EXPECT_EQ(exit->signal, SIGKILL);
+    EXPECT_TRUE(Eventually([&] { return !IsAlive(worker); }));
+  }
 }
 
 TEST_F(ProcessKubeletTest, ReportsMoreOfTheLogAfterAFailureOfTorchrun) {
