@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/eventually.h"
 #include "tests/process_state.h"
 
 namespace grapevine {
@@ -50,11 +51,13 @@ class OutputPipe {
 };
 
 ExitStatus WaitFor(ChildProcess& child) {
-  while (true) {
-    if (const std::optional<ExitStatus> exit = child.TryWait()) return *exit;
+  if (child.exit_fd() >= 0) {
     pollfd fd{child.exit_fd(), POLLIN, 0};
-    poll(&fd, 1, child.exit_fd() >= 0 ? -1 : 10);
+    EXPECT_TRUE(Eventually([&] { return poll(&fd, 1, 0) == 1; })) << "exit_fd is not readable";
   }
+  std::optional<ExitStatus> exit;
+  EXPECT_TRUE(Eventually([&] { return (exit = child.TryWait()).has_value(); }));
+  return exit.value_or(ExitStatus{.code = -1});
 }
 
 ChildProcess Started(std::vector<std::string> arguments, int output) {
@@ -65,7 +68,7 @@ ChildProcess Started(std::vector<std::string> arguments, int output) {
 }
 
 void WaitUntilGone(pid_t pid) {
-  while (IsAlive(pid)) std::this_thread::sleep_for(1ms);
+  EXPECT_TRUE(Eventually([pid] { return !IsAlive(pid); })) << pid;
 }
 
 TEST(ChildProcessTest, PassesArgumentsAndEnvironmentAsTheyAre) {
@@ -178,7 +181,7 @@ TEST(ChildProcessTest, LeavesNobodyOfItsGroupBehind) {
 constexpr char kStartsRank[] = "setsid sh -c 'echo $$; exec sleep 600' & wait";
 
 void WaitUntilStopped(pid_t pid, bool stopped) {
-  while ((StateOf(pid).state == 'T') != stopped) std::this_thread::sleep_for(1ms);
+  EXPECT_TRUE(Eventually([=] { return (StateOf(pid).state == 'T') == stopped; })) << pid;
 }
 
 TEST(ChildProcessTest, SignalsReachOtherSessionsAndOrphans) {
