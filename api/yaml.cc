@@ -293,7 +293,7 @@ absl::StatusOr<std::string> ToUtf8(std::string_view text) {
 absl::StatusOr<std::vector<json>> ParseYamlDocuments(std::string_view text) {
   if (text.size() > kMaxYamlBytes) {
     return absl::InvalidArgumentError(
-        fmt::format("the YAML text must be at most {} bytes, got {}", kMaxYamlBytes, text.size()));
+        fmt::format("the YAML text has more than {} bytes", kMaxYamlBytes));
   }
   const absl::StatusOr<std::string> whole = ToUtf8(text);
   if (!whole.ok()) return whole.status();

@@ -67,8 +67,8 @@ TEST(FieldReaderTest, TakesDecimalsAsNumbersAndAsStrings) {
     EXPECT_FALSE(FieldReader(value, "", &violations)
                      .Decimal("rate", rate, {.min = 0, .max = 1, .above_min = true}))
         << wrong;
-    EXPECT_THAT(violations,
-                ElementsAre(Violation{"rate", wrong.dump(), "a number above 0 and at most 1"}));
+    EXPECT_THAT(violations, ElementsAre(Violation{"rate", wrong.dump(),
+                                                  "a number greater than 0 and at most 1"}));
     EXPECT_EQ(rate, 7);
   }
 }
@@ -80,10 +80,10 @@ TEST(FieldReaderTest, NamesWhatNobodyAskedFor) {
   reader.Raw("epochs");
   reader.Raw("batchSize");
   reader.Finish();
-  EXPECT_THAT(violations, ElementsAre(Violation{"spec.training.epoch", "3",
-                                                "no such field; did you mean \"epochs\"?"},
-                                      Violation{"spec.training.zebra", "{\"a\":1}",
-                                                "no such field; there are epochs, batchSize"}));
+  EXPECT_THAT(violations,
+              ElementsAre(Violation{"spec.training.epoch", "3", "", "did you mean \"epochs\"?"},
+                          Violation{"spec.training.zebra", "{\"a\":1}", "",
+                                    "known fields: epochs, batchSize"}));
 }
 
 TEST(FieldReaderTest, OfVeryMuchThatIsWrongItSaysOnlySoMuch) {

@@ -118,11 +118,11 @@ TEST(TemplateFrom, ErrorsNameTheFieldAndTheCause) {
     return Describe(ScriptJobWith("{workers: {templateFrom: " + value + "}}").violations);
   };
   EXPECT_EQ(error("{}"),
-            "spec.workers.templateFrom.name: found nothing, allowed is the name of a PodTemplate");
-  EXPECT_THAT(error("{name: A}"), ::testing::StartsWith("spec.workers.templateFrom.name: "));
-  EXPECT_THAT(error("small"), ::testing::StartsWith("spec.workers.templateFrom: "));
+            "spec.workers.templateFrom.name must be the name of a PodTemplate, got nothing");
+  EXPECT_THAT(error("{name: A}"), ::testing::StartsWith("spec.workers.templateFrom.name must be "));
+  EXPECT_THAT(error("small"), ::testing::StartsWith("spec.workers.templateFrom must be a mapping"));
   EXPECT_THAT(error("{name: a, namespace: b}"),
-              ::testing::StartsWith("spec.workers.templateFrom.namespace: "));
+              ::testing::StartsWith("spec.workers.templateFrom.namespace is an unknown field"));
 }
 
 }  // namespace

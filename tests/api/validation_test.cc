@@ -34,7 +34,7 @@ Violation Only(const char* patch) {
   return violations.empty() ? Violation{} : violations[0];
 }
 
-std::string Accepts(const char* patch) {
+std::string Errors(const char* patch) {
   json job = Minimal();
   job["spec"].merge_patch(json::parse(patch));
   return Describe(ParseTrainingJob(job).violations);
@@ -89,10 +89,11 @@ TEST(ValidationTest, SaysWhatIsAllowed) {
             "one of Auto, Complete, RandomRegular, Ring, Exponential");
   EXPECT_EQ(Only(R"({"algorithm": "SGD"})").allowed, "one of ADPSGD, DPSGD, APSGD, AllReduce");
   EXPECT_EQ(Only(R"({"training": {"device": "gpu"}})").allowed, "one of Auto, CPU, GPU");
-  EXPECT_EQ(Only(R"({"training": {"precision": "Float16"}})").allowed,
-            "Float32, TensorFloat32 or BFloat16; Float16 is not available yet");
-  EXPECT_EQ(Only(R"({"exchange": {"perstep": 1}})").allowed,
-            "no such field; did you mean \"perStep\"?");
+  EXPECT_EQ(Only(R"({"training": {"precision": "Float16"}})"),
+            (Violation{"spec.training.precision", "\"Float16\"",
+                       "Float32, TensorFloat32 or BFloat16", "Float16 is not supported"}));
+  EXPECT_EQ(Errors(R"({"exchange": {"perstep": 1}})"),
+            "spec.exchange.perstep is an unknown field (did you mean \"perStep\"?)");
   EXPECT_EQ(Only(R"({"workers": 4})"), (Violation{"spec.workers", "4", "a mapping"}));
   EXPECT_EQ(Only(R"({"training": null})").found, "nothing");
   EXPECT_EQ(Only(R"({"training": {"model": null}})").path, "spec.training.model");
@@ -103,7 +104,7 @@ TEST(ValidationTest, RunsAScriptWhereNothingSaysWhatToTrain) {
   const Violation nothing = Only(R"({"training": null})");
   EXPECT_EQ(nothing.path, "spec.training");
   EXPECT_THAT(nothing.allowed, HasSubstr("model and dataset"));
-  EXPECT_THAT(nothing.allowed, HasSubstr("spec.workers.template.spec.containers[0].command"));
+  EXPECT_THAT(nothing.hint, HasSubstr("spec.workers.template.spec.containers[0].command"));
   for (const char* no_command : {"{}", "{\"command\": []}", "{\"command\": \"python\"}", "7"}) {
     const std::string patch =
         fmt::format(R"({{"training": null, "workers": {{"template": {{"spec": {{"containers":
@@ -168,30 +169,31 @@ TEST(ValidationTest, ReadsTheLimitOfGradients) {
   }
   EXPECT_EQ(Only(R"({"training": {"maxGradientNorm": 0}})"),
             (Violation{"spec.training.maxGradientNorm", "0",
-                       "Auto, None or a number above 0 and at most 1000000"}));
+                       "Auto, None or a number greater than 0 and at most 1000000"}));
   EXPECT_EQ(Only(R"({"training": {"maxGradientNorm": "auto"}})").found, "\"auto\"");
 }
 
 TEST(ValidationTest, RefusesWhatAnAlgorithmCannotDo) {
-  EXPECT_EQ(Accepts(R"({"algorithm": "AllReduce", "exchange": {"perStep": 1}})"), "");
-  EXPECT_EQ(Accepts(R"({"algorithm": "DPSGD", "exchange": {"encoding": "Int8"}})"), "");
+  EXPECT_EQ(Errors(R"({"algorithm": "AllReduce", "exchange": {"perStep": 1}})"), "");
+  EXPECT_EQ(Errors(R"({"algorithm": "DPSGD", "exchange": {"encoding": "Int8"}})"), "");
   EXPECT_EQ(Only(R"({"algorithm": "AllReduce", "exchange": {"perStep": 2}})").path,
             "spec.exchange.perStep");
   EXPECT_EQ(Only(R"({"algorithm": "DPSGD", "exchange": {"perStep": 0}})").path,
             "spec.exchange.perStep");
-  EXPECT_EQ(Accepts(R"({"exchange": {"everySteps": 16}})"), "");
-  EXPECT_EQ(Accepts(R"({"algorithm": "DPSGD", "exchange": {"everySteps": 1}})"), "");
+  EXPECT_EQ(Errors(R"({"exchange": {"everySteps": 16}})"), "");
+  EXPECT_EQ(Errors(R"({"algorithm": "DPSGD", "exchange": {"everySteps": 1}})"), "");
   EXPECT_EQ(Only(R"({"algorithm": "DPSGD", "exchange": {"everySteps": 2}})").allowed,
-            "1 unless the algorithm is ADPSGD and perStep is 1");
+            "1 unless algorithm is ADPSGD and perStep is 1");
   EXPECT_EQ(Only(R"({"exchange": {"everySteps": 2, "perStep": 0}})").path,
             "spec.exchange.everySteps");
   EXPECT_EQ(Only(R"({"algorithm": "AllReduce", "exchange": {"encoding": "Int8"}})").path,
             "spec.exchange.encoding");
   EXPECT_EQ(Only(R"({"algorithm": "DPSGD", "graph": {"policy": "Complete"}})").path,
             "spec.graph.policy");
-  EXPECT_EQ(Accepts(R"({"algorithm": "APSGD"})"), "");
-  EXPECT_EQ(Only(R"({"algorithm": "APSGD", "graph": {"policy": "Ring"}})").allowed,
-            "Auto with APSGD, in which all members exchange with one of them");
+  EXPECT_EQ(Errors(R"({"algorithm": "APSGD"})"), "");
+  EXPECT_EQ(Errors(R"({"algorithm": "APSGD", "graph": {"policy": "Ring"}})"),
+            "spec.graph.policy must be Auto when algorithm is APSGD, got \"Ring\" "
+            "(one worker is the parameter server for all others)");
   EXPECT_EQ(Only(R"({"algorithm": "APSGD", "exchange": {"encoding": "BFloat16"}})").path,
             "spec.exchange.encoding");
   EXPECT_EQ(Only(R"({"algorithm": "APSGD",
@@ -209,19 +211,19 @@ TEST(ValidationTest, FindsFieldsThatContradictEachOther) {
             (Violation{"spec.training.learningRateSchedule.warmupEpochs", "\"2.5\"",
                        "at most spec.training.epochs (2)"}));
   EXPECT_EQ(Only(R"({"training": {"learningRateSchedule": {"milestones": [2, 2]}}})").allowed,
-            "more than the milestone before (2)");
-  EXPECT_EQ(Accepts(R"({"training": {"epochs": 2, "learningRateSchedule": {"milestones": [9]}}})"),
+            "greater than the previous milestone (2)");
+  EXPECT_EQ(Errors(R"({"training": {"epochs": 2, "learningRateSchedule": {"milestones": [9]}}})"),
             "");
 }
 
 TEST(ValidationTest, WantsAGpuForTensorFloat32) {
-  EXPECT_EQ(Accepts(R"({"training": {"device": "CPU", "precision": "Float32"}})"), "");
-  EXPECT_EQ(Accepts(R"({"training": {"device": "GPU", "precision": "TensorFloat32"}})"), "");
-  EXPECT_EQ(Accepts(R"({"training": {"precision": "BFloat16"}})"), "");
+  EXPECT_EQ(Errors(R"({"training": {"device": "CPU", "precision": "Float32"}})"), "");
+  EXPECT_EQ(Errors(R"({"training": {"device": "GPU", "precision": "TensorFloat32"}})"), "");
+  EXPECT_EQ(Errors(R"({"training": {"precision": "BFloat16"}})"), "");
   EXPECT_EQ(Only(R"({"training": {"device": "CPU", "precision": "TensorFloat32"}})"),
             (Violation{"spec.training.precision", "\"TensorFloat32\"",
-                       "Float32 or BFloat16 where device is CPU; TensorFloat32 needs a GPU"}));
-  EXPECT_EQ(Accepts(R"({"training": {"device": "CPU", "precision": "BFloat16"}})"), "");
+                       "Float32 or BFloat16 when device is CPU", "TensorFloat32 needs a GPU"}));
+  EXPECT_EQ(Errors(R"({"training": {"device": "CPU", "precision": "BFloat16"}})"), "");
 }
 
 TEST(ValidationTest, DoesNotBlameWhatFollowsFromAnotherViolation) {
@@ -239,27 +241,30 @@ TEST(ValidationTest, DoesNotBlameWhatFollowsFromAnotherViolation) {
 TEST(ValidationTest, WantsAPathWhereThereAreFilesAndNowhereElse) {
   EXPECT_EQ(
       Only(R"({"training": {"dataset": {"name": "mnist"}}})"),
-      (Violation{"spec.training.dataset.path", "nothing", "the folder with the files of mnist"}));
+      (Violation{"spec.training.dataset.path", "nothing", "the directory with the mnist files"}));
   EXPECT_EQ(Only(R"({"training": {"dataset": {"name": "mnist", "path": ""}}})").found, "\"\"");
   EXPECT_EQ(Only(R"({"training": {"dataset": {"name": "mnist", "path": 3}}})").allowed,
             "a string of at most 4096 characters");
-  EXPECT_EQ(Only(R"({"training": {"dataset": {"name": "digits", "path": "/x"}}})").allowed,
-            "nothing: digits needs no files");
-  EXPECT_EQ(Only(R"({"training": {"dataset": {"name": "digits", "classes": 3}}})").allowed,
-            "nothing: it is only for the dataset synthetic");
+  EXPECT_EQ(Only(R"({"training": {"dataset": {"name": "digits", "path": "/x"}}})"),
+            (Violation{"spec.training.dataset.path", "\"/x\"", "unset",
+                       "the digits dataset has no files"}));
+  EXPECT_EQ(Only(R"({"training": {"dataset": {"name": "digits", "classes": 3}}})"),
+            (Violation{"spec.training.dataset.classes", "3", "unset",
+                       "it applies only to the synthetic dataset"}));
 }
 
 TEST(ValidationTest, WantsAModelForTheSamples) {
-  EXPECT_EQ(Only(R"({"training": {"model": "lenet5"}})").allowed,
-            "a model for samples of 1x8x8, which digits has; lenet5 takes 1x28x28");
+  EXPECT_EQ(Only(R"({"training": {"model": "lenet5"}})"),
+            (Violation{"spec.training.model", "\"lenet5\"",
+                       "a model that takes the 1x8x8 samples of digits", "lenet5 takes 1x28x28"}));
   EXPECT_EQ(Only(R"({"training": {"model": "resnet20",
                      "dataset": {"name": "mnist", "path": "/d"}}})")
                 .path,
             "spec.training.model");
-  EXPECT_EQ(Accepts(R"({"training": {"model": "resnet20",
+  EXPECT_EQ(Errors(R"({"training": {"model": "resnet20",
                         "dataset": {"name": "synthetic", "shape": [3, 32, 32]}}})"),
             "");
-  EXPECT_EQ(Accepts(R"({"training": {"dataset": {"name": "cifar10", "path": "/d"}}})"), "");
+  EXPECT_EQ(Errors(R"({"training": {"dataset": {"name": "cifar10", "path": "/d"}}})"), "");
   EXPECT_EQ(Only(R"({"training": {"dataset": {"name": "synthetic", "shape": [3, 0, 32]}}})").path,
             "spec.training.dataset.shape");
   EXPECT_EQ(Only(R"({"training": {"dataset": {"name": "synthetic", "shape": [3, 32]}}})").path,
@@ -313,6 +318,7 @@ TEST(ValidationTest, RefusesThingsThatAreNoJob) {
     EXPECT_FALSE(ParseTrainingJob(thing).violations.empty()) << thing;
     EXPECT_EQ(TrainingJobFromJson(thing).status().code(), absl::StatusCode::kInvalidArgument);
   }
+  EXPECT_EQ(TrainingJobFromJson(3).status().message(), "the job must be a TrainingJob, got 3");
 }
 
 TEST(ValidationTest, JoinsAllViolationsInOneStatus) {
@@ -320,8 +326,8 @@ TEST(ValidationTest, JoinsAllViolationsInOneStatus) {
   job["spec"]["training"]["epochs"] = 0;
   job["spec"]["suspend"] = 1;
   EXPECT_EQ(TrainingJobFromJson(job).status().message(),
-            "spec.training.epochs: found 0, allowed is an integer from 1 to 100000\n"
-            "spec.suspend: found 1, allowed is true or false");
+            "spec.training.epochs must be an integer from 1 to 100000, got 0\n"
+            "spec.suspend must be true or false, got 1");
 }
 
 TEST(OverrideTest, SetsAFieldByItsPath) {
@@ -359,7 +365,7 @@ TEST(OverrideTest, RefusesOtherForms) {
   EXPECT_FALSE(ApplyOverride(no_job, "training.epochs=3").ok());
   json job = Minimal();
   EXPECT_THAT(std::string(ApplyOverride(job, "training.model.name=3").message()),
-              HasSubstr("spec.training.model is \"mlp\", which has no fields"));
+              HasSubstr("spec.training.model must be a mapping, got \"mlp\""));
 }
 
 }  // namespace

@@ -55,11 +55,11 @@ TEST(WorkerGroups, ErrorsNameTheFieldAndTheCause) {
     const char* path;
     const char* allowed;
   } cases[] = {
-      {"[{}]", "spec.workerGroups[0].name", "lower-case letters"},
-      {R"([{"name": "A100"}])", "spec.workerGroups[0].name", "lower-case letters"},
-      {R"([{"name": 8}])", "spec.workerGroups[0].name", "lower-case letters"},
+      {"[{}]", "spec.workerGroups[0].name", "lowercase letters"},
+      {R"([{"name": "A100"}])", "spec.workerGroups[0].name", "lowercase letters"},
+      {R"([{"name": 8}])", "spec.workerGroups[0].name", "lowercase letters"},
       {R"([{"name": "a)" + longest + R"("}])", "spec.workerGroups[0].name", "49 characters"},
-      {R"([{"name": "a"}, {"name": "a"}])", "spec.workerGroups[1].name", "no other group"},
+      {R"([{"name": "a"}, {"name": "a"}])", "spec.workerGroups[1].name", "unique"},
       {R"([{"name": "a", "replicas": -1}])", "spec.workerGroups[0].replicas", "from 0 to 10000"},
       {R"([{"name": "a", "template": {}}])", "spec.workerGroups[0].template", "command"},
       {R"([{"name": "a", "maxReplicas": 2}])", "spec.workerGroups[0].maxReplicas", ""},

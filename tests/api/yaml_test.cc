@@ -80,7 +80,8 @@ TEST(YamlTest, MergesMappings) {
   EXPECT_EQ(Parsed("{a: &a {x: 1, y: 2}, b: {<<: *a, z: 3}}")["b"], merged);
   EXPECT_EQ(Parsed("{\"<<\": {x: 1}}"), json::parse(R"({"<<": {"x": 1}})"));
   for (const char* wrong : {"1", "[1]", "", "[{x: 1}, [{y: 1}]]"}) {
-    ExpectRefused(std::string("a: 1\n<<: ") + wrong, "line 2, column 1: << takes a mapping");
+    ExpectRefused(std::string("a: 1\n<<: ") + wrong,
+                  "line 2, column 1: the value of << must be a mapping");
   }
 }
 
@@ -179,12 +180,12 @@ TEST(YamlTest, SaysWhereItDoesNotParse) {
 TEST(YamlTest, RefusesKeysThatAreAmbiguous) {
   ExpectRefused("a: 1\nb: 2\na: 3\n", "line 3, column 1: the key \"a\" appears twice");
   ExpectRefused("1: x\n'1': y\n", "twice");
-  ExpectRefused("{[1, 2]: x}", "a key that is not a scalar");
+  ExpectRefused("{[1, 2]: x}", "a key must be a scalar");
 }
 
 TEST(YamlTest, RefusesForeignTagsAndSecondDocuments) {
   ExpectRefused("a: !python/object:os.system rm", "tag");
-  ExpectRefused("a: 1\n---\nb: 2\n", "several YAML documents");
+  ExpectRefused("a: 1\n---\nb: 2\n", "expected one YAML document, got 2");
   ExpectRefused("---\n[1] [2]\n", "line 1: there is text after the end");
 }
 

@@ -153,14 +153,14 @@ TEST_F(CertificateTest, SignsNoRequestThatIsNotWholeAndOfTheRightKind) {
     std::string request;
     const char* reason;
   } kBad[] = {
-      {"nothing", "", "allowed is the PEM text"},
-      {"garbage", "-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n", "allowed is the PEM text"},
-      {"cut", MakeRequest(key_)->substr(0, 150), "allowed is the PEM text"},
-      {"a certificate", authority_.certificate, "allowed is the PEM text"},
-      {"a private key", key_, "allowed is the PEM text"},
-      {"huge", std::string(kMaxPemBytes + 1, 'A'), "16385 bytes, allowed are 16384"},
+      {"nothing", "", "must be PKCS #10 in PEM format"},
+      {"garbage", "-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n", "must be PKCS #10 in PEM format"},
+      {"cut", MakeRequest(key_)->substr(0, 150), "must be PKCS #10 in PEM format"},
+      {"a certificate", authority_.certificate, "must be PKCS #10 in PEM format"},
+      {"a private key", key_, "must be PKCS #10 in PEM format"},
+      {"huge", std::string(kMaxPemBytes + 1, 'A'), "at most 16384 bytes, got 16385"},
       {"RSA", RequestOf(EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", size_t{2048}), EVP_sha256()),
-       "a key of RSA"},
+       "must be EC on P-256, got RSA"},
       {"another curve", RequestOf(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-384"), EVP_sha256()),
        "secp384r1"},
       {"Ed25519", RequestOf(EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"), nullptr), "ED25519"},
@@ -169,7 +169,7 @@ TEST_F(CertificateTest, SignsNoRequestThatIsNotWholeAndOfTheRightKind) {
        "-----BEGIN CERTIFICATE REQUEST-----\nProc-Type: 4,ENCRYPTED\n"
        "DEK-Info: AES-256-CBC,00000000000000000000000000000000\n\nAAAA\n"
        "-----END CERTIFICATE REQUEST-----\n",
-       "allowed is the PEM text"},
+       "must be PKCS #10 in PEM format"},
   };
   for (const auto& bad : kBad) {
     const auto made = SignRequest(authority_, bad.request, kUri, kDay);
