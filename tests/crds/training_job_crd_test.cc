@@ -269,9 +269,9 @@ TEST_F(TrainingJobCrdTest, IsListedWithItsStateAndResult) {
 
 TEST_F(TrainingJobCrdTest, IsExplainedByKubectl) {
   const std::string text = Kubectl({"explain", "tj.spec.exchange"});
-  EXPECT_THAT(text, HasSubstr("How members average their models with each other."));
+  EXPECT_THAT(text, HasSubstr("Settings for exchanges."));
   EXPECT_THAT(text, HasSubstr("perStep\t<integer>"));
-  EXPECT_THAT(text, HasSubstr("Exchanges that an active member makes for each step"));
+  EXPECT_THAT(text, HasSubstr("Number of exchanges that a worker on the graph's"));
 }
 
 }  // namespace

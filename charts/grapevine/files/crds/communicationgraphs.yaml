@@ -1,5 +1,5 @@
-# Who may exchange with whom in a TrainingJob: written by the operator, for people and for the operator's next
-# leader to read. Workers are told their neighbours over their own stream, never from here.
+# The operator writes this resource for users and for the next elected operator. Workers do not read it: they get
+# their neighbours from the coordinator.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -29,8 +29,8 @@ spec:
         openAPIV3Schema:
           type: object
           description: >-
-            The communication graph of the TrainingJob of the same name, which owns it: its members and who may
-            average models with whom. The operator writes it.
+            A CommunicationGraph lists the members (ready workers) of the TrainingJob of the same name, and which of
+            them may exchange with each other. The operator writes it, and the job owns it.
           properties:
             apiVersion:
               type: string
@@ -52,13 +52,15 @@ spec:
                   format: int64
                   minimum: 0
                   maximum: 9007199254740991
-                  description: Version number of members and edges together. It only ever grows.
+                  description: >-
+                    The graph version. It increases whenever the members or the edges change, and is unrelated to
+                    training epochs.
                 lastEpoch:
                   type: integer
                   format: int64
                   minimum: 0
                   maximum: 9007199254740991
-                  description: Upper bound of the epochs issued so far.
+                  description: Upper bound of the graph versions issued so far.
                 lastMember:
                   type: integer
                   format: int64
@@ -68,7 +70,7 @@ spec:
                 members:
                   type: array
                   maxItems: 10000
-                  description: The members, that is, the workers that take part now.
+                  description: The job's ready workers.
                   x-kubernetes-list-type: atomic
                   items:
                     type: object
@@ -80,17 +82,17 @@ spec:
                         format: int64
                         minimum: 1
                         maximum: 9007199254740991
-                        description: The member's number, never used again in this job.
+                        description: The member's id, which is never reused within the job.
                       pod:
                         type: string
                         maxLength: 253
                         description: >-
-                          Name of its pod. Very large graphs leave out the job's name, so that the value begins with a
-                          dash.
+                          Name of the member's pod. In very large graphs the job's name is omitted, so the value begins
+                          with a dash.
                       address:
                         type: string
                         maxLength: 320
-                        description: Where its neighbours reach it, as host:port.
+                        description: The host:port at which its neighbours reach the member.
                       side:
                         type: string
                         enum: [active, passive]
@@ -101,12 +103,12 @@ spec:
                         type: string
                         format: date-time
                         maxLength: 40
-                        description: When it became a member. Left out in the largest graphs.
+                        description: When it became a member. Omitted in very large graphs.
                 edges:
                   type: array
                   maxItems: 500000
                   description: >-
-                    Pairs of members that may average their models. Empty if they are too many for one object.
+                    Pairs of members that may exchange. Empty if the list is too large to store in one object.
                   x-kubernetes-list-type: atomic
                   items:
                     type: array
@@ -125,17 +127,17 @@ spec:
                   maxLength: 32
                   pattern: ^[-+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]{1,3})?$
                   description: >-
-                    How fast averaging mixes the models over the graph, from 0 (never) to 1 (in one round), as a decimal
-                    number. Two members have 2: one exchange makes them equal.
+                    Spectral gap of the graph, as a decimal number: how fast averaging mixes the models, from 0 (never)
+                    to 1 (in one round). It is 2 for two workers, since one exchange makes their models equal.
                 reason:
                   type: string
                   maxLength: 1024
-                  description: Why the graph changed last.
+                  description: Reason for the last change to the graph.
                 progress:
                   type: object
                   description: >-
-                    The job's progress when this was written. A new leader continues from it. status.progress of the
-                    TrainingJob is more recent.
+                    The job's progress when this object was written. A newly elected operator resumes from it. The
+                    TrainingJob's status.progress is more recent.
                   required: [samples, dataEpoch, done]
                   properties:
                     samples:
@@ -143,39 +145,40 @@ spec:
                       format: int64
                       minimum: 0
                       maximum: 9007199254740991
-                      description: Samples trained on, each counted once.
+                      description: Number of samples processed, not counting batches that were repeated after a failure.
                     dataEpoch:
                       type: integer
                       format: int64
                       minimum: 0
                       maximum: 9007199254740991
-                      description: The first pass over the data with samples left, counted from 0.
+                      description: The first incomplete epoch, counted from 0.
                     samplesPerDataEpoch:
                       type: integer
                       format: int64
                       minimum: 0
                       maximum: 9007199254740991
-                      description: Samples in one pass over the data.
+                      description: Number of samples in an epoch.
                     batchSize:
                       type: integer
                       format: int64
                       minimum: 0
                       maximum: 9007199254740991
-                      description: The size of the batches that done counts. A script's members may train on others.
+                      description: >-
+                        Batch size that the ranges in done refer to. The workers of a script may use other batch sizes.
                     done:
                       type: array
                       maxItems: 20000
-                      description: Ranges of finished batches in this pass and later ones.
+                      description: Ranges of finished batches in dataEpoch and later epochs.
                       x-kubernetes-list-type: atomic
                       items:
                         type: array
                         minItems: 3
                         maxItems: 3
-                        description: One range, as the pass, its first batch, and the batch after its last.
+                        description: One range, as [epoch, first batch, last batch + 1].
                         x-kubernetes-list-type: atomic
                         items:
                           type: integer
                           format: int64
                           minimum: 0
                           maximum: 9007199254740991
-                          description: A number of a pass or of a batch.
+                          description: An epoch or a batch index.

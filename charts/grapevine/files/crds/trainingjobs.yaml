@@ -1,5 +1,5 @@
-# A neural network to be trained by gossip. The text of this schema says what `kubectl explain` shows; its rules are
-# those of api/validation, which says in its tests where the two have to differ.
+# The descriptions are what `kubectl explain` shows. The rules repeat those of api/validation.cc;
+# tests/crds/training_job_rules_test.cc compares the two and lists where they differ.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -30,30 +30,31 @@ spec:
         - {name: Members, type: integer, jsonPath: .status.workers.members}
         - {name: Progress, type: integer, jsonPath: .status.progress.percent}
         - {name: Accuracy, type: string, jsonPath: .status.result.accuracy}
-        # The first condition that holds: they are listed with the most telling one first.
+        # The first true condition: they are ordered by importance.
         - {name: State, type: string, jsonPath: '.status.conditions[?(@.status=="True")].type'}
         - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
       schema:
         openAPIV3Schema:
           type: object
           description: >-
-            A neural network to be trained by a changing number of workers. Each trains its own copy of the model, and
-            they average their copies as spec.algorithm says.
+            A TrainingJob trains a neural network on a set of workers that may grow and shrink. Each worker trains its
+            own replica of the model, and the workers average their replicas according to spec.algorithm. A worker is
+            ready once it has the job's model; fields call a ready worker a member.
           required: [spec]
           x-kubernetes-validations:
-            # A pod is named JOB-SLOT-INCARNATION and its name must do as a host name.
+            # A pod is named JOB-SLOT-INCARNATION and its name must be a valid hostname.
             - rule: self.metadata.name.size() <= 50
-              message: metadata.name must have at most 50 characters, so that pod names stay host names
+              message: metadata.name must be at most 50 characters long (pod names must be valid hostnames)
             - rule: "!self.metadata.name.contains('.')"
-              message: metadata.name must be lower-case letters, digits and dashes, with no dot
+              message: metadata.name must be lowercase letters, digits or '-', with no dots
             - rule: >-
                 !has(self.spec.workerGroups) ||
                 self.spec.workerGroups.all(g, self.metadata.name.size() + g.name.size() <= 49)
               message: >-
-                each name in spec.workerGroups must have at most 49 characters together with metadata.name, so that pod
-                names stay host names
-            # Once there have been pods they have been told these, so from then on they are fixed. The condition
-            # Initialized says so and stays, through suspension too.
+                each name in spec.workerGroups must be at most 49 characters long together with metadata.name (pod names
+                must be valid hostnames)
+            # These fields are immutable once pods have been created with them. The condition Initialized records
+            # that, and stays true while the job is suspended.
             - rule: >-
                 self.spec.algorithm == oldSelf.spec.algorithm || !has(oldSelf.status) ||
                 !has(oldSelf.status.conditions) ||
@@ -91,7 +92,7 @@ spec:
               type: object
               description: >-
                 What to train and with how many workers. algorithm, training, checkpoint.path and exchange.encryption
-                are fixed once the job has started; everything else may change at any time.
+                are immutable once the job has started; all other fields can be changed at any time.
               x-kubernetes-validations:
                 # The schema does not know what is in a pod template. The operator looks for the command.
                 - rule: >-
@@ -99,8 +100,8 @@ spec:
                     (has(self.workers.template) && has(self.workers.template.spec))))
                   fieldPath: .training
                   message: >-
-                    must name a model and a data set, unless the first container of spec.workers.template has a command
-                    that runs a training script
+                    must be a mapping with model and dataset (to run a training script instead, set
+                    spec.workers.template.spec.containers[0].command)
                 # The operator would fail a running job to which such a group is added.
                 - rule: >-
                     has(self.training) || !has(self.workerGroups) || self.workerGroups.all(g, has(g.templateFrom) ||
@@ -109,53 +110,54 @@ spec:
                     has(g.template.spec.containers[0].command) && g.template.spec.containers[0].command.size() > 0)
                   fieldPath: .workerGroups
                   message: >-
-                    must each have templateFrom, or a template whose first container has an image and a command, if the
-                    pods run a training script; nothing is taken from spec.workers.template
+                    must each have templateFrom, or a template whose first container has an image and a command that
+                    runs the training script (a group does not inherit from spec.workers.template)
                 - rule: "!has(self.training) || !has(self.script)"
                   fieldPath: .script
-                  message: must be left out with a built-in model, whose options are in training
+                  message: >-
+                    must be unset when spec.training is set (a built-in model takes its options from spec.training)
                 - rule: has(self.training) || self.algorithm == 'ADPSGD'
                   fieldPath: .algorithm
-                  message: must be ADPSGD if the pods run a training script; the others are for built-in models
+                  message: must be ADPSGD for a training script (the other algorithms support only built-in models)
                 - rule: self.algorithm == 'ADPSGD' || !has(self.exchange.perStep) || self.exchange.perStep == 1
                   fieldPath: .exchange.perStep
-                  message: must be 1 unless the algorithm is ADPSGD
+                  message: must be 1 unless algorithm is ADPSGD
                 - rule: >-
                     !has(self.exchange.everySteps) || self.exchange.everySteps == 1 ||
                     (self.algorithm == 'ADPSGD' && (!has(self.exchange.perStep) || self.exchange.perStep == 1))
                   fieldPath: .exchange.everySteps
-                  message: must be 1 unless the algorithm is ADPSGD and perStep is 1
+                  message: must be 1 unless algorithm is ADPSGD and perStep is 1
                 - rule: >-
                     !(self.algorithm in ['APSGD', 'AllReduce']) || !has(self.exchange.encoding) ||
                     self.exchange.encoding == 'Float32'
                   fieldPath: .exchange.encoding
-                  message: must be Float32 with APSGD and AllReduce
+                  message: must be Float32 when algorithm is APSGD or AllReduce
                 - rule: "!(self.algorithm in ['APSGD', 'AllReduce']) || self.exchange.transport != 'NCCL'"
                   fieldPath: .exchange.transport
-                  message: must be Auto or GRPC with APSGD and AllReduce
+                  message: must be Auto or GRPC when algorithm is APSGD or AllReduce
                 - rule: self.algorithm != 'APSGD' || self.graph.policy == 'Auto'
                   fieldPath: .graph.policy
-                  message: must be Auto with APSGD, in which all members exchange with one of them
+                  message: must be Auto when algorithm is APSGD (one worker is the parameter server for all others)
                 - rule: self.algorithm != 'DPSGD' || self.graph.policy != 'Complete'
                   fieldPath: .graph.policy
                   message: >-
-                    must be Auto, RandomRegular, Ring or Exponential with DPSGD, in which members wait for an exchange
-                    with each neighbour
+                    must be Auto, RandomRegular, Ring or Exponential when algorithm is DPSGD (each step waits for an
+                    exchange with every neighbour)
               properties:
                 algorithm:
                   type: string
                   enum: [ADPSGD, DPSGD, APSGD, AllReduce]
                   default: ADPSGD
                   description: >-
-                    How members average their models. ADPSGD: after a step each averages with one random neighbour, and
-                    slow members delay nobody. DPSGD: after each step each averages with every neighbour, and waits for
-                    them. APSGD: after a step each averages with a central member that does not train. AllReduce: after
-                    each step all wait for each other and average their models at once.
+                    How workers average their models after a step. ADPSGD: with one random neighbour, without waiting
+                    for slow workers. DPSGD: with every neighbour, waiting for all of them. APSGD: with a parameter
+                    server, a worker that does not train. AllReduce: all workers wait for each other and average
+                    together. Training scripts support only ADPSGD.
                 training:
                   type: object
                   description: >-
-                    The model, its data set and how it is trained. When left out, the workers run a training script of
-                    your own: the first container of workers.template needs a command and an image.
+                    A built-in model, its dataset and its hyperparameters. Leave it unset to run your own training
+                    script; the first container of workers.template then needs an image and a command.
                   required: [model, dataset]
                   x-kubernetes-validations:
                     - rule: >-
@@ -163,76 +165,76 @@ spec:
                         (self.dataset.name == 'synthetic' && has(self.dataset.shape) &&
                         self.dataset.shape == [1, 28, 28])
                       fieldPath: .model
-                      message: lenet5 takes samples of 1x28x28, as mnist has them; the data set has others
+                      message: must be a model that takes the dataset's samples (lenet5 takes 1x28x28, as in mnist)
                     - rule: >-
                         !(self.model in ['resnet20', 'resnet56', 'vgg16']) || self.dataset.name == 'cifar10' ||
                         (self.dataset.name == 'synthetic' && has(self.dataset.shape) &&
                         self.dataset.shape == [3, 32, 32])
                       fieldPath: .model
                       message: >-
-                        resnet20, resnet56 and vgg16 take samples of 3x32x32, as cifar10 has them; the data set has
-                        others
+                        must be a model that takes the dataset's samples (resnet20, resnet56 and vgg16 take 3x32x32, as
+                        in cifar10)
                     - rule: >-
                         !(self.model in ['resnet18', 'resnet50']) || self.dataset.name == 'imagenet' ||
                         (self.dataset.name == 'synthetic' && has(self.dataset.shape) &&
                         self.dataset.shape == [3, 224, 224])
                       fieldPath: .model
                       message: >-
-                        resnet18 and resnet50 take samples of 3x224x224, as imagenet has them; the data set has others
+                        must be a model that takes the dataset's samples (resnet18 and resnet50 take 3x224x224, as in
+                        imagenet)
                     - rule: double(self.learningRateSchedule.warmupEpochs) <= double(self.epochs)
                       fieldPath: .learningRateSchedule.warmupEpochs
                       message: must be at most spec.training.epochs
                     - rule: self.device != 'CPU' || self.precision != 'TensorFloat32'
                       fieldPath: .precision
-                      message: must be Float32 or BFloat16 where device is CPU; TensorFloat32 needs a GPU
+                      message: must be Float32 or BFloat16 when device is CPU (TensorFloat32 needs a GPU)
                   properties:
                     model:
                       type: string
                       enum: [mlp, lenet5, resnet20, resnet56, vgg16, resnet18, resnet50]
                       description: >-
-                        The network: mlp takes samples of any shape, lenet5 takes 1x28x28, resnet20, resnet56 and vgg16
-                        take 3x32x32, resnet18 and resnet50 take 3x224x224.
+                        The built-in model. mlp takes samples of any shape; lenet5 takes 1x28x28; resnet20, resnet56 and
+                        vgg16 take 3x32x32; resnet18 and resnet50 take 3x224x224.
                     dataset:
                       type: object
-                      description: What the network is trained and tested on.
+                      description: The dataset for training and testing.
                       required: [name]
                       x-kubernetes-validations:
                         - rule: self.name in ['digits', 'synthetic'] || has(self.path)
                           fieldPath: .path
-                          messageExpression: "'must be the folder with the files of ' + self.name"
-                          message: must be the folder with the files of the data set
+                          messageExpression: "'must be the directory with the ' + self.name + ' files'"
+                          message: must be the directory with the dataset's files
                         - rule: "!(self.name in ['digits', 'synthetic']) || !has(self.path)"
                           fieldPath: .path
-                          messageExpression: "'must be left out: ' + self.name + ' needs no files'"
-                          message: "must be left out: the data set needs no files"
+                          messageExpression: "'must be unset (the ' + self.name + ' dataset has no files)'"
+                          message: must be unset (the dataset has no files)
                         - rule: self.name == 'synthetic' || !has(self.shape)
                           fieldPath: .shape
-                          message: "must be left out: it is only for the dataset synthetic"
+                          message: must be unset (it applies only to the synthetic dataset)
                         - rule: self.name == 'synthetic' || !has(self.classes)
                           fieldPath: .classes
-                          message: "must be left out: it is only for the dataset synthetic"
+                          message: must be unset (it applies only to the synthetic dataset)
                         - rule: self.name == 'synthetic' || !has(self.samples)
                           fieldPath: .samples
-                          message: "must be left out: it is only for the dataset synthetic"
+                          message: must be unset (it applies only to the synthetic dataset)
                       properties:
                         name:
                           type: string
                           enum: [digits, mnist, cifar10, imagenet, synthetic]
                           description: >-
-                            Name of the data set. digits comes with Grapevine; mnist, cifar10 and imagenet are read from
-                            files; synthetic is generated.
+                            Name of the dataset. digits is included in Grapevine; mnist, cifar10 and imagenet are read
+                            from path; synthetic is generated.
                         path:
                           type: string
                           minLength: 1
                           maxLength: 4096
-                          description: Folder, in the worker's file system, with the files of the data set.
+                          description: Directory with the dataset's files, as the workers see it.
                         shape:
                           type: array
                           minItems: 3
                           maxItems: 3
                           x-kubernetes-list-type: atomic
-                          description: >-
-                            For synthetic: channels, height and width of one sample. When left out: 1, 8, 8.
+                          description: Channels, height and width of a synthetic sample. Defaults to [1, 8, 8].
                           items:
                             type: integer
                             format: int32
@@ -244,27 +246,27 @@ spec:
                           format: int32
                           minimum: 2
                           maximum: 100000
-                          description: "For synthetic: how many classes there are. When left out: 10."
+                          description: Number of classes in the synthetic dataset. Defaults to 10.
                         samples:
                           type: integer
                           format: int32
                           minimum: 2
                           maximum: 1000000000
-                          description: "For synthetic: how many samples the training set has. When left out: 10000."
+                          description: Number of training samples in the synthetic dataset. Defaults to 10000.
                     epochs:
                       type: integer
                       format: int32
                       minimum: 1
                       maximum: 100000
                       default: 1
-                      description: Passes over the data set, by all members together.
+                      description: Number of epochs. An epoch is one pass over the dataset by all workers together.
                     batchSize:
                       type: integer
                       format: int32
                       minimum: 2
                       maximum: 65536
                       default: 32
-                      description: Samples in one batch of one member.
+                      description: Batch size per worker.
                     learningRate:
                       x-kubernetes-int-or-string: true
                       maxLength: 32
@@ -272,23 +274,23 @@ spec:
                       default: "0.025"
                       x-kubernetes-validations:
                         - rule: double(self) > 0.0 && double(self) <= 1000.0
-                          message: must be a number above 0 and at most 1000
+                          message: must be a number greater than 0 and at most 1000
                       description: >-
-                        Learning rate for the batch of one member, above 0 and at most 1000. learningRateScaling says how
-                        it grows with the number of members.
+                        Learning rate for a single worker. learningRateScaling sets how it grows with the number of
+                        workers.
                     learningRateScaling:
                       type: string
                       enum: [Linear, Sqrt, None]
                       default: Linear
                       description: >-
-                        How the learning rate grows with the number of members: in proportion, with its square root, or
-                        not at all. A member starts at the rate for one worker and raises it gradually: each doubling of
-                        the number of members takes at least 50 of its steps. A high rate harms members that rarely
-                        exchange: the fewer exchanges per step, the closer Linear comes to Sqrt.
+                        How the learning rate grows with the number of ready workers: linearly, with the square root, or
+                        not at all. A worker starts at the rate for a single worker and ramps up, over at least 50 local
+                        steps for each doubling of the number of workers. High rates are unstable when exchanges are
+                        rare, so Linear approaches Sqrt as the exchanges per step decrease.
                     learningRateSchedule:
                       type: object
                       default: {}
-                      description: How the learning rate changes while the job trains.
+                      description: Warmup and step decay of the learning rate.
                       properties:
                         warmupEpochs:
                           x-kubernetes-int-or-string: true
@@ -298,20 +300,19 @@ spec:
                           x-kubernetes-validations:
                             - rule: double(self) >= 0.0 && double(self) <= 100000.0
                               message: must be a number from 0 to 100000
-                          description: >-
-                            Passes over the data during which the learning rate rises from a tenth to its value.
+                          description: Number of epochs over which the learning rate rises from 10 % to its full value.
                         milestones:
                           type: array
                           maxItems: 16
                           default: []
                           x-kubernetes-list-type: atomic
                           x-kubernetes-validations:
-                            # Kubernetes 1.29 refuses isSorted() on what map() gives: it knows no bound of its cost.
+                            # Kubernetes 1.29 rejects isSorted() on the result of map(): it cannot bound the cost.
                             - rule: >-
                                 [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14].all(i,
                                 i + 1 >= self.size() || double(self[i]) < double(self[i + 1]))
-                              message: must be in ascending order, each once
-                          description: Passes over the data after which the learning rate is multiplied by factor.
+                              message: must be in strictly ascending order
+                          description: Epochs after which the learning rate is multiplied by factor.
                           items:
                             x-kubernetes-int-or-string: true
                             maxLength: 32
@@ -319,7 +320,7 @@ spec:
                             x-kubernetes-validations:
                               - rule: double(self) >= 0.0 && double(self) <= 100000.0
                                 message: must be a number from 0 to 100000
-                            description: A pass over the data, which may have a fraction.
+                            description: A number of epochs, which may be fractional.
                         factor:
                           x-kubernetes-int-or-string: true
                           maxLength: 32
@@ -327,8 +328,8 @@ spec:
                           default: "0.1"
                           x-kubernetes-validations:
                             - rule: double(self) > 0.0 && double(self) <= 1.0
-                              message: must be a number above 0 and at most 1
-                          description: What the learning rate is multiplied by at each milestone, above 0 and at most 1.
+                              message: must be a number greater than 0 and at most 1
+                          description: Factor by which the learning rate is multiplied at each milestone.
                     momentum:
                       x-kubernetes-int-or-string: true
                       maxLength: 32
@@ -357,51 +358,50 @@ spec:
                       pattern: ^(Auto|None|[-+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]{1,3})?)$
                       x-kubernetes-validations:
                         - rule: string(self) in ['Auto', 'None'] || (double(self) > 0.0 && double(self) <= 1000000.0)
-                          message: must be Auto, None or a number above 0 and at most 1000000
+                          message: must be Auto, None or a number greater than 0 and at most 1000000
                       description: >-
-                        Gradients are clipped to this norm. It is a number above 0 and at most 1000000, Auto or None.
-                        Auto, the default, is twice the mean of the member's recent norms, and at least 0.2 divided by
-                        the learning rate. None turns clipping off.
+                        Gradients are clipped to this norm. It is a number greater than 0 and at most 1000000, Auto or
+                        None. Auto, the default, is twice the mean of the worker's recent gradient norms, and at least
+                        0.2 divided by the learning rate. None turns clipping off.
                     device:
                       type: string
                       enum: [Auto, CPU, GPU]
                       default: Auto
-                      description: The device that trains. Auto is a GPU if the worker sees one, and otherwise the CPU.
+                      description: Device to train on. Auto uses a GPU if the worker has one, and the CPU otherwise.
                     precision:
                       type: string
                       enum: [Float32, TensorFloat32, BFloat16, Float16]
                       default: Float32
                       x-kubernetes-validations:
                         - rule: self != 'Float16'
-                          message: must be Float32, TensorFloat32 or BFloat16; Float16 is not available yet
+                          message: must be Float32, TensorFloat32 or BFloat16 (Float16 is not supported)
                       description: >-
-                        Number format of the computation. TensorFloat32 and BFloat16 are faster than Float32 and less
-                        exact. TensorFloat32 needs a GPU; CPUs without instructions for BFloat16 compute in Float32
-                        instead.
+                        Floating-point format for training. TensorFloat32 and BFloat16 are faster than Float32 but less
+                        precise. TensorFloat32 needs a GPU. CPUs without BFloat16 instructions fall back to Float32.
                     seed:
                       type: integer
                       format: int64
                       minimum: 0
                       maximum: 9007199254740991
                       default: 1
-                      description: Seed of all random choices of the training.
+                      description: Random seed of the training.
                 script:
                   type: object
-                  description: Overrides options of the training script that the workers run. Not for built-in models.
+                  description: Overrides for the options of a training script. Must be unset for a built-in model.
                   properties:
                     learningRateScaling:
                       type: string
                       enum: [Linear, Sqrt, None]
                       description: >-
-                        How the learning rate grows with the number of workers: in proportion, with its square root, or
-                        not at all. It overrides the option `lr_scale` of the script, whose default is the square root.
+                        How the learning rate grows with the number of ready workers: linearly, with the square root, or
+                        not at all. Overrides the script's `lr_scale` option, which defaults to the square root.
                 exchange:
                   type: object
                   default: {}
-                  description: How members average their models with each other.
+                  description: Settings for exchanges. In an exchange, two workers average their models.
                   x-kubernetes-validations:
                     - rule: "!has(self.transport) || self.transport != 'NCCL' || self.encryption == 'None'"
-                      message: must be Auto or GRPC unless encryption is None, since NCCL does not encrypt
+                      message: must be Auto or GRPC unless encryption is None (NCCL does not encrypt)
                       fieldPath: .transport
                   properties:
                     perStep:
@@ -410,69 +410,76 @@ spec:
                       minimum: 0
                       maximum: 64
                       description: >-
-                        Exchanges that an active member makes for each step that it trains. 0 means none before the
-                        end. When left out: 1 for a built-in model. The workers of a script make several if exchanges
-                        are short compared with a step.
+                        Number of exchanges that a worker on the graph's active side starts per local step. With 0,
+                        workers do not exchange until the final average. Defaults to 1 for a built-in model. By default,
+                        the workers of a script exchange several times per step if an exchange is much shorter than a
+                        step.
                     everySteps:
                       type: integer
                       format: int32
                       minimum: 1
                       maximum: 1000
                       description: >-
-                        Steps that an active member trains for each exchange. It overrides the option `every` of a
-                        script. When left out: 1, or as many as an exchange takes.
+                        Number of local steps between the exchanges that a worker on the graph's active side starts.
+                        Overrides the script's `every` option. Defaults to 1, or to the number of steps that an exchange
+                        takes.
                     encoding:
                       type: string
                       enum: [Float32, BFloat16, Int8, Delta4, Delta3]
                       description: >-
-                        Format in which models are sent. BFloat16 sends half as many bytes as Float32, Int8 a quarter,
-                        both less exactly. Delta4 and Delta3 send 4 or 3 bits for each weight, which tell the difference
-                        of two models. When left out: Float32, but with ADPSGD a Delta on links on which Float32 takes
-                        too long compared with a step.
+                        Format in which models are sent. BFloat16 sends half as many bytes as Float32 and Int8 a
+                        quarter, both with less precision. Delta4 and Delta3 encode the difference between two models in
+                        4 or 3 bits per weight. Defaults to Float32, except that ADPSGD switches to Delta4 or Delta3 on
+                        links where Float32 takes too long compared with a step.
                     transport:
                       type: string
                       enum: [Auto, GRPC, NCCL]
                       default: Auto
                       description: >-
-                        How models are sent. Auto: over a TCP connection between the two members, and over gRPC until
-                        that is open. Members on one GPU, and CPU workers of one `grapevine run`, average in shared
-                        memory instead, whatever the encoding. GRPC: only over gRPC. NCCL: members on GPUs use NCCL once
-                        both have connected. NCCL does not encrypt, so encryption must be None.
+                        How models are sent. Auto: over a TCP connection between the two workers, and over gRPC until
+                        that is open. Workers on the same GPU, and CPU workers on the same node of a `grapevine run`
+                        job, average in shared memory instead, regardless of encoding. GRPC: always over gRPC. NCCL:
+                        workers on GPUs use NCCL once both have connected. NCCL does not encrypt, so it requires
+                        encryption None.
                     encryption:
                       type: string
                       enum: [MutualTLS, None]
                       default: MutualTLS
                       description: >-
-                        Whether members authenticate themselves and encrypt their exchanges. MutualTLS: each pod gets
-                        its own token and a certificate that is valid for a day, and members only talk to members of
-                        their job. None: exchanges are not encrypted, and anyone who knows the job's name can take part.
-                        The link to the operator is encrypted either way. `grapevine run`, whose members are processes
-                        of one machine, never encrypts.
+                        Whether workers authenticate each other and encrypt their exchanges. MutualTLS: each pod gets
+                        its own token and a certificate that is valid for a day, and workers accept only workers of the
+                        same job. None: exchanges are not encrypted, and anyone who knows the job's name can join. In a
+                        cluster, the connection to the operator is encrypted either way. `grapevine run` applies this
+                        field only with `--listen`; without it, all workers are on one node and exchanges are not
+                        encrypted.
                 graph:
                   type: object
                   default: {}
-                  description: Who exchanges with whom.
+                  description: >-
+                    The communication graph, which determines the neighbours that each worker may exchange with. The
+                    graph is bipartite: workers on its active side start exchanges, and those on its passive side
+                    answer.
                   properties:
                     policy:
                       type: string
                       enum: [Auto, Complete, RandomRegular, Ring, Exponential]
                       default: Auto
                       description: >-
-                        Kind of graph. Auto is Complete up to 32 members, from there on RandomRegular. With DPSGD it is
-                        Ring, with APSGD a star.
+                        Shape of the graph. Auto is Complete for up to 32 workers and RandomRegular for more. With
+                        DPSGD, Auto is Ring; with APSGD, it is a star.
                     degree:
                       type: integer
                       format: int32
                       minimum: 2
                       maximum: 64
                       default: 8
-                      description: How many neighbours each member has in a RandomRegular graph.
+                      description: Number of neighbours of each worker in a RandomRegular graph.
                 workers:
                   type: object
                   default: {}
-                  description: The pods that train. workerGroups adds pods of other kinds.
+                  description: The worker pods. Use workerGroups to add workers with other pod templates.
                   x-kubernetes-validations:
-                    # The default, {}, is judged before the fields inside have theirs.
+                    # The default, {}, is validated before its fields get their defaults.
                     - rule: "!has(self.minReplicas) || !has(self.replicas) || self.minReplicas <= self.replicas"
                       fieldPath: .minReplicas
                       message: must be at most spec.workers.replicas
@@ -486,26 +493,28 @@ spec:
                       minimum: 1
                       maximum: 10000
                       default: 1
-                      description: How many workers there should be, besides workerGroups. kubectl scale changes it.
+                      description: Desired number of workers, excluding workerGroups. kubectl scale sets this field.
                     minReplicas:
                       type: integer
                       format: int32
                       minimum: 1
                       maximum: 10000
                       default: 1
-                      description: With fewer members than this, of all groups together, the job waits and is Degraded.
+                      description: >-
+                        Minimum number of ready workers, including workerGroups. With fewer, training pauses and the job
+                        is Degraded.
                     maxReplicas:
                       type: integer
                       format: int32
                       minimum: 1
                       maximum: 10000
-                      description: Upper limit of replicas. When left out there is no limit.
+                      description: Upper limit for replicas. If unset, there is no limit.
                     removeFirst:
                       type: array
                       maxItems: 1000
                       default: []
                       x-kubernetes-list-type: atomic
-                      description: Names of the pods to remove first when replicas is lowered, here or in a group.
+                      description: Names of the pods to remove first when workers or a worker group is scaled down.
                       items:
                         type: string
                         minLength: 1
@@ -516,23 +525,26 @@ spec:
                       type: object
                       required: [name]
                       description: >-
-                        A PodTemplate that template is laid over. Pods are made once it exists. A change of the
-                        PodTemplate holds for new pods only; another name replaces the pods one by one.
+                        A PodTemplate to use as a base; template is merged into it. No pods are created until it exists.
+                        Changes to the PodTemplate apply only to new pods. Changing the name replaces the pods one at a
+                        time.
                       properties:
                         name:
                           type: string
                           minLength: 1
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
-                          description: Name of a PodTemplate in the job's namespace, or else in the operator's.
+                          description: >-
+                            Name of a PodTemplate in the job's namespace. If there is none, the operator's namespace is
+                            searched.
                     template:
                       type: object
                       default: {}
                       x-kubernetes-preserve-unknown-fields: true
                       description: >-
-                        An ordinary pod template of at most 64 KiB for the workers. A change replaces the pods one by
-                        one. All pods share the PersistentVolumeClaims that it names; where one is ReadWriteOnce they
-                        are kept on one node.
+                        Pod template of the workers, at most 64 KiB. Changing it replaces the pods one at a time. All
+                        pods share the PersistentVolumeClaims that it names; if one is ReadWriteOnce, they are scheduled
+                        on the same node.
                       properties:
                         metadata:
                           type: object
@@ -541,18 +553,20 @@ spec:
                         spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: The pods' containers, volumes, node selector and the like.
+                          description: >-
+                            Pod spec: containers, volumes, node selector and so on.
                 workerGroups:
                   type: array
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [name]
                   description: >-
-                    More workers, with other pod templates, such as pods with another number of GPUs. They train the
-                    same model together with those of workers. Groups may be added, changed and removed at any time.
+                    Additional workers with their own pod templates, for example with a different number of GPUs. They
+                    train the same model as the pods of spec.workers. Groups can be added, changed and removed at any
+                    time.
                   items:
                     type: object
-                    description: Workers with one pod template.
+                    description: A group of workers that share a pod template.
                     required: [name]
                     properties:
                       name:
@@ -560,35 +574,37 @@ spec:
                         maxLength: 63
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                         description: >-
-                          Name of the group, unique in the job. It is part of the names of its pods, and their label
-                          grapevine.dev/worker-group.
+                          Name of the group, unique in the job. It is part of the pod names, and the value of the pod
+                          label grapevine.dev/worker-group.
                       replicas:
                         type: integer
                         format: int32
                         minimum: 0
                         maximum: 10000
                         default: 1
-                        description: How many workers the group should have. kubectl scale does not change it.
+                        description: Desired number of workers in the group. kubectl scale does not change it.
                       templateFrom:
                         type: object
                         required: [name]
                         description: >-
-                          A PodTemplate that the group's template is laid over, as in workers; nothing is taken from
-                          workers.templateFrom.
+                          A PodTemplate to use as a base; the group's template is merged into it. The group does not
+                          inherit workers.templateFrom.
                         properties:
                           name:
                             type: string
                             minLength: 1
                             maxLength: 253
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
-                            description: Name of a PodTemplate in the job's namespace, or else in the operator's.
+                            description: >-
+                              Name of a PodTemplate in the job's namespace. If there is none, the operator's namespace
+                              is searched.
                       template:
                         type: object
                         default: {}
                         x-kubernetes-preserve-unknown-fields: true
                         description: >-
-                          A pod template of at most 64 KiB; nothing is taken from workers.template. A change
-                          replaces the pods of this group one by one.
+                          Pod template of the group, at most 64 KiB. It does not inherit from workers.template. Changing
+                          it replaces the group's pods one at a time.
                         properties:
                           metadata:
                             type: object
@@ -597,13 +613,15 @@ spec:
                           spec:
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
-                            description: The pods' containers, volumes, node selector and the like.
+                            description: >-
+                              Pod spec: containers, volumes, node selector and so on.
                             properties:
                               containers:
                                 type: array
                                 maxItems: 100
                                 x-kubernetes-list-type: atomic
-                                description: Ordinary containers, with all their fields. The first one is the worker.
+                                description: >-
+                                  Containers of the pod, with all standard fields. The first one is the worker.
                                 items:
                                   type: object
                                   x-kubernetes-preserve-unknown-fields: true
@@ -612,12 +630,12 @@ spec:
                                     image:
                                       type: string
                                       maxLength: 4096
-                                      description: The container's image. A training script needs one.
+                                      description: The container's image. Required for a training script.
                                     command:
                                       type: array
                                       maxItems: 1000
                                       x-kubernetes-list-type: atomic
-                                      description: The program and its arguments. A training script needs them.
+                                      description: The program and its arguments. Required for a training script.
                                       items:
                                         type: string
                                         maxLength: 65536
@@ -625,14 +643,14 @@ spec:
                 checkpoint:
                   type: object
                   default: {}
-                  description: Where and how often the state of the training is saved.
+                  description: Where and how often checkpoints are written.
                   properties:
                     path:
                       type: string
                       maxLength: 4096
                       description: >-
-                        Folder, in the workers' file system, that all of them share, as on a PersistentVolumeClaim of
-                        the template. When left out nothing is saved.
+                        Checkpoint directory. All workers must share it, for example through a PersistentVolumeClaim in
+                        the pod template. If unset, no checkpoints are written.
                     everySeconds:
                       type: integer
                       format: int32
@@ -647,12 +665,12 @@ spec:
                       maximum: 1000
                       default: 3
                       description: >-
-                        How many of the latest checkpoints are kept. The volume needs room for one more, because an old
-                        one is only deleted once the new one is complete.
+                        Number of recent checkpoints to keep. The volume needs space for one more, because the oldest is
+                        deleted only after the new one is complete.
                 failurePolicy:
                   type: object
                   default: {}
-                  description: When the job fails.
+                  description: When to mark the job as failed.
                   properties:
                     maxRestarts:
                       type: integer
@@ -661,29 +679,33 @@ spec:
                       maximum: 1000000
                       default: 10
                       description: >-
-                        How many worker failures the job tolerates. Evictions, lost nodes and scaling do not count.
+                        Number of worker failures that the job tolerates. Evictions, lost nodes and scaling do not
+                        count.
                 suspend:
                   type: boolean
                   default: false
-                  description: Whether to write a checkpoint and delete the workers, but keep the job.
+                  description: >-
+                    If true, the job writes a checkpoint and deletes its worker pods. Set it to false to resume.
                 activeDeadlineSeconds:
                   type: integer
                   format: int64
                   minimum: 1
                   maximum: 2147483647
-                  description: Seconds after its start at which an unfinished job fails. When left out there is no limit.
+                  description: >-
+                    Seconds after status.startTime at which the job fails if it has not finished. If unset, there is no
+                    deadline.
                 ttlSecondsAfterFinished:
                   type: integer
                   format: int64
                   minimum: 0
                   maximum: 2147483647
-                  description: Seconds after its end at which the job is deleted. When left out it stays.
+                  description: Seconds after which a finished job is deleted. If unset, it is kept.
                 managedBy:
                   type: string
                   maxLength: 253
                   description: >-
-                    Name of the controller that manages this job. When left out it is Grapevine's operator, which
-                    ignores jobs that name another controller.
+                    Name of the controller that manages this job. Defaults to the Grapevine operator, which ignores jobs
+                    that name another controller.
             status:
               type: object
               description: Current state of the job. The operator writes it.
@@ -693,7 +715,7 @@ spec:
                   format: int64
                   minimum: 0
                   maximum: 9007199254740991
-                  description: The metadata.generation that this status is about.
+                  description: The metadata.generation that this status is based on.
                 startTime:
                   type: string
                   format: date-time
@@ -710,10 +732,11 @@ spec:
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
                   description: >-
-                    State of the job: Failed, Succeeded, Suspended, Degraded (too few members), Running, Waiting (its
-                    pods do not start), Initialized (it has had pods) and CheckpointFailing (the last checkpoint could
-                    not be written), in this order; then WorkerWarning, for a problem that does not stop training, and
-                    ModelsApart, if members do not average their models.
+                    Conditions of the job, in this order: Failed, Succeeded, Suspended, Degraded (too few ready
+                    workers), Running, Waiting (its pods do not start), Initialized (pods have been created) and
+                    CheckpointFailing (the last checkpoint could not be written). Two more appear when needed:
+                    WorkerWarning (a problem that does not stop training) and ModelsApart (the workers fail to average
+                    their models).
                   items:
                     type: object
                     description: One condition of the job.
@@ -733,68 +756,69 @@ spec:
                         minLength: 1
                         maxLength: 1024
                         pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
-                        description: Reason in one word, for programs.
+                        description: Machine-readable reason, in CamelCase.
                       message:
                         type: string
                         maxLength: 32768
-                        description: Explanation for people.
+                        description: Human-readable details.
                       observedGeneration:
                         type: integer
                         format: int64
                         minimum: 0
                         maximum: 9007199254740991
-                        description: The metadata.generation that this is about.
+                        description: The metadata.generation that this condition is based on.
                       lastTransitionTime:
                         type: string
                         format: date-time
                         maxLength: 40
-                        description: When status changed last.
+                        description: When the condition's status last changed.
                 workers:
                   type: object
-                  description: The job's pods and members.
+                  description: Counts of the job's pods and ready workers.
                   properties:
                     desired:
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 10000
-                      description: How many pods there should be now, without those of workerGroups.
+                      description: Desired number of pods, excluding workerGroups.
                     active:
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 1000000
-                      description: Pods that have neither ended nor are being deleted, without those of workerGroups.
+                      description: >-
+                        Number of pods that have not finished and are not being deleted, excluding workerGroups.
                     members:
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 1000000
-                      description: Workers that take part in the training now, of all groups together.
+                      description: Number of ready workers, including workerGroups.
                     disrupted:
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 2147483647
-                      description: Pods lost to disruptions so far, such as evictions and lost nodes.
+                      description: Number of pods lost to disruptions so far, such as evictions and lost nodes.
                     restarts:
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 2147483647
-                      description: Pods that failed and were replaced so far.
+                      description: Number of pods that failed and were replaced so far.
                     selector:
                       type: string
                       maxLength: 1024
-                      description: The label selector of the job's pods without those of workerGroups, for autoscalers.
+                      description: Label selector of the job's pods, excluding workerGroups. Autoscalers use it.
                 workerGroups:
                   type: array
                   maxItems: 16
                   x-kubernetes-list-type: atomic
-                  description: The pods of each of spec.workerGroups.
+                  description: Pod counts for each entry of spec.workerGroups.
                   items:
                     type: object
-                    description: The pods of one group.
+                    description: Pod counts of one group.
                     properties:
                       name:
                         type: string
@@ -805,49 +829,51 @@ spec:
                         format: int32
                         minimum: 0
                         maximum: 10000
-                        description: How many pods the group should have now.
+                        description: Desired number of pods in the group.
                       active:
                         type: integer
                         format: int32
                         minimum: 0
                         maximum: 1000000
-                        description: The group's pods that have neither ended nor are being deleted.
+                        description: Number of the group's pods that have not finished and are not being deleted.
                 progress:
                   type: object
-                  description: How far the training is.
+                  description: Progress of the training.
                   properties:
                     samples:
                       type: integer
                       format: int64
                       minimum: 0
                       maximum: 9007199254740991
-                      description: Samples trained on so far, by all members together.
+                      description: Number of samples processed by all workers together.
                     dataEpoch:
                       type: integer
                       format: int64
                       minimum: 0
                       maximum: 100000
-                      description: Passes over the data set that are done.
+                      description: Number of completed epochs.
                     percent:
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 100
-                      description: Share of the training that is done, in percent.
+                      description: Percentage of the training that is complete.
                     samplesPerSecond:
                       type: string
                       maxLength: 32
                       pattern: ^[-+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]{1,3})?$
-                      description: Samples trained on in a second, by all members together, as a decimal number.
+                      description: Throughput of all workers together in samples per second, as a decimal number.
                     remainingSeconds:
                       type: integer
                       format: int64
                       minimum: 0
                       maximum: 9007199254740991
-                      description: Seconds until the training is done, at the present rate.
+                      description: Estimated seconds until training is complete, at the current throughput.
                 exchange:
                   type: object
-                  description: How members exchange, as they have chosen or as the spec says. Absent before the first exchange.
+                  description: >-
+                    The exchange settings in use, whether chosen by the workers or set in the spec. Absent before the
+                    first exchange.
                   properties:
                     encoding:
                       type: string
@@ -858,48 +884,52 @@ spec:
                       format: int64
                       minimum: 1
                       maximum: 9007199254740991
-                      description: Steps that a member has recently made for each exchange of its whole model.
+                      description: Recent number of local steps per exchange of a worker's whole model.
                     megabitsPerSecond:
                       type: string
                       maxLength: 32
                       pattern: ^[-+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]{1,3})?$
                       description: >-
-                        Measured speed of the slowest link in each direction, as a decimal number. Absent if all links
-                        are fast.
+                        Measured bandwidth of the slowest link in each direction, as a decimal number. Absent if all
+                        links are fast.
                 graph:
                   type: object
-                  description: The communication graph in figures. The graph itself is the CommunicationGraph of the same name.
+                  description: >-
+                    Summary of the communication graph. The full graph is in the CommunicationGraph of the same name.
                   properties:
                     epoch:
                       type: integer
                       format: int64
                       minimum: 0
                       maximum: 9007199254740991
-                      description: Version number of members and edges together. It only ever grows.
+                      description: >-
+                        The graph version. It increases whenever the members or the edges change, and is unrelated to
+                        training epochs.
                     members:
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 1000000
-                      description: How many members there are in the graph.
+                      description: Number of workers in the graph.
                     edges:
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 2147483647
-                      description: How many pairs may exchange.
+                      description: Number of edges, that is, pairs of workers that may exchange.
                     spectralGap:
                       type: string
                       maxLength: 32
                       pattern: ^[-+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]{1,3})?$
                       description: >-
-                        How fast averaging mixes the models over the graph, from 0 (never) to 1 (in one round), as a
-                        decimal number. Two members have 2: one exchange makes them equal.
+                        Spectral gap of the graph, as a decimal number: how fast averaging mixes the models, from 0
+                        (never) to 1 (in one round). It is 2 for two workers, since one exchange makes their models
+                        equal.
                 result:
                   type: object
                   description: >-
-                    Result of the training. A script reports it before it ends, and it counts once the script has ended
-                    without an error.
+                    Result of the training. A script reports it before it exits, and it is final once the script has
+                    exited successfully.
                   properties:
                     loss:
                       type: string
@@ -910,13 +940,14 @@ spec:
                       type: string
                       maxLength: 32
                       pattern: ^[-+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]{1,3})?$
-                      description: Share of the test set that is classified correctly, from 0 to 1, as a decimal number.
+                      description: Accuracy on the test set, from 0 to 1, as a decimal number.
                     samples:
                       type: integer
                       format: int64
                       minimum: 0
                       maximum: 9007199254740991
-                      description: Number of test samples behind loss and accuracy. Scripts do not report it.
+                      description: >-
+                        Number of test samples that loss and accuracy were measured on. Scripts do not report it.
                     metrics:
                       type: object
                       maxProperties: 50
@@ -925,12 +956,14 @@ spec:
                         type: string
                         maxLength: 32
                         pattern: ^[-+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]{1,3})?$
-                        description: One measured value.
+                        description: Value of the metric.
                     pod:
                       type: string
                       maxLength: 253
-                      description: The pod whose training script gave the result. It may still save files and print.
+                      description: >-
+                        The pod whose training script reported the result. The script may still be saving files or
+                        writing logs.
                     checkpoint:
                       type: string
                       maxLength: 8192
-                      description: The file with the trained model.
+                      description: Path of the checkpoint with the trained model.
