@@ -1,10 +1,10 @@
-# How Grapevine is scraped: a configuration for a Prometheus in any cluster, without the Prometheus operator; the Helm
-# chart's ServiceMonitor and PodMonitor say the same. Dashboards and alerts need these labels of a series:
+# Scrape configuration for a Prometheus without the Prometheus operator. It is equivalent to the Helm chart's
+# ServiceMonitor and PodMonitor. The dashboards and alerts need these labels:
 #
-#   what                  labels
-#   of an operator        namespace and pod, its own
-#   of a job              namespace and name, the job's: set by the operator, hence honor_labels
-#   of a worker           namespace and pod, its own; name, its job's
+#   metrics of     labels
+#   an operator    namespace and pod
+#   a job          namespace and name of the job; the operator sets them, hence honor_labels
+#   a worker       namespace and pod, and the name of its job
 #
 # Prometheus needs `get list watch` on pods.
 global:

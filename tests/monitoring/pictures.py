@@ -85,7 +85,7 @@ def draw_value(page, panel, box, series):
 
 def draw_table(page, panel, box, prometheus, end):
     x, y, w, _ = box
-    heads = ["Namespace", "Job", "State", "Members", "Desired", "Progress", "Samples per second", "Time left",
+    heads = ["Namespace", "Job", "State", "Ready workers", "Desired", "Progress", "Samples per second", "Time left",
              "Test accuracy"]
     units = ["none", "none", "percentunit", "si: samples/s", "s", "percentunit"]
     rows = {}

@@ -7,11 +7,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Job {{ $labels.namespace }}/{{ $labels.name }} is degraded
-          description: It trained, and has had fewer members than its minReplicas for five minutes. It waits for more.
+          description: >-
+            The job has had fewer ready workers than minReplicas for 5 minutes. Training is paused until more are ready.
           runbook: >-
-            `kubectl describe tj {{ $labels.name }} -n {{ $labels.namespace }}` says what keeps its pods from coming:
-            no room on the nodes, a quota, an image that cannot be pulled, pods that fail. Make room, or lower
-            workers.minReplicas, which takes effect at once.
+            `kubectl describe tj {{ $labels.name }} -n {{ $labels.namespace }}` shows why pods are missing: insufficient
+            node capacity, a quota, an image pull error or failing pods. Add capacity, or lower workers.minReplicas,
+            which takes effect immediately.
 
       - alert: GrapevineMembersBelowMinimum
         expr: |
@@ -21,12 +22,15 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Job {{ $labels.namespace }}/{{ $labels.name }} has only {{ $value }} members
-          description: Its pods were made, and for fifteen minutes fewer than minReplicas of them have become members. This holds for a job that never began, too.
+          summary: Job {{ $labels.namespace }}/{{ $labels.name }} has only {{ $value }} ready workers
+          description: >-
+            The job's pods were created, but fewer than minReplicas have been ready for 15 minutes. This also fires for
+            a job that never started training.
           runbook: >-
-            `kubectl get pods -n {{ $labels.namespace }} -l grapevine.dev/job-name={{ $labels.name }}`. Pending: nodes,
-            quota or queue have no room. Running without becoming members: they do not reach the operator's topology
-            address (their log says which one they try), a NetworkPolicy may be in between. Restarting: their log says why.
+            Run `kubectl get pods -n {{ $labels.namespace }} -l grapevine.dev/job-name={{ $labels.name }}`. If pods are
+            Pending, the nodes, the quota or the queue lack capacity. If they are Running but do not join the job, they
+            cannot reach the coordinator: their logs show the address, and a NetworkPolicy may block it. If they
+            restart, their logs show why.
 
       - alert: GrapevineNoProgress
         expr: |
@@ -36,12 +40,12 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Job {{ $labels.namespace }}/{{ $labels.name }} makes no progress
-          description: It runs with enough members, and no sample was finished in ten minutes.
+          summary: Job {{ $labels.namespace }}/{{ $labels.name }} is making no progress
+          description: The job is running with enough workers, but has processed no samples for 10 minutes.
           runbook: >-
-            Steps that take longer than that? See the step time on the training dashboard. If no steps are made, look
-            at the workers' logs: data that cannot be read, a file system that hangs, a node without CPU to give. If
-            steps are made and not counted, the workers are cut off from the operator and train by themselves.
+            Check on the training dashboard whether a step takes longer than 10 minutes. If there are no steps, check
+            the workers' logs for unreadable data, a hung file system or a node that is out of CPU. If there are steps
+            but no progress, the workers have lost their connection to the operator and their steps are not counted.
 
       - alert: GrapevineCheckpointFailing
         expr: max by (namespace, name) (grapevine_job_condition{condition="CheckpointFailing"}) == 1
@@ -49,11 +53,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Job {{ $labels.namespace }}/{{ $labels.name }} cannot write checkpoints
-          description: For five minutes none of its members could write one. It trains on, but what it has learnt since the last one is lost when all its pods are.
+          description: >-
+            No worker has been able to write a checkpoint for 5 minutes. Training continues, but if all pods are lost,
+            so is the progress since the last checkpoint.
           runbook: >-
-            `kubectl describe tj {{ $labels.name }} -n {{ $labels.namespace }}` says which pod failed at which folder, and
-            why. A full volume: enlarge its claim, or lower checkpoint.keep, which frees room at the next try. Members
-            try again by themselves.
+            `kubectl describe tj {{ $labels.name }} -n {{ $labels.namespace }}` shows the pod, the directory and the
+            error. If the volume is full, expand its claim or lower checkpoint.keep, which frees space at the next
+            attempt. Workers retry automatically.
 
       - alert: GrapevineExchangesTorn
         expr: |
@@ -62,12 +68,14 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Exchanges of job {{ $labels.namespace }}/{{ $labels.name }} do not end
-          description: More than a twentieth of them broke off or timed out over the last ten minutes. The models average less than they should.
+          summary: Exchanges of job {{ $labels.namespace }}/{{ $labels.name }} are failing
+          description: >-
+            More than 5 % of the exchanges in the last 10 minutes were interrupted or timed out, so models are averaged
+            less often than intended.
           runbook: >-
-            See on the job's dashboard whether members come and go all the time: each that dies tears an exchange. If
-            they stay, the network between them loses packets or is full: compare bytes between members with what it
-            can carry; exchange.encoding Delta4 sends an eighth of the bytes of Float32.
+            Check on the job dashboard whether workers are lost frequently, since each loss interrupts an exchange. If
+            not, the network between them is dropping packets or is saturated: compare the traffic between workers with
+            its bandwidth. Setting exchange.encoding to Delta4 sends an eighth of the bytes of Float32.
 
       - alert: GrapevineExchangesBusy
         expr: |
@@ -76,13 +84,15 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Members of job {{ $labels.namespace }}/{{ $labels.name }} find each other busy
-          description: More than four of five offers to exchange were turned away over the last ten minutes, since the other one was in an exchange.
+          summary: Workers of job {{ $labels.namespace }}/{{ $labels.name }} are too busy to exchange
+          description: >-
+            More than 80 % of the exchange requests in the last 10 minutes were declined, usually because the neighbour
+            was already in an exchange.
           runbook: >-
-            Exchanges take longer than the steps in between. A cheaper exchange.encoding, a larger batchSize or a lower
-            exchange.perStep gives them time; a denser graph (graph.policy Complete) gives a member more others to ask.
-            If only some members are asked, look at the graph epoch on the job's dashboard: who is not told of a new
-            view offers exchanges to who is gone.
+            Exchanges take longer than the steps between them. Use a smaller exchange.encoding, a larger batchSize or a
+            lower exchange.perStep. A denser graph (graph.policy Complete) gives each worker more neighbours to try. If
+            only some workers are affected, check the graph version on the job dashboard: a worker with an outdated
+            graph sends requests to workers that have left.
 
       - alert: GrapevineConsensusDistanceGrows
         expr: |
@@ -93,9 +103,11 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The models of job {{ $labels.namespace }}/{{ $labels.name }} drift apart
-          description: Their distance from their mean has more than doubled within an hour, and stays there.
+          summary: The models of job {{ $labels.namespace }}/{{ $labels.name }} are drifting apart
+          description: >-
+            The distance of the workers' models from their mean has more than doubled within an hour and has stayed
+            high.
           runbook: >-
-            See exchanges per second and their outcome on the job's dashboard: too few, and the models go their own
-            ways; raise exchange.perStep or take a denser graph. If enough are completed, the learning rate is too high
-            for this roster: look at the loss, and at learningRateScaling.
+            Check the rate and the results of exchanges on the job dashboard. If too few complete, raise
+            exchange.perStep or use a denser graph. Otherwise the learning rate is too high for this number of workers:
+            check the loss and learningRateScaling.

@@ -6,24 +6,28 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: No Grapevine operator answers
-          description: Prometheus has had no metrics of any operator for five minutes. Workers train on, but no job starts, no pod is replaced and no job ends.
+          summary: The Grapevine operator is down
+          description: >-
+            Prometheus has scraped no operator for 5 minutes. Workers keep training, but no job starts or finishes and
+            no pod is replaced.
           runbook: >-
-            Look at the operator's pods (`kubectl get pods -A -l app.kubernetes.io/name=grapevine`) and the log of the
-            last one that ended (`kubectl logs --previous`). Pods that are ready mean that they are not scraped: compare
-            Prometheus's targets with monitoring/prometheus.yaml, and the NetworkPolicy with where Prometheus runs.
+            Check the operator pods (`kubectl get pods -A -l app.kubernetes.io/name=grapevine`) and the log of the last
+            container that exited (`kubectl logs --previous`). If the pods are ready, Prometheus is not scraping them:
+            compare its targets with monitoring/prometheus.yaml, and check that the NetworkPolicy admits it.
 
       - alert: GrapevineNoLeader
         expr: max by (namespace) (leader_election_master_status{name="grapevine-operator"}) == 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: None of the Grapevine operators in {{ $labels.namespace }} leads
-          description: Operators run in {{ $labels.namespace }}, and none has held the lease for two minutes. Workers train on, but no job starts, no pod is replaced and no job ends.
+          summary: The Grapevine operator in {{ $labels.namespace }} has no leader
+          description: >-
+            No operator pod in {{ $labels.namespace }} has held the leader election Lease for 2 minutes. Workers keep
+            training, but no job starts or finishes and no pod is replaced.
           runbook: >-
-            A lease is taken over 15 s after its holder's end. Look at who holds it (`kubectl get lease -n {{
-            $labels.namespace }} -o yaml`) and at the operators' logs: without the right to `get create update` leases,
-            or with an API server that answers too slowly, none can have it.
+            Another pod normally acquires the Lease 15 s after the leader stops. Check its holder (`kubectl get lease -n
+            {{ $labels.namespace }} -o yaml`) and the operators' logs. Leader election fails without permission to get,
+            create and update Leases, or if the API server is too slow.
 
       - alert: GrapevineReconcileErrors
         expr: |
@@ -32,9 +36,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Reconciliations fail in {{ $labels.pod }}
-          description: More than a tenth of the reconciliations of the last ten minutes ended with an error. Jobs lag behind what is asked of them.
+          summary: Reconciliations are failing in {{ $labels.pod }}
+          description: >-
+            More than 10 % of the reconciliations in the last 10 minutes failed. Changes to jobs are applied late.
           runbook: >-
-            The operator's log names job and error of each (`kubectl logs -n {{ $labels.namespace }} {{ $labels.pod }} | grep error`). Forbidden: it
-            lacks a right, compare its roles with the chart's. Conflict or timeout: the API server is overloaded, see
-            its calls by answer on the operator's dashboard. An error of one job alone: `kubectl describe tj` shows it.
+            The operator logs the job and the error of each failure (`kubectl logs -n {{ $labels.namespace }}
+            {{ $labels.pod }} | grep error`). Forbidden means a missing permission: compare the operator's roles with
+            the chart's. Conflicts and timeouts mean that the API server is overloaded: see the API server requests on
+            the operator dashboard. If only one job is affected, `kubectl describe tj` shows its error.

@@ -7,11 +7,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Loss or gradient of {{ $labels.namespace }}/{{ $labels.pod }} is not finite
-          description: In the last ten minutes its steps came to infinity or to no number, and were left out. Many in a row end the worker, and with all workers the job.
+          description: >-
+            In the last 10 minutes, the worker skipped steps whose loss or gradient was Inf or NaN. A worker fails after
+            many such steps in a row, and the job fails if all its workers do.
           runbook: >-
-            Training of {{ $labels.name }} diverges: a lower learningRate, a number for maxGradientNorm, a longer
-            warm-up or learningRateScaling Sqrt helps. If it is this member alone, look for samples of its data that
-            hold no finite numbers.
+            Job {{ $labels.name }} is diverging. Lower learningRate, set maxGradientNorm to a number, use a longer
+            warmup, or set learningRateScaling to Sqrt. If only this worker is affected, check its data for Inf or NaN
+            values.
 
       - alert: GrapevineNotLearning
         expr: |
@@ -21,10 +23,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Job {{ $labels.namespace }}/{{ $labels.name }} learns nothing
-          description: A twentieth of its samples is done and its loss, {{ $value }}, is no better than that of guessing.
+          summary: Job {{ $labels.namespace }}/{{ $labels.name }} is not learning
+          description: The job is more than 5 % complete, but its loss, {{ $value }}, is no better than random guessing.
           runbook: >-
-            Training has diverged or does not begin. Suspend it (`kubectl patch tj {{ $labels.name }} -n {{
-            $labels.namespace }} --type merge -p '{"spec":{"suspend":true}}'`) and start another one with a lower
-            learningRate, a number for maxGradientNorm, learningRateScaling Sqrt or a longer warm-up; check that labels
-            fit the samples.
+            Training has diverged or is stuck. Suspend the job (`kubectl patch tj {{ $labels.name }} -n
+            {{ $labels.namespace }} --type merge -p '{"spec":{"suspend":true}}'`) and start a new one with a lower
+            learningRate, a number for maxGradientNorm, learningRateScaling Sqrt or a longer warmup. Also check that the
+            labels match the samples.
