@@ -1,8 +1,8 @@
 apiVersion: v2
 name: grapevine
-description: Trains neural networks by gossip, on any number of workers that come and go.
+description: Kubernetes operator for elastic, decentralised training of neural networks (AD-PSGD).
 type: application
-# Both are those of project() in CMakeLists.txt: a chart belongs to the operator whose flags it names.
+# Both must equal the version in CMakeLists.txt, since the chart passes flags to that version of the operator.
 version: 0.4.0
 appVersion: 0.4.0
 kubeVersion: ">=1.29.0-0"

@@ -1,5 +1,5 @@
-# The image of the operator, and of the pod of `helm test`. No registry has the images: push this one and workerImage to
-# yours, or load them on the nodes.
+# Image of the operator and of the `helm test` pod. The images are not published: push this one and workerImage to your
+# own registry, or load them on the nodes.
 image:
   # Registry host, with port and path if needed: registry.example.com:5000/ml.
   # Empty: the container runtime's default registry.
@@ -13,7 +13,7 @@ image:
   # Pull policy of the operator's image: Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
 
-# The image of workers whose job names none in its pod template. A job with a script must name its own. By default,
+# Default image of workers whose pod template sets none. A job with a script must set its own. By default,
 # workers with this image only run on nodes of the operator's architecture. After a change, running workers keep their
 # image, and new pods get the new one.
 workerImage:
@@ -28,21 +28,21 @@ workerImage:
 
 # Pull secrets of the operator pods and of `helm test`: [{name: my-registry}].
 # `helm test` also needs them in the first of watchNamespaces, where its job runs.
-# Your jobs do not get them: a job names its own in its pod template.
+# Worker pods do not get them: set imagePullSecrets in the job's pod template.
 imagePullSecrets: []
 
-# Name prefix of the chart's objects except the CRDs, at most 46 characters. ClusterRoles and their bindings have the
-# namespace before it. Empty: RELEASE-grapevine, or only the release's name if that contains "grapevine"; a long release
-# name is cut to fit.
+# Name prefix of the chart's objects except the CRDs, at most 46 characters. ClusterRoles and their bindings are also
+# prefixed with the namespace. Empty: RELEASE-grapevine, or just the release name if it contains "grapevine", truncated
+# to fit.
 # Do not change it while jobs run: their workers keep the operator's old address.
 fullnameOverride: ""
 
 # Extra labels of all objects of the chart, and of the operator pods. Worker pods do not get them.
-# Keys of labels, here and below, must not be grafana_dashboard or begin with app.kubernetes.io/, helm.sh/ or
+# Label keys, here and below, must not be grafana_dashboard or begin with app.kubernetes.io/, helm.sh/ or
 # grapevine.dev/.
 commonLabels: {}
 
-# Namespaces whose jobs the operator runs. They must exist, and the chart makes a Role in each.
+# Namespaces that the operator watches for jobs. They must exist, and the chart creates a Role in each.
 # Empty: all namespaces, with a ClusterRole. If you remove a namespace, its workers keep running without an operator.
 # Two releases must neither watch the same namespace nor be installed in the same one.
 watchNamespaces: []
@@ -68,27 +68,27 @@ serviceAccount:
 
 # Permissions of the operator and of users.
 rbac:
-  # Create the roles and their bindings. false: you create those in templates/rbac yourself, and the three values below
-  # have no effect. `helm test` still makes a Role for its own pod.
+  # Create the roles and their bindings. If false, create the objects in templates/rbac yourself; the three values below
+  # then have no effect. `helm test` still creates a Role for its own pod.
   create: true
-  # Create a ClusterRole to read nodes. Without it, pods of a lost node are replaced some minutes later.
+  # Create a ClusterRole to read nodes. Without it, replacing the pods of a lost node takes several minutes longer.
   nodes: true
-  # Create a ClusterRole for token reviews, by which the operator authenticates workers.
-  # Without it, only jobs with `exchange.encryption: None` can train. That is not the default, so `helm test` fails.
+  # Create a ClusterRole for TokenReviews, which the operator uses to authenticate workers.
+  # Without it, only jobs with `exchange.encryption: None` can train, and `helm test` fails.
   tokens: true
   # Extend Kubernetes' built-in roles: view may read jobs and their graphs; edit and admin may also change jobs.
   aggregatedRoles: true
 
 # The CustomResourceDefinitions of TrainingJob and CommunicationGraph.
 crds:
-  # Install and upgrade them with the release. false: you apply the chart's files/crds yourself, or another release
-  # has installed them.
+  # Install and upgrade them with the release. Set it to false if you apply the chart's files/crds yourself, or if
+  # another release has installed them.
   enabled: true
-  # Keep them on uninstall, and when `enabled` is turned off. false: both delete them, and all jobs of the cluster.
-  # Change it in an upgrade of its own, before you turn `enabled` off.
+  # Keep them on uninstall, and when `enabled` is turned off. If false, either action deletes the CRDs and with them all
+  # jobs in the cluster. Change it in a separate upgrade, before you turn `enabled` off.
   keep: true
 
-# Resources of each operator pod. A job sets those of its workers in its pod template.
+# Resources of each operator pod. Set the resources of workers in the job's pod template.
 resources:
   # The operator uses about 60 MiB to create 10,000 pods for 100 jobs.
   requests: {cpu: 100m, memory: 64Mi}
@@ -98,22 +98,22 @@ resources:
 # Extra environment variables of the operator container: [{name: GRPC_VERBOSITY, value: DEBUG}].
 extraEnv: []
 
-# The pod of `helm test` has the security contexts, nodeSelector and tolerations below too. Its job's workers do not.
+# The security contexts, nodeSelector and tolerations below also apply to the `helm test` pod, but not to its workers.
 # Security context of the operator pods. Each field replaces the default of the same name; the other defaults stay.
 # Defaults: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}.
 podSecurityContext: {}
 # Security context of the operator container, merged in the same way.
 # Defaults: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}.
-# The defaults of both contexts satisfy Pod Security's level "restricted".
+# The defaults of both contexts satisfy the "restricted" Pod Security Standard.
 securityContext: {}
 
 # Node selector of the operator pods, in addition to {kubernetes.io/os: linux}.
-# The images fit the architecture that they were built on. If the cluster has other nodes too, set
+# The images run only on the architecture that they were built on. In a cluster with mixed architectures, set
 # {kubernetes.io/arch: amd64}, or {kubernetes.io/arch: arm64} for arm64 images.
 nodeSelector: {}
 # Tolerations of the operator pods.
 tolerations: []
-# Affinity of the operator pods. Empty: they prefer x86_64 nodes, and a different node each.
+# Affinity of the operator pods. Empty: prefer x86_64 nodes, and spread the pods over different nodes.
 # Any other value replaces both preferences.
 affinity: {}
 # Topology spread constraints of the operator pods. Give each constraint this labelSelector:
@@ -131,24 +131,24 @@ podDisruptionBudget:
   # Create it if `replicas` is 2 or more.
   enabled: true
 
-# NetworkPolicies for incoming traffic, if the cluster's network enforces them. Except on the metrics port, workers
-# accept only pods of their namespace that have the label grapevine.dev/job-name, as all workers do. The operator's port
-# for workers, 7070, stays open to everyone.
+# Ingress NetworkPolicies, if the cluster's network plugin enforces them. Except on the metrics port, workers accept
+# traffic only from other workers: pods in the same namespace with the label grapevine.dev/job-name. The operator's
+# coordinator port, 7070, stays open to everyone.
 networkPolicy:
   # Create them.
   enabled: true
-  # Who may reach the port named `metrics` of operators and workers, and so the web page. It is 8080, unless a job's pod
-  # template sets another one. Empty: everyone. Otherwise include Prometheus. Entries are NetworkPolicy peers:
+  # Who may reach the port named `metrics` of operators and workers, including the web UI. It is 8080, unless a job's
+  # pod template sets another one. Empty: everyone. Otherwise include Prometheus. Entries are NetworkPolicy peers:
   # [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}].
   metricsFrom: []
-  # More namespaces that get the policy for workers. They must exist. The policy is always made in watchNamespaces, or
+  # Additional namespaces for the workers' policy. They must exist. The policy is always created in watchNamespaces, or
   # in the release's namespace if that list is empty. Workers in other namespaces run without a policy.
   workerNamespaces: []
 
-# The read-only web page that shows the jobs, on the operator's metrics port.
+# The read-only web UI that shows the jobs, on the operator's metrics port.
 page:
-  # Serve it, and create a ClusterIP Service for it. Everyone who reaches the port sees names and addresses of pods.
-  # false: the metrics are still served.
+  # Serve it, and create a ClusterIP Service for it. Anyone who can reach the port sees pod names and addresses.
+  # Metrics are served either way.
   enabled: true
 
 # Objects for Prometheus and Grafana. All but the dashboards need the CRDs of the Prometheus operator.
@@ -160,7 +160,7 @@ monitoring:
     enabled: false
     # Scrape interval.
     interval: 15s
-    # Extra labels, by which Prometheus selects it.
+    # Extra labels, to match the selector of your Prometheus.
     additionalLabels: {}
   # A PodMonitor that scrapes the workers in all watched namespaces, except for those with hostNetwork.
   podMonitor:
@@ -168,14 +168,14 @@ monitoring:
     enabled: false
     # Scrape interval.
     interval: 15s
-    # Extra labels, by which Prometheus selects it.
+    # Extra labels, to match the selector of your Prometheus.
     additionalLabels: {}
   # PrometheusRules with the alerts. They need both monitors above, or your own way to scrape the pods: if the operators
   # are not scraped, GrapevineOperatorDown fires.
   rules:
     # Create them.
     enabled: false
-    # Extra labels, by which Prometheus selects them.
+    # Extra labels, to match the rule selector of your Prometheus.
     additionalLabels: {}
   # A ConfigMap for each dashboard. Grafana's sidecar finds them by the label grafana_dashboard: "1", which is fixed.
   dashboards:

@@ -1,4 +1,4 @@
-{{/* What all objects of a release are called after: at most 46 characters, so that suffixes fit. */}}
+{{/* The name prefix of a release's objects: at most 46 characters, so that suffixes fit. */}}
 {{- define "grapevine.fullname" -}}
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride | trunc 46 | trimSuffix "-" -}}
@@ -13,18 +13,18 @@
 {{- if .Values.serviceAccount.create -}}
 {{- .Values.serviceAccount.name | default (include "grapevine.fullname" .) -}}
 {{- else -}}
-{{- required "serviceAccount.name: needed where serviceAccount.create is false" .Values.serviceAccount.name -}}
+{{- required "serviceAccount.name must be set when serviceAccount.create is false" .Values.serviceAccount.name -}}
 {{- end -}}
 {{- end -}}
 
-{{/* Never changed: a Deployment's selector cannot be. */}}
+{{/* Never change these: a Deployment's selector is immutable. */}}
 {{- define "grapevine.selectorLabels" -}}
 app.kubernetes.io/name: grapevine
 app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/component: operator
 {{- end -}}
 
-{{/* Without the component: not all that has them is an operator. Of the release, or {root: $, more: labels}. */}}
+{{/* Labels of all objects, without the component. Takes the root context, or {root: $, more: labels}. */}}
 {{- define "grapevine.labels" -}}
 {{- $root := .root | default . }}
 {{- with merge (dict) (.more | default dict) $root.Values.commonLabels }}
@@ -50,7 +50,7 @@ helm.sh/chart: {{ printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace 
 {{ include "grapevine.fullname" . }}-topology.{{ .Release.Namespace }}.svc:7070
 {{- end -}}
 
-{{/* For objects without a namespace: another release's are called otherwise. */}}
+{{/* The name of cluster-scoped objects, which must differ between releases. */}}
 {{- define "grapevine.clusterName" -}}
 {{ .Release.Namespace }}-{{ include "grapevine.fullname" . }}
 {{- end -}}

@@ -1,4 +1,4 @@
-{{- /* The very texts of crds/, with what Helm has to know about them put in before the name. */}}
+{{- /* The files in files/crds, with Helm's metadata inserted before the name. */}}
 {{- if .Values.crds.enabled }}
 {{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}
 ---

@@ -1,4 +1,4 @@
-{{- /* Of the workers. */}}
+{{- /* Scrapes the workers. */}}
 {{- with .Values.monitoring.podMonitor }}
 {{- if .enabled }}
 apiVersion: monitoring.coreos.com/v1
@@ -23,7 +23,7 @@ spec:
     - port: metrics
       interval: {{ .interval }}
       relabelings:
-        # As in the operator's series of a job.
+        # The same label as on the operator's job metrics.
         - sourceLabels: [__meta_kubernetes_pod_label_grapevine_dev_job_name]
           targetLabel: name
 {{- end }}

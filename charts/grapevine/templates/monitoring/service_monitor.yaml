@@ -16,7 +16,7 @@ spec:
   endpoints:
     - port: metrics
       interval: {{ .interval }}
-      # The namespace of a series is the job's, not the operator's.
+      # Keep the job's namespace label instead of the operator's.
       honorLabels: true
 {{- end }}
 {{- end }}

@@ -1,5 +1,5 @@
-{{- /* Anybody reaches the hub, which asks workers who they are: no rule can name those on the network of their node.
-       Whoever may read metrics reads them; a node's probes need no rule. */}}
+{{- /* The coordinator is open to all and authenticates workers itself, since no rule can select hostNetwork pods.
+       The metrics port is open to networkPolicy.metricsFrom. The kubelet's probes need no rule. */}}
 {{- if .Values.networkPolicy.enabled }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -1,4 +1,4 @@
-{{- /* The leader alone knows the jobs. */}}
+{{- /* The web UI's Service. Only the leader has the state of the jobs. */}}
 {{- if .Values.page.enabled }}
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-{{- /* The leader alone serves workers and bears the label. */}}
+{{- /* The coordinator's Service. Only the leader serves workers and has the label. */}}
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
-{{- /* No policy spans namespaces and jobs come to any, so these are in those that are known: workers of one namespace
-       reach each other and nobody else reaches them, but for their metrics. */}}
+{{- /* A NetworkPolicy covers one namespace, so each known namespace gets its own. Workers accept traffic only from
+       workers in the same namespace, except on the metrics port. */}}
 {{- if .Values.networkPolicy.enabled }}
 {{- range concat (.Values.watchNamespaces | default (list .Release.Namespace)) .Values.networkPolicy.workerNamespaces | uniq }}
 ---

@@ -30,7 +30,7 @@ spec:
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      # It gives itself 30 s to end in order.
+      # The operator takes up to 30 s to shut down.
       terminationGracePeriodSeconds: 40
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
@@ -92,7 +92,7 @@ spec:
             - {name: topology, containerPort: 7070}
             - {name: metrics, containerPort: 8080}
             - {name: health, containerPort: 8081}
-          # Not yet serving, it is given 30 s; then three misses restart it.
+          # Allow 30 s for startup; after that, three failed probes restart the container.
           startupProbe:
             httpGet: {path: /healthz, port: health}
             periodSeconds: 1

@@ -1,4 +1,4 @@
-{{- /* Of one operator it would forbid every drain. */}}
+{{- /* With a single replica, the budget would block every node drain. */}}
 {{- if and .Values.podDisruptionBudget.enabled (gt (int .Values.replicas) 1) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,4 +1,4 @@
-{{- /* For people: who may view or edit a namespace may do so with its jobs. */}}
+{{- /* Users who may view or edit a namespace may also view or edit its jobs. */}}
 {{- if and .Values.rbac.create .Values.rbac.aggregatedRoles }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -13,7 +13,7 @@ rules:
   - apiGroups: [grapevine.dev]
     resources: [trainingjobs, trainingjobs/status, trainingjobs/scale, communicationgraphs, communicationgraphs/status]
     verbs: [get, list, watch]
-  # For workers.templateFrom. Kubernetes' own roles have no rights on them.
+  # For workers.templateFrom. The built-in roles do not cover PodTemplates.
   - apiGroups: [""]
     resources: [podtemplates]
     verbs: [get, list]
@@ -27,7 +27,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
-  # The graph is the operator's to write.
+  # Only the operator writes graphs.
   - apiGroups: [grapevine.dev]
     resources: [trainingjobs]
     verbs: [create, update, patch, delete, deletecollection]

@@ -1,4 +1,4 @@
-{{- /* What running jobs takes, where the jobs are: in all namespaces or in those of watchNamespaces. */}}
+{{- /* The permissions for running jobs, in all namespaces or in watchNamespaces. */}}
 {{- if .Values.rbac.create }}
 {{- if .Values.watchNamespaces }}
 {{- range .Values.watchNamespaces }}

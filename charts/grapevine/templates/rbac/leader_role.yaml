@@ -1,5 +1,5 @@
 {{- /* In the operator's own namespace: the election, the label by which its Service finds the leader, the PodTemplates
-       for all jobs, and the authority that signs for the members of jobs. */}}
+       for all jobs, and the certificate authority for workers. */}}
 {{- if .Values.rbac.create }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -22,7 +22,7 @@ rules:
   - apiGroups: [""]
     resources: [podtemplates]
     verbs: [get]
-  # To make something cannot be granted by its name.
+  # The verb create cannot be restricted by resourceNames.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create]

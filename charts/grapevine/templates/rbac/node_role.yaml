@@ -1,4 +1,4 @@
-{{- /* Nodes belong to no namespace. */}}
+{{- /* Nodes are cluster-scoped. */}}
 {{- if and .Values.rbac.create .Values.rbac.nodes }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -10,6 +10,6 @@ metadata:
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-# The operator's pod asks for the token itself.
+# The operator's pod spec enables the token mount.
 automountServiceAccountToken: false
 {{- end }}

@@ -1,4 +1,4 @@
-{{- /* Whose a worker's token is, the API server alone knows; it belongs to no namespace. */}}
+{{- /* The operator authenticates workers with TokenReviews, which are cluster-scoped. */}}
 {{- if and .Values.rbac.create .Values.rbac.tokens }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

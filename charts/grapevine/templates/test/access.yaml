@@ -1,4 +1,4 @@
-{{- /* The test's pod may look at the test's job. */}}
+{{- /* Lets the test pod read the test job. */}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

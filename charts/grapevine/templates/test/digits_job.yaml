@@ -1,4 +1,4 @@
-{{- /* `helm test`: trains the digits, which the worker's image brings with it, and waits until they are learnt. */}}
+{{- /* `helm test`: trains on the digits dataset, which is included in the worker image. */}}
 apiVersion: grapevine.dev/v1alpha1
 kind: TrainingJob
 metadata:

@@ -1,4 +1,4 @@
-{{- /* Helm asks for its log in the release's namespace, and Helm 3 under the name of each hook: all have one name. */}}
+{{- /* Helm reads the log in the release's namespace. Helm 3 reads it by hook name, so all hooks share a name. */}}
 apiVersion: v1
 kind: Pod
 metadata:
@@ -10,7 +10,7 @@ metadata:
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "2"
-    # It stays until the next test: `helm test --logs` of Helm 3 reads its log when all that goes is gone.
+    # Kept until the next test: Helm 3's `helm test --logs` reads the log after deleting the other hooks.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   restartPolicy: Never

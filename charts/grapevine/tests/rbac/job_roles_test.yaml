@@ -59,7 +59,7 @@ tests:
   - it: cannot be given to an account without a name
     set: {serviceAccount: {create: false}}
     asserts:
-      - failedTemplate: {errorMessage: "serviceAccount.name: needed where serviceAccount.create is false"}
+      - failedTemplate: {errorMessage: "serviceAccount.name must be set when serviceAccount.create is false"}
   - it: are granted by somebody else
     set: {rbac: {create: false}}
     asserts:
