@@ -149,6 +149,8 @@ const std::set<std::string> kLeftOut = {
     "grapevine_workers_refused_total",
     // Of members with a GPU; its own exporter, where there is one, says more.
     "grapevine_worker_device_memory_bytes", "grapevine_worker_device_memory_free_bytes",
+    // The earlier name of grapevine_job_graph_version.
+    "grapevine_job_epoch",
     // One operator talks to one API server.
     "label host",
     // Stock dashboards for processes and controllers look for them; here others say the same:
