@@ -272,10 +272,10 @@ void Deliberation::Assign() {
       assignment.role = Role::kSeed;
       assignment.reason = "no worker is ready and there is no checkpoint";
     }
-    const bool changed = assignment.role != registrant->assigned ||
-                         (assignment.role == Role::kCheckpoint &&
-                          assignment.checkpoint != registrant->assigned_checkpoint);
-    if (changed) decision_.assign.push_back(std::move(assignment));
+    const bool is_new = assignment.role != registrant->assigned ||
+                        (assignment.role == Role::kCheckpoint &&
+                         assignment.checkpoint != registrant->assigned_checkpoint);
+    if (is_new) decision_.assign.push_back(std::move(assignment));
   }
 }
 

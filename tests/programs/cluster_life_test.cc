@@ -214,7 +214,7 @@ TEST_F(ClusterLifeTest, APodThatCannotStartIsNamedByItsJob) {
     described = Kubectl({"describe", "tj", "job"}).value_or("");
   } while (clock_.Now() < deadline && !says("PodWaiting"));
   EXPECT_THAT(described, HasSubstr("job-0-0: ImagePullBackOff: no such image"));
-  EXPECT_THAT(described, HasSubstr("pod job-0-0 waits: ImagePullBackOff"));
+  EXPECT_THAT(described, HasSubstr("pod job-0-0 is waiting: ImagePullBackOff"));
   EXPECT_THAT(described, HasSubstr("1 pod created: job-0-0"));
 }
 

@@ -56,7 +56,7 @@ TEST(Plan, MembersAgreeOnAllButWhereTheScriptGoesOn) {
               HasSubstr("30 batches of 10 samples, the job on 24"));
   topology::v1::Built built = Built(24, 13);
   built.mutable_script()->set_batch_size(0);
-  EXPECT_THAT(WhyUnlike(built, nullptr), HasSubstr("found 0"));
+  EXPECT_THAT(WhyUnlike(built, nullptr), HasSubstr("got 0"));
   built = Built(24, 13);
   built.mutable_script()->set_data_epochs(4);
   EXPECT_THAT(WhyUnlike(built, &plan), HasSubstr("4 epochs, the job 3"));

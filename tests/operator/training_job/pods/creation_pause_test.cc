@@ -48,8 +48,9 @@ TEST(CreationPause, MakesNoPodHoweverOftenTheJobIsLookedAt) {
   EXPECT_THAT(decision.create, IsEmpty());
   ASSERT_TRUE(decision.requeue_after);
   EXPECT_LE(*decision.requeue_after, 21s);
-  EXPECT_THAT(api::FindCondition(decision.status.conditions, api::kRunning)->message,
-              AllOf(HasSubstr("0 members"), HasSubstr("pods are refused: violates PodSecurity")));
+  EXPECT_THAT(
+      api::FindCondition(decision.status.conditions, api::kRunning)->message,
+      AllOf(HasSubstr("0 ready workers"), HasSubstr("pods are refused: violates PodSecurity")));
 }
 
 }  // namespace

@@ -84,12 +84,12 @@ Observed Waiting(std::vector<std::string> reasons) {
 TEST(PodProblems, AreToldInOneLine) {
   EXPECT_EQ(DescribePodProblems(Waiting({"", ""})), "");
   EXPECT_EQ(DescribePodProblems(Waiting({"", "Unschedulable"})),
-            "pod job-1-0 waits: Unschedulable");
+            "pod job-1-0 is waiting: Unschedulable");
   Observed observed = Waiting({"A", "B", "", "A"});
-  EXPECT_EQ(DescribePodProblems(observed), "pod job-0-0 waits: A, and 2 more");
+  EXPECT_EQ(DescribePodProblems(observed), "pod job-0-0 is waiting: A, and 2 more");
   observed.refusals[""] = {.reason = "QuotaExceeded", .message = "exceeded quota", .left = 3s};
   EXPECT_EQ(DescribePodProblems(observed),
-            "pod job-0-0 waits: A, and 2 more; pods are refused: exceeded quota");
+            "pod job-0-0 is waiting: A, and 2 more; pods are refused: exceeded quota");
   observed.pods.clear();
   EXPECT_EQ(DescribePodProblems(observed), "pods are refused: exceeded quota");
 }
