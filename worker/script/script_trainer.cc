@@ -4,26 +4,16 @@
 #include <utility>
 
 #include "base/log.h"
-#include "worker/script/merge.h"
 
 namespace grapevine::script {
 namespace {
 
 using nlohmann::json;
+using State = SharedBuffer::State;
 
 constexpr double kMostThreads = 8;     // more do not get more out of the memory
 constexpr int kMostNotFinite = 20;     // times in a row
 constexpr Duration kStateLasts = 10s;  // reused for joiners: averaging evens out later changes
-
-// Runs `work`, and adds its wall time and this thread's processor time to the two sums.
-void AddTimeOf(const std::function<void()>& work, double& seconds, double& cpu_seconds) {
-  const RealClock clock;
-  const Time began = clock.Now();
-  const double cpu_before = ThreadCpuSeconds();
-  work();
-  seconds += ToSeconds(clock.Now() - began);
-  cpu_seconds += ThreadCpuSeconds() - cpu_before;
-}
 
 std::optional<double> NumberIn(const json& body, const char* name) {
   const auto found = body.find(name);
@@ -46,13 +36,13 @@ ScriptTrainer::ScriptTrainer(ScriptTrainerOptions options, ScriptLink& link,
       model_(std::move(model)),
       store_(store),
       leases_(leases),
-      pass_(store.elements(),
-            [this] {
-              link_.Post([this] {
-                pass_.Finish();
-                Serve();
-              });
-            }),
+      buffer_(model_->weights(), model_->layout.trained_size, store,
+              [this] {
+                link_.Post([this] {
+                  buffer_.FinishPass();
+                  Serve();
+                });
+              }),
       batches_(options_.seed, *model_, leases) {
   SetOverrides({});
 }
@@ -69,7 +59,7 @@ void ScriptTrainer::Stop() {
   link_.Do([this] {
     link_.SetReceiver(nullptr);
     paused_ = true;
-    pass_.Finish();
+    buffer_.FinishPass();
     request_.reset();
     const absl::Status stopped = absl::CancelledError("training was stopped");
     if (auto done = std::exchange(finalize_, nullptr)) done(stopped);
@@ -82,7 +72,7 @@ void ScriptTrainer::Stop() {
 void ScriptTrainer::Pause() {
   link_.Do([this] {
     paused_ = true;
-    pass_.Finish();
+    buffer_.FinishPass();
   });
   MutexLock lock(mutex_);
   progress_meter_.SetProgress(progress_meter_.members(), 0);
@@ -104,14 +94,14 @@ void ScriptTrainer::Finish() {
   link_.Post([this] {
     paused_ = false;
     finished_ = true;
-    if (at_end_ && box_here_) options_.on_last_step();
-    pass_.Finish();
-    if (merged_ && !at_end_) HandBack();
-    pass_.Finish();
+    if (at_end_ && buffer_.owned()) options_.on_last_step();
+    buffer_.FinishPass();
+    if (buffer_.merged() && !at_end_) HandBack();
+    buffer_.FinishPass();
     // The script then hands over its steps at its next call, and not only in finish(), which may
     // come much later. One that waits for a batch has handed them over.
     const bool waits = request_ && request_->waits;
-    if (!at_end_ && !box_here_ && !waits) link_.Send({{"kind", "post"}});
+    if (!at_end_ && !buffer_.owned() && !waits) link_.Send({{"kind", "post"}});
     Serve();
   });
 }
@@ -134,9 +124,9 @@ void ScriptTrainer::NoteExchange(Duration took, double share) {
   if (!tells_mixed_.exchange(false)) return;
   // On the link's thread, so that it follows a box that is being handed back.
   link_.Post([this] {
-    pass_.Finish();
+    buffer_.FinishPass();
     Serve();
-    if (!box_here_ && !at_end_) link_.Send({{"kind", "mixed"}});
+    if (!buffer_.owned() && !at_end_) link_.Send({{"kind", "mixed"}});
   });
 }
 
@@ -266,10 +256,9 @@ void ScriptTrainer::Save(Saved done) {
 void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state,
                             std::function<void(absl::Status)> done) {
   link_.Post([this, state = std::move(state), done = std::move(done)]() mutable {
-    pass_.Finish();
+    buffer_.FinishPass();
     restored_ = std::move(done);
-    box_here_ = false;
-    merged_.reset();
+    buffer_.Release();
     begun_ = true;
     link_.Send({{"kind", "load"}}, state);
   });
@@ -306,10 +295,9 @@ void ScriptTrainer::Finalize(std::function<void(absl::StatusOr<train::Finalized>
 void ScriptTrainer::AskToFinalize() {
   if (!finalize_ || !at_end_) return;
   if (result_) return std::exchange(finalize_, nullptr)(train::Finalized{.result = result_});
-  if (!box_here_) return;
-  WriteWeights(store_, model_->weights());
-  box_here_ = false;
-  merged_.reset();
+  if (!buffer_.owned()) return;
+  buffer_.WriteWeights();
+  buffer_.Release();
   json request{{"kind", "finalize"}};
   AddVoice(request);
   link_.Send(request);
@@ -319,7 +307,7 @@ void ScriptTrainer::On(const Message& message) {
   const json& body = message.body;
   const json& kind = body["kind"];
   NoteWork(body);
-  if (kind != "next" && kind != "status") pass_.Finish();
+  if (kind != "next" && kind != "status") buffer_.FinishPass();
   if (kind == "next") {
     request_ = {.start = CountIn(body, "start"),
                 .want = CountIn(body, "want"),
@@ -329,7 +317,7 @@ void ScriptTrainer::On(const Message& message) {
   } else if (kind == "post") {
     OnPost(body);
   } else if (kind == "box") {
-    if (merged_) merged_->awaits_exchanges = false;
+    buffer_.EndWait();
     Serve();
   } else if (kind == "loaded") {
     OnLoaded();
@@ -344,10 +332,10 @@ void ScriptTrainer::On(const Message& message) {
     }
     options_.on_news();
   } else if (kind == "finish") {
-    if (merged_ && !paused_) HandBack();  // the script may have made steps since
-    pass_.Finish();
+    if (buffer_.merged() && !paused_) HandBack();  // the script may have made steps since
+    buffer_.FinishPass();
     at_end_ = true;
-    box_here_ ? EndWork() : link_.Send({{"kind", "post"}});
+    buffer_.owned() ? EndWork() : link_.Send({{"kind", "post"}});
   } else if (kind == "finalized") {
     OnFinalized(body);
   } else if (kind != "leave") {
@@ -361,17 +349,15 @@ void ScriptTrainer::OnPost(const json& body) {
     MutexLock lock(mutex_);
     planner_.NoteCopy(*seconds);
   }
-  due_ = body.value("due", json(false)) == true;
-  waits_ = body.value("waits", json(false)) == true;
-  listens_ = body.value("listens", json(false)) == true;
-  box_here_ = true;
-  box_asked_ = false;
+  last_hand_over_ = {.due = body.value("due", json(false)) == true,
+                     .waits = body.value("waits", json(false)) == true,
+                     .listens = body.value("listens", json(false)) == true};
+  buffer_.Receive();
   at_end_ ? EndWork() : Serve();
 }
 
 void ScriptTrainer::OnLoaded() {
-  box_here_ = true;
-  box_asked_ = false;
+  buffer_.Receive();
   store_.Load(model_->weights());
   new_weights_ = true;
   if (auto done = std::exchange(restored_, nullptr)) done(absl::OkStatus());
@@ -380,8 +366,8 @@ void ScriptTrainer::OnLoaded() {
 
 // What the script has done since the last hand back counts too.
 void ScriptTrainer::EndWork() {
-  if (!new_weights_ && !merged_) Merge();
-  pass_.Finish();
+  if (!new_weights_ && !buffer_.merged()) Merge();
+  buffer_.FinishPass();
   options_.on_last_step();
   AskToFinalize();
 }
@@ -425,14 +411,12 @@ void ScriptTrainer::NoteSamples(const ScriptBatches::Work& work, double seconds)
 // Does everything that is possible now. Called after every change.
 void ScriptTrainer::Serve() {
   if (paused_) return;
-  if (box_here_ && !at_end_) {
-    if (!merged_ && !new_weights_) Merge();
-    if (!pass_.running() && (new_weights_ || !merged_->awaits_exchanges)) HandBack();
+  if (buffer_.owned() && !at_end_) {
+    if (!new_weights_ && !buffer_.merged()) Merge();
+    if (new_weights_ ? !buffer_.busy() : buffer_.state() == State::kMerged) HandBack();
   }
   // The script waits for a batch, so it hands over the box only if asked.
-  if (new_weights_ && !box_here_ && request_ && !std::exchange(box_asked_, true)) {
-    link_.Send({{"kind", "post"}});
-  }
+  if (new_weights_ && request_ && buffer_.Request()) link_.Send({{"kind", "post"}});
   if (request_ && !new_weights_) AnswerNext();
 }
 
@@ -446,54 +430,47 @@ void ScriptTrainer::AwaitExchanges() {
   }
   // The script follows the plan that it got last. If it waits by that one only, it must not be kept
   // for as long as exchanges in the background may take.
-  const bool outdated = waits_ && plan.wait == 0;
-  merged_->awaits_exchanges = true;
+  const bool outdated = last_hand_over_.waits && plan.wait == 0;
+  buffer_.AwaitExchanges();
   const gossip::HandedOver hand_over{.exchanges = plan.exchanges,
                                      .asks = plan.asks,
                                      .within = FromSeconds(outdated ? 0 : plan.hold),
-                                     .script_waits = waits_,
+                                     .script_waits = last_hand_over_.waits,
                                      .step = FromSeconds(plan.step)};
   options_.on_hand_over(hand_over, [this, number = ++hand_overs_] {
     link_.Post([this, number] {
-      if (number != hand_overs_ || !merged_ || pass_.running()) return;
-      merged_->awaits_exchanges = false;
+      if (number != hand_overs_ || !buffer_.merged() || buffer_.busy()) return;
+      buffer_.EndWait();
       Serve();
     });
   });
 }
 
 void ScriptTrainer::HandBack() {
-  tells_mixed_ = listens_;  // before the pass, which may miss what is mixed meanwhile
+  tells_mixed_ =
+      last_hand_over_.listens;  // before the pass, which may miss what is mixed meanwhile
   const uint64_t mixes = store_.mixes();
   const bool mixed = std::exchange(mixes_, mixes) != mixes;
-  if (new_weights_ || !merged_->finite) {
-    WriteWeights(store_, model_->weights());
+  if (new_weights_ || !buffer_.update().finite) {
+    buffer_.WriteWeights();
     new_weights_ = false;
     return SendBox(/*adds=*/false);
   }
-  const float lookahead = mixed && due_ && !finished_ ? Lookahead(Members(), merged_->steps) : 0;
-  pass_.Start(
-      [this, lookahead] {
-        AddTimeOf(
-            [&] {
-              WriteChanges(store_, model_->weights(), lookahead, model_->layout.trained_size);
-            },
-            merged_->seconds, merged_->cpu_seconds);
-      },
-      [this] {
-        {
-          MutexLock lock(mutex_);
-          planner_.NoteMerge(merged_->seconds, merged_->cpu_seconds);
-        }
-        SendBox(/*adds=*/true);
-      });
+  const float lookahead =
+      mixed && last_hand_over_.due && !finished_ ? Lookahead(Members(), buffer_.update().steps) : 0;
+  buffer_.WriteChanges(lookahead, [this] {
+    {
+      MutexLock lock(mutex_);
+      planner_.NoteMerge(buffer_.update().seconds, buffer_.update().cpu_seconds);
+    }
+    SendBox(/*adds=*/true);
+  });
 }
 
 // Unless it `adds`, the script takes the box as its weights.
 void ScriptTrainer::SendBox(bool adds) {
-  merged_.reset();
   begun_ = true;
-  box_here_ = false;
+  buffer_.Release();
   link_.Send({{"kind", "box"}, {"add", adds}, {"members", Members()}, {"plan", Plan()}},
              std::exchange(donated_, nullptr));
 }
@@ -504,17 +481,11 @@ void ScriptTrainer::Merge() {
   // A member that is alone gains nothing from a faster pass.
   const double most_threads = Members() > 1 ? kMostThreads : 1;
   store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, most_threads)));
-  merged_ = Merged{.steps = std::exchange(unmerged_steps_, 0)};
-  pass_.Start(
-      [this] {
-        AddTimeOf([this] { merged_->finite = AddUpdate(store_, model_->weights()); },
-                  merged_->seconds, merged_->cpu_seconds);
-      },
-      [this] { NoteMerged(); });
+  buffer_.Merge(std::exchange(unmerged_steps_, 0), [this] { NoteMerged(); });
 }
 
 void ScriptTrainer::NoteMerged() {
-  const bool finite = merged_->finite;
+  const bool finite = buffer_.update().finite;
   const uint64_t staleness = store_.mixes() - mixes_;
   {
     MutexLock lock(mutex_);
@@ -523,7 +494,7 @@ void ScriptTrainer::NoteMerged() {
   }
   if (finite) {
     not_finite_ = 0;
-    if (due_ && !finished_ && !at_end_ && !paused_) AwaitExchanges();
+    if (last_hand_over_.due && !finished_ && !at_end_ && !paused_) AwaitExchanges();
   } else if (++not_finite_ == kMostNotFinite) {
     options_.on_failure(absl::InternalError(
         "the model's weights are no longer finite, although the script got valid ones again each "
@@ -547,7 +518,7 @@ void ScriptTrainer::AnswerNext() {
 }
 
 void ScriptTrainer::OnFinalized(const json& body) {
-  box_here_ = true;
+  buffer_.Receive();
   store_.Load(model_->weights());
   auto done = std::exchange(finalize_, nullptr);
   if (!done) return;

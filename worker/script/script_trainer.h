@@ -13,12 +13,12 @@
 #include "base/mutex.h"
 #include "worker/driver/script_state.h"
 #include "worker/gossip/hand_over.h"
-#include "worker/script/background_pass.h"
 #include "worker/script/exchange_planner.h"
 #include "worker/script/idle_cores.h"
 #include "worker/script/script_batches.h"
 #include "worker/script/script_link.h"
 #include "worker/script/script_model.h"
+#include "worker/script/shared_buffer.h"
 #include "worker/store/host_store.h"
 #include "worker/train/lease_queue.h"
 #include "worker/train/progress_meter.h"
@@ -176,32 +176,22 @@ class ScriptTrainer final : public train::Trainer {
 
   // Used only on the link's thread.
   bool paused_ = true;
-  bool finished_ = false;   // the job has no more batches
-  bool at_end_ = false;     // the script has called finish()
-  bool saves_ = false;      // a checkpoint of its final weights follows
-  bool box_here_ = true;    // at first with the weights that the script began with
-  bool box_asked_ = false;  // the script was asked for it
-  bool due_ = false;        // the script has handed it over as planned
-  bool waits_ = false;      // and waits for it
-  bool begun_ = false;      // the script has had the store's weights
-  bool listens_ = false;    // the script wants to hear of exchanges
-  bool new_weights_ = false;
-  // Set from when the script's update is added to the store until the box is handed back. A pass
-  // that is running writes to it.
-  struct Merged {
-    bool finite = true;
-    bool awaits_exchanges = false;
-    int64_t steps = 0;  // in the update
-    double seconds = 0;
-    double cpu_seconds = 0;
-  };
-  std::optional<Merged> merged_;
+  bool finished_ = false;     // the job has no more batches
+  bool at_end_ = false;       // the script has called finish()
+  bool saves_ = false;        // a checkpoint of its final weights follows
+  bool begun_ = false;        // the script has had the store's weights
+  bool new_weights_ = false;  // the store's weights replace the script's at the next hand back
+  struct {
+    bool due = false;      // it was planned, so exchanges follow
+    bool waits = false;    // the script waits for the hand back
+    bool listens = false;  // the script wants a message after the next exchange
+  } last_hand_over_;
   int64_t unmerged_steps_ = 0;
   uint64_t hand_overs_ = 0;
   IdleCores cores_;
-  BackgroundPass pass_;  // whatever else uses the box or the store finishes it first
-  int not_finite_ = 0;   // times in a row
-  uint64_t mixes_ = 0;   // of the store, at the last hand back
+  SharedBuffer buffer_;
+  int not_finite_ = 0;  // times in a row
+  uint64_t mixes_ = 0;  // of the store, at the last hand back
   ScriptBatches batches_;
   std::optional<ScriptBatches::Request> request_;  // the script waits for the answer
   std::optional<Time> working_since_;
