@@ -50,7 +50,7 @@ const std::vector<Component>& Components() {
       {"worker/links", 2, {"worker/store", "worker/transport"}},
       {"worker/driver", 2, {"worker/links", "worker/store", "worker/transport"}},
       {"worker/transport/grpc", 3, {}},
-      {"worker/train", 2, {"worker/store"}},
+      {"worker/train", 2, {}},
       {"worker/script", 2, {"worker/driver", "worker/store", "worker/train"}},
       {"worker/builtin/backend", 2, {}},
       {"worker/builtin/backend/onednn", 3, {}},

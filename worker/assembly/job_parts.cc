@@ -8,7 +8,6 @@
 #include "worker/assembly/compute_choice.h"
 #include "worker/assembly/spec_options.h"
 #include "worker/builtin/nn/models.h"
-#include "worker/builtin/train/network_trainer.h"
 #include "worker/links/host_link.h"
 #include "worker/train/permutation.h"
 
@@ -108,8 +107,10 @@ void MakeTraining(const JobPartsOptions& options, JobParts& job) {
   if (metrics::Profile* const profile = options.profile) {
     trainer.on_activity = [profile](const train::Activity& each) { profile->OnActivity(each); };
   }
-  job.trainer = std::make_unique<train::NetworkTrainer>(trainer, *job.learner, *job.model,
-                                                        *job.dataset, *job.store, *job.leases);
+  auto network_trainer = std::make_unique<train::NetworkTrainer>(
+      trainer, *job.learner, *job.model, *job.dataset, *job.store, *job.leases);
+  job.network_trainer = network_trainer.get();
+  job.trainer = std::move(network_trainer);
 }
 
 // The same for all members of a job, and different for each job.

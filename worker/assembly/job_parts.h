@@ -16,6 +16,7 @@
 #include "worker/builtin/dataset/dataset.h"
 #include "worker/builtin/nn/model.h"
 #include "worker/builtin/train/compute.h"
+#include "worker/builtin/train/network_trainer.h"
 #include "worker/driver/driver.h"
 #include "worker/links/link_maker.h"
 #include "worker/metrics/profile.h"
@@ -49,9 +50,10 @@ struct JobParts {
   std::unique_ptr<train::LeaseQueue> leases;
   std::unique_ptr<train::Learner> learner;
   std::unique_ptr<train::Trainer> trainer;
+  train::NetworkTrainer* network_trainer = nullptr;  // `trainer`, if that is its type
   // Null where a built-in model is trained.
   std::shared_ptr<const script::ScriptModel> script;
-  script::ScriptTrainer* guest = nullptr;  // the trainer
+  script::ScriptTrainer* guest = nullptr;  // `trainer`, if that is its type
   std::atomic<uint64_t> member = 0;        // the current id; the script may ask for it
 
   // What the job's user should know of, as the reports tell it to the coordinator.

@@ -53,7 +53,7 @@ void SliceEvaluator::OnCopied(const absl::Status& status, control::Session& sess
 
 void SliceEvaluator::Begin(const proto::EvaluateSlice& request,
                            std::shared_ptr<const store::ParameterStore> weights) {
-  job_->trainer->EvaluateSlice(
+  job_->network_trainer->EvaluateSlice(
       std::move(weights), {.first = request.first_sample(), .end = request.end_sample()},
       [self = shared_from_this(), id = request.id()](const absl::StatusOr<train::SliceSums>& sums) {
         proto::SliceEvaluated result;

@@ -27,7 +27,7 @@ class SliceEvaluator : public std::enable_shared_from_this<SliceEvaluator> {
                  std::function<void(const Work&)> post);
 
   // Answers with Session::OnSliceEvaluated. A request for other weights replaces one that still
-  // waits for its copy, whose answer nobody needs any more.
+  // waits for its copy, whose answer nobody needs any more. REQUIRES: a built-in model.
   void Evaluate(const topology::v1::EvaluateSlice& request);
 
  private:

@@ -15,6 +15,8 @@ namespace proto = topology::v1;
 
 namespace {
 
+constexpr char kOnlyBuiltIn[] = "the coordinator can evaluate only built-in models";
+
 proto::ScriptResult Describe(const train::ScriptResult& result) {
   proto::ScriptResult described;
   if (result.loss) described.set_loss(*result.loss);
@@ -254,7 +256,7 @@ void Worker::Idle() {
 }
 
 void Worker::Evaluate(uint64_t id) {
-  job_->trainer->Evaluate([this, id](const absl::StatusOr<train::Evaluation>& found) {
+  const auto answer = [this, id](const absl::StatusOr<train::Evaluation>& found) {
     proto::Evaluated result;
     result.set_id(id);
     if (found.ok()) {
@@ -266,7 +268,9 @@ void Worker::Evaluate(uint64_t id) {
     client_->Post([id, result, status = found.status()](control::Session& session) {
       session.OnEvaluated(id, status, result);
     });
-  });
+  };
+  if (job_->network_trainer == nullptr) return answer(absl::UnimplementedError(kOnlyBuiltIn));
+  job_->network_trainer->Evaluate(answer);
 }
 
 void Worker::WriteCheckpoint(const proto::WriteCheckpoint& request) {
@@ -323,7 +327,13 @@ void Worker::Finalize(const proto::Finalize& request) {
   job_->driver->Idle([job = job_, finalized] { job->trainer->Finalize(finalized); });
 }
 
-void Worker::EvaluateSlice(const proto::EvaluateSlice& request) { slices_->Evaluate(request); }
+void Worker::EvaluateSlice(const proto::EvaluateSlice& request) {
+  if (job_->network_trainer != nullptr) return slices_->Evaluate(request);
+  proto::SliceEvaluated result;
+  result.set_id(request.id());
+  result.set_error(kOnlyBuiltIn);
+  client_->Post([result](control::Session& session) { session.OnSliceEvaluated(result); });
+}
 
 void Worker::FillReport(proto::Report& report) {
   if (!job_) return;

@@ -8,6 +8,7 @@
 #include "base/metrics_exposer.h"
 #include "worker/builtin/train/compute.h"
 #include "worker/gossip/gossip_counts.h"
+#include "worker/train/evaluation_result.h"
 #include "worker/train/trainer.h"
 #include "worker/transport/transport.h"
 

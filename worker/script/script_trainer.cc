@@ -204,16 +204,6 @@ double ScriptTrainer::DataEpochs() const {
   return std::min(progress_meter_.DataEpochs(model_->samples), model_->total_data_epochs());
 }
 
-void ScriptTrainer::Evaluate(std::function<void(absl::StatusOr<train::Evaluation>)> done) {
-  done(absl::UnimplementedError("a script evaluates by itself"));
-}
-
-void ScriptTrainer::EvaluateSlice(std::shared_ptr<const store::ParameterStore> /*weights*/,
-                                  const train::Slice& /*slice*/,
-                                  std::function<void(absl::StatusOr<train::SliceSums>)> done) {
-  done(absl::UnimplementedError("a script evaluates by itself"));
-}
-
 train::TrainerCounts ScriptTrainer::counts() const {
   MutexLock lock(mutex_);
   return progress_meter_.counts;

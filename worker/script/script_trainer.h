@@ -94,11 +94,6 @@ class ScriptTrainer final : public train::Trainer {
   void SetOverrides(const ScriptOverrides& overrides);
   // What the script said last as the speaker, for the next report. From any thread.
   std::string says() const;
-  // A script evaluates when it wants to: Unimplemented.
-  void Evaluate(std::function<void(absl::StatusOr<train::Evaluation>)> done) override;
-  void EvaluateSlice(std::shared_ptr<const store::ParameterStore> weights,
-                     const train::Slice& slice,
-                     std::function<void(absl::StatusOr<train::SliceSums>)> done) override;
   // Gives the script the weights in the store, and takes back what it makes of them. Happens once
   // the script has called finish(), however long that takes.
   void Finalize(std::function<void(absl::StatusOr<train::Finalized>)> done) override;

@@ -1,4 +1,4 @@
 grapevine_library(worker_train
   SOURCES lease_queue.cc permutation.cc
-  DEPS api base worker_store
+  DEPS api base
   PRIVATE_DEPS fmt::fmt)

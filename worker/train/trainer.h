@@ -1,10 +1,10 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <limits>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 
@@ -12,8 +12,6 @@
 #include "absl/status/statusor.h"
 #include "api/exchange_histogram.h"
 #include "base/clock.h"
-#include "worker/store/parameter_store.h"
-#include "worker/train/evaluation_result.h"
 
 namespace grapevine::train {
 
@@ -90,17 +88,8 @@ class Trainer {
   // members together (0 until told).
   virtual void SetProgress(uint32_t members, double data_epochs) = 0;
 
-  // Evaluates the weights in the store over the test set. `done` may be called on any thread.
-  virtual void Evaluate(std::function<void(absl::StatusOr<Evaluation>)> done) = 0;
-
   // Re-estimates the normalisation statistics in the store. No exchange may run meanwhile.
   virtual void Finalize(std::function<void(absl::StatusOr<Finalized>)> done) = 0;
-
-  // Evaluates `weights`, in the model's layout, over one slice of the test set; null means the
-  // weights in the store.
-  virtual void EvaluateSlice(std::shared_ptr<const store::ParameterStore> weights,
-                             const Slice& slice,
-                             std::function<void(absl::StatusOr<SliceSums>)> done) = 0;
 
   virtual TrainerCounts counts() const = 0;
 };

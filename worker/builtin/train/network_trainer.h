@@ -9,6 +9,8 @@
 #include "worker/builtin/optimizer/schedule.h"
 #include "worker/builtin/train/evaluation.h"
 #include "worker/builtin/train/learner.h"
+#include "worker/store/parameter_store.h"
+#include "worker/train/evaluation_result.h"
 #include "worker/train/lease_queue.h"
 #include "worker/train/trainer.h"
 
@@ -56,11 +58,15 @@ class NetworkTrainer final : public Trainer {
   // The learning rate follows the job's data epochs. Between calls the trainer estimates them as if
   // all members were as fast as itself. The estimate never decreases between two pauses.
   void SetProgress(uint32_t members, double data_epochs) override;
-  void Evaluate(std::function<void(absl::StatusOr<Evaluation>)> done) override;
   void Finalize(std::function<void(absl::StatusOr<Finalized>)> done) override;
-  void EvaluateSlice(std::shared_ptr<const store::ParameterStore> weights, const Slice& slice,
-                     std::function<void(absl::StatusOr<SliceSums>)> done) override;
   TrainerCounts counts() const override;
+
+  // Evaluates the weights in the store over the test set.
+  void Evaluate(std::function<void(absl::StatusOr<Evaluation>)> done);
+  // Evaluates `weights`, in the model's layout, over one slice of the test set; null means the
+  // weights in the store.
+  void EvaluateSlice(std::shared_ptr<const store::ParameterStore> weights, const Slice& slice,
+                     std::function<void(absl::StatusOr<SliceSums>)> done);
 
  private:
   class Loop;

@@ -44,7 +44,7 @@ TrainingRig::Options Small(std::function<void()> on_step = [] {}) {
           .on_step = std::move(on_step)};
 }
 
-absl::StatusOr<Evaluation> EvaluateNow(Trainer& trainer) {
+absl::StatusOr<Evaluation> EvaluateNow(NetworkTrainer& trainer) {
   std::promise<absl::StatusOr<Evaluation>> evaluation;
   trainer.Evaluate([&](absl::StatusOr<Evaluation> result) { evaluation.set_value(result); });
   return evaluation.get_future().get();

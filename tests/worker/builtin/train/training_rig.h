@@ -85,7 +85,7 @@ struct TrainingRig {
   int64_t batches = 0;
   std::unique_ptr<LeaseQueue> leases;
   std::unique_ptr<HostLearner> learner;
-  std::unique_ptr<Trainer> trainer;
+  std::unique_ptr<NetworkTrainer> trainer;
 };
 
 }  // namespace grapevine::train
