@@ -175,14 +175,14 @@ struct Choices {
   bool paced = false;
 };
 
-wire::TransportChoice TransportOf(const Choices& choices) {
-  if (choices.transport == "GRPC") return wire::TransportChoice::kGrpc;
-  if (choices.transport == "NCCL") return wire::TransportChoice::kNccl;
-  return wire::TransportChoice::kAuto;
+api::Transport TransportOf(const Choices& choices) {
+  if (choices.transport == "GRPC") return api::Transport::kGrpc;
+  if (choices.transport == "NCCL") return api::Transport::kNccl;
+  return api::Transport::kAuto;
 }
 
-wire::Encoding EncodingOf(const Choices& choices) {
-  return choices.encoding == "Delta4" ? wire::Encoding::kDelta4 : wire::Encoding::kFloat32;
+api::Encoding EncodingOf(const Choices& choices) {
+  return choices.encoding == "Delta4" ? api::Encoding::kDelta4 : api::Encoding::kFloat32;
 }
 
 // One end of the exchange: the production store, engine, driver and transport.
@@ -209,7 +209,7 @@ class Member {
     driver_.SetIdentity(
         {.job_uid = "bench", .member = Id(active_), .layout_hash = store_->elements()});
     driver_.SetView({.epoch = 1,
-                     .side = active_ ? gossip::Side::kActive : gossip::Side::kPassive,
+                     .side = active_ ? api::Side::kActive : api::Side::kPassive,
                      .neighbours = {{.member = Id(!active_), .address = theirs.text}}});
     // Two hosts share no processor. Left to itself, Linux often puts both ends of a connection on
     // one and leaves the other idle.
@@ -345,7 +345,7 @@ void RunCase(const Case& c, const Choices& choices, bool first, train::Compute* 
              [&] { return member.Exchange(); });
     Together(first, other, round < 0 ? nullptr : &tls, /*told=*/false,
              [&] { return encrypted.Exchange(); });
-    if (EncodingOf(choices) == wire::Encoding::kFloat32) {  // the only exact one
+    if (EncodingOf(choices) == api::Encoding::kFloat32) {  // the only exact one
       member.Check(round);
       encrypted.Check(round);
     }

@@ -101,7 +101,7 @@ void RunMember(int self, int count, std::chrono::seconds time, Board& board) {
   store::HostStore store(kElements, wire::kChunkElements);
   links::HostLinkMaker link_maker(store);
   gossip::Driver driver(
-      {.seed = static_cast<uint64_t>(self), .policy = {.transport = wire::TransportChoice::kGrpc}},
+      {.seed = static_cast<uint64_t>(self), .policy = {.transport = api::Transport::kGrpc}},
       *transport, store, link_maker, clock);
   const auto id = [](int member) { return static_cast<gossip::MemberId>(member + 1); };
   driver.SetIdentity({.job_uid = "bench", .member = id(self), .layout_hash = 1});
@@ -110,7 +110,7 @@ void RunMember(int self, int count, std::chrono::seconds time, Board& board) {
   transport->address().copy(board.addresses[self], sizeof board.addresses[self] - 1);
   AwaitAll(board.listening, count);
   gossip::View view{.epoch = 1,
-                    .side = self % 2 == 0 ? gossip::Side::kActive : gossip::Side::kPassive,
+                    .side = self % 2 == 0 ? api::Side::kActive : api::Side::kPassive,
                     .neighbours = {}};
   for (int i = 1 - self % 2; i < count; i += 2) {
     view.neighbours.push_back({.member = id(i), .address = board.addresses[i]});

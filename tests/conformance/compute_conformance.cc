@@ -160,7 +160,7 @@ TEST_P(ComputeConformance, ChunksAreEncodedAndMixedAsInHostMemory) {
   for (float& other : others) other = normal(random);
   for (size_t i = 0; i < wire::kInt8Block; ++i) weights[i] = 0;  // a block without a scale
   for (const auto encoding :
-       {wire::Encoding::kFloat32, wire::Encoding::kBFloat16, wire::Encoding::kInt8}) {
+       {api::Encoding::kFloat32, api::Encoding::kBFloat16, api::Encoding::kInt8}) {
     SCOPED_TRACE(static_cast<int>(encoding));
     store->LoadWeights(0, weights);
     std::vector<std::byte> own(wire::PayloadBytes(encoding, kElements)), peer(own.size());
@@ -198,7 +198,7 @@ TEST_P(ComputeConformance, ADeltaWithAHostKeepsTheSumAndAveragesStatisticsExactl
   here->LoadWeights(0, std::vector<float>(kElements, 1));
   host.LoadWeights(0, std::vector<float>(kElements, 1 + 0x1p-10f));  // two steps of the first scale
   store::DeltaCoder coders[] = {{*here, kTrained, 500}, {host, kTrained, 500}};
-  const wire::Header header{.encoding = wire::Encoding::kDelta3};
+  const wire::Header header{.encoding = api::Encoding::kDelta3};
   std::vector<std::byte> sent[2];
   for (const int end : {0, 1}) {
     sent[end].resize(wire::DeltaBytes(header.encoding, 401) + 99 * sizeof(float));

@@ -200,9 +200,9 @@ struct CardMember {
 
 void Join(CardMember& active, CardMember& passive) {
   active.driver.SetView(
-      {.epoch = 1, .side = gossip::Side::kActive, .neighbours = {{.member = 2, .address = "2"}}});
+      {.epoch = 1, .side = api::Side::kActive, .neighbours = {{.member = 2, .address = "2"}}});
   passive.driver.SetView(
-      {.epoch = 1, .side = gossip::Side::kPassive, .neighbours = {{.member = 1, .address = "1"}}});
+      {.epoch = 1, .side = api::Side::kPassive, .neighbours = {{.member = 1, .address = "1"}}});
   active.driver.Start();
   passive.driver.Start();
 }
@@ -241,7 +241,7 @@ TEST(CudaExchangeTest, MembersThatReachEachOthersCardExchangeInPlace) {
 
 TEST(CudaExchangeTest, MembersWhoseCardsAreLinkedExchangeByTheLinkUntilOneDies) {
   constexpr size_t kElements = (size_t{1} << 22) + 5;  // more than a piece
-  const wire::ExchangePolicy policy{.transport = wire::TransportChoice::kNccl};
+  const wire::ExchangePolicy policy{.transport = api::Transport::kNccl};
   transport::Switch network;
   CardMember active(network, 1, kElements, 1, policy, OnLonelyCard());
   auto passive = std::make_unique<CardMember>(network, 2, kElements, 3, policy, OnLonelyCard());
@@ -332,7 +332,7 @@ class WatchedCard final : public LonelyCard {
 class RingTest : public testing::Test {
  protected:
   void Start(bool passive_ones_stick) {
-    const wire::ExchangePolicy policy{.transport = wire::TransportChoice::kNccl};
+    const wire::ExchangePolicy policy{.transport = api::Transport::kNccl};
     const auto neighbours = [](gossip::MemberId a, gossip::MemberId b) {
       return std::vector<gossip::Neighbour>{{.member = a, .address = std::to_string(a)},
                                             {.member = b, .address = std::to_string(b)}};
@@ -342,10 +342,9 @@ class RingTest : public testing::Test {
       members_.push_back(std::make_unique<CardMember>(
           network_, id, 2500, id, policy,
           OnLonelyCard<WatchedCard>(&swaps_, passive_ones_stick && !active)));
-      members_.back()->driver.SetView(
-          {.epoch = 1,
-           .side = active ? gossip::Side::kActive : gossip::Side::kPassive,
-           .neighbours = active ? neighbours(2, 4) : neighbours(1, 3)});
+      members_.back()->driver.SetView({.epoch = 1,
+                                       .side = active ? api::Side::kActive : api::Side::kPassive,
+                                       .neighbours = active ? neighbours(2, 4) : neighbours(1, 3)});
     }
     for (const auto& member : members_) member->driver.Start();
   }

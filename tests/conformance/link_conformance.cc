@@ -15,7 +15,7 @@ LinkedPair::LinkedPair(Connect connect, size_t elements, size_t chunk)
   std::tie(ends[0], ends[1]) = connect(stores[0], stores[1]);
 }
 
-void LinkedPair::Average(wire::Encoding encoding) {
+void LinkedPair::Average(api::Encoding encoding) {
   std::vector<std::jthread> threads;
   for (const End& end : ends) {
     threads.emplace_back([&end, encoding] {

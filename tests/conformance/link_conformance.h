@@ -21,7 +21,7 @@ struct LinkedPair {
   LinkedPair(Connect connect, size_t elements, size_t chunk);
 
   // Both ends at once, as two processes would.
-  void Average(wire::Encoding encoding = wire::Encoding::kFloat32);
+  void Average(api::Encoding encoding = api::Encoding::kFloat32);
 
   HostStore stores[2];
   End ends[2];

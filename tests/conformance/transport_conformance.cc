@@ -78,7 +78,7 @@ Frame Control(Kind kind, uint64_t counter) {
 
 Frame Chunk(uint32_t chunk, const std::shared_ptr<Bytes>& bytes, size_t piece = SIZE_MAX) {
   Frame frame{.header = {.kind = Kind::kChunk,
-                         .encoding = wire::Encoding::kBFloat16,
+                         .encoding = api::Encoding::kBFloat16,
                          .chunk = chunk,
                          .exchange = {.active = 1, .counter = 99},
                          .payload_bytes = static_cast<uint32_t>(bytes->size()),

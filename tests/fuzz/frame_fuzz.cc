@@ -95,7 +95,7 @@ std::string MakeFrame(uint64_t number) {
   const bool averages_all = kind == wire::Kind::kSum || kind == wire::Kind::kMean;
   const wire::Header header{
       .kind = kind,
-      .encoding = static_cast<wire::Encoding>(mutator.Below(5)),
+      .encoding = static_cast<api::Encoding>(mutator.Below(5)),
       .members = static_cast<uint16_t>(averages_all ? 1 + mutator.Below(9) : 0),
       .chunk = static_cast<uint32_t>(mutator.Below(100)),
       .exchange = {.active = mutator.Below(100), .counter = mutator.Below(100)}};

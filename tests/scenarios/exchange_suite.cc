@@ -86,7 +86,7 @@ class ExchangeSuite final : public Suite {
     }
     gossip::View view{
         .epoch = ++epoch_,
-        .side = command.Word(1) == "active" ? gossip::Side::kActive : gossip::Side::kPassive};
+        .side = command.Word(1) == "active" ? api::Side::kActive : api::Side::kPassive};
     for (MemberId neighbour : command.Members("with")) {
       view.neighbours.push_back({.member = neighbour, .address = {}});
     }

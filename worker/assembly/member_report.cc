@@ -9,11 +9,6 @@ namespace {
 
 namespace proto = topology::v1;
 
-const char* NameOf(wire::Encoding encoding) {
-  const auto known = std::ranges::find(api::kEncodings, encoding, WireEncoding);
-  return api::ToString(*known);
-}
-
 void FillTraining(const train::TrainerCounts& trainer, const proto::Report& baseline,
                   proto::Report& report) {
   report.set_steps(trainer.steps - baseline.steps());
@@ -50,7 +45,7 @@ void FillExchanges(const gossip::GossipCounts& gossip, const proto::Report& base
   report.set_seen_exchanges(gossip.completed - baseline.seen_exchanges());
   report.set_seen_models(gossip.models - baseline.seen_models());
   if (gossip.link) {
-    report.mutable_link()->set_encoding(NameOf(gossip.link->encoding));
+    report.mutable_link()->set_encoding(api::ToString(gossip.link->encoding));
     report.mutable_link()->set_bytes_per_second(gossip.link->bytes_per_second);
   }
   report.set_averages(gossip.averages - baseline.averages());

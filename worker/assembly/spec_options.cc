@@ -7,18 +7,6 @@
 namespace grapevine::worker {
 namespace {
 
-wire::TransportChoice ChoiceOf(api::Transport transport) {
-  switch (transport) {
-    case api::Transport::kAuto:
-      return wire::TransportChoice::kAuto;
-    case api::Transport::kGrpc:
-      return wire::TransportChoice::kGrpc;
-    case api::Transport::kNccl:
-      return wire::TransportChoice::kNccl;
-  }
-  return wire::TransportChoice::kAuto;
-}
-
 wire::Pace PaceOf(api::Algorithm algorithm) {
   switch (algorithm) {
     case api::Algorithm::kDPsgd:
@@ -82,22 +70,6 @@ train::TrainerOptions TrainerOptionsOf(const api::TrainingJobSpec& spec) {
                        .factor = schedule.factor}};
 }
 
-wire::Encoding WireEncoding(api::Encoding encoding) {
-  switch (encoding) {
-    case api::Encoding::kFloat32:
-      return wire::Encoding::kFloat32;
-    case api::Encoding::kBFloat16:
-      return wire::Encoding::kBFloat16;
-    case api::Encoding::kInt8:
-      return wire::Encoding::kInt8;
-    case api::Encoding::kDelta4:
-      return wire::Encoding::kDelta4;
-    case api::Encoding::kDelta3:
-      return wire::Encoding::kDelta3;
-  }
-  return wire::Encoding::kFloat32;
-}
-
 script::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec) {
   const std::optional<api::LearningRateScaling>& scaling = spec.script.learning_rate_scaling;
   return {.exchanges = {.every = spec.exchange.every_steps, .per_step = spec.exchange.per_step},
@@ -110,13 +82,12 @@ wire::ExchangePolicy ExchangePolicyOf(const api::TrainingJobSpec& spec) {
   // A script counts the steps between exchanges itself.
   const double every = spec.scripted ? 1 : spec.exchange.every_steps.value_or(1);
   const double per_step = spec.exchange.per_step.value_or(1) / every;
-  const std::optional<api::Encoding>& encoding = spec.exchange.encoding;
   return {.pace = pace,
           .star = star,
           .momentum = pace == wire::Pace::kNeighbours && spec.training.momentum > 0,
           .per_step = pace == wire::Pace::kFree ? per_step : 0,
-          .encoding = encoding ? std::optional(WireEncoding(*encoding)) : std::nullopt,
-          .transport = ChoiceOf(spec.exchange.transport)};
+          .encoding = spec.exchange.encoding,
+          .transport = spec.exchange.transport};
 }
 
 }  // namespace grapevine::worker

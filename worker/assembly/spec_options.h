@@ -20,7 +20,6 @@ dataset::Source SourceOf(const api::Dataset& spec);
 train::LearnerOptions LearnerOptionsOf(const api::Training& training, int64_t samples);
 train::TrainerOptions TrainerOptionsOf(const api::TrainingJobSpec& spec);
 script::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec);
-wire::Encoding WireEncoding(api::Encoding encoding);
 wire::ExchangePolicy ExchangePolicyOf(const api::TrainingJobSpec& spec);
 
 }  // namespace grapevine::worker

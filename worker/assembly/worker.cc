@@ -225,7 +225,7 @@ void Worker::SetSpec(const std::string& spec_json) {
 
 void Worker::SetView(const gossip::View& view) {
   LogInfo("view of epoch {}: {} with {}", view.epoch,
-          view.side == gossip::Side::kActive ? "active" : "passive",
+          view.side == api::Side::kActive ? "active" : "passive",
           Counted(static_cast<int64_t>(view.neighbours.size()), "neighbour"));
   job_->driver->SetView(view);
 }

@@ -19,7 +19,7 @@ gossip::TreePlace ToPlace(const proto::TreePlace& place) {
 gossip::View ToView(const proto::View& view) {
   gossip::View found{
       .epoch = view.epoch(),
-      .side = view.side() == proto::SIDE_ACTIVE ? gossip::Side::kActive : gossip::Side::kPassive};
+      .side = view.side() == proto::SIDE_ACTIVE ? api::Side::kActive : api::Side::kPassive};
   for (const proto::Peer& peer : view.neighbours()) {
     found.neighbours.push_back({peer.member(), peer.address()});
   }
@@ -29,7 +29,7 @@ gossip::View ToView(const proto::View& view) {
 
 void FillView(const gossip::View& view, proto::View& out) {
   out.set_epoch(view.epoch);
-  out.set_side(view.side == gossip::Side::kActive ? proto::SIDE_ACTIVE : proto::SIDE_PASSIVE);
+  out.set_side(view.side == api::Side::kActive ? proto::SIDE_ACTIVE : proto::SIDE_PASSIVE);
   for (const gossip::Neighbour& neighbour : view.neighbours) {
     proto::Peer& peer = *out.add_neighbours();
     peer.set_member(neighbour.member);

@@ -10,7 +10,7 @@
 
 namespace grapevine::gossip {
 
-using wire::Encoding;
+using api::Encoding;
 using wire::ExchangeId;
 using wire::Header;
 using wire::Kind;

@@ -11,8 +11,8 @@ namespace grapevine::gossip {
 
 // How a member exchanges over its slowest link.
 struct LinkChoice {
-  wire::Encoding encoding = wire::Encoding::kFloat32;  // of the last exchange
-  double bytes_per_second = 0;                         // each way; 0 unless the link is thin
+  api::Encoding encoding = api::Encoding::kFloat32;  // of the last exchange
+  double bytes_per_second = 0;                       // each way; 0 unless the link is thin
 };
 
 // Totals since the start. `begun` counts only the exchanges that this member began, as the active

@@ -4,14 +4,14 @@
 #include <string>
 #include <vector>
 
+#include "api/member.h"
 #include "base/clock.h"
 #include "worker/wire/message.h"
 
 namespace grapevine::gossip {
 
+using api::Side;
 using wire::MemberId;
-
-enum class Side : uint8_t { kActive, kPassive };
 
 struct Neighbour {
   MemberId member = 0;

@@ -123,7 +123,7 @@ class HostLink final : public Link {
 
   void Publish() {
     const std::span slot = std::span(own_.pieces[published_ % kSlots]).first(to_publish_.elements);
-    store_.Encode(to_publish_, wire::Encoding::kFloat32, std::as_writable_bytes(slot));
+    store_.Encode(to_publish_, api::Encoding::kFloat32, std::as_writable_bytes(slot));
     to_publish_ = Next(to_publish_);
     own_.published.Set(++published_);
   }
@@ -132,7 +132,7 @@ class HostLink final : public Link {
     const size_t size = to_mix_.elements;
     const auto own = std::as_bytes(std::span(own_.pieces[mixed_ % kSlots]).first(size));
     const auto peer = std::as_bytes(std::span(peer_.pieces[mixed_ % kSlots]).first(size));
-    const wire::MixResult sums = store_.Mix(to_mix_, wire::Encoding::kFloat32, own, {&peer, 1});
+    const wire::MixResult sums = store_.Mix(to_mix_, api::Encoding::kFloat32, own, {&peer, 1});
     sums_.distance_sq += sums.distance_sq;
     sums_.norm_sq += sums.norm_sq;
     mixed_elements_ += size;

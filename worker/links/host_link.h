@@ -22,8 +22,8 @@ class HostLinkMaker final : public LinkMaker {
   // Identifies the boot and the PID namespace: processes can be linked only if they see each other,
   // so usually only within a container.
   std::string Location() const override;
-  int MostLinks(wire::TransportChoice choice) const override {
-    return choice == wire::TransportChoice::kGrpc ? 0 : 64;
+  int MostLinks(api::Transport choice) const override {
+    return choice == api::Transport::kGrpc ? 0 : 64;
   }
   std::unique_ptr<Link> Invite(std::string_view location, std::string& invitation) override;
   std::unique_ptr<Link> Join(std::string_view invitation) override;

@@ -8,7 +8,7 @@ namespace grapevine::links {
 
 // The terms of one averaging; the same at both ends.
 struct Averaging {
-  wire::Encoding encoding = wire::Encoding::kFloat32;  // how values are sent over a network
+  api::Encoding encoding = api::Encoding::kFloat32;  // how values are sent over a network
   bool momentum = false;  // the momentum too; REQUIRES: both stores mix it
 };
 

@@ -24,7 +24,7 @@ class LinkMaker {
   virtual std::unique_ptr<Link> Reach(std::string_view /*location*/) { return nullptr; }
 
   // How many links by Invite and Join there may be at a time, given the job's choice.
-  virtual int MostLinks(wire::TransportChoice choice) const = 0;
+  virtual int MostLinks(api::Transport choice) const = 0;
   // Makes one end of a link to the member at `location`, which joins it with the text in
   // `invitation`. Both ends have to average at the same time. Null if there can be none.
   virtual std::unique_ptr<Link> Invite(std::string_view location, std::string& invitation) = 0;

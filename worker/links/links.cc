@@ -22,8 +22,8 @@ constexpr Duration kTryAgain = 20ms;
 
 }  // namespace
 
-void Links::SetTransport(wire::TransportChoice choice) {
-  transport_.AllowConnections(choice != wire::TransportChoice::kGrpc);
+void Links::SetTransport(api::Transport choice) {
+  transport_.AllowConnections(choice != api::Transport::kGrpc);
   if (std::exchange(choice_, choice) == choice) return;
   for (auto& [peer, known] : peers_) {
     known.told = false;
@@ -41,7 +41,7 @@ void Links::OnOffer(Time now, MemberId peer, const wire::Header& offer) {
                         known.since + kNewsPatience <= now;
   if (given_up) CloseLink(peer);
   if (!by_chunks && known.link == nullptr) known.told = false;
-  const bool none = choice_ == wire::TransportChoice::kGrpc;
+  const bool none = choice_ == api::Transport::kGrpc;
   // An older member, which does not name the size of chunks, would invite this end to a TCP
   // connection for weights only.
   const bool old = by_chunks && offer.chunk == 0;
@@ -66,7 +66,7 @@ void Links::Open(Time now, const Heard& heard) {
   known.since = now;
   const bool invited = heard.kind == Kind::kInvitation;
   if (!invited) known.location = heard.text;
-  if (choice_ == wire::TransportChoice::kGrpc) return;
+  if (choice_ == api::Transport::kGrpc) return;
   if (invited) {
     known.way = Way::kTogether;
     if (MayLink()) known.link = maker_.Join(heard.text);
@@ -90,7 +90,7 @@ bool Links::MayLink() const {
 }
 
 bool Links::Allows(const Peer& peer) const {
-  return peer.TakesLink() ? maker_.MostLinks(choice_) > 0 : choice_ != wire::TransportChoice::kGrpc;
+  return peer.TakesLink() ? maker_.MostLinks(choice_) > 0 : choice_ != api::Transport::kGrpc;
 }
 
 void Links::Close(Peer& peer) {
@@ -151,7 +151,7 @@ std::vector<PeerReached> Links::Advance(Time now) {
     const Way way = state == State::kReady ? known.way : Way::kByChunks;
     if (std::exchange(known.announced, way) == way) continue;
     known.since = now;
-    const bool connects = known.TakesLink() && choice_ == wire::TransportChoice::kNccl;
+    const bool connects = known.TakesLink() && choice_ == api::Transport::kNccl;
     news.push_back({.peer = peer, .way = way, .connects = connects});
   }
   return news;

@@ -13,8 +13,8 @@
 
 namespace grapevine::links {
 
+using api::Encoding;
 using gossip::Exchange;
-using wire::Encoding;
 using wire::Kind;
 using wire::MemberId;
 
@@ -37,7 +37,7 @@ class Links {
   // Both must outlive it.
   Links(transport::Transport& transport, LinkMaker& maker) : transport_(transport), maker_(maker) {}
 
-  void SetTransport(wire::TransportChoice choice);
+  void SetTransport(api::Transport choice);
 
   // Handles an Offer or OfferTogether from `peer`: sends it our location if it may not know of a
   // better way, or uses one that no longer exists.
@@ -89,7 +89,7 @@ class Links {
 
   transport::Transport& transport_;
   LinkMaker& maker_;
-  wire::TransportChoice choice_ = wire::TransportChoice::kAuto;
+  api::Transport choice_ = api::Transport::kAuto;
   std::map<MemberId, Peer> peers_;
   std::vector<gossip::PeerReached> news_;
   // Opening or closing a link on a GPU may wait for all of the GPU's work, and so for the other end

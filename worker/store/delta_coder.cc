@@ -6,7 +6,7 @@
 
 namespace grapevine::store {
 
-using wire::Encoding;
+using api::Encoding;
 
 namespace {
 

@@ -33,7 +33,7 @@ class DeltaCoder {
   // the square of the norm of its weights; nothing may be sent unless that is finite.
   double Encode(const wire::Range& range, const wire::Header& header, std::span<std::byte> out);
   // Like ParameterStore::Mix, but returns only distance_sq.
-  double Mix(const wire::Range& range, wire::Encoding encoding, std::span<const std::byte> own,
+  double Mix(const wire::Range& range, api::Encoding encoding, std::span<const std::byte> own,
              std::span<const std::byte> peer);
 
  private:

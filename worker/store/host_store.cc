@@ -109,7 +109,7 @@ void HostStore::ApplyInParallel(const Update& update) {
 }
 
 void HostStore::Snapshot(uint32_t chunk, std::span<float> out) const {
-  Encode(grid().RangeOf(chunk), wire::Encoding::kFloat32, std::as_writable_bytes(out));
+  Encode(grid().RangeOf(chunk), api::Encoding::kFloat32, std::as_writable_bytes(out));
 }
 
 void HostStore::SnapshotMomentum(uint32_t chunk, std::span<float> out) const {
@@ -119,7 +119,7 @@ void HostStore::SnapshotMomentum(uint32_t chunk, std::span<float> out) const {
   std::ranges::copy(from.momentum(), out.begin());
 }
 
-void HostStore::Encode(const wire::Range& range, wire::Encoding encoding,
+void HostStore::Encode(const wire::Range& range, api::Encoding encoding,
                        std::span<std::byte> out) const {
   const size_t size = grid().chunk_elements;
   Chunk& from = *chunks_[range.offset / size];
@@ -127,7 +127,7 @@ void HostStore::Encode(const wire::Range& range, wire::Encoding encoding,
   wire::Encode(encoding, from.Part(range, size), out);
 }
 
-wire::MixResult HostStore::Mix(const wire::Range& range, wire::Encoding encoding,
+wire::MixResult HostStore::Mix(const wire::Range& range, api::Encoding encoding,
                                std::span<const std::byte> own, wire::Pieces peer) {
   const size_t size = grid().chunk_elements;
   Chunk& into = *chunks_[range.offset / size];

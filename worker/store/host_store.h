@@ -25,9 +25,9 @@ class HostStore final : public ParameterStore {
   void Read(std::span<float> out) const override;
   void Snapshot(uint32_t chunk, std::span<float> out) const override;
   void SnapshotMomentum(uint32_t chunk, std::span<float> out) const override;
-  void Encode(const wire::Range& range, wire::Encoding encoding,
+  void Encode(const wire::Range& range, api::Encoding encoding,
               std::span<std::byte> out) const override;
-  wire::MixResult Mix(const wire::Range& range, wire::Encoding encoding,
+  wire::MixResult Mix(const wire::Range& range, api::Encoding encoding,
                       std::span<const std::byte> own, wire::Pieces peer) override;
   void LoadWeights(uint32_t chunk, std::span<const float> values) override;
   void LoadMomentum(uint32_t chunk, std::span<const float> values) override;

@@ -45,12 +45,12 @@ class ParameterStore {
   virtual void SnapshotMomentum(uint32_t chunk, std::span<float> out) const = 0;
 
   // Encodes a consistent snapshot of a range in one chunk, see wire::Encode.
-  virtual void Encode(const wire::Range& range, wire::Encoding encoding,
+  virtual void Encode(const wire::Range& range, api::Encoding encoding,
                       std::span<std::byte> out) const = 0;
 
   // Mixes into a range in one chunk, see wire::MixInto. Whatever else is added to it meanwhile is
   // kept. The momentum adds nothing to the sums of the result, unless it is not finite.
-  virtual wire::MixResult Mix(const wire::Range& range, wire::Encoding encoding,
+  virtual wire::MixResult Mix(const wire::Range& range, api::Encoding encoding,
                               std::span<const std::byte> own, wire::Pieces peer) = 0;
 
   // Overwrites all weights, chunk by chunk. REQUIRES: as many as there are elements.

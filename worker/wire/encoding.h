@@ -1,7 +1,8 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
+
+#include "api/exchange_spec.h"
 
 namespace grapevine::wire {
 
@@ -12,7 +13,7 @@ namespace grapevine::wire {
 // (the last one shorter): a Float32 scale, then one signed byte per element, value = code * scale;
 // the error is at most absmax(block) / 254 an element. Delta4 and Delta3 only tell the difference
 // of two models: see delta.h.
-enum class Encoding : uint8_t { kFloat32 = 0, kBFloat16 = 1, kInt8 = 2, kDelta4 = 3, kDelta3 = 4 };
+using api::Encoding;
 
 inline bool IsDelta(Encoding encoding) {
   return encoding == Encoding::kDelta4 || encoding == Encoding::kDelta3;

@@ -3,13 +3,10 @@
 #include <cstdint>
 #include <optional>
 
+#include "api/exchange_spec.h"
 #include "worker/wire/encoding.h"
 
 namespace grapevine::wire {
-
-// What exchanges go over. Unless kGrpc, members average in each other's memory if they can reach
-// it, and over a connection of their own otherwise.
-enum class TransportChoice : uint8_t { kAuto, kGrpc, kNccl };
 
 // Whom a member waits for between two steps.
 enum class Pace : uint8_t {
@@ -24,7 +21,9 @@ struct ExchangePolicy {
   bool momentum = false;    // exchanges average the momentum too; only with kNeighbours
   double per_step = 1;  // exchanges that an active member owes per own step; 0: none while training
   std::optional<Encoding> encoding = Encoding::kFloat32;  // nullopt: chosen for each link
-  TransportChoice transport = TransportChoice::kAuto;
+  // Unless kGrpc, members average in each other's memory if they can reach it, and over a
+  // connection of their own otherwise.
+  api::Transport transport = api::Transport::kAuto;
 
   bool operator==(const ExchangePolicy&) const = default;
 };

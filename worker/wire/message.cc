@@ -11,6 +11,12 @@ namespace {
 
 static_assert(std::endian::native == std::endian::little,
               "weights travel as they lie in memory, which must be little-endian");
+static_assert(static_cast<int>(Encoding::kFloat32) == 0 &&
+                  static_cast<int>(Encoding::kBFloat16) == 1 &&
+                  static_cast<int>(Encoding::kInt8) == 2 &&
+                  static_cast<int>(Encoding::kDelta4) == 3 &&
+                  static_cast<int>(Encoding::kDelta3) == 4,
+              "workers of other releases read these numbers");
 
 template <typename T>
 void Put(std::span<std::byte> out, size_t at, T value) {

@@ -66,7 +66,7 @@ class Member {
     job->driver->SetIdentity(
         {.job_uid = "uid", .member = id, .layout_hash = job->model->layout().hash});
     // Others find it by its name from its first view on.
-    job->driver->SetView({.epoch = 1, .side = gossip::Side::kPassive, .neighbours = {}});
+    job->driver->SetView({.epoch = 1, .side = api::Side::kPassive, .neighbours = {}});
     job->driver->Start();
     job->trainer->Start();
     session.OnConnected();

@@ -59,22 +59,17 @@ TEST(SpecOptions, EachPartGetsWhatTheSpecSays) {
   EXPECT_EQ(source.samples, 600);
 }
 
-TEST(SpecOptions, EveryEncodingHasItsNameOnTheWire) {
+TEST(SpecOptions, ThePolicyHasTheEncodingAndTheTransportOfTheSpec) {
   api::TrainingJobSpec spec;
   api::ExchangeSpec& exchange = spec.exchange;
   EXPECT_EQ(ExchangePolicyOf(spec).encoding, std::nullopt);
   exchange.per_step = 2;
-  for (const auto& [asked, encoding] :
-       {std::pair{api::Encoding::kFloat32, wire::Encoding::kFloat32},
-        {api::Encoding::kBFloat16, wire::Encoding::kBFloat16},
-        {api::Encoding::kInt8, wire::Encoding::kInt8},
-        {api::Encoding::kDelta4, wire::Encoding::kDelta4},
-        {api::Encoding::kDelta3, wire::Encoding::kDelta3}}) {
-    exchange.encoding = asked;
+  for (const api::Encoding encoding : api::kEncodings) {
+    exchange.encoding = encoding;
     EXPECT_EQ(ExchangePolicyOf(spec), (wire::ExchangePolicy{.per_step = 2, .encoding = encoding}));
   }
   exchange.transport = api::Transport::kNccl;
-  EXPECT_EQ(ExchangePolicyOf(spec).transport, wire::TransportChoice::kNccl);
+  EXPECT_EQ(ExchangePolicyOf(spec).transport, api::Transport::kNccl);
 }
 
 TEST(SpecOptions, TheAlgorithmSaysWhomAMemberWaitsFor) {
@@ -117,7 +112,7 @@ TEST(SpecOptions, WithApsgdAllExchangeWithOneMember) {
   EXPECT_TRUE(policy.star);
   EXPECT_EQ(policy.pace, wire::Pace::kFree);
   EXPECT_EQ(policy.per_step, 1);
-  EXPECT_EQ(policy.transport, wire::TransportChoice::kAuto);
+  EXPECT_EQ(policy.transport, api::Transport::kAuto);
   EXPECT_EQ(TrainerOptionsOf(spec).schedule.scaling, optimizer::Scaling::kInStar);
   spec.training.learning_rate_scaling = api::LearningRateScaling::kSqrt;
   EXPECT_EQ(TrainerOptionsOf(spec).schedule.scaling, optimizer::Scaling::kSqrtInStar);

@@ -85,8 +85,8 @@ Members AfterFirstExchange(transport::Switch& network, const wire::ExchangePolic
 TEST(Driver, DeltasBringModelsTogetherThatAreFarOutOfTheirFirstReach) {
   for (const Encoding encoding : {Encoding::kDelta4, Encoding::kDelta3}) {
     transport::Switch network;
-    Members members = AfterFirstExchange(
-        network, {.encoding = encoding, .transport = wire::TransportChoice::kGrpc});
+    Members members =
+        AfterFirstExchange(network, {.encoding = encoding, .transport = api::Transport::kGrpc});
     Fill(*members[0], 1);
     Fill(*members[1], 2);
     const auto x = members[0]->Weights(), y = members[1]->Weights();
@@ -106,7 +106,7 @@ TEST(Driver, DeltasBringModelsTogetherThatAreFarOutOfTheirFirstReach) {
 TEST(Driver, WeightsThatAreNotFiniteAreNotSentAsADelta) {
   transport::Switch network;
   Members members = AfterFirstExchange(
-      network, {.encoding = Encoding::kDelta3, .transport = wire::TransportChoice::kGrpc});
+      network, {.encoding = Encoding::kDelta3, .transport = api::Transport::kGrpc});
   members[1]->store.LoadWeights(0, std::vector<float>(512, NAN));
   members[0]->driver.NoteStep();
   ASSERT_TRUE(Eventually([&] { return members[0]->driver.counts().torn == 1; }));
@@ -144,7 +144,7 @@ TEST(Driver, ASpoiltChunkEndsTheExchange) {
 
 // The bar: 10,000 exchanges among 8 members, gradients at random times, the sum stays what the
 // gradients make it; by chunks, and through memory that members share.
-class DriverByTest : public ::testing::TestWithParam<wire::TransportChoice> {};
+class DriverByTest : public ::testing::TestWithParam<api::Transport> {};
 
 TEST_P(DriverByTest, TheSumOfAllModelsIsTheSumOfAllGradientsOverManyExchanges) {
   const int64_t kExchanges = ShortTests() ? 1'000 : 10'000;
@@ -201,11 +201,9 @@ TEST_P(DriverByTest, TheSumOfAllModelsIsTheSumOfAllGradientsOverManyExchanges) {
 }
 
 INSTANTIATE_TEST_SUITE_P(All, DriverByTest,
-                         ::testing::Values(wire::TransportChoice::kGrpc,
-                                           wire::TransportChoice::kAuto),
+                         ::testing::Values(api::Transport::kGrpc, api::Transport::kAuto),
                          [](const auto& choice) {
-                           return choice.param == wire::TransportChoice::kGrpc ? "Chunks"
-                                                                               : "Memory";
+                           return choice.param == api::Transport::kGrpc ? "Chunks" : "Memory";
                          });
 
 TEST(Driver, AfterBeginNoMoreNoExchangeBeginsOnEitherSide) {

@@ -23,7 +23,7 @@ inline Time RealNow() { return std::chrono::steady_clock::now(); }
 // one switch. A machine that stands still for a while tears none of their exchanges.
 struct MemberThread {
   MemberThread(transport::Switch& network, MemberId id, const wire::ChunkGrid& grid,
-               const wire::ExchangePolicy& policy = {.transport = wire::TransportChoice::kGrpc},
+               const wire::ExchangePolicy& policy = {.transport = api::Transport::kGrpc},
                Duration least_patience = 60s)
       : id(id),
         transport(network, fmt::format("member-{}", id)),
@@ -52,8 +52,7 @@ struct MemberThread {
 using Members = std::vector<std::unique_ptr<MemberThread>>;
 
 inline Members Make(transport::Switch& network, size_t count, const wire::ChunkGrid& grid,
-                    const wire::ExchangePolicy& policy = {
-                        .transport = wire::TransportChoice::kGrpc}) {
+                    const wire::ExchangePolicy& policy = {.transport = api::Transport::kGrpc}) {
   Members members;
   for (MemberId id = 1; id <= count; ++id) {
     members.push_back(std::make_unique<MemberThread>(network, id, grid, policy));

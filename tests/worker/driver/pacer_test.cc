@@ -82,7 +82,7 @@ TEST(Pacer, NoStepPassesBeforeAnExchangeWithEachNeighbour) {
   transport::Switch network;
   Members members = FourInATree(
       network,
-      {.pace = wire::Pace::kNeighbours, .per_step = 0, .transport = wire::TransportChoice::kGrpc});
+      {.pace = wire::Pace::kNeighbours, .per_step = 0, .transport = api::Transport::kGrpc});
   std::vector<std::thread> trainers;
   for (auto& member : members) {
     trainers.emplace_back([&member] {
@@ -102,7 +102,7 @@ TEST(Pacer, NoStepPassesBeforeAnExchangeWithEachNeighbour) {
 
 // A member without `momentum` sends and reads the same frames as one of release 0.2.
 TEST(Neighbours, AverageTheirMomentumIfBothCan) {
-  for (const auto choice : {wire::TransportChoice::kGrpc, wire::TransportChoice::kAuto}) {
+  for (const auto choice : {api::Transport::kGrpc, api::Transport::kAuto}) {
     for (const MemberId unable : {0, 1, 2}) {
       transport::Switch network;
       Members members;
@@ -141,7 +141,7 @@ TEST(Neighbours, AverageTheirMomentumIfBothCan) {
 // Exchanges would need many rounds, and compare each neighbour.
 TEST(Pacer, AtTheEndOneAverageMakesAllModelsEqual) {
   for (const wire::ExchangePolicy& policy :
-       {wire::ExchangePolicy{.transport = wire::TransportChoice::kGrpc}, kTogether}) {
+       {wire::ExchangePolicy{.transport = api::Transport::kGrpc}, kTogether}) {
     transport::Switch network;
     Members members = FourInATree(network, policy);
     for (size_t i = 0; i < members.size(); ++i) {
@@ -161,7 +161,7 @@ TEST(Pacer, AtTheEndOneAverageMakesAllModelsEqual) {
 
 TEST(Pacer, ExchangesMakeModelsEqualIfTheAverageFails) {
   transport::Switch network;
-  Members members = FourInATree(network, {.transport = wire::TransportChoice::kGrpc});
+  Members members = FourInATree(network, {.transport = api::Transport::kGrpc});
   members.erase(members.begin() + 1);  // member 2, which is above 3
   for (auto& member : members) member->driver.Finish(kTree[member->id - 1]);
   for (auto& member : members) {
@@ -172,7 +172,7 @@ TEST(Pacer, ExchangesMakeModelsEqualIfTheAverageFails) {
 
 TEST(Pacer, TheLastAverageGoesOnWithoutAMemberThatIsRemoved) {
   transport::Switch network;
-  Members members = FourInATree(network, {.transport = wire::TransportChoice::kGrpc});
+  Members members = FourInATree(network, {.transport = api::Transport::kGrpc});
   for (size_t i = 0; i < 3; ++i) members[i]->driver.Finish(kTree[i]);  // 4 is silent
   for (const size_t i : {0, 2}) {
     members[i]->driver.SetView(

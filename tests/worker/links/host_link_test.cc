@@ -104,7 +104,7 @@ TEST(HostLink, JoinsStoresOfOneHostAlone) {
   std::string invitation;
   EXPECT_EQ(maker.Invite("host elsewhere", invitation), nullptr);
   EXPECT_EQ(maker.Join("1 2 3"), nullptr);
-  EXPECT_EQ(maker.MostLinks(wire::TransportChoice::kGrpc), 0);
+  EXPECT_EQ(maker.MostLinks(api::Transport::kGrpc), 0);
 }
 
 }  // namespace

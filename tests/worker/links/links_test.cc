@@ -49,8 +49,8 @@ class ScriptedMaker final : public LinkMaker {
   std::unique_ptr<Link> Reach(std::string_view location) override {
     return location == "in reach" ? std::make_unique<ScriptedWay>(&state, &ways, &closed) : nullptr;
   }
-  int MostLinks(wire::TransportChoice choice) const override {
-    return choice == wire::TransportChoice::kGrpc ? 0 : 2;
+  int MostLinks(api::Transport choice) const override {
+    return choice == api::Transport::kGrpc ? 0 : 2;
   }
   std::unique_ptr<Link> Invite(std::string_view, std::string& invitation) override {
     if (!linkable) return nullptr;
@@ -122,7 +122,7 @@ TEST_F(LinksTest, TellsEachStreamItsLocationOnce) {
   Offer();
   EXPECT_THAT(Sent(), ElementsAre(Kind::kLocation));
   links_.Clear();
-  links_.SetTransport(wire::TransportChoice::kGrpc);
+  links_.SetTransport(api::Transport::kGrpc);
   Offer();
   EXPECT_THAT(Sent(), IsEmpty());
 }
@@ -219,12 +219,12 @@ TEST_F(LinksTest, AnOfferDuringAnAveragingLeavesItAlone) {
 }
 
 TEST_F(LinksTest, WhoMayNotLinkSaysSoToAPeerThatCountsOnIt) {
-  links_.SetTransport(wire::TransportChoice::kGrpc);
+  links_.SetTransport(api::Transport::kGrpc);
   Offer(Kind::kOfferTogether);
   EXPECT_THAT(Sent(), ElementsAre(Kind::kLocation));
   // The other end of that.
   maker_.state = State::kReady;
-  links_.SetTransport(wire::TransportChoice::kAuto);
+  links_.SetTransport(api::Transport::kAuto);
   Hear(Kind::kInvitation, "come");
   EXPECT_THAT(News(), ElementsAre(Way::kTogether));
   maker_.linkable = false;
@@ -274,10 +274,10 @@ TEST_F(LinksTest, AChangedTransportClosesWhatItForbidsAndOpensWhatItAllows) {
   maker_.state = State::kReady;
   Hear(Kind::kLocation, "elsewhere");
   EXPECT_THAT(News(), ElementsAre(Way::kTogether));
-  links_.SetTransport(wire::TransportChoice::kGrpc);
+  links_.SetTransport(api::Transport::kGrpc);
   EXPECT_THAT(News(), ElementsAre(Way::kByChunks));
   EXPECT_THAT(News(), IsEmpty());
-  links_.SetTransport(wire::TransportChoice::kNccl);
+  links_.SetTransport(api::Transport::kNccl);
   EXPECT_THAT(News(), ElementsAre(Way::kTogether));
 }
 

@@ -97,7 +97,7 @@ TEST(HostStoreTest, PiecesCoverEveryWeightOnceAndCrossNoChunk) {
       EXPECT_LE(piece.offset % 10 + piece.elements, 10u);
       EXPECT_LE(piece.elements, most);
       std::vector<float> values(piece.elements);
-      store.Encode(piece, wire::Encoding::kFloat32, std::as_writable_bytes(std::span(values)));
+      store.Encode(piece, api::Encoding::kFloat32, std::as_writable_bytes(std::span(values)));
       read.insert(read.end(), values.begin(), values.end());
     }
     EXPECT_EQ(read, ramp) << most;

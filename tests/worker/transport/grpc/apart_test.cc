@@ -19,9 +19,8 @@
 namespace grapevine::transport {
 namespace {
 
+using api::Encoding;
 using ::testing::Each;
-using wire::Encoding;
-using wire::TransportChoice;
 
 constexpr size_t kElements = 300'000;
 constexpr size_t kChunk = 1 << 17;
@@ -63,7 +62,7 @@ struct Host {
     GRAPEVINE_CHECK(transport.ok());
     return *std::move(transport);
   }
-  void Meet(const Host& peer, gossip::Side side) {
+  void Meet(const Host& peer, api::Side side) {
     driver.SetView({.epoch = 1,
                     .side = side,
                     .neighbours = {{.member = peer.id, .address = peer.grpc->address()}}});
@@ -125,8 +124,8 @@ class ApartTest : public ::testing::TestWithParam<Network> {
   }
 
   void Meet() {
-    active_.Meet(passive_, gossip::Side::kActive);
-    passive_.Meet(active_, gossip::Side::kPassive);
+    active_.Meet(passive_, api::Side::kActive);
+    passive_.Meet(active_, api::Side::kPassive);
   }
   // One, to its end on both sides.
   static void Exchange(Host& active, const Host& passive) {
@@ -172,8 +171,8 @@ TEST_P(ApartTest, TheyAverageOverAConnectionOfTheirOwnOnceItIsOpen) {
 TEST_P(ApartTest, AnOlderMemberAveragesInWholeChunks) {
   Host older_passive(3, options_, Shown(3), true), older_active(4, options_, Shown(4), true);
   for (auto [active, passive] : {std::pair(&active_, &older_passive), {&older_active, &passive_}}) {
-    active->Meet(*passive, gossip::Side::kActive);
-    passive->Meet(*active, gossip::Side::kPassive);
+    active->Meet(*passive, api::Side::kActive);
+    passive->Meet(*active, api::Side::kPassive);
     while ((!active->has_connection || !passive->has_connection) && !HasFatalFailure()) {
       Exchange(*active, *passive);
     }
@@ -187,7 +186,7 @@ TEST_P(ApartTest, AnOlderMemberAveragesInWholeChunks) {
 
 TEST_P(ApartTest, ThePolicyMayKeepThemOnGrpc) {
   for (Host* host : {&active_, &passive_}) {
-    host->driver.SetPolicy({.transport = TransportChoice::kGrpc});
+    host->driver.SetPolicy({.transport = api::Transport::kGrpc});
   }
   Meet();
   active_.driver.SetStarved(true);
@@ -195,7 +194,7 @@ TEST_P(ApartTest, ThePolicyMayKeepThemOnGrpc) {
   EXPECT_EQ(active_.small, 0);
   for (Host* host : {&active_, &passive_}) host->driver.SetPolicy({});
   ASSERT_TRUE(Eventually([&] { return active_.small > 0; }));
-  passive_.driver.SetPolicy({.transport = TransportChoice::kGrpc});
+  passive_.driver.SetPolicy({.transport = api::Transport::kGrpc});
   const int before = active_.large;
   ASSERT_TRUE(Eventually([&] { return active_.large > before + 10; }));
 }

@@ -207,7 +207,7 @@ struct Gossiper {
     driver.SetIdentity(Member(id));
   }
   ~Gossiper() { driver.Stop(Now()); }
-  void Meet(MemberId peer, const std::string& address, gossip::Side side) {
+  void Meet(MemberId peer, const std::string& address, api::Side side) {
     driver.SetView(
         {.epoch = 1, .side = side, .neighbours = {{.member = peer, .address = address}}});
     driver.SetStarved(true);
@@ -225,8 +225,8 @@ struct Gossiper {
 TEST(TlsRotationTest, ExchangesGoOnWhileCertificatesOfASecondAreRenewed) {
   const TestAuthority authority;
   Gossiper one(authority, 1), two(authority, 2);
-  one.Meet(2, two.transport->address(), gossip::Side::kActive);
-  two.Meet(1, one.transport->address(), gossip::Side::kPassive);
+  one.Meet(2, two.transport->address(), api::Side::kActive);
+  two.Meet(1, one.transport->address(), api::Side::kPassive);
   const Time end = Now() + 3s;
   int renewals = 0;
   int64_t completed = 0;

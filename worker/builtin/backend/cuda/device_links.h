@@ -18,8 +18,8 @@ class DeviceLinkMaker final : public links::LinkMaker {
 
   std::string Location() const override { return location_; }
   std::unique_ptr<links::Link> Reach(std::string_view location) override;
-  int MostLinks(wire::TransportChoice choice) const override {
-    return choice == wire::TransportChoice::kNccl ? 8 : 0;  // each takes GPU memory
+  int MostLinks(api::Transport choice) const override {
+    return choice == api::Transport::kNccl ? 8 : 0;  // each takes GPU memory
   }
   std::unique_ptr<links::Link> Invite(std::string_view location, std::string& invitation) override;
   std::unique_ptr<links::Link> Join(std::string_view invitation) override;

@@ -9,7 +9,7 @@
 // pointers are to GPU memory, at the start of an allocation or aligned to 4 bytes.
 namespace grapevine::backend::cuda {
 
-using wire::Encoding;
+using api::Encoding;
 
 // Floats of scratch for chunks of at most `size`, which also suffice for whole models.
 size_t ExchangeScratch(size_t size);
