@@ -22,7 +22,7 @@ namespace grapevine::script {
 //   kind       from    fields                                        answer
 //   ---------  ------  --------------------------------------------  ------------------------------
 //   log        worker  memory: the last line of its log, always
-//   assigned   worker  member, job
+//   assigned   worker  member, job, max_draws, max_message_bytes
 //   model      script  memory: see ScriptModel; the box              box, once it is a member
 //   box        worker  add, members, plan; memory: a state           post, at one of its next steps
 //   post       script  steps, step_seconds, learning_rate, loss;     box

@@ -33,6 +33,12 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> Read(const json& text, size_t
 
 constexpr size_t kBoxBytes = 9 * sizeof(float) + kMostDraws * 4 * sizeof(int32_t);
 
+TEST(AssignedMessage, CarriesTheLimitsThatTheScriptNeeds) {
+  EXPECT_EQ(AssignedMessage(7, "uid"),
+            json::parse(R"({"kind": "assigned", "member": 7, "job": "uid",
+      "max_draws": 16, "max_message_bytes": 65536})"));
+}
+
 TEST(ScriptModel, PutsTrainedTensorsFirst) {
   const auto model = Read(Sound(), kBoxBytes);
   ASSERT_TRUE(model.ok()) << model.status();
