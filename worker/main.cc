@@ -22,7 +22,7 @@ int main(int argc, char** argv) {
   app.add_option("--profile", options.profile,
                  "write what it does and when to this file, for ui.perfetto.dev")
       ->envname("GRAPEVINE_PROFILE");
-  app.add_option("--guest", options.guest,
+  app.add_option("--guest", options.script_socket,
                  "the socket to the script that trains; the Python package sets it");
   CLI11_PARSE(app, argc, argv);
   RaiseOpenFilesLimit();

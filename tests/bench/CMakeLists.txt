@@ -8,7 +8,7 @@ target_link_libraries(nn_bench PRIVATE worker_builtin_nn worker_builtin_optimize
 
 add_executable(learner_bench learner_bench.cc)
 target_link_libraries(learner_bench PRIVATE
-  grapevine_flags worker_builtin_train worker_builtin_train_cuda_card worker_builtin_backend_onednn CLI11::CLI11 fmt::fmt)
+  grapevine_flags worker_builtin_train worker_builtin_train_cuda_gpu worker_builtin_backend_onednn CLI11::CLI11 fmt::fmt)
 
 add_executable(coordinator_bench coordinator_bench.cc)
 target_link_libraries(coordinator_bench PRIVATE operator_training_job grapevine_flags)
@@ -16,7 +16,7 @@ target_link_libraries(coordinator_bench PRIVATE operator_training_job grapevine_
 if(GRAPEVINE_GRPC)
   add_executable(exchange_bench exchange_bench.cc raw_duplex.cc watched_transport.cc)
   target_link_libraries(exchange_bench PRIVATE
-    grapevine_flags api base_tls base_tls_link worker_builtin_train_cuda_card worker_driver
+    grapevine_flags api base_tls base_tls_link worker_builtin_train_cuda_gpu worker_driver
     worker_links worker_store worker_builtin_train worker_transport_grpc CLI11::CLI11 fmt::fmt)
 
   add_executable(many_bench many_bench.cc)

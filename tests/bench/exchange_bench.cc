@@ -200,7 +200,7 @@ class Member {
         link_maker_(MakeLinkMaker(gpu, *store_)),
         driver_({.policy = {.encoding = EncodingOf(choices), .transport = TransportOf(choices)},
                  // Otherwise the first exchange ends after half a second, to measure the link.
-                 .least_patience = kPatience},
+                 .least_timeout = kPatience},
                 watched_, *store_, *link_maker_, clock_) {
     Address mine, theirs;
     transport_->address().copy(mine.text, sizeof mine.text - 1);

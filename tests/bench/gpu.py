@@ -498,7 +498,7 @@ class Bench:
             status, said = self.run(share, "compute-sanitizer", "--tool", tool, "--error-exitcode", 9,
                                     "--target-processes", "all", "--kernel-name", "kns=Run",
                                     *self.program(CONFORMANCE), "--gtest_brief=1",
-                                    "--gtest_filter=Card/BackendConformance.Normalisations*:*.Pooling*", **NO_SEARCH)
+                                    "--gtest_filter=Gpu/BackendConformance.Normalisations*:*.Pooling*", **NO_SEARCH)
             found = re.findall(r"(?:ERROR|RACECHECK) SUMMARY: (.*)", said)
             if "Device not supported" in said:
                 self.say("  compute-sanitizer does not work on this machine")

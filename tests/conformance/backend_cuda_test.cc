@@ -2,7 +2,7 @@
 #include "tests/conformance/compute_conformance.h"
 #include "worker/builtin/train/cuda/cuda_compute.h"
 
-// On a real card, with the vendor's libraries; skipped where there is none.
+// On a real GPU, with the vendor's libraries; skipped where there is none.
 namespace grapevine {
 namespace {
 
@@ -35,13 +35,13 @@ ComputeCase ComputeOn(const char* name, Precision precision, double tolerance) {
 const BackendCase kFloat32 = BackendOn("Float32", Precision::kFloat32, 0);
 
 INSTANTIATE_TEST_SUITE_P(
-    Card, BackendConformance,
+    Gpu, BackendConformance,
     testing::Values(kFloat32, BackendOn("TensorFloat32", Precision::kTensorFloat32, 2e-3),
                     BackendOn("BFloat16", Precision::kBFloat16, 2e-2)),
     backend::NameOfBackend);
-INSTANTIATE_TEST_SUITE_P(Card, Float32Conformance, testing::Values(kFloat32),
+INSTANTIATE_TEST_SUITE_P(Gpu, Float32Conformance, testing::Values(kFloat32),
                          backend::NameOfBackend);
-INSTANTIATE_TEST_SUITE_P(Card, ComputeConformance,
+INSTANTIATE_TEST_SUITE_P(Gpu, ComputeConformance,
                          testing::Values(ComputeOn("Float32", Precision::kFloat32, 1e-3),
                                          ComputeOn("TensorFloat32", Precision::kTensorFloat32,
                                                    0.05),

@@ -4,7 +4,7 @@
 
 #include "base/cpu.h"
 #include "tests/conformance/backend_conformance.h"
-#include "tests/conformance/imitated_card.h"
+#include "tests/conformance/imitated_gpu.h"
 #include "tests/reference_backend/reference_backend.h"
 #include "worker/builtin/backend/cuda/cuda_backend.h"
 #include "worker/builtin/backend/cuda/memory.h"
@@ -14,9 +14,9 @@
 namespace grapevine::backend {
 namespace {
 
-// On the CPU: all of the cuda backend but the card and the vendor's libraries.
-std::unique_ptr<Backend> OnImitatedCard(cuda::Precision precision) {
-  return cuda::MakeBackend(std::make_unique<cuda::ImitatedCard>(), precision);
+// On the CPU: all of the cuda backend but the GPU and the vendor's libraries.
+std::unique_ptr<Backend> OnImitatedGpu(cuda::Precision precision) {
+  return cuda::MakeBackend(std::make_unique<cuda::ImitatedGpu>(), precision);
 }
 
 const BackendCase kReference{.name = "Reference", .make = reference::MakeBackend};
@@ -39,9 +39,9 @@ const BackendCase kOnednnBFloat16{.name = "OnednnBFloat16",
                                   },
                                   .tolerance = 2e-2};
 const BackendCase kCudaFloat32{.name = "CudaFloat32",
-                               .make = [] { return OnImitatedCard(cuda::Precision::kFloat32); }};
+                               .make = [] { return OnImitatedGpu(cuda::Precision::kFloat32); }};
 const BackendCase kCudaBFloat16{.name = "CudaBFloat16",
-                                .make = [] { return OnImitatedCard(cuda::Precision::kBFloat16); },
+                                .make = [] { return OnImitatedGpu(cuda::Precision::kBFloat16); },
                                 .tolerance = 2e-2};
 
 INSTANTIATE_TEST_SUITE_P(All, BackendConformance,
@@ -54,16 +54,16 @@ INSTANTIATE_TEST_SUITE_P(All, Float32Conformance,
                          NameOfBackend);
 
 // More than one launch has room for, there and back.
-TEST(CudaMemoryTest, CopiesWithinTheCardAreDoneTogether) {
-  cuda::ImitatedCard card;
-  cuda::Shared<BFloat16> shared(card);
+TEST(CudaMemoryTest, CopiesWithinTheGpuAreDoneTogether) {
+  cuda::ImitatedGpu gpu;
+  cuda::Shared<BFloat16> shared(gpu);
   const Shape shape{2, 5, 3, 4};
   constexpr size_t kTensors = 300;
   std::vector<float> values(kTensors * shape.size()), back(values.size());
   for (size_t i = 0; i < values.size(); ++i) values[i] = static_cast<float>(i % 251);
-  const cuda::Buffer<float> from(values.size(), card), to(values.size(), card);
-  const cuda::Buffer<BFloat16> nhwc(values.size(), card);
-  card.Copy(values.data(), from.get(), values.size() * sizeof(float));
+  const cuda::Buffer<float> from(values.size(), gpu), to(values.size(), gpu);
+  const cuda::Buffer<BFloat16> nhwc(values.size(), gpu);
+  gpu.Copy(values.data(), from.get(), values.size() * sizeof(float));
   const auto part = [&](const cuda::Buffer<float>& all, size_t i) {
     return std::span(all.get() + i * shape.size(), shape.size());
   };
@@ -81,7 +81,7 @@ TEST(CudaMemoryTest, CopiesWithinTheCardAreDoneTogether) {
       }
     }
   });
-  card.Copy(to.get(), back.data(), back.size() * sizeof(float));
+  gpu.Copy(to.get(), back.data(), back.size() * sizeof(float));
   EXPECT_EQ(back, values);
   std::vector<float> first(shape.size());
   shared.CopyOut(nhwc.get(), shape, first);

@@ -232,7 +232,7 @@ TEST_P(ComputeConformance, StepsAgreeWithTheReference) {
   for (const std::string& model : Models()) {
     SCOPED_TRACE(model);
     // So many normalisations of so few samples make anything of a coarse format's rounding, and
-    // each card normalises its own part of a batch.
+    // each GPU normalises its own part of a batch.
     if (model == "resnet20" && (GetParam().tolerance > 0.01 || compute_->parts() > 1)) continue;
     Student expected(*reference, model), actual(*compute_, model);
     uint32_t seed = 0;

@@ -8,7 +8,7 @@
 
 #include "gmock/gmock.h"
 #include "tests/conformance/compute_conformance.h"
-#include "tests/conformance/imitated_card.h"
+#include "tests/conformance/imitated_gpu.h"
 #include "tests/eventually.h"
 #include "tests/reference_backend/reference_backend.h"
 #include "tests/short_tests.h"
@@ -24,50 +24,50 @@ namespace {
 
 using backend::cuda::Device;
 using backend::cuda::GroupImitated;
-using backend::cuda::ImitatedCard;
-using backend::cuda::LinksOfCard;
+using backend::cuda::ImitatedGpu;
+using backend::cuda::LinksOfGpu;
 using backend::cuda::OpenDevice;
 using backend::cuda::Precision;
 
-std::unique_ptr<Compute> On(std::vector<OpenDevice> cards,
+std::unique_ptr<Compute> On(std::vector<OpenDevice> gpus,
                             Precision precision = Precision::kFloat32) {
   return cuda::MakeCompute(
-      {.name = "imitated card", .open = std::move(cards), .group = GroupImitated}, precision);
+      {.name = "imitated GPU", .open = std::move(gpus), .group = GroupImitated}, precision);
 }
 
-std::unique_ptr<Device> OpenImitated() { return std::make_unique<ImitatedCard>(); }
+std::unique_ptr<Device> OpenImitated() { return std::make_unique<ImitatedGpu>(); }
 
-std::unique_ptr<Compute> OnImitatedCard(Precision precision) {
+std::unique_ptr<Compute> OnImitatedGpu(Precision precision) {
   return On({OpenImitated}, precision);
 }
 
 const ComputeCase kHost{.name = "Host",
                         .make = [] { return MakeHostCompute(backend::reference::MakeBackend()); }};
 const ComputeCase kCudaFloat32{.name = "CudaFloat32",
-                               .make = [] { return OnImitatedCard(Precision::kFloat32); }};
+                               .make = [] { return OnImitatedGpu(Precision::kFloat32); }};
 // Coarse rounding moves values across the kinks of max(0, ·): see backend_conformance.h.
 const ComputeCase kCudaBFloat16{.name = "CudaBFloat16",
-                                .make = [] { return OnImitatedCard(Precision::kBFloat16); },
+                                .make = [] { return OnImitatedGpu(Precision::kBFloat16); },
                                 .tolerance = 0.15};
 
-// Of batches of 6 samples; of those of 3 and 4 one card has nothing or less to do.
-const ComputeCase kTwoCards{.name = "CudaTwoCards", .make = [] {
-                              return On({OpenImitated, OpenImitated});
-                            }};
+// Of batches of 6 samples; of those of 3 and 4 one GPU has nothing or less to do.
+const ComputeCase kTwoGpus{.name = "CudaTwoGpus", .make = [] {
+                             return On({OpenImitated, OpenImitated});
+                           }};
 
 INSTANTIATE_TEST_SUITE_P(All, ComputeConformance,
-                         testing::Values(kHost, kCudaFloat32, kCudaBFloat16, kTwoCards),
+                         testing::Values(kHost, kCudaFloat32, kCudaBFloat16, kTwoGpus),
                          NameOfCompute);
 
 struct Counts {
   int allocations = 0, launches = 0, urgent_devices = 0;
 };
-class CountingCard final : public ImitatedCard {
+class CountingGpu final : public ImitatedGpu {
  public:
-  explicit CountingCard(Counts* counts) : counts_(counts) {}
+  explicit CountingGpu(Counts* counts) : counts_(counts) {}
   void* Allocate(size_t bytes) override {
     ++counts_->allocations;
-    return ImitatedCard::Allocate(bytes);
+    return ImitatedGpu::Allocate(bytes);
   }
   void GoFirst() override {
     EXPECT_FALSE(has_work_);
@@ -78,7 +78,7 @@ class CountingCard final : public ImitatedCard {
   void Run(Work work) override {
     has_work_ = true;
     ++counts_->launches;
-    ImitatedCard::Run(std::move(work));
+    ImitatedGpu::Run(std::move(work));
   }
 
   Counts* const counts_;
@@ -88,7 +88,7 @@ class CountingCard final : public ImitatedCard {
 // Many small kernels, each of which would wait for a large one of a step.
 TEST(CudaComputeTest, ExchangesGoBeforeSteps) {
   Counts counts;
-  const auto compute = On({[&] { return std::make_unique<CountingCard>(&counts); }});
+  const auto compute = On({[&] { return std::make_unique<CountingGpu>(&counts); }});
   const nn::ModelOptions options{
       .name = "mlp", .channels = 1, .height = 8, .width = 8, .classes = 2, .batch_size = 4};
   const auto model = nn::MakeModel(options, compute->backend());
@@ -106,7 +106,7 @@ TEST(CudaComputeTest, ExchangesGoBeforeSteps) {
 TEST(CudaComputeTest, NothingIsAllocatedOnceAllIsMade) {
   if (ShortTests()) GTEST_SKIP() << "takes a minute under a sanitizer, which has nothing to see";
   Counts counts;
-  const auto compute = On({[&] { return std::make_unique<CountingCard>(&counts); }});
+  const auto compute = On({[&] { return std::make_unique<CountingGpu>(&counts); }});
   const nn::ModelOptions options{
       .name = "mlp", .channels = 3, .height = 8, .width = 8, .classes = 2, .batch_size = 6000};
   const auto model = nn::MakeModel(options, compute->backend());
@@ -128,7 +128,7 @@ TEST(CudaComputeTest, AStepTakesFewLaunches) {
   Counts counts;
   const int batch = ShortTests() ? 16 : 128;
   const auto compute =
-      On({[&] { return std::make_unique<CountingCard>(&counts); }}, Precision::kBFloat16);
+      On({[&] { return std::make_unique<CountingGpu>(&counts); }}, Precision::kBFloat16);
   const nn::ModelOptions options{.name = "resnet20",
                                  .channels = 3,
                                  .height = 8,
@@ -147,31 +147,31 @@ TEST(CudaComputeTest, AStepTakesFewLaunches) {
   EXPECT_LE(counts.launches - before, 200);
 }
 
-// A card whose memory no other one reaches.
-class LonelyCard : public ImitatedCard {
+// A GPU whose memory no other one reaches.
+class LonelyGpu : public ImitatedGpu {
  public:
-  using ImitatedCard::ImitatedCard;
+  using ImitatedGpu::ImitatedGpu;
   void* Reach(const std::string&) override { return nullptr; }
 };
 
-template <typename Card = LonelyCard, typename... More>
-std::unique_ptr<Compute> OnLonelyCard(More... more) {
-  return On({[links = std::make_shared<LinksOfCard>(), more...] {
-    return std::make_unique<Card>(size_t{1} << 30, links, more...);
+template <typename Gpu = LonelyGpu, typename... More>
+std::unique_ptr<Compute> OnLonelyGpu(More... more) {
+  return On({[links = std::make_shared<LinksOfGpu>(), more...] {
+    return std::make_unique<Gpu>(size_t{1} << 30, links, more...);
   }});
 }
 
-// A member on a card, with its gossip thread.
-struct CardMember {
-  CardMember(transport::Switch& network, gossip::MemberId id, size_t elements, float value,
-             const wire::ExchangePolicy& policy = {},
-             std::unique_ptr<Compute> card = On({OpenImitated}))
+// A member on a GPU, with its gossip thread.
+struct GpuMember {
+  GpuMember(transport::Switch& network, gossip::MemberId id, size_t elements, float value,
+            const wire::ExchangePolicy& policy = {},
+            std::unique_ptr<Compute> gpu = On({OpenImitated}))
       : transport(network, std::to_string(id)),
-        compute(std::move(card)),
+        compute(std::move(gpu)),
         store(*compute->MakeStore(elements, elements / 3 + 1)),
         link_maker(compute->MakeLinkMaker(*store)),
-        driver({.seed = id, .policy = policy, .least_patience = 60s}, transport, *store,
-               *link_maker, clock) {
+        driver({.seed = id, .policy = policy, .least_timeout = 60s}, transport, *store, *link_maker,
+               clock) {
     for (uint32_t chunk = 0; chunk < store->chunks(); ++chunk) {
       store->LoadWeights(chunk, std::vector<float>(store->ChunkElements(chunk), value));
     }
@@ -198,7 +198,7 @@ struct CardMember {
   gossip::Driver driver;
 };
 
-void Join(CardMember& active, CardMember& passive) {
+void Join(GpuMember& active, GpuMember& passive) {
   active.driver.SetView(
       {.epoch = 1, .side = api::Side::kActive, .neighbours = {{.member = 2, .address = "2"}}});
   passive.driver.SetView(
@@ -208,10 +208,10 @@ void Join(CardMember& active, CardMember& passive) {
 }
 
 // The first exchange tells the active side where the weights of the passive one lie.
-TEST(CudaExchangeTest, MembersThatReachEachOthersCardExchangeInPlace) {
+TEST(CudaExchangeTest, MembersThatReachEachOthersGpuExchangeInPlace) {
   constexpr size_t kElements = 2500;
   transport::Switch network;
-  CardMember active(network, 1, kElements, 1), passive(network, 2, kElements, 3);
+  GpuMember active(network, 1, kElements, 1), passive(network, 2, kElements, 3);
   Join(active, passive);
   active.driver.NoteStep();
   ASSERT_TRUE(active.Completes(1) && passive.Completes(1));
@@ -239,12 +239,12 @@ TEST(CudaExchangeTest, MembersThatReachEachOthersCardExchangeInPlace) {
   EXPECT_THAT(passive.Weights(), testing::Each(4.0f));
 }
 
-TEST(CudaExchangeTest, MembersWhoseCardsAreLinkedExchangeByTheLinkUntilOneDies) {
+TEST(CudaExchangeTest, MembersWhoseGpusAreLinkedExchangeByTheLinkUntilOneDies) {
   constexpr size_t kElements = (size_t{1} << 22) + 5;  // more than a piece
   const wire::ExchangePolicy policy{.transport = api::Transport::kNccl};
   transport::Switch network;
-  CardMember active(network, 1, kElements, 1, policy, OnLonelyCard());
-  auto passive = std::make_unique<CardMember>(network, 2, kElements, 3, policy, OnLonelyCard());
+  GpuMember active(network, 1, kElements, 1, policy, OnLonelyGpu());
+  auto passive = std::make_unique<GpuMember>(network, 2, kElements, 3, policy, OnLonelyGpu());
   Join(active, *passive);
   // By chunks until the link is there.
   int64_t sent = 0, exchanges = 0;
@@ -276,7 +276,7 @@ TEST(CudaExchangeTest, MembersWhoseCardsAreLinkedExchangeByTheLinkUntilOneDies) 
 
 // Until an exchange begins, which both ends have agreed on.
 TEST(CudaExchangeTest, AnOpenLinkKeepsNobodyWaiting) {
-  const auto compute = OnLonelyCard(), first = OnLonelyCard(), second = OnLonelyCard();
+  const auto compute = OnLonelyGpu(), first = OnLonelyGpu(), second = OnLonelyGpu();
   const auto own_store = *compute->MakeStore(10, 10);
   const auto own = compute->MakeLinkMaker(*own_store);
   std::vector<std::unique_ptr<links::Link>> ends;
@@ -294,9 +294,9 @@ TEST(CudaExchangeTest, AnOpenLinkKeepsNobodyWaiting) {
 
 // Counts its swaps. The first one of an end that `sticks` never ends, as if its process had died
 // while both ends connect. Thread-compatible.
-class WatchedLink final : public backend::cuda::CardLink {
+class WatchedLink final : public backend::cuda::GpuLink {
  public:
-  WatchedLink(std::unique_ptr<CardLink> link, std::atomic<int>* swaps, bool sticks)
+  WatchedLink(std::unique_ptr<GpuLink> link, std::atomic<int>* swaps, bool sticks)
       : link_(std::move(link)), swaps_(*swaps), sticks_(sticks) {}
   State Advance() override { return stuck_ ? State::kSwapping : link_->Advance(); }
   void BeginSwap(const float* mine, float* theirs, size_t size) override {
@@ -306,21 +306,20 @@ class WatchedLink final : public backend::cuda::CardLink {
   }
 
  private:
-  const std::unique_ptr<CardLink> link_;
+  const std::unique_ptr<GpuLink> link_;
   std::atomic<int>& swaps_;
   const bool sticks_;
   bool stuck_ = false;
 };
-class WatchedCard final : public LonelyCard {
+class WatchedGpu final : public LonelyGpu {
  public:
-  WatchedCard(size_t bytes, std::shared_ptr<LinksOfCard> links, std::atomic<int>* swaps,
-              bool sticks)
-      : LonelyCard(bytes, std::move(links)), swaps_(swaps), sticks_(sticks) {}
-  std::unique_ptr<backend::cuda::CardLink> Invite(std::string& invitation) override {
-    return std::make_unique<WatchedLink>(LonelyCard::Invite(invitation), swaps_, sticks_);
+  WatchedGpu(size_t bytes, std::shared_ptr<LinksOfGpu> links, std::atomic<int>* swaps, bool sticks)
+      : LonelyGpu(bytes, std::move(links)), swaps_(swaps), sticks_(sticks) {}
+  std::unique_ptr<backend::cuda::GpuLink> Invite(std::string& invitation) override {
+    return std::make_unique<WatchedLink>(LonelyGpu::Invite(invitation), swaps_, sticks_);
   }
-  std::unique_ptr<backend::cuda::CardLink> Join(const std::string& invitation) override {
-    return std::make_unique<WatchedLink>(LonelyCard::Join(invitation), swaps_, sticks_);
+  std::unique_ptr<backend::cuda::GpuLink> Join(const std::string& invitation) override {
+    return std::make_unique<WatchedLink>(LonelyGpu::Join(invitation), swaps_, sticks_);
   }
 
  private:
@@ -339,9 +338,9 @@ class RingTest : public testing::Test {
     };
     for (const gossip::MemberId id : {1, 2, 3, 4}) {
       const bool active = id % 2 == 1;
-      members_.push_back(std::make_unique<CardMember>(
+      members_.push_back(std::make_unique<GpuMember>(
           network_, id, 2500, id, policy,
-          OnLonelyCard<WatchedCard>(&swaps_, passive_ones_stick && !active)));
+          OnLonelyGpu<WatchedGpu>(&swaps_, passive_ones_stick && !active)));
       members_.back()->driver.SetView({.epoch = 1,
                                        .side = active ? api::Side::kActive : api::Side::kPassive,
                                        .neighbours = active ? neighbours(2, 4) : neighbours(1, 3)});
@@ -358,7 +357,7 @@ class RingTest : public testing::Test {
 
   std::atomic<int> swaps_ = 0;  // of all ends
   transport::Switch network_;
-  std::vector<std::unique_ptr<CardMember>> members_;
+  std::vector<std::unique_ptr<GpuMember>> members_;
 };
 
 TEST_F(RingTest, OutlivesTheLossOfTwoMembers) {
@@ -386,7 +385,7 @@ TEST_F(RingTest, OutlivesTheirLossInTheFirstExchangesByLink) {
 }
 
 TEST(CudaExchangeTest, WhatIsNoStoresLocationIsOutOfReach) {
-  const auto compute = OnImitatedCard(Precision::kFloat32);
+  const auto compute = OnImitatedGpu(Precision::kFloat32);
   const auto own_store = *compute->MakeStore(10, 10), other_store = *compute->MakeStore(10, 10);
   const auto own = compute->MakeLinkMaker(*own_store), other = compute->MakeLinkMaker(*other_store);
   const std::string location = other->Location();
@@ -403,7 +402,7 @@ TEST(CudaExchangeTest, WhatIsNoStoresLocationIsOutOfReach) {
 }
 
 // Its products are refused when they are first computed, as where their code finds no room.
-class RefusingCard final : public ImitatedCard {
+class RefusingGpu final : public ImitatedGpu {
   class Refused final : public backend::cuda::Products {
     [[noreturn]] static void Refuse() { throw backend::cuda::OutOfMemory("no room for code"); }
     void Forward(const void*, const void*, const void*, void*) override { Refuse(); }
@@ -417,7 +416,7 @@ class RefusingCard final : public ImitatedCard {
 };
 
 TEST(CudaComputeTest, AFirstStepThatFindsNoRoomIsAnError) {
-  const auto compute = On({[] { return std::make_unique<RefusingCard>(); }});
+  const auto compute = On({[] { return std::make_unique<RefusingGpu>(); }});
   const nn::ModelOptions options{
       .name = "mlp", .channels = 1, .height = 8, .width = 8, .classes = 10, .batch_size = 32};
   const auto model = nn::MakeModel(options, compute->backend());
@@ -428,10 +427,10 @@ TEST(CudaComputeTest, AFirstStepThatFindsNoRoomIsAnError) {
   EXPECT_EQ(status.code(), absl::StatusCode::kResourceExhausted) << status;
 }
 
-// Whatever is asked of a full card is refused, and what was made before goes on.
-TEST(CudaComputeTest, AFullCardRefuses) {
+// Whatever is asked of a full GPU is refused, and what was made before goes on.
+TEST(CudaComputeTest, AFullGpuRefuses) {
   static constexpr size_t kBytes = size_t{1} << 24;
-  const auto compute = On({[] { return std::make_unique<ImitatedCard>(kBytes); }});
+  const auto compute = On({[] { return std::make_unique<ImitatedGpu>(kBytes); }});
   const nn::ModelOptions options{
       .name = "mlp", .channels = 1, .height = 8, .width = 8, .classes = 10, .batch_size = 32};
   auto large = options;

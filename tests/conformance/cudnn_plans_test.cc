@@ -4,12 +4,12 @@
 
 #include "fmt/format.h"
 #include "gtest/gtest.h"
-#include "tests/conformance/imitated_card.h"
+#include "tests/conformance/imitated_gpu.h"
 #include "worker/builtin/backend/cuda/cuda_backend.h"
 #include "worker/builtin/backend/cuda/cuda_device.h"
 #include "worker/builtin/nn/model.h"
 
-// cuDNN plans for a card that is not there: so a model that it cannot compute is found without one.
+// cuDNN plans for a GPU that is not there: so a model that it cannot compute is found without one.
 namespace grapevine::backend::cuda {
 namespace {
 
@@ -27,16 +27,16 @@ std::string Properties(const char* name, int capability, int multiprocessors) {
 }
 
 // Plans each convolution that it is to make.
-class PlanningCard final : public ImitatedCard {
+class PlanningGpu final : public ImitatedGpu {
  public:
-  PlanningCard(std::string properties, int* planned)
-      : ImitatedCard(size_t{1} << 32), properties_(std::move(properties)), planned_(planned) {}
+  PlanningGpu(std::string properties, int* planned)
+      : ImitatedGpu(size_t{1} << 32), properties_(std::move(properties)), planned_(planned) {}
 
   std::unique_ptr<Products> MakeConvolution(const ProductsOptions& options) override {
     const absl::Status status = CheckConvolution(options, properties_);
     EXPECT_TRUE(status.ok()) << status;
     ++*planned_;
-    return ImitatedCard::MakeConvolution(options);
+    return ImitatedGpu::MakeConvolution(options);
   }
 
  private:
@@ -57,7 +57,7 @@ TEST_P(CudnnPlansTest, ThereIsOneForEachConvolution) {
        {Properties("NVIDIA H100 80GB HBM3", 900, 132), Properties("NVIDIA A100", 800, 108)}) {
     int planned = 0;
     const auto backend =
-        MakeBackend(std::make_unique<PlanningCard>(properties, &planned), precision);
+        MakeBackend(std::make_unique<PlanningGpu>(properties, &planned), precision);
     const auto model = nn::MakeModel(network.options, *backend);
     ASSERT_TRUE(model.ok()) << model.status();
     EXPECT_EQ(planned, network.convolutions);

@@ -78,7 +78,7 @@ class Trainers {
         model_(model),
         dataset_(dataset),
         samples_(dataset.size(dataset::Split::kTrain)),
-        batches_(train::BatchesPerDataEpoch(samples_, options_.batch_size)),
+        batches_(train::BatchesPerEpoch(samples_, options_.batch_size)),
         total_(batches_ * spec.training.epochs),
         learner_(worker::LearnerOptionsOf(spec.training, samples_)),
         gradient_(model.layout().trained_size),
@@ -99,15 +99,15 @@ class Trainers {
   void End(MemberId id, const store::HostStore& store) {
     if (done()) return;
     Trainer& trainer = trainers_.at(id);
-    const int64_t data_epoch = steps_ / batches_, batch = steps_ % batches_;
+    const int64_t epoch = steps_ / batches_, batch = steps_ % batches_;
     const double rate = trainer.schedule.NextRate(
         static_cast<double>(steps_++) / static_cast<double>(batches_), members_, store.mixes());
-    if (batch == 0) order_ = train::Permutation(options_.seed, data_epoch, samples_);
+    if (batch == 0) order_ = train::Permutation(options_.seed, epoch, samples_);
     const int64_t n = train::BatchSamples(batch, samples_, options_.batch_size);
     const size_t elements = dataset_.shape().elements();
     for (int64_t i = 0; i < n; ++i) {
       labels_[i] =
-          dataset_.GetAugmented(options_.seed, data_epoch, order_[batch * options_.batch_size + i],
+          dataset_.GetAugmented(options_.seed, epoch, order_[batch * options_.batch_size + i],
                                 std::span(images_).subspan(i * elements, elements));
     }
     model_.LoadWeights(trainer.weights);

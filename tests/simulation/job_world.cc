@@ -41,7 +41,7 @@ struct JobWorld::Member {
                 .grid = world.options_.grid,
                 .trainer_waits = world.options_.trainer_waits,
                 .mixes_momentum = true}),
-        driver(port, store, world.options_.policy, Patience::kLeast),
+        driver(port, store, world.options_.policy, AdaptiveTimeout::kLeast),
         pacer(world.options_.policy.pace, /*scripted=*/false, driver) {
     pacer.SetIdentity(id);
   }

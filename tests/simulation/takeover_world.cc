@@ -31,7 +31,7 @@ void WorkerParts::Build(const proto::Assign& assign) {
 void WorkerParts::BecomeMember(uint64_t member) {
   if (!queue) {
     queue = std::make_unique<train::LeaseQueue>(train::LeaseQueueOptions{
-        .batches_per_data_epoch = TakeoverWorld::kSamples / TakeoverWorld::kBatch});
+        .batches_per_epoch = TakeoverWorld::kSamples / TakeoverWorld::kBatch});
   }
   queue->Clear();
   ids.push_back(member);
@@ -99,7 +99,7 @@ void WorkerParts::Step(control::Session& session) {
   if (training && queue->unstarted() > 0) {
     const train::Draw draw = *queue->Next();
     if (queue->Start(draw)) {
-      ++(*trained_)[{draw.data_epoch, draw.batch}];
+      ++(*trained_)[{draw.epoch, draw.batch}];
       under_way_ = draw;
     }
   }

@@ -3,4 +3,4 @@ grapevine_library(worker_assembly
   DEPS worker_builtin_backend worker_checkpoint worker_control worker_builtin_dataset worker_gossip worker_driver
        worker_script worker_links worker_metrics worker_builtin_nn worker_store worker_builtin_train worker_transport worker_wire api api_proto
        base base_tls_link
-  PRIVATE_DEPS base_tls worker_builtin_backend_onednn worker_builtin_train_cuda_card worker_transport_grpc absl::strings fmt::fmt)
+  PRIVATE_DEPS base_tls worker_builtin_backend_onednn worker_builtin_train_cuda_gpu worker_transport_grpc absl::strings fmt::fmt)

@@ -77,12 +77,12 @@ std::optional<Unfit> MakeModel(const JobPartsOptions& options, JobParts& job) {
 void MakeLeases(uint64_t own_seed, int64_t batch_size, const JobPartsOptions& options,
                 JobParts& job) {
   job.leases = std::make_unique<train::LeaseQueue>(train::LeaseQueueOptions{
-      .batches_per_data_epoch = train::BatchesPerDataEpoch(job.samples, batch_size),
+      .batches_per_epoch = train::BatchesPerEpoch(job.samples, batch_size),
       .seed = own_seed,
-      .on_starved = [&job, on_news = options.on_news](bool starved) {
+      .on_starved = [&job, on_report_due = options.on_report_due](bool starved) {
         job.driver->SetStarved(starved);
-        if (starved) return on_news();
-        if (job.guest != nullptr) job.guest->Wake();
+        if (starved) return on_report_due();
+        if (job.script_trainer != nullptr) job.script_trainer->Wake();
       }});
 }
 
@@ -99,7 +99,7 @@ void MakeTraining(const JobPartsOptions& options, JobParts& job) {
   if (!job.compute->device().empty()) trainer.prefetch_threads = options.threads;
   trainer.placements = TableForGpu(job) != nullptr;
   trainer.on_step = [driver] { driver->NoteStep(); };
-  if (TrainerWaits(job)) trainer.await_turn = [driver] { driver->AwaitTurn(); };
+  if (TrainerWaits(job)) trainer.await_exchanges = [driver] { driver->AwaitExchanges(); };
   if (ExchangePolicyOf(job.spec).pace != wire::Pace::kFree) {
     trainer.on_rest = [driver](bool rests) { driver->SetResting(rests); };
   }
@@ -131,10 +131,10 @@ void MakeScriptTrainer(const JobPartsOptions& options, store::HostStore& store, 
                                       {"distance", now.peer_distance / norm}};
               },
           .on_failure = options.on_failure,
-          .on_news = options.on_news},
+          .on_report_due = options.on_report_due},
       *options.link, job.script, store, *job.leases);
   trainer->SetOverrides(ScriptOverridesOf(job.spec));
-  job.guest = trainer.get();
+  job.script_trainer = trainer.get();
   job.trainer = std::move(trainer);
 }
 
@@ -144,7 +144,8 @@ std::vector<dataset::Warning> JobParts::Warnings() const {
   std::vector<dataset::Warning> warnings;
   if (dataset != nullptr) warnings = dataset->Warnings();
   if (!gpu_unused.empty()) warnings.push_back({.reason = "GpuUnused", .message = gpu_unused});
-  if (std::string rare = guest != nullptr ? guest->RareExchangesWarning() : ""; !rare.empty()) {
+  if (std::string rare = script_trainer != nullptr ? script_trainer->RareExchangesWarning() : "";
+      !rare.empty()) {
     warnings.push_back({.reason = "RareExchanges", .message = std::move(rare)});
   }
   return warnings;
@@ -182,17 +183,18 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
   driver.trainer_waits = TrainerWaits(job);
   driver.on_exchange = [&job, profile = options.profile](const gossip::Exchange& each, Time ended) {
     job.partners.Note(each);
-    if (job.guest != nullptr && each.MixedElements() > 0) {
-      job.guest->NoteExchange(ended - each.begun_at(), static_cast<double>(each.MixedElements()) /
-                                                           static_cast<double>(job.layout.size));
+    if (job.script_trainer != nullptr && each.MixedElements() > 0) {
+      job.script_trainer->NoteExchange(
+          ended - each.begun_at(),
+          static_cast<double>(each.MixedElements()) / static_cast<double>(job.layout.size));
     }
     if (profile != nullptr) profile->OnExchange(each, ended);
   };
   if (job.script) {
     driver.script = gossip::ScriptState{
-        .read = [&job] { return job.guest->StateForJoiner(); },
-        .make_room = [&job](size_t bytes) { return job.guest->MakeRoomForState(bytes); },
-        .take = [&job] { job.guest->TakeState(); }};
+        .read = [&job] { return job.script_trainer->StateForJoiner(); },
+        .allocate = [&job](size_t bytes) { return job.script_trainer->AllocateState(bytes); },
+        .take = [&job] { job.script_trainer->TakeState(); }};
   }
   job.driver = std::make_unique<gossip::Driver>(driver, *options.transport, *job.store,
                                                 *job.link_maker, *options.clock);

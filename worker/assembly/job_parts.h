@@ -53,8 +53,8 @@ struct JobParts {
   train::NetworkTrainer* network_trainer = nullptr;  // `trainer`, if that is its type
   // Null where a built-in model is trained.
   std::shared_ptr<const script::ScriptModel> script;
-  script::ScriptTrainer* guest = nullptr;  // `trainer`, if that is its type
-  std::atomic<uint64_t> member = 0;        // the current id; the script may ask for it
+  script::ScriptTrainer* script_trainer = nullptr;  // `trainer`, if that is its type
+  std::atomic<uint64_t> member = 0;                 // the current id; the script may ask for it
 
   // What the job's user should know of, as the reports tell it to the coordinator.
   std::vector<dataset::Warning> Warnings() const;
@@ -76,7 +76,7 @@ struct JobPartsOptions {
   script::ScriptLink* link = nullptr;   // to the script that trains; null: there is none
   std::shared_ptr<const script::ScriptModel> script;  // what it trains
   // Called on threads of the parts:
-  std::function<void()> on_news;  // the coordinator may be waiting for a report
+  std::function<void()> on_report_due;  // the coordinator may be waiting for a report
   std::function<void(const absl::Status&)> on_failure;  // training can never go on
 };
 

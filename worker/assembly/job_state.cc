@@ -95,11 +95,11 @@ absl::Status LoadBuiltIn(const proto::Start& start, JobParts& job) {
 }  // namespace
 
 void LoadStart(const proto::Start& start, JobParts& job, std::function<void(absl::Status)> done) {
-  if (job.guest == nullptr || start.from() == proto::Start::FROM_HELD) {
+  if (job.script_trainer == nullptr || start.from() == proto::Start::FROM_HELD) {
     return done(LoadBuiltIn(start, job));
   }
   if (start.from() == proto::Start::FROM_SEED) {
-    job.guest->LoadOwnStart();
+    job.script_trainer->LoadOwnStart();
     return done(absl::OkStatus());
   }
   std::shared_ptr<script::MappedFile> state;
@@ -108,7 +108,7 @@ void LoadStart(const proto::Start& start, JobParts& job, std::function<void(absl
     return state ? state->bytes() : std::span<std::byte>();
   });
   if (!status.ok()) return done(status);
-  job.guest->Restore(std::move(state), std::move(done));
+  job.script_trainer->Restore(std::move(state), std::move(done));
 }
 
 absl::Status WriteCheckpoint(const JobParts& job, const std::string& path,
@@ -116,7 +116,7 @@ absl::Status WriteCheckpoint(const JobParts& job, const std::string& path,
                              const absl::StatusOr<gossip::SharedBytes>& script_state,
                              const std::set<std::string>& unreadable) {
   absl::Status status = script_state.status();
-  if (job.guest == nullptr) {
+  if (job.script_trainer == nullptr) {
     status = checkpoint::Write(path, ManifestOf(job, progress), job.layout, *job.store);
   } else if (status.ok()) {
     status = checkpoint::WriteScript(path, ManifestOf(job, progress), script_state->bytes);

@@ -65,7 +65,7 @@ train::TrainerOptions TrainerOptionsOf(const api::TrainingJobSpec& spec) {
           .seed = static_cast<uint64_t>(training.seed),
           .schedule = {.learning_rate = training.learning_rate,
                        .scaling = ScalingOf(spec),
-                       .warmup_data_epochs = schedule.warmup_epochs,
+                       .warmup_epochs = schedule.warmup_epochs,
                        .milestones = schedule.milestones,
                        .factor = schedule.factor}};
 }

@@ -150,9 +150,9 @@ int Work(const WorkOptions& options, const sigset_t& signals) {
   if (environment.ok()) log.job = environment->name_space + "/" + environment->job;
   StartLog(log).IgnoreError();
   std::optional<script::ScriptLink> script;
-  if (options.guest >= 0) {
+  if (options.script_socket >= 0) {
     const auto last_message = ShareLastMessage();  // before the link's thread logs
-    script.emplace(options.guest, [] { kill(getpid(), kSignalScriptGone); });
+    script.emplace(options.script_socket, [] { kill(getpid(), kSignalScriptGone); });
     if (last_message) script->Send({{"kind", "log"}}, last_message);
   }
   const absl::StatusOr<int> exit = environment.ok() ? WorkIn(*environment, options.profile, log,

@@ -14,8 +14,8 @@ sigset_t BlockSignals();
 // The command line of `grapevine-worker`.
 struct WorkOptions {
   LogFormat log_format = LogFormat::kText;
-  std::string profile;  // a file; empty: none
-  int guest = -1;       // the socket to the script that started this process; -1: none did
+  std::string profile;     // a file; empty: none
+  int script_socket = -1;  // to the script that started this process; -1: none did
 };
 
 // Works for the job named in the environment until SIGTERM, SIGINT or the end of the session. With

@@ -59,7 +59,8 @@ JobPartsOptions Worker::PartsOptions() {
           .profile = options_.profile,
           .link = options_.script,
           .script = nullptr,
-          .on_news = [this] { client_->Post([](control::Session& session) { session.OnNews(); }); },
+          .on_report_due =
+              [this] { client_->Post([](control::Session& session) { session.OnNews(); }); },
           .on_failure =
               [this](const absl::Status& status) {
                 LogError("training has failed: {}", std::string(status.message()));
@@ -86,7 +87,7 @@ void Worker::Build(const proto::Assign& assign) {
   introduction_->Await([this, assign](auto script) { BuildParts(assign, std::move(script)); });
 }
 
-void Worker::SayUnfit(const std::string& job_uid, const Unfit& unfit) {
+void Worker::ReportUnfit(const std::string& job_uid, const Unfit& unfit) {
   LogError("{}: {}", unfit.reason, unfit.message);
   client_->Post([this, job_uid, unfit](control::Session& session) {
     // The coordinator might fail the job, though other machines have what this one lacks.
@@ -100,7 +101,8 @@ void Worker::BuildParts(const proto::Assign& assign,
                         absl::StatusOr<std::shared_ptr<const script::ScriptModel>> script) {
   tasks_.Post([this, assign, script = std::move(script), unreadable = unreadable_] {
     if (!script.ok()) {
-      return SayUnfit(assign.job_uid(), {"InvalidModel", std::string(script.status().message())});
+      return ReportUnfit(assign.job_uid(),
+                         {"InvalidModel", std::string(script.status().message())});
     }
     auto job = std::make_shared<JobParts>();
     std::optional<checkpoint::Found> found;
@@ -108,7 +110,7 @@ void Worker::BuildParts(const proto::Assign& assign,
     options.script = *script;
     std::optional<Unfit> unfit = MakeJobParts(assign, options, *job);
     if (!unfit) unfit = FindCheckpoint(*job, unreadable, found);
-    if (unfit) return SayUnfit(assign.job_uid(), *unfit);
+    if (unfit) return ReportUnfit(assign.job_uid(), *unfit);
     proto::Built built;
     built.set_layout_hash(job->layout.hash);
     built.set_samples(job->samples);
@@ -117,10 +119,10 @@ void Worker::BuildParts(const proto::Assign& assign,
     if (job->script) {
       built.mutable_script()->set_batch_size(job->script->batch_size);
       built.mutable_script()->set_step_samples(job->script->step_samples());
-      built.mutable_script()->set_data_epochs(job->script->data_epochs);
+      built.mutable_script()->set_data_epochs(job->script->epochs);
       built.mutable_script()->set_batches(job->script->batches);
       built.mutable_script()->set_batches_before(job->script->batches_before);
-      built.mutable_script()->set_by_data_epoch(job->script->by_data_epoch);
+      built.mutable_script()->set_by_data_epoch(job->script->by_epoch);
     }
     if (found) *built.mutable_checkpoint() = Describe(*found);
     client_->Post([this, job, built](control::Session& session) { OnBuilt(job, built, session); });
@@ -162,8 +164,8 @@ void Worker::BecomeMember(uint64_t member) {
 void Worker::Begin(const proto::Start& start) {
   job_->trainer->Pause();
   if (const proto::Batching& batching = start.batching();
-      job_->guest != nullptr && batching.batch_size() > 0) {
-    job_->guest->SetBatching({batching.samples(), batching.batch_size()});
+      job_->script_trainer != nullptr && batching.batch_size() > 0) {
+    job_->script_trainer->SetBatching({batching.samples(), batching.batch_size()});
   }
   if (start.from() == proto::Start::FROM_COPY) return BeginCopy(start);
   LoadStart(start, *job_, [this, start](const absl::Status& status) {
@@ -218,7 +220,7 @@ void Worker::SetSpec(const std::string& spec_json) {
           spec->exchange.encoding ? api::ToString(*spec->exchange.encoding) : "the links allow",
           Counted(keep, "checkpoint"));
   job_->driver->SetPolicy(ExchangePolicyOf(*spec));
-  if (job_->guest != nullptr) job_->guest->SetOverrides(ScriptOverridesOf(*spec));
+  if (job_->script_trainer != nullptr) job_->script_trainer->SetOverrides(ScriptOverridesOf(*spec));
   tasks_.Post([job = job_, keep] { job->checkpoints_kept = keep; });
 }
 
@@ -231,12 +233,12 @@ void Worker::SetView(const gossip::View& view) {
 
 void Worker::SetProgress(const proto::Progress& progress) {
   job_->trainer->SetProgress(progress.members(), progress.data_epochs());
-  if (job_->guest == nullptr) return;
-  // Operators of 0.2 name no speaker. With them, the first member is the only one that speaks.
-  const uint64_t speaker = progress.speaker() != 0 ? progress.speaker() : 1;
-  job_->guest->SetVoice({.speaks = speaker == job_->member,
-                         .said = progress.said(),
-                         .inherited_turn = progress.inherited_turn() - 1});
+  if (job_->script_trainer == nullptr) return;
+  // Operators of 0.2 name no chief. With them, only the first member is ever the chief.
+  const uint64_t chief = progress.speaker() != 0 ? progress.speaker() : 1;
+  job_->script_trainer->SetChief({.is_chief = chief == job_->member,
+                                  .message = progress.said(),
+                                  .inherited_turn = progress.inherited_turn() - 1});
 }
 
 void Worker::Train() {
@@ -274,19 +276,19 @@ void Worker::Evaluate(uint64_t id) {
 
 void Worker::WriteCheckpoint(const proto::WriteCheckpoint& request) {
   checkpoint_asked_ = request.id();
-  if (job_->guest == nullptr)
-    return WriteCheckpointInTurn(job_, request, gossip::SharedBytes(), unreadable_);
-  job_->guest->Save([this, job = job_, request, unreadable = unreadable_](auto state) {
-    WriteCheckpointInTurn(job, request, std::move(state), unreadable);
+  if (job_->script_trainer == nullptr)
+    return QueueCheckpoint(job_, request, gossip::SharedBytes(), unreadable_);
+  job_->script_trainer->Save([this, job = job_, request, unreadable = unreadable_](auto state) {
+    QueueCheckpoint(job, request, std::move(state), unreadable);
   });
 }
 
 // From any thread.
-void Worker::WriteCheckpointInTurn(const std::shared_ptr<JobParts>& job,
-                                   const proto::WriteCheckpoint& request,
-                                   absl::StatusOr<gossip::SharedBytes> script_state,
-                                   const std::set<std::string>& unreadable) {
-  const bool is_final = job->guest != nullptr && job->guest->finalized();
+void Worker::QueueCheckpoint(const std::shared_ptr<JobParts>& job,
+                             const proto::WriteCheckpoint& request,
+                             absl::StatusOr<gossip::SharedBytes> script_state,
+                             const std::set<std::string>& unreadable) {
+  const bool is_final = job->script_trainer != nullptr && job->script_trainer->finalized();
   tasks_.Post([this, job, request, state = std::move(script_state), unreadable, is_final] {
     // A slow disk has delayed this request, and a newer one has replaced it.
     if (request.id() != checkpoint_asked_) return;
@@ -304,7 +306,7 @@ void Worker::WriteCheckpointInTurn(const std::shared_ptr<JobParts>& job,
       written.set_code(status.raw_code());
     }
     client_->Post([written](control::Session& session) { session.OnCheckpointWritten(written); });
-    if (is_final) job->guest->NoteSaved();
+    if (is_final) job->script_trainer->NoteSaved();
   });
 }
 
@@ -321,7 +323,8 @@ void Worker::Finalize(const proto::Finalize& request) {
     }
     client_->Post([result](control::Session& session) { session.OnFinalized(result); });
   };
-  if (job_->guest != nullptr) job_->guest->AwaitCheckpoint(request.checkpoint_follows());
+  if (job_->script_trainer != nullptr)
+    job_->script_trainer->AwaitCheckpoint(request.checkpoint_follows());
   // Exchanges end first: what they would still mix in would be missing from the checkpoint.
   job_->driver->Idle([job = job_, finalized] { job->trainer->Finalize(finalized); });
 }
@@ -337,7 +340,7 @@ void Worker::EvaluateSlice(const proto::EvaluateSlice& request) {
 void Worker::FillReport(proto::Report& report) {
   if (!job_) return;
   worker::FillReport(CountsOf(*job_), baseline_, report);
-  if (job_->guest != nullptr) report.set_says(job_->guest->says());
+  if (job_->script_trainer != nullptr) report.set_says(job_->script_trainer->chief_message());
   *report.mutable_partners() = job_->partners.Take();
   for (dataset::Warning& warning : job_->Warnings()) {
     proto::Warning& told = *report.add_warnings();
@@ -375,7 +378,7 @@ void Worker::Remember(const train::Evaluation& evaluation) {
 void Worker::Part(Time deadline) {
   const auto job = CurrentJob();
   if (!job || job->driver->counts().neighbours == 0) return;
-  if (job->guest == nullptr) {
+  if (job->script_trainer == nullptr) {
     if (job->spec.algorithm != api::Algorithm::kAdPsgd) return;  // the others average each step
     job->trainer->Pause();
   }

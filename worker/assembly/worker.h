@@ -101,16 +101,16 @@ class Worker final : public control::Parts {
   JobPartsOptions PartsOptions();
   void BuildParts(const topology::v1::Assign& assign,
                   absl::StatusOr<std::shared_ptr<const script::ScriptModel>> script);
-  void SayUnfit(const std::string& job_uid, const Unfit& unfit);
+  void ReportUnfit(const std::string& job_uid, const Unfit& unfit);
   void OnBuilt(const std::shared_ptr<JobParts>& job, const topology::v1::Built& built,
                control::Session& session);
   void BeginCopy(const topology::v1::Start& start);
   void OnLoaded(const topology::v1::Start& start, const absl::Status& status,
                 control::Session& session);
-  void WriteCheckpointInTurn(const std::shared_ptr<JobParts>& job,
-                             const topology::v1::WriteCheckpoint& request,
-                             absl::StatusOr<gossip::SharedBytes> script_state,
-                             const std::set<std::string>& unreadable);
+  void QueueCheckpoint(const std::shared_ptr<JobParts>& job,
+                       const topology::v1::WriteCheckpoint& request,
+                       absl::StatusOr<gossip::SharedBytes> script_state,
+                       const std::set<std::string>& unreadable);
   void Remember(const train::Evaluation& evaluation);
 
   WorkerOptions options_;

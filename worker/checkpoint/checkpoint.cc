@@ -427,14 +427,14 @@ absl::Status WriteScript(const std::string& path, const Manifest& manifest,
 }
 
 absl::Status LoadScript(const std::string& path,
-                        const std::function<std::span<std::byte>(size_t bytes)>& make_room) {
+                        const std::function<std::span<std::byte>(size_t bytes)>& allocate) {
   const File file(path, O_RDONLY | O_NONBLOCK);
   auto opened = ReadHeader(path, file);
   if (!opened.ok()) return opened.status();
   std::error_code error;
   const uintmax_t size = std::filesystem::file_size(path, error);
   if (error) return StatusOf(error.value(), fmt::format("{}: examining", path));
-  const std::span<std::byte> state = make_room(size);
+  const std::span<std::byte> state = allocate(size);
   if (state.size() < size) {
     return absl::ResourceExhaustedError(fmt::format("{}: no memory for its {} bytes", path, size));
   }

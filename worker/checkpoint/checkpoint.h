@@ -58,9 +58,9 @@ absl::StatusOr<Manifest> Load(const std::string& file, const store::ParameterLay
 // `state` is a safetensors file; the manifest is added to its metadata. "format" says 2.
 absl::Status WriteScript(const std::string& file, const Manifest& manifest,
                          std::span<const std::byte> state);
-// Reads the whole file into the memory that `make_room` returns for its size. Errors are those of
+// Reads the whole file into the memory that `allocate` returns for its size. Errors are those of
 // Load, and ResourceExhausted if that memory is too small.
 absl::Status LoadScript(const std::string& file,
-                        const std::function<std::span<std::byte>(size_t bytes)>& make_room);
+                        const std::function<std::span<std::byte>(size_t bytes)>& allocate);
 
 }  // namespace grapevine::checkpoint

@@ -107,7 +107,7 @@ class Session {
   void OnSliceEvaluated(const proto::SliceEvaluated& result);
 
   // There is something that the coordinator may be waiting for: all leases are worked off, or a
-  // script's speaker has said something.
+  // script's chief has a message for the others.
   void OnNews() { news_ = true; }
 
   // Sends a report each second, and sooner if the leases in hand will not last until the next one

@@ -38,7 +38,7 @@ class Driver::Thread {
                  .policy = options.policy,
                  .grid = store.grid(),
                  .trained = options.trained,
-                 .least_patience = options.least_patience,
+                 .least_timeout = options.least_timeout,
                  .trainer_waits = options.trainer_waits,
                  .has_small_chunks = !store.prefers_whole_chunks(),
                  .mixes_momentum = store.mixes_momentum(),
@@ -46,7 +46,7 @@ class Driver::Thread {
                  .on_exchange = options.on_exchange}),
         state_(transport, store, options.script, [this](const Effect& effect) { Do(effect); }),
         links_(transport, link_maker),
-        tree_(transport, store, options.policy, options.least_patience),
+        tree_(transport, store, options.policy, options.least_timeout),
         pacer_(options.policy.pace, options.script.has_value(), tree_),
         mixer_(store, options.trained) {
     links_.SetTransport(options.policy.transport);
@@ -337,7 +337,7 @@ void Driver::HandOver(const HandedOver& hand_over, std::function<void()> done) {
   thread_->Post([this, hand_over, done = std::move(done)] { thread_->HandOver(hand_over, done); });
 }
 
-void Driver::AwaitTurn() { thread_->pacer().gate().Await(); }
+void Driver::AwaitExchanges() { thread_->pacer().gate().Await(); }
 
 void Driver::SetStarved(bool on) {
   thread_->Post([this, on] { thread_->SetStarved(on); });

@@ -9,10 +9,10 @@
 #include "absl/status/status.h"
 #include "base/clock.h"
 #include "worker/driver/script_state.h"
+#include "worker/gossip/adaptive_timeout.h"
 #include "worker/gossip/exchange.h"
 #include "worker/gossip/gossip_counts.h"
 #include "worker/gossip/hand_over.h"
-#include "worker/gossip/patience.h"
 #include "worker/gossip/view.h"
 #include "worker/links/link_maker.h"
 #include "worker/store/parameter_store.h"
@@ -26,8 +26,8 @@ struct DriverOptions {
   wire::ExchangePolicy policy;
   size_t trained = SIZE_MAX;  // see wire::CodedIn
   // The shortest timeout for a silent peer. Raise it where threads may be stalled for longer.
-  Duration least_patience = Patience::kLeast;
-  // Whether the trainer calls AwaitTurn after each step.
+  Duration least_timeout = AdaptiveTimeout::kLeast;
+  // Whether the trainer calls AwaitExchanges after each step.
   bool trainer_waits = false;
   // Called on the gossip thread when an exchange ends. Exchanges never overlap.
   std::function<void(const Exchange&, Time ended)> on_exchange = [](const Exchange&, Time) {};
@@ -75,7 +75,7 @@ class Driver {
 
   // Waits until the policy's pace allows another step; does not wait after Stop. Only for the
   // trainer thread, and only while no other thread waits for it.
-  void AwaitTurn();
+  void AwaitExchanges();
 
   // Set it while the member has no lease. With Pace::kFree exchanges then run back to back.
   void SetStarved(bool on);
@@ -90,7 +90,7 @@ class Driver {
   void Finish(const TreePlace& tree = {});
 
   // The script's last step is in the store. The average of Finish waits for this call, but no
-  // longer than Finish::kScriptPatience. Only SetIdentity undoes it.
+  // longer than Finish::kScriptTimeout. Only SetIdentity undoes it.
   void NoteLastStep();
 
   // This member leaves the job soon: exchanges its model once more, so that others learn of its

@@ -21,7 +21,7 @@ struct ScriptState {
   std::function<std::optional<SharedBytes>()> read;
   // Memory for a donor's state, in which the script will read it. It lasts until the next call of
   // this or of `take`. Empty if there is none.
-  std::function<std::span<std::byte>(size_t bytes)> make_room;
+  std::function<std::span<std::byte>(size_t bytes)> allocate;
   // All of a donor's state is in that memory.
   std::function<void()> take;
 };

@@ -151,7 +151,7 @@ bool StateDriver::LoadScriptState(const Header& header, const transport::Payload
   const size_t bytes = payload.size();
   if (bytes == 0 || wire::ChecksumOf(payload.pieces) != header.crc32c) return false;
   if (first == 0) {
-    script_state_ = script_->make_room((joiner_.chunks() - grid_.chunks()) * wire::kChunkBytes);
+    script_state_ = script_->allocate((joiner_.chunks() - grid_.chunks()) * wire::kChunkBytes);
   }
   if (first + bytes > script_state_.size()) return false;
   wire::Gather(payload.pieces, script_state_.subspan(first, bytes));

@@ -62,7 +62,7 @@ class StateDriver {
   std::function<void(absl::Status)> copy_done_;
   store::ParameterStore* copy_into_ = nullptr;
   std::vector<float> gathered_;        // one chunk from a donor
-  std::span<std::byte> script_state_;  // the room for a donor's
+  std::span<std::byte> script_state_;  // the buffer for a donor's
 };
 
 }  // namespace grapevine::gossip

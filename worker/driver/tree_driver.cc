@@ -18,10 +18,10 @@ std::span<float> FloatsOf(std::span<std::byte> bytes) {
 }  // namespace
 
 TreeDriver::TreeDriver(transport::Transport& transport, store::ParameterStore& store,
-                       const wire::ExchangePolicy& policy, Duration least_patience)
+                       const wire::ExchangePolicy& policy, Duration least_timeout)
     : transport_(transport),
       store_(store),
-      average_(store.grid(), least_patience, /*awaits_call=*/policy.star),
+      average_(store.grid(), least_timeout, /*awaits_call=*/policy.star),
       blocks_(store.grid().chunk_elements * sizeof(float), kMostBlocks) {}
 
 void TreeDriver::SetIdentity(MemberId member) {

@@ -21,7 +21,7 @@ namespace grapevine::gossip {
 class TreeDriver {
  public:
   TreeDriver(transport::Transport& transport, store::ParameterStore& store,
-             const wire::ExchangePolicy& policy, Duration least_patience);
+             const wire::ExchangePolicy& policy, Duration least_timeout);
 
   const TreeAverage& average() const { return average_; }
 

@@ -43,13 +43,13 @@ Engine::Engine(const EngineOptions& options)
     : grid_(options.grid),
       trained_(options.trained),
       policy_(options.policy),
-      least_patience_(options.least_patience),
+      least_timeout_(options.least_timeout),
       trainer_waits_(options.trainer_waits),
       has_small_chunks_(options.has_small_chunks && options.grid.chunk_elements % kSmallChunk == 0),
       round_trip_(options.round_trip),
       on_exchange_(options.on_exchange),
       sampler_(options.seed),
-      fitter_(options.grid, options.least_patience) {
+      fitter_(options.grid, options.least_timeout) {
   GRAPEVINE_CHECK(grid_.elements > 0);
   if (policy_.pace == wire::Pace::kNeighbours) {
     round_.emplace(policy_.momentum && options.mixes_momentum);
@@ -281,7 +281,7 @@ void Engine::JudgeOffer(Time now, const FrameArrived& event, Effects& effects) {
   if (exchange_ || (willing && (held_ || !ready)))
     return Send(event.peer, Kind::kBusy, offer, effects);
   if (!willing) return Send(event.peer, Kind::kRefuse, offer, effects);
-  exchange_.emplace(terms, grid_, now, PatienceWith(event.peer), effects);
+  exchange_.emplace(terms, grid_, now, TimeoutFor(event.peer), effects);
 }
 
 // A frame of an exchange that has ended is normal, and an Accept asks for another offer. A frame of
@@ -488,10 +488,10 @@ void Engine::NotePeer(Time now, Cause cause, const Exchange& exchange) {
   if (cause == Cause::kLoss) sampler_.OnLost(peer, now);
 }
 
-Duration Engine::PatienceWith(MemberId peer) const {
+Duration Engine::TimeoutFor(MemberId peer) const {
   const auto way = ways_.find(peer);
   const bool connects = way != ways_.end() && way->second.connects;
-  return std::max(least_patience_, connects ? Patience::kMost : sampler_.PatienceWith(peer));
+  return std::max(least_timeout_, connects ? AdaptiveTimeout::kMost : sampler_.TimeoutFor(peer));
 }
 
 bool Engine::WantsExchange() const {
@@ -535,7 +535,7 @@ Time Engine::TryOffer(Time now, Effects& effects) {
   }
   if (!whole) fitter_.Fit(policy_, sampler_.step_took(), terms);
   exchange_.emplace(terms, grid_, now,
-                    way == Exchange::Way::kInPlace ? least_patience_ : PatienceWith(peer), effects);
+                    way == Exchange::Way::kInPlace ? least_timeout_ : TimeoutFor(peer), effects);
   return exchange_->deadline();
 }
 

@@ -8,12 +8,12 @@
 #include <variant>
 
 #include "base/clock.h"
+#include "worker/gossip/adaptive_timeout.h"
 #include "worker/gossip/effects.h"
 #include "worker/gossip/exchange.h"
 #include "worker/gossip/gossip_counts.h"
 #include "worker/gossip/hand_over.h"
 #include "worker/gossip/link_fitter.h"
-#include "worker/gossip/patience.h"
 #include "worker/gossip/peer_sampler.h"
 #include "worker/gossip/round.h"
 #include "worker/gossip/view.h"
@@ -84,8 +84,8 @@ struct EngineOptions {
   uint64_t seed = 0;
   wire::ExchangePolicy policy;
   wire::ChunkGrid grid;
-  size_t trained = SIZE_MAX;                   // see wire::CodedIn
-  Duration least_patience = Patience::kLeast;  // the shortest timeout for a silent peer
+  size_t trained = SIZE_MAX;                         // see wire::CodedIn
+  Duration least_timeout = AdaptiveTimeout::kLeast;  // the shortest timeout for a silent peer
   // Whether the trainer waits after a step while OwesNeighbours.
   bool trainer_waits = false;
   // Whether chunks smaller than the store's are as cheap to encode and to mix.
@@ -183,7 +183,7 @@ class Engine {
   void AskForOffer(Time now, Effects& effects);
 
   bool Repeats(MemberId peer) const;
-  Duration PatienceWith(MemberId peer) const;
+  Duration TimeoutFor(MemberId peer) const;
   bool WantsExchange() const;
   bool MayOffer() const;
   // Makes an offer if a neighbour may be asked now. Returns when to step again.
@@ -193,7 +193,7 @@ class Engine {
   const wire::ChunkGrid grid_;
   const size_t trained_;
   wire::ExchangePolicy policy_;
-  const Duration least_patience_;
+  const Duration least_timeout_;
   const bool trainer_waits_;
   const bool has_small_chunks_;
   const std::function<std::optional<Duration>(MemberId)> round_trip_;

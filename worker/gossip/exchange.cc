@@ -50,15 +50,15 @@ bool Exchange::Fits(const Terms& terms, const wire::ChunkGrid& grid) {
                         : first < end && end <= parts.chunks();
 }
 
-Exchange::Exchange(const Terms& terms, const wire::ChunkGrid& grid, Time now, Duration patience,
+Exchange::Exchange(const Terms& terms, const wire::ChunkGrid& grid, Time now, Duration timeout,
                    Effects& effects)
     : terms_(terms),
       store_grid_(grid),
       grid_(grid),
       begun_at_(now),
-      patience_(patience),
+      timeout_(timeout),
       state_(terms.begun_here ? State::kOffered : State::kStreaming),
-      deadline_(now + patience),
+      deadline_(now + timeout),
       in_parts_(terms.in_parts),
       first_(terms.part ? terms.part->first : 0),
       awaits_scales_(wire::IsDelta(terms.encoding)) {

@@ -114,9 +114,9 @@ class Exchange {
   // Whether an exchange with these terms is possible.
   static bool Fits(const Terms& terms, const wire::ChunkGrid& grid);
 
-  // Sends an offer or Accept. `patience`: how long the peer may be silent. REQUIRES, for an offer
-  // in place: no longer than the patience of any other member.
-  Exchange(const Terms& terms, const wire::ChunkGrid& grid, Time now, Duration patience,
+  // Sends an offer or Accept. `timeout`: how long the peer may be silent. REQUIRES, for an offer
+  // in place: no longer than the timeout of any other member.
+  Exchange(const Terms& terms, const wire::ChunkGrid& grid, Time now, Duration timeout,
            Effects& effects);
 
   const Terms& terms() const { return terms_; }
@@ -167,7 +167,7 @@ class Exchange {
   bool IsToldSums() const { return terms_.way == Way::kInPlace && !terms_.begun_here; }
   bool OnDone(const MixResult& sums, Effects& effects);
   void EndMixing(Effects& effects);
-  void Progress(Time now) { deadline_ = now + patience_; }
+  void Progress(Time now) { deadline_ = now + timeout_; }
   void End(Outcome outcome);
   void EndEarly();
   void Send(Kind kind, Effects& effects) const;
@@ -176,7 +176,7 @@ class Exchange {
   const wire::ChunkGrid store_grid_;
   wire::ChunkGrid grid_;
   const Time begun_at_;
-  const Duration patience_;
+  const Duration timeout_;
   State state_;
   Outcome outcome_ = Outcome::kNone;
   Time deadline_;

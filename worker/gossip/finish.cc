@@ -17,7 +17,7 @@ bool Finish::Advance(Time now, const Engine& engine, const TreeAverage& average)
   }
   if (stage_ == Stage::kAsked) {
     stage_ = tree_ == TreePlace() ? Stage::kExchanges : Stage::kHolds;
-    script_due_ = now + kScriptPatience;
+    script_due_ = now + kScriptTimeout;
   } else if (stage_ == Stage::kHolds && !awaits_script_ && !engine.exchange()) {
     // Does not wait for members that have left since the tree was made.
     if (!engine.HasNeighbour(tree_.above)) tree_.above = 0;
@@ -27,7 +27,7 @@ bool Finish::Advance(Time now, const Engine& engine, const TreeAverage& average)
   } else if (stage_ == Stage::kAverages && !average.owes()) {
     stage_ = average.counts().missed > missed_before_ ? Stage::kExchanges : Stage::kAveraged;
     equal_members_ = average.counts().members;
-    exchange_at_ = now + average.lag() + kNewsPatience;
+    exchange_at_ = now + average.lag() + kNewsTimeout;
   } else if (stage_ == Stage::kAveraged) {
     if (engine.stopped()) exchange_at_ = Time::max();
     if (exchange_at_ <= now) stage_ = Stage::kExchanges;

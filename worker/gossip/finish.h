@@ -13,9 +13,9 @@ class Finish {
  public:
   // How long the coordinator may take to learn that all models are equal, once the last member has
   // the mean. Then exchanges begin.
-  static constexpr Duration kNewsPatience = 2s;
+  static constexpr Duration kNewsTimeout = 2s;
   // How long the average waits for a script's last step. The coordinator waits twice as long.
-  static constexpr Duration kScriptPatience = 15s;
+  static constexpr Duration kScriptTimeout = 15s;
 
   enum class Stage : uint8_t {
     kTraining,

@@ -78,9 +78,9 @@ void PeerSampler::OnSteps(Time now, uint64_t steps) {
   stepped_at_ = now;
 }
 
-Duration PeerSampler::PatienceWith(MemberId peer) const {
+Duration PeerSampler::TimeoutFor(MemberId peer) const {
   const auto found = peers_.find(peer);
-  return found == peers_.end() ? Patience::kLeast : found->second.patience.deadline();
+  return found == peers_.end() ? AdaptiveTimeout::kLeast : found->second.timeout.deadline();
 }
 
 Duration PeerSampler::LeastTook(MemberId peer) const {
@@ -105,7 +105,7 @@ void PeerSampler::OnCompleted(MemberId peer, Duration took) {
   Peer* known = Find(peer);
   if (known == nullptr) return;
   exchange_took_ += (took - exchange_took_) / (exchange_took_ == Duration() ? 1 : 8);
-  known->patience.OnCompleted(took);
+  known->timeout.OnCompleted(took);
   const Duration before = known->least_took;
   known->least_took = before == Duration() ? took : std::min(took, before + before / 8);
   known->alone_until = Time::min();
@@ -119,7 +119,7 @@ void PeerSampler::OnBusy(MemberId peer, Time now) {
   Peer* known = Find(peer);
   if (known == nullptr) return;
   // The peer is at a random point of its exchange, on average half-way through.
-  const Duration usual = std::clamp(known->patience.recent(), kBusyLeast, kBusyMost);
+  const Duration usual = std::clamp(known->timeout.recent(), kBusyLeast, kBusyMost);
   LeaveAlone(*known, now, usual / 4, usual);
 }
 
@@ -140,7 +140,7 @@ void PeerSampler::OnLost(MemberId peer, Time now) {
 void PeerSampler::OnTimeout(MemberId peer, Time now) {
   Peer* known = Find(peer);
   if (known == nullptr) return;
-  known->patience.OnTimeout();
+  known->timeout.OnTimeout();
   known->timed_out = true;
   LeaveAlone(*known, now, kTimeoutAlone, kTimeoutAlone / 5);
 }

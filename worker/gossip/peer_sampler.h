@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "worker/gossip/patience.h"
+#include "worker/gossip/adaptive_timeout.h"
 #include "worker/gossip/view.h"
 
 namespace grapevine::gossip {
@@ -56,7 +56,7 @@ class PeerSampler {
   // The trainer waited MostWait() and no exchange ended: exchanges take longer than assumed.
   void OnVainWait() { exchange_took_ += (2 * MostWait() - exchange_took_) / 8; }
 
-  Duration PatienceWith(MemberId peer) const;
+  Duration TimeoutFor(MemberId peer) const;
   // The least that recent exchanges with it took; zero before the first.
   Duration LeastTook(MemberId peer) const;
   // Whether it has not failed since its last exchange, which took no longer than a step.
@@ -79,7 +79,7 @@ class PeerSampler {
 
  private:
   struct Peer {
-    Patience patience;
+    AdaptiveTimeout timeout;
     // The least that recent exchanges took: a stall is not the link's fault. Zero before the first.
     Duration least_took{};
     Time alone_until = Time::min();

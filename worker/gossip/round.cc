@@ -154,7 +154,7 @@ bool Round::WantsExchange() const {
   return std::ranges::any_of(peers_, [&](const auto& entry) { return MayOffer(entry.first); });
 }
 
-Time Round::LatestEnd() const { return begun_at_ + PatienceWithSlow(last_took_); }
+Time Round::LatestEnd() const { return begun_at_ + TimeoutForSlow(last_took_); }
 
 Time Round::wake_at() const {
   const bool reminds = std::ranges::any_of(peers_, [&](const auto& entry) {

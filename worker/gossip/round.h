@@ -5,8 +5,8 @@
 #include <set>
 
 #include "base/clock.h"
+#include "worker/gossip/adaptive_timeout.h"
 #include "worker/gossip/effects.h"
-#include "worker/gossip/patience.h"
 #include "worker/gossip/view.h"
 
 namespace grapevine::gossip {
@@ -22,7 +22,7 @@ namespace grapevine::gossip {
 //
 // A member only waits for neighbours whose round began before its own, so no cycle of waiting can
 // form. It no longer owes an exchange to a neighbour that leaves the view, whose stream breaks, or
-// that has made the round last longer than PatienceWithSlow. Such a neighbour takes part again in
+// that has made the round last longer than TimeoutForSlow. Such a neighbour takes part again in
 // the next round after it is heard.
 //
 // Only active members open streams. They greet new neighbours with a Ready, and a passive one

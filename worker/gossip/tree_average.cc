@@ -13,8 +13,8 @@ constexpr Duration kStopWithin = 1s;
 
 }  // namespace
 
-TreeAverage::TreeAverage(const wire::ChunkGrid& grid, Duration least_patience, bool awaits_call)
-    : grid_(grid), least_patience_(least_patience), awaits_call_(awaits_call) {}
+TreeAverage::TreeAverage(const wire::ChunkGrid& grid, Duration least_timeout, bool awaits_call)
+    : grid_(grid), least_timeout_(least_timeout), awaits_call_(awaits_call) {}
 
 void TreeAverage::SetIdentity(MemberId member) {
   member_ = member;
@@ -321,7 +321,7 @@ void TreeAverage::Taken(Time now, uint16_t members) {
   ++counts_.completed;
   counts_.members = pass_->members;
   last_took_ = now - pass_->begun_at;
-  patience_.OnCompleted(now - pass_->flows_since);
+  timeout_.OnCompleted(now - pass_->flows_since);
   lag_ = (now - pass_->flows_since) * std::min(kWindow, pass_->taken) / pass_->taken;
   for (auto& [id, below] : below_) {
     if (!below.in_pass) continue;
@@ -432,13 +432,13 @@ void TreeAverage::LeaveOut(MemberId peer, Below& below, bool tell, Effects& effe
 }
 
 Time TreeAverage::Deadline() const {
-  Duration patience = PatienceWithSlow(last_took_);
+  Duration timeout = TimeoutForSlow(last_took_);
   if (pass_->summed > 0 && AwaitsBelow()) {
-    patience = std::max(least_patience_, last_ ? Patience::kMost : patience_.deadline());
+    timeout = std::max(least_timeout_, last_ ? AdaptiveTimeout::kMost : timeout_.deadline());
   } else if (last_) {
-    patience += grid_.chunks() * kSlowChunk;
+    timeout += grid_.chunks() * kSlowChunk;
   }
-  return std::min(stop_by_, pass_->moved_at + patience);
+  return std::min(stop_by_, pass_->moved_at + timeout);
 }
 
 void TreeAverage::OnDeadline(Time now, Effects& effects) {
@@ -446,7 +446,7 @@ void TreeAverage::OnDeadline(Time now, Effects& effects) {
     if (pass_->above != 0) SetAway(now, pass_->above);
     return EndEarly(effects);
   }
-  if (pass_->summed > 0) patience_.OnTimeout();
+  if (pass_->summed > 0) timeout_.OnTimeout();
   for (auto& [id, below] : below_) {
     if (!below.in_pass || below.arrived > pass_->summed) continue;
     SetAway(now, id);

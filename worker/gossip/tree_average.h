@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "worker/gossip/adaptive_timeout.h"
 #include "worker/gossip/effects.h"
-#include "worker/gossip/patience.h"
 #include "worker/gossip/view.h"
 #include "worker/wire/chunk_grid.h"
 
@@ -70,13 +70,13 @@ struct TreeEffect {
 // below it. Only those of members that begin earlier are kept, up to a window of each.
 //
 // A member that has not begun is slow, not lost: the others wait for it while the coordinator keeps
-// it in the tree and its stream is open, but no longer than PatienceWithSlow. A member that has
+// it in the tree and its stream is open, but no longer than TimeoutForSlow. A member that has
 // begun may be silent for as long as in an exchange. A peer that was lost or silent takes no part
 // until it is heard again. While that is the one above, those below average among themselves.
 //
-// No later pass makes up for the last one of a job, so members are more patient in it. A member
-// may be silent for Patience::kMost. One that has not begun gets kSlowChunk more for each chunk,
-// since it may still be in an exchange.
+// No later pass makes up for the last one of a job, so members wait longer in it. A member
+// may be silent for AdaptiveTimeout::kMost. One that has not begun gets kSlowChunk more for each
+// chunk, since it may still be in an exchange.
 //
 // Only active members open streams. They greet their neighbours in the tree with a Call of counter
 // 0 until these answer. Nobody sends anything else to a neighbour that it has not heard.
@@ -96,9 +96,9 @@ class TreeAverage {
     int64_t rejected = 0;  // frames that broke the protocol
   };
 
-  // `least_patience`: the shortest timeout for a peer that has begun. `awaits_call`: sends no Sum
+  // `least_timeout`: the shortest timeout for a peer that has begun. `awaits_call`: sends no Sum
   // before the one above has begun, since that may have thousands below it.
-  TreeAverage(const wire::ChunkGrid& grid, Duration least_patience, bool awaits_call = false);
+  TreeAverage(const wire::ChunkGrid& grid, Duration least_timeout, bool awaits_call = false);
 
   // Forgets everything but the counts. The driver forgets all that it keeps.
   void SetIdentity(MemberId member);
@@ -186,7 +186,7 @@ class TreeAverage {
   void OnDeadline(Time now, Effects& effects);
 
   const wire::ChunkGrid grid_;
-  const Duration least_patience_;
+  const Duration least_timeout_;
   const bool awaits_call_;
   MemberId member_ = 0;
   bool has_place_ = false;
@@ -204,7 +204,7 @@ class TreeAverage {
   std::set<MemberId> heard_;           // since their streams opened
   std::set<MemberId> away_;            // lost or silent since
   std::map<MemberId, Time> greet_at_;  // neighbours that are to be heard
-  Patience patience_;
+  AdaptiveTimeout timeout_;
   Duration last_took_{};
   Duration lag_{};
   Counts counts_;

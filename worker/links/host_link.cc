@@ -25,7 +25,7 @@ constexpr uint32_t kSlots = 4;
 // answers other peers. With 16, an exchange of 100 MiB took half as long again.
 constexpr uint32_t kPiecesAtOnce = 64;
 // How long to wait for an end that is slightly behind.
-constexpr Duration kPatience = 1ms;
+constexpr Duration kTimeout = 1ms;
 
 // Counts pieces since the link was opened. Both ends number them alike.
 class Counter {
@@ -35,11 +35,11 @@ class Counter {
     count_.store(count, std::memory_order_release);
     syscall(SYS_futex, &count_, FUTEX_WAKE, 1, nullptr, nullptr, 0);
   }
-  // Waits until the count differs from `seen`, for kPatience at most. Returns whether it does.
+  // Waits until the count differs from `seen`, for kTimeout at most. Returns whether it does.
   bool Passes(uint32_t seen) {
     if (get() != seen) return true;
-    const timespec patience{.tv_sec = 0, .tv_nsec = kPatience.count()};
-    syscall(SYS_futex, &count_, FUTEX_WAIT, seen, &patience, nullptr, 0);
+    const timespec timeout{.tv_sec = 0, .tv_nsec = kTimeout.count()};
+    syscall(SYS_futex, &count_, FUTEX_WAIT, seen, &timeout, nullptr, 0);
     return get() != seen;
   }
 

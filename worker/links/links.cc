@@ -38,7 +38,7 @@ void Links::OnOffer(Time now, MemberId peer, const wire::Header& offer) {
   Peer& known = peers_[peer];
   const bool by_chunks = offer.kind == Kind::kOffer;
   const bool given_up = by_chunks && known.announced == Way::kTogether && averaging_ != peer &&
-                        known.since + kNewsPatience <= now;
+                        known.since + kNewsTimeout <= now;
   if (given_up) CloseLink(peer);
   if (!by_chunks && known.link == nullptr) known.told = false;
   const bool none = choice_ == api::Transport::kGrpc;
@@ -136,7 +136,7 @@ std::vector<PeerReached> Links::Advance(Time now) {
   for (auto& [peer, known] : peers_) {
     State state = State::kBroken;
     if (known.link != nullptr && Allows(known)) state = known.link->Advance();
-    const bool late = state == State::kOpening && known.since + kOpeningPatience <= now;
+    const bool late = state == State::kOpening && known.since + kOpeningTimeout <= now;
     if (late && known.invitations == kMostInvitations) {
       LogWarn(
           "member {} did not open the link to which it was invited: exchanges with it stay on TCP, "

@@ -30,9 +30,9 @@ class Links {
   // Invitations to one peer without a completed exchange. After that, no more links to it are
   // tried.
   static constexpr int kMostInvitations = 3;
-  static constexpr Duration kOpeningPatience = 60s;
+  static constexpr Duration kOpeningTimeout = 60s;
   // Time for the peer to learn that a link is open.
-  static constexpr Duration kNewsPatience = 1s;
+  static constexpr Duration kNewsTimeout = 1s;
 
   // Both must outlive it.
   Links(transport::Transport& transport, LinkMaker& maker) : transport_(transport), maker_(maker) {}

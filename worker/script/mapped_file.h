@@ -6,7 +6,7 @@
 
 namespace grapevine::script {
 
-// Memory that the script and its worker share: a file without a name, mapped whole.
+// Memory that the script and its sidecar share: a file without a name, mapped whole.
 //
 // Immutable, except for its content.
 class MappedFile {

@@ -8,14 +8,14 @@
 namespace grapevine::script {
 namespace {
 
-constexpr size_t kOrdersKept = 2;  // the next data epoch opens while the last one ends
+constexpr size_t kOrdersKept = 2;  // the next epoch opens while the last one ends
 
 }  // namespace
 
 void ScriptBatches::SetBatching(const api::Batching& job) {
   job_ = job;
-  leases_.SetBatchesPerDataEpoch(
-      std::max<int64_t>(train::BatchesPerDataEpoch(job.samples, job.batch_size), 1));
+  leases_.SetBatchesPerEpoch(
+      std::max<int64_t>(train::BatchesPerEpoch(job.samples, job.batch_size), 1));
 }
 
 std::optional<nlohmann::json> ScriptBatches::Answer(const Request& request) {
@@ -48,7 +48,7 @@ std::optional<ScriptBatches::Piece> ScriptBatches::NextPiece() {
       .draw = *draw, .first = first, .end = first < own_end ? std::min(end, own_end) : end};
 }
 
-// A short batch waits for the next lease, unless its data epoch has nothing more for it.
+// A short batch waits for the next lease, unless its epoch has nothing more for it.
 ScriptBatches::Batch ScriptBatches::Cut(bool even_short) {
   Batch batch;
   for (int64_t room = model_.step_samples(); room > 0;) {
@@ -58,7 +58,7 @@ ScriptBatches::Batch ScriptBatches::Cut(bool even_short) {
       uncut_.assign(batch.begin(), batch.end());
       return {};
     }
-    if (!batch.empty() && (piece->draw.data_epoch != batch[0].draw.data_epoch ||
+    if (!batch.empty() && (piece->draw.epoch != batch[0].draw.epoch ||
                            piece->draw.leased() != batch[0].draw.leased())) {
       uncut_.push_front(*piece);
       break;
@@ -135,18 +135,17 @@ nlohmann::json ScriptBatches::WriteOrder(const Batch& batch, int64_t place) {
     for (int64_t i = piece.first; i < piece.end; ++i) out[samples++] = static_cast<int32_t>(i);
   }
   if (model_.dataset_samples > 0) {
-    if (model_.shuffled && !orders_.contains(draw.data_epoch)) {
+    if (model_.shuffled && !orders_.contains(draw.epoch)) {
       if (orders_.size() == kOrdersKept) orders_.erase(orders_.begin());
-      orders_[draw.data_epoch] = train::Permutation(seed_, draw.data_epoch, model_.dataset_samples);
+      orders_[draw.epoch] = train::Permutation(seed_, draw.epoch, model_.dataset_samples);
     }
-    const std::vector<int32_t>* const order = model_.shuffled ? &orders_[draw.data_epoch] : nullptr;
+    const std::vector<int32_t>* const order = model_.shuffled ? &orders_[draw.epoch] : nullptr;
     for (int32_t& sample : out.first(samples)) {
       sample = static_cast<int32_t>(sample % model_.dataset_samples);
       if (order != nullptr) sample = (*order)[sample];
     }
   }
-  return {draw.data_epoch, std::ranges::min(batch, {}, &Piece::first).first, samples,
-          draw.leased()};
+  return {draw.epoch, std::ranges::min(batch, {}, &Piece::first).first, samples, draw.leased()};
 }
 
 }  // namespace grapevine::script

@@ -33,7 +33,7 @@ class ScriptBatches {
     bool waits = false;  // for at least one, even a short one
     bool skips = false;  // all that are left in the job: the script has stopped early
   };
-  // "drawn": [data epoch, its lowest position in it, samples, whether it is leased] for each batch.
+  // "drawn": [epoch, its lowest position in it, samples, whether it is leased] for each batch.
   // Its samples are then in ScriptModel::order(), one batch after the other: their numbers, or
   // their positions if the script draws by itself. "started": for each batch in turn, whether it
   // may start. nullopt if there is none and the request waits.
@@ -51,7 +51,7 @@ class ScriptBatches {
   bool working() const { return !started_.empty(); }
 
  private:
-  // Positions [first, end) of a data epoch, all in one of the job's batches.
+  // Positions [first, end) of an epoch, all in one of the job's batches.
   struct Piece {
     train::Draw draw;
     int64_t first = 0;
@@ -72,7 +72,7 @@ class ScriptBatches {
   std::deque<Piece> uncut_;  // taken from the leases, and in no batch yet
   std::deque<Batch> drawn_;
   std::deque<Batch> started_;
-  std::map<int64_t, std::vector<int32_t>> orders_;  // by data epoch, those in use
+  std::map<int64_t, std::vector<int32_t>> orders_;  // by epoch, those in use
 };
 
 }  // namespace grapevine::script

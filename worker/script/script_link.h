@@ -15,44 +15,45 @@
 
 namespace grapevine::script {
 
-// A message between a script and its worker: JSON text with a "kind", and shared memory with it.
-// Both ends are always of the same release.
+// A message between a script and its sidecar: JSON text with a "kind", and shared memory with it.
+// Both ends are always of the same release. "Buffer" is the shared buffer.
 //
 // clang-format off
-//   kind       from    fields                                        answer
-//   ---------  ------  --------------------------------------------  ------------------------------
-//   log        worker  memory: the last line of its log, always
-//   assigned   worker  member, job, max_draws, max_message_bytes
-//   model      script  memory: see ScriptModel; the box              box, once it is a member
-//   box        worker  add, members, plan; memory: a state           post, at one of its next steps
-//   post       script  steps, step_seconds, learning_rate, loss;     box
-//                      copy_seconds; due: as planned, so exchanges
-//                      follow; waits: for them; listens: it wants
-//                      `mixed`
-//   box        script  it cannot wait for exchanges                  box, if the worker has it
-//   mixed      worker  an exchange has changed the store since `box` post, at one of its next steps
-//   post       worker                                                post, if it has the box
-//   next       script  want, start, wait, skip, done; as post        next: see ScriptBatches
-//   next       worker  drawn, started, over, members, data_epochs;
-//                      plan; speaks, said, inherited_turn: see Voice
-//   say        script  text: see Voice
-//   state      worker  whole: with the weights                       state; memory
-//   load       worker  memory: such a state                          loaded
-//   status     script                                                status: see the options
-//   finish     script  done; as post                                 finalize, on one member
-//   finalize   worker  speaks, said, inherited_turn                  finalized
-//   finalized  script  loss, accuracy, metrics                       saved
-//   again      worker  the job goes back, and this script cannot
-//   leave      script  done
-//   raised     script  error: what ends the script
-//   stopped    worker  how, reason; its last message
+//   kind       from     fields                                        answer
+//   ---------  -------  --------------------------------------------  -----------------------------
+//   log        sidecar  memory: the last line of its log, always
+//   assigned   sidecar  member, job, max_draws, max_message_bytes
+//   model      script   memory: see ScriptModel; the buffer           box, once it is a member
+//   box        sidecar  hands back the buffer: add, members, plan;    post, at a later step
+//                       memory: a state
+//   post       script   hands over the buffer: steps, step_seconds,   box
+//                       learning_rate, loss; copy_seconds; due: as
+//                       planned, so exchanges follow; waits: for
+//                       them; listens: it wants `mixed`
+//   box        script   it cannot wait for exchanges                  box, if the sidecar owns it
+//   mixed      sidecar  an exchange has changed the store since `box` post, at a later step
+//   post       sidecar  requests the buffer                           post, if the script owns it
+//   next       script   want, start, wait, skip, done; as post        next: see ScriptBatches
+//   next       sidecar  drawn, started, over, members, data_epochs;
+//                       plan; speaks, said, inherited_turn: see Chief
+//   say        script   text: the chief's message
+//   state      sidecar  whole: with the weights                       state; memory
+//   load       sidecar  memory: such a state                          loaded
+//   status     script                                                 status: see the options
+//   finish     script   done; as post                                 finalize, on one member
+//   finalize   sidecar  speaks, said, inherited_turn                  finalized
+//   finalized  script   loss, accuracy, metrics                       saved
+//   again      sidecar  the job goes back, and this script cannot
+//   leave      script   done
+//   raised     script   error: what ends the script
+//   stopped    sidecar  how, reason; its last message
 // clang-format on
 struct Message {
   nlohmann::json body;
   std::vector<std::shared_ptr<MappedFile>> files;
 };
 
-// The worker's end of the socket to its script, and the thread on which everything that concerns
+// The sidecar's end of the socket to its script, and the thread on which everything that concerns
 // the script happens. The script's end is python/grapevine/_sidecar/process.py.
 //
 // Thread-safe.
@@ -78,7 +79,7 @@ class ScriptLink {
 
   // How the script ended, once on_gone was called.
   struct Farewell {
-    bool left = false;  // it said "leave"
+    bool left = false;  // it sent "leave"
     std::string reason;
   };
   Farewell farewell() const;
@@ -103,7 +104,7 @@ class ScriptLink {
   // Used only on the thread.
   std::function<void(const Message&)> receiver_;
   std::deque<Message> received_;
-  std::string raised_;  // what ended the script, if it said so
+  std::string raised_;  // what ended the script, if it reported that
   bool gone_ = false;
 
   std::thread thread_;

@@ -52,25 +52,25 @@ absl::Status ReadCount(const json& text, const char* field, int64_t least, int64
   return absl::OkStatus();
 }
 
-size_t BoxBytes(const ScriptModel& model) {
+size_t BufferBytes(const ScriptModel& model) {
   const int64_t order = kMostDraws * model.step_samples();
   return model.layout.size * sizeof(float) + static_cast<size_t>(order) * sizeof(int32_t);
 }
 
 }  // namespace
 
-double ScriptModel::total_data_epochs() const {
-  if (batches == 0) return static_cast<double>(data_epochs);
+double ScriptModel::total_epochs() const {
+  if (batches == 0) return static_cast<double>(epochs);
   return static_cast<double>(batches) /
-         static_cast<double>(train::BatchesPerDataEpoch(samples, batch_size));
+         static_cast<double>(train::BatchesPerEpoch(samples, batch_size));
 }
 
 std::span<float> ScriptModel::weights() const {
-  return {reinterpret_cast<float*>(box->bytes().data()), layout.size};
+  return {reinterpret_cast<float*>(buffer->bytes().data()), layout.size};
 }
 
 std::span<int32_t> ScriptModel::order() const {
-  const std::span<std::byte> rest = box->bytes().subspan(layout.size * sizeof(float));
+  const std::span<std::byte> rest = buffer->bytes().subspan(layout.size * sizeof(float));
   return {reinterpret_cast<int32_t*>(rest.data()), rest.size() / sizeof(int32_t)};
 }
 
@@ -103,7 +103,7 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
   for (const auto& [field, least, value] : {std::tuple("samples", 1, &model->samples),
                                             {"batch_size", 1, &model->batch_size},
                                             {"processes", 1, &model->processes},
-                                            {"data_epochs", 1, &model->data_epochs},
+                                            {"data_epochs", 1, &model->epochs},
                                             {"dataset", 0, &model->dataset_samples},
                                             {"batches", 0, &model->batches},
                                             {"every", 0, &model->every},
@@ -113,11 +113,11 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
   if (model->batch_size > kMostElements / model->processes)
     return Wrong("its batches are too large");
   model->shuffled = text.value("shuffle", json(false)) == true;
-  model->by_data_epoch = text.value("by_data_epoch", json(false)) == true;
-  model->box = message.files[1];
-  if (model->box->bytes().size() != BoxBytes(*model)) {
-    return Wrong(
-        fmt::format("its box has {} bytes, not {}", model->box->bytes().size(), BoxBytes(*model)));
+  model->by_epoch = text.value("by_data_epoch", json(false)) == true;
+  model->buffer = message.files[1];
+  if (model->buffer->bytes().size() != BufferBytes(*model)) {
+    return Wrong(fmt::format("its box has {} bytes, not {}", model->buffer->bytes().size(),
+                             BufferBytes(*model)));
   }
   return model;
 }

@@ -14,27 +14,27 @@
 
 namespace grapevine::script {
 
-// What a script trains, and on how much data, as it tells the worker before its first batch.
+// What a script trains, and on how much data, as it tells the sidecar before its first batch.
 //
-// Immutable, except for the content of the box.
+// Immutable, except for the content of the buffer.
 struct ScriptModel {
   store::ParameterLayout layout;  // of the tensors that members average
-  int64_t samples = 0;            // that count in each data epoch
+  int64_t samples = 0;            // that count in each epoch
   int64_t dataset_samples = 0;    // that batches are drawn from; 0: the script draws by itself
   int64_t batch_size = 0;         // of one process
   int64_t processes = 1;          // that each train on a batch of their own in a step
-  int64_t data_epochs = 0;
-  int64_t batches = 0;         // of the whole job; 0: all of its data epochs
+  int64_t epochs = 0;
+  int64_t batches = 0;         // of the whole job; 0: all of its epochs
   int64_t batches_before = 0;  // that were done before the job began
   int64_t every = 0;           // steps from one exchange to the next; 0: not set
-  bool by_data_epoch = false;  // members work on one data epoch at a time
+  bool by_epoch = false;       // members work on one epoch at a time
   bool shuffled = false;
   // The memory that both processes share: the weights, by `layout`, then the samples of the steps
   // drawn last.
-  std::shared_ptr<MappedFile> box;
+  std::shared_ptr<MappedFile> buffer;
 
   int64_t step_samples() const { return batch_size * processes; }
-  double total_data_epochs() const;  // not whole if the job ends in the middle of one
+  double total_epochs() const;  // not whole if the job ends in the middle of one
   std::span<float> weights() const;
   std::span<int32_t> order() const;
 };

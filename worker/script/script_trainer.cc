@@ -122,7 +122,7 @@ void ScriptTrainer::NoteExchange(Duration took, double share) {
   }
   exchange_cpu_seconds_ = cpu_seconds;
   if (!tells_mixed_.exchange(false)) return;
-  // On the link's thread, so that it follows a box that is being handed back.
+  // On the link's thread, so that it follows a buffer that is being handed back.
   link_.Post([this] {
     buffer_.FinishPass();
     Serve();
@@ -140,9 +140,9 @@ void ScriptTrainer::NoteSaved() {
   });
 }
 
-void ScriptTrainer::SetProgress(uint32_t members, double data_epochs) {
+void ScriptTrainer::SetProgress(uint32_t members, double epochs) {
   MutexLock lock(mutex_);
-  progress_meter_.SetProgress(members, data_epochs);
+  progress_meter_.SetProgress(members, epochs);
   if (state_ && clock_.Now() - state_at_ >= kStateLasts) state_.reset();
 }
 
@@ -150,10 +150,10 @@ void ScriptTrainer::SetBatching(const api::Batching& job) {
   link_.Do([&] { batches_.SetBatching(job); });
 }
 
-void ScriptTrainer::SetVoice(Voice voice) {
+void ScriptTrainer::SetChief(Chief chief) {
   MutexLock lock(mutex_);
-  if (voice.said.empty()) voice.said = std::move(voice_.said);
-  voice_ = std::move(voice);
+  if (chief.message.empty()) chief.message = std::move(chief_.message);
+  chief_ = std::move(chief);
 }
 
 void ScriptTrainer::SetOverrides(const ScriptOverrides& overrides) {
@@ -179,19 +179,19 @@ json ScriptTrainer::Plan() const {
           {"lr_scale", lr_scale_}};
 }
 
-std::string ScriptTrainer::says() const {
+std::string ScriptTrainer::chief_message() const {
   MutexLock lock(mutex_);
-  return says_;
+  return chief_message_;
 }
 
-// What was said is added only if the script has not heard it yet.
-void ScriptTrainer::AddVoice(json& message) {
+// Adds the chief's message only if the script does not have it yet.
+void ScriptTrainer::AddChief(json& message) {
   MutexLock lock(mutex_);
-  message["speaks"] = voice_.speaks;
-  message["inherited_turn"] = voice_.inherited_turn;
-  if (voice_.said == said_) return;
-  said_ = voice_.said;
-  message["said"] = said_;
+  message["speaks"] = chief_.is_chief;
+  message["inherited_turn"] = chief_.inherited_turn;
+  if (chief_.message == forwarded_message_) return;
+  forwarded_message_ = chief_.message;
+  message["said"] = forwarded_message_;
 }
 
 uint32_t ScriptTrainer::Members() const {
@@ -199,9 +199,9 @@ uint32_t ScriptTrainer::Members() const {
   return progress_meter_.members();
 }
 
-double ScriptTrainer::DataEpochs() const {
+double ScriptTrainer::Epochs() const {
   MutexLock lock(mutex_);
-  return std::min(progress_meter_.DataEpochs(model_->samples), model_->total_data_epochs());
+  return std::min(progress_meter_.Epochs(model_->samples), model_->total_epochs());
 }
 
 train::TrainerCounts ScriptTrainer::counts() const {
@@ -225,15 +225,15 @@ std::optional<gossip::SharedBytes> ScriptTrainer::StateForJoiner() {
   return std::nullopt;
 }
 
-std::span<std::byte> ScriptTrainer::MakeRoomForState(size_t bytes) {
-  room_ = MappedFile::Make(bytes);
-  if (room_) return room_->bytes();
+std::span<std::byte> ScriptTrainer::AllocateState(size_t bytes) {
+  donor_buffer_ = MappedFile::Make(bytes);
+  if (donor_buffer_) return donor_buffer_->bytes();
   LogError("no memory for a donor's state of {} bytes", bytes);
   return {};
 }
 
 void ScriptTrainer::TakeState() {
-  link_.Post([this, state = std::move(room_)]() mutable { donated_ = std::move(state); });
+  link_.Post([this, state = std::move(donor_buffer_)]() mutable { donated_ = std::move(state); });
 }
 
 void ScriptTrainer::Save(Saved done) {
@@ -289,7 +289,7 @@ void ScriptTrainer::AskToFinalize() {
   buffer_.WriteWeights();
   buffer_.Release();
   json request{{"kind", "finalize"}};
-  AddVoice(request);
+  AddChief(request);
   link_.Send(request);
 }
 
@@ -318,9 +318,9 @@ void ScriptTrainer::On(const Message& message) {
   } else if (kind == "say") {
     {
       MutexLock lock(mutex_);
-      says_ = body.value("text", "");
+      chief_message_ = body.value("text", "");
     }
-    options_.on_news();
+    options_.on_report_due();
   } else if (kind == "finish") {
     if (buffer_.merged() && !paused_) HandBack();  // the script may have made steps since
     buffer_.FinishPass();
@@ -334,7 +334,7 @@ void ScriptTrainer::On(const Message& message) {
 }
 
 void ScriptTrainer::OnPost(const json& body) {
-  if (restored_) return;  // sent before the script heard of the checkpoint to load
+  if (restored_) return;  // sent before the script was told of the checkpoint to load
   if (const auto seconds = NumberIn(body, "copy_seconds")) {
     MutexLock lock(mutex_);
     planner_.NoteCopy(*seconds);
@@ -366,7 +366,7 @@ json ScriptTrainer::Status() const {
   const train::TrainerCounts now = counts();
   json answer = options_.status();
   answer["kind"] = "status";
-  answer["progress"] = std::min(1.0, DataEpochs() / model_->total_data_epochs());
+  answer["progress"] = std::min(1.0, Epochs() / model_->total_epochs());
   answer["staleness"] = now.steps > 0 ? now.staleness_sum / static_cast<double>(now.steps) : 0;
   answer["members"] = Members();
   return answer;
@@ -405,7 +405,7 @@ void ScriptTrainer::Serve() {
     if (!new_weights_ && !buffer_.merged()) Merge();
     if (new_weights_ ? !buffer_.busy() : buffer_.state() == State::kMerged) HandBack();
   }
-  // The script waits for a batch, so it hands over the box only if asked.
+  // The script waits for a batch, so it hands over the buffer only if asked.
   if (new_weights_ && request_ && buffer_.Request()) link_.Send({{"kind", "post"}});
   if (request_ && !new_weights_) AnswerNext();
 }
@@ -444,7 +444,7 @@ void ScriptTrainer::HandBack() {
   if (new_weights_ || !buffer_.update().finite) {
     buffer_.WriteWeights();
     new_weights_ = false;
-    return SendBox(/*adds=*/false);
+    return SendBuffer(/*adds=*/false);
   }
   const float lookahead =
       mixed && last_hand_over_.due && !finished_ ? Lookahead(Members(), buffer_.update().steps) : 0;
@@ -453,12 +453,12 @@ void ScriptTrainer::HandBack() {
       MutexLock lock(mutex_);
       planner_.NoteMerge(buffer_.update().seconds, buffer_.update().cpu_seconds);
     }
-    SendBox(/*adds=*/true);
+    SendBuffer(/*adds=*/true);
   });
 }
 
-// Unless it `adds`, the script takes the box as its weights.
-void ScriptTrainer::SendBox(bool adds) {
+// Unless it `adds`, the script takes the buffer as its weights.
+void ScriptTrainer::SendBuffer(bool adds) {
   begun_ = true;
   buffer_.Release();
   link_.Send({{"kind", "box"}, {"add", adds}, {"members", Members()}, {"plan", Plan()}},
@@ -502,8 +502,8 @@ void ScriptTrainer::AnswerNext() {
   (*answer)["over"] = finished_;
   (*answer)["members"] = Members();
   (*answer)["plan"] = Plan();
-  (*answer)["data_epochs"] = DataEpochs();
-  AddVoice(*answer);
+  (*answer)["data_epochs"] = Epochs();
+  AddChief(*answer);
   link_.Send(*answer);
 }
 

@@ -36,7 +36,7 @@ struct ScriptTrainerOptions {
   std::function<nlohmann::json()> status = [] { return nlohmann::json::object(); };
   // The script cannot go on: its weights are not finite any more. Called once.
   std::function<void(absl::Status)> on_failure = [](const absl::Status&) {};
-  std::function<void()> on_news = [] {};  // says() has changed
+  std::function<void()> on_report_due = [] {};  // chief_message() has changed
 };
 
 // What the job sets, in place of what its script does.
@@ -45,20 +45,20 @@ struct ScriptOverrides {
   std::string lr_scale;  // as the script's option; empty: not set
 };
 
-// Who speaks for the job: see topology::v1::Progress.
-struct Voice {
-  bool speaks = false;          // this member does
-  std::string said;             // empty: as before
-  int64_t inherited_turn = -1;  // a data epoch
+// The chief is the worker that evaluates, saves and logs for the job: see topology::v1::Progress.
+struct Chief {
+  bool is_chief = false;        // this worker is
+  std::string message;          // the chief's last one to all workers; empty: unchanged
+  int64_t inherited_turn = -1;  // the epoch whose grapevine.turn() it has from a lost worker
 };
 
-// Trains through a script, which computes in a process of its own. The box is memory that both
-// share. The process that got it last owns it until it hands it over:
+// Trains through a script, which computes in a process of its own. Script and sidecar share
+// a buffer. The process that got it last owns it until it hands it over:
 //
-//   script, after its optimiser's step:   box = p                     hand over
-//   worker:                               x += box - base             exchanges change x
-//   worker, after them:                   base = x; box = base - box  hand back
-//   script, at once or after a step:      p += box
+//   script, after its optimiser's step:   buffer = p                        hand over
+//   sidecar:                              x += buffer - base                exchanges change x
+//   sidecar, after them:                  base = x; buffer = base - buffer  hand back
+//   script, at once or after a step:      p += buffer
 //
 // p: the script's weights; x: those in the store; base: x at the last hand back. Every change that
 // the script makes to p is added to x exactly once, and every change that peers make to x reaches
@@ -86,14 +86,14 @@ class ScriptTrainer final : public train::Trainer {
   void Resume() override;
   void TakeWeights() override;
   void Finish() override;
-  void SetProgress(uint32_t members, double data_epochs) override;
+  void SetProgress(uint32_t members, double epochs) override;
   // See ScriptBatches::SetBatching. REQUIRES: paused.
   void SetBatching(const api::Batching& job);
   // Both from any thread.
-  void SetVoice(Voice voice);
+  void SetChief(Chief chief);
   void SetOverrides(const ScriptOverrides& overrides);
-  // What the script said last as the speaker, for the next report. From any thread.
-  std::string says() const;
+  // The last message of the script as the chief, for the next report. From any thread.
+  std::string chief_message() const;
   // Gives the script the weights in the store, and takes back what it makes of them. Happens once
   // the script has called finish(), however long that takes.
   void Finalize(std::function<void(absl::StatusOr<train::Finalized>)> done) override;
@@ -108,7 +108,7 @@ class ScriptTrainer final : public train::Trainer {
   std::optional<gossip::SharedBytes> StateForJoiner();
   // See gossip::ScriptState. The script gets a donor's state with the next weights. Both from one
   // thread.
-  std::span<std::byte> MakeRoomForState(size_t bytes);
+  std::span<std::byte> AllocateState(size_t bytes);
   void TakeState();
 
   // Gets the script's whole state including its weights, for a checkpoint, after its current step.
@@ -142,13 +142,13 @@ class ScriptTrainer final : public train::Trainer {
   void NoteWork(const nlohmann::json& body);
   void NoteSamples(const ScriptBatches::Work& work, double seconds);
   nlohmann::json Status() const;
-  double DataEpochs() const;
+  double Epochs() const;
   uint32_t Members() const;
-  void AddVoice(nlohmann::json& message);
+  void AddChief(nlohmann::json& message);
   void Serve();
   void AwaitExchanges();
   void HandBack();
-  void SendBox(bool adds);
+  void SendBuffer(bool adds);
   void Merge();
   void NoteMerged();
   nlohmann::json Plan() const;
@@ -162,12 +162,12 @@ class ScriptTrainer final : public train::Trainer {
   const std::shared_ptr<const ScriptModel> model_;
   std::atomic<bool> stopped_ = false;
   std::atomic<bool> finalized_ = false;
-  std::atomic<bool> tells_mixed_ = false;  // the script wants to hear of the next exchange
+  std::atomic<bool> tells_mixed_ = false;  // the script wants a message after the next exchange
   store::HostStore& store_;
   train::LeaseQueue& leases_;
 
-  std::shared_ptr<MappedFile> room_;  // used only on the thread that copies a donor's state
-  double exchange_cpu_seconds_ = 0;   // of the gossip thread, at the end of its last exchange
+  std::shared_ptr<MappedFile> donor_buffer_;  // used only on the thread that copies a donor's state
+  double exchange_cpu_seconds_ = 0;  // of the gossip thread, at the end of its last exchange
 
   // Used only on the link's thread.
   bool paused_ = true;
@@ -194,14 +194,14 @@ class ScriptTrainer final : public train::Trainer {
   std::optional<train::ScriptResult> result_;  // for a new coordinator, which asks again
   std::shared_ptr<MappedFile> donated_;
   std::deque<Saved> saves_asked_;  // answered in turn
-  std::string said_;               // of the voice, as the script was told it
+  std::string forwarded_message_;  // the chief's last one that the script has got
   std::function<void(absl::Status)> restored_;
 
   mutable Mutex mutex_;
-  Voice voice_ ABSL_GUARDED_BY(mutex_);
+  Chief chief_ ABSL_GUARDED_BY(mutex_);
   ExchangePlanner planner_ ABSL_GUARDED_BY(mutex_);
   std::string lr_scale_ ABSL_GUARDED_BY(mutex_);
-  std::string says_ ABSL_GUARDED_BY(mutex_);
+  std::string chief_message_ ABSL_GUARDED_BY(mutex_);
   train::ProgressMeter progress_meter_ ABSL_GUARDED_BY(mutex_);
   std::optional<gossip::SharedBytes> state_ ABSL_GUARDED_BY(mutex_);
   Time state_at_ ABSL_GUARDED_BY(mutex_){};

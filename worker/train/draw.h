@@ -6,8 +6,8 @@ namespace grapevine::train {
 
 // One batch to train on, and the lease that it belongs to.
 struct Draw {
-  int64_t data_epoch = 0;
-  int64_t batch = 0;        // of the data epoch's permutation
+  int64_t epoch = 0;
+  int64_t batch = 0;        // of the epoch's permutation
   uint64_t lease = 0;       // 0: drawn at random, counts towards nothing
   int64_t position = 0;     // in the lease, from 0
   uint64_t generation = 0;  // of the lease, since its id may be used again

@@ -16,25 +16,25 @@ constexpr size_t kSaidAgain = 8;
 }  // namespace
 
 LeaseQueue::LeaseQueue(LeaseQueueOptions options)
-    : options_(std::move(options)), batches_per_data_epoch_(options_.batches_per_data_epoch) {}
+    : options_(std::move(options)), batches_per_epoch_(options_.batches_per_epoch) {}
 
-void LeaseQueue::SetBatchesPerDataEpoch(int64_t batches) {
+void LeaseQueue::SetBatchesPerEpoch(int64_t batches) {
   MutexLock lock(mutex_);
-  batches_per_data_epoch_ = batches;
+  batches_per_epoch_ = batches;
 }
 
 absl::Status LeaseQueue::Add(uint64_t id, std::vector<BatchRange> ranges) {
-  const int64_t per_data_epoch = [this] {
+  const int64_t per_epoch = [this] {
     MutexLock lock(mutex_);
-    return batches_per_data_epoch_;
+    return batches_per_epoch_;
   }();
   Lease lease{.id = id};
   for (const BatchRange& range : ranges) {
     if (range.data_epoch < 0 || range.first_batch < 0 || range.end_batch <= range.first_batch ||
-        range.end_batch > per_data_epoch) {
+        range.end_batch > per_epoch) {
       return absl::InvalidArgumentError(
           fmt::format("lease {}: batches {} to {} of data epoch {}, which has {}", id,
-                      range.first_batch, range.end_batch, range.data_epoch, per_data_epoch));
+                      range.first_batch, range.end_batch, range.data_epoch, per_epoch));
     }
     lease.batches += range.size();
   }
@@ -221,13 +221,13 @@ std::optional<Draw> LeaseQueue::NextLeasedLocked() {
     for (const BatchRange& range : lease.ranges) {
       const int64_t batches = range.size();
       if (skip < batches) {
-        draw.data_epoch = range.data_epoch;
+        draw.epoch = range.data_epoch;
         draw.batch = range.first_batch + skip;
         break;
       }
       skip -= batches;
     }
-    data_epoch_ = draw.data_epoch;
+    epoch_ = draw.epoch;
     return draw;
   }
   return std::nullopt;
@@ -235,8 +235,7 @@ std::optional<Draw> LeaseQueue::NextLeasedLocked() {
 
 Draw LeaseQueue::RandomDrawLocked() {
   RandomStream random(options_.seed, random_draws_++);
-  return {.data_epoch = data_epoch_,
-          .batch = random.Below(static_cast<uint64_t>(batches_per_data_epoch_))};
+  return {.epoch = epoch_, .batch = random.Below(static_cast<uint64_t>(batches_per_epoch_))};
 }
 
 int64_t LeaseQueue::UnstartedLocked() const {

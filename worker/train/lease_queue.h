@@ -42,7 +42,7 @@ struct LeaseReturn {
 };
 
 struct LeaseQueueOptions {
-  int64_t batches_per_data_epoch = 1;
+  int64_t batches_per_epoch = 1;
   uint64_t seed = 0;  // of random draws; must differ between members
   // Called with true when training runs out of leased batches while the coordinator is connected,
   // and with false when that is over; the initial state is true. Runs on the thread that caused the
@@ -65,10 +65,10 @@ class LeaseQueue {
   // --- control ---
 
   // Replaces that of the options. Call it before the first lease that counts this way.
-  void SetBatchesPerDataEpoch(int64_t batches);
+  void SetBatchesPerEpoch(int64_t batches);
 
   // Does nothing if the lease is known already. InvalidArgument, and nothing added, if the id is 0
-  // or a range is empty or outside its data epoch.
+  // or a range is empty or outside its epoch.
   absl::Status Add(uint64_t lease, std::vector<BatchRange> ranges);
 
   // Ends the lease before its first batch that was not started. {lease, 0, 0} if it is unknown.
@@ -154,13 +154,13 @@ class LeaseQueue {
 
   mutable Mutex mutex_;
   CondVar changed_;
-  int64_t batches_per_data_epoch_ ABSL_GUARDED_BY(mutex_);
+  int64_t batches_per_epoch_ ABSL_GUARDED_BY(mutex_);
   std::deque<Lease> leases_ ABSL_GUARDED_BY(mutex_);  // in the order granted
   uint64_t generation_ ABSL_GUARDED_BY(mutex_) = 0;   // grows with each Clear
   uint64_t reports_ ABSL_GUARDED_BY(mutex_) = 0;
   bool connected_ ABSL_GUARDED_BY(mutex_) = true;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
-  int64_t data_epoch_ ABSL_GUARDED_BY(mutex_) = 0;  // of the last leased draw
+  int64_t epoch_ ABSL_GUARDED_BY(mutex_) = 0;  // of the last leased draw
   uint64_t random_draws_ ABSL_GUARDED_BY(mutex_) = 0;
 
   Mutex telling_;  // locked before mutex_, so that on_starved hears of changes one by one, in order

@@ -11,16 +11,16 @@ namespace grapevine::train {
 class ProgressMeter {
  public:
   // See Trainer::SetProgress.
-  void SetProgress(uint32_t members, double data_epochs) {
+  void SetProgress(uint32_t members, double epochs) {
     members_ = std::max(members, 1u);
-    data_epochs_told_ = data_epochs;
+    epochs_told_ = epochs;
     leased_since_told_ = 0;
   }
   uint32_t members() const { return members_; }
   // Between two messages from the coordinator it assumes that the others are as fast as this
   // member.
-  double DataEpochs(int64_t samples_in_one) const {
-    return data_epochs_told_ + leased_since_told_ * members_ / static_cast<double>(samples_in_one);
+  double Epochs(int64_t samples_in_one) const {
+    return epochs_told_ + leased_since_told_ * members_ / static_cast<double>(samples_in_one);
   }
 
   void AddSamples(int64_t samples, int64_t unleased) {
@@ -43,7 +43,7 @@ class ProgressMeter {
   static constexpr double kRateMemory = 0.3;
 
   uint32_t members_ = 1;
-  double data_epochs_told_ = 0, leased_since_told_ = 0;
+  double epochs_told_ = 0, leased_since_told_ = 0;
   double rate_samples_ = 0, rate_seconds_ = 0;
 };
 

@@ -74,7 +74,7 @@ class Trainer {
   virtual void Stop() = 0;
 
   // The trainer does not change the weights between Pause and Resume, so the store may be
-  // overwritten. Pause forgets the data epochs of SetProgress, but not the size of the roster.
+  // overwritten. Pause forgets the epochs of SetProgress, but not the size of the roster.
   virtual void Pause() = 0;
   virtual void Resume() = 0;
 
@@ -84,9 +84,9 @@ class Trainer {
   // The job's samples are used up: no more gradients.
   virtual void Finish() { Pause(); }
 
-  // Where the job is: the size of its roster (1 until told), and the data epochs done by all
+  // Where the job is: the size of its roster (1 until told), and the epochs done by all
   // members together (0 until told).
-  virtual void SetProgress(uint32_t members, double data_epochs) = 0;
+  virtual void SetProgress(uint32_t members, double epochs) = 0;
 
   // Re-estimates the normalisation statistics in the store. No exchange may run meanwhile.
   virtual void Finalize(std::function<void(absl::StatusOr<Finalized>)> done) = 0;

@@ -2,7 +2,7 @@
 
 #include "fmt/format.h"
 #include "gtest/gtest.h"
-#include "tests/conformance/imitated_card.h"
+#include "tests/conformance/imitated_gpu.h"
 #include "tests/simulation/in_process_transport.h"
 #include "worker/builtin/train/cuda/cuda_compute.h"
 
@@ -11,8 +11,8 @@ absl::StatusOr<std::unique_ptr<grapevine::train::Compute>> grapevine::train::cud
     backend::cuda::Precision precision) {
   static constexpr size_t kBytes = size_t{1} << 24;
   return MakeCompute(
-      {.name = "imitated card",
-       .open = {[] { return std::make_unique<backend::cuda::ImitatedCard>(kBytes); }}},
+      {.name = "imitated GPU",
+       .open = {[] { return std::make_unique<backend::cuda::ImitatedGpu>(kBytes); }}},
       precision);
 }
 
@@ -37,7 +37,7 @@ TEST(JobParts, ABatchThatIsTooMuchForTheGpuIsNamed) {
   ASSERT_TRUE(unfit);
   EXPECT_EQ(unfit->reason, "InvalidModel");
   EXPECT_EQ(unfit->message,
-            "spec.training.batchSize: found 16384, which is too much for mlp: the imitated card is "
+            "spec.training.batchSize: found 16384, which is too much for mlp: the imitated GPU is "
             "full");
 }
 

@@ -57,8 +57,8 @@ class Member {
     spec.training.seed = seed;
     assign.set_spec_json(api::ToJson(spec).dump());
     const auto unfit = MakeJobParts(
-        assign, {.transport = &transport, .clock = &clock, .on_news = [] {}, .on_failure = {}},
-        *job);
+        assign,
+        {.transport = &transport, .clock = &clock, .on_report_due = [] {}, .on_failure = {}}, *job);
     EXPECT_FALSE(unfit) << unfit->message;
     proto::Start start;
     start.set_from(proto::Start::FROM_SEED);

@@ -23,7 +23,7 @@ TEST(SpecOptions, EachPartGetsWhatTheSpecSays) {
   EXPECT_EQ(trainer.batch_size, 16);
   EXPECT_EQ(trainer.seed, 3u);
   EXPECT_EQ(trainer.schedule.learning_rate, 0.5);
-  EXPECT_EQ(trainer.schedule.warmup_data_epochs, 1.5);
+  EXPECT_EQ(trainer.schedule.warmup_epochs, 1.5);
   EXPECT_EQ(trainer.schedule.milestones, (std::vector<double>{4, 5}));
   EXPECT_EQ(trainer.schedule.factor, 0.75);
   const train::LearnerOptions learner = LearnerOptionsOf(spec.training, 1000);

@@ -23,8 +23,8 @@ class RecordingParts : public Parts {
   void BecomeMember(uint64_t member) override {
     Note("become {}", member);
     if (!queue) {
-      queue = std::make_unique<train::LeaseQueue>(
-          train::LeaseQueueOptions{.batches_per_data_epoch = 100});
+      queue =
+          std::make_unique<train::LeaseQueue>(train::LeaseQueueOptions{.batches_per_epoch = 100});
     }
     queue->Clear();
   }

@@ -271,7 +271,7 @@ TEST(Driver, AMemberThatDiesInTheMiddleHoldsNobodyUp) {
   StopAll(members);
 }
 
-// Whoever stands still for longer than the other's patience tears the exchange and with it the
+// Whoever stands still for longer than the other's timeout tears the exchange and with it the
 // link, which each end sees at another moment.
 TEST(Driver, AMemberThatStoodStillIsLinkedAgain) {
   transport::Switch network;
@@ -279,7 +279,7 @@ TEST(Driver, AMemberThatStoodStillIsLinkedAgain) {
   Members members;
   for (MemberId id : {1, 2}) {
     members.push_back(std::make_unique<MemberThread>(network, id, grid, wire::ExchangePolicy{},
-                                                     /*patience=*/50ms));
+                                                     /*least_timeout=*/50ms));
     members.back()->driver.SetStarved(true);
   }
   StartAll(members);

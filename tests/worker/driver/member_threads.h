@@ -24,11 +24,11 @@ inline Time RealNow() { return std::chrono::steady_clock::now(); }
 struct MemberThread {
   MemberThread(transport::Switch& network, MemberId id, const wire::ChunkGrid& grid,
                const wire::ExchangePolicy& policy = {.transport = api::Transport::kGrpc},
-               Duration least_patience = 60s)
+               Duration least_timeout = 60s)
       : id(id),
         transport(network, fmt::format("member-{}", id)),
         store(grid.elements, grid.chunk_elements),
-        driver({.seed = id, .policy = policy, .least_patience = least_patience}, transport, store,
+        driver({.seed = id, .policy = policy, .least_timeout = least_timeout}, transport, store,
                link_maker, clock) {
     driver.SetIdentity({.job_uid = "job", .member = id, .layout_hash = 1});
   }

@@ -24,7 +24,7 @@ Members FourInATree(transport::Switch& network, const wire::ExchangePolicy& poli
   Members members;
   for (MemberId id = 1; id <= 4; ++id) {
     members.push_back(std::make_unique<MemberThread>(network, id, kTreeGrid, policy,
-                                                     /*least_patience=*/60s));
+                                                     /*least_timeout=*/60s));
     MemberThread& member = *members.back();
     member.store.Load(std::vector<float>(kTreeGrid.elements, static_cast<float>(id)));
     member.driver.SetStarved(false);
@@ -60,7 +60,7 @@ TEST(Pacer, TheTrainerGoesOnWithTheMeanOfAll) {
           for (float& weight : weights) weight += static_cast<float>(member->id);
         });
         member->driver.NoteStep();
-        member->driver.AwaitTurn();
+        member->driver.AwaitExchanges();
         for (const float weight : member->Weights()) {
           if (std::abs(weight - 2.5f * static_cast<float>(step + 1)) > 1e-3f) ++wrong;
         }
@@ -88,7 +88,7 @@ TEST(Pacer, NoStepPassesBeforeAnExchangeWithEachNeighbour) {
     trainers.emplace_back([&member] {
       for (int step = 0; step < kSteps; ++step) {
         member->driver.NoteStep();
-        member->driver.AwaitTurn();
+        member->driver.AwaitExchanges();
       }
       member->driver.SetResting(true);
     });
@@ -189,13 +189,13 @@ TEST(Pacer, StopLetsATrainerThatWaitsGoOn) {
   Members members = FourInATree(network);
   std::thread trainer([&] {
     members[1]->driver.NoteStep();
-    members[1]->driver.AwaitTurn();
+    members[1]->driver.AwaitExchanges();
   });
   std::this_thread::sleep_for(20ms);
   for (auto& member : members) member->driver.Stop(RealNow());
   trainer.join();
   members[2]->driver.NoteStep();
-  members[2]->driver.AwaitTurn();
+  members[2]->driver.AwaitExchanges();
 }
 
 }  // namespace

@@ -546,14 +546,14 @@ TEST(Engine, IsBusyUntilItsEndOfTheLinkIsReady) {
   EXPECT_EQ(b.Count(EffectKind::kLetGo), 1u);
 }
 
-TEST(Engine, HasPatienceWithALinkThatIsToConnect) {
+TEST(Engine, WaitsLongerForALinkThatIsToConnect) {
   Bench b(Side::kPassive);
   b.Tell(PeerReached{.peer = kPeer, .way = Exchange::Way::kTogether, .connects = true});
   ExchangeId id = kTheirs;
-  for (const Duration patience : {Patience::kMost, Patience::kLeast}) {
+  for (const Duration timeout : {AdaptiveTimeout::kMost, AdaptiveTimeout::kLeast}) {
     ++id.counter;
     b.Frame(Kind::kOfferTogether, id);
-    EXPECT_EQ(b.last.wake_at, b.now + patience);
+    EXPECT_EQ(b.last.wake_at, b.now + timeout);
     b.Tell(ChunkMixed{});
     b.Frame(Kind::kDone, id);
   }

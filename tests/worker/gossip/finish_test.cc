@@ -34,7 +34,7 @@ TEST_F(FinishTest, WaitsForTheExchangeUnderWayAndThenForTheCoordinator) {
   engine_.Step(kNow, ExchangeBarred{});
   EXPECT_EQ(StageAt(kNow), Stage::kAveraged);
   EXPECT_EQ(finish_.tree(), TreePlace{.above = kPeer});
-  EXPECT_EQ(finish_.wake_at(), kNow + Finish::kNewsPatience);
+  EXPECT_EQ(finish_.wake_at(), kNow + Finish::kNewsTimeout);
   EXPECT_EQ(StageAt(finish_.wake_at()), Stage::kExchanges);
   EXPECT_EQ(finish_.wake_at(), Time::max());
 }
@@ -43,9 +43,9 @@ TEST_F(FinishTest, WaitsForTheLastStepOfAScript) {
   finish_ = Finish(/*scripted=*/true);
   finish_.Begin({.above = kPeer}, false);
   EXPECT_EQ(StageAt(kNow), Stage::kHolds);
-  EXPECT_EQ(StageAt(kNow + Finish::kScriptPatience - 1ms), Stage::kHolds);
+  EXPECT_EQ(StageAt(kNow + Finish::kScriptTimeout - 1ms), Stage::kHolds);
   finish_.NoteLastStep();
-  EXPECT_EQ(StageAt(kNow + Finish::kScriptPatience), Stage::kAveraged);
+  EXPECT_EQ(StageAt(kNow + Finish::kScriptTimeout), Stage::kAveraged);
   EXPECT_FALSE(finish_.script_is_late());
 }
 
@@ -62,7 +62,7 @@ TEST_F(FinishTest, StopsWaitingForALateScriptButNotForTheExchange) {
   finish_.Begin({.above = kPeer}, false);
   ASSERT_EQ(StageAt(kNow), Stage::kHolds);
   const Time due = finish_.wake_at();
-  EXPECT_EQ(due, kNow + Finish::kScriptPatience);
+  EXPECT_EQ(due, kNow + Finish::kScriptTimeout);
   EXPECT_EQ(StageAt(due), Stage::kHolds);
   EXPECT_EQ(finish_.wake_at(), Time::max()) << "the thread would not sleep";
   engine_.Step(due, ExchangesHeld{true});  // the exchange has timed out by now

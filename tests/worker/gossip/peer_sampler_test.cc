@@ -100,7 +100,7 @@ TEST(PeerSampler, ATimeoutIsNotRepeatedBeforeTheCoordinatorHasJudged) {
   sampler.OnTimeout(1, kNow);
   sampler.OnLost(1, kNow);  // a shorter reason does not shorten it
   EXPECT_GE(std::get<Time>(sampler.Pick(kNow, false)), kNow + 5s);
-  EXPECT_EQ(sampler.PatienceWith(1), 2s);
+  EXPECT_EQ(sampler.TimeoutFor(1), 2s);
 }
 
 TEST(PeerSampler, ANewViewForgivesRefusalsAndKeepsTheRest) {

@@ -142,7 +142,8 @@ TEST(TreeAverage, TheLastPassWaitsLongerForAChunk) {
     b.last = last ? b.average.BeginLast(b.now) : b.average.Begin(b.now);
     b.Sum(kBelow, 0);
     b.Sum(kOtherBelow, 0);
-    EXPECT_EQ(b.average.wake_at(), b.now + (last ? Patience::kMost : Patience::kLeast));
+    EXPECT_EQ(b.average.wake_at(),
+              b.now + (last ? AdaptiveTimeout::kMost : AdaptiveTimeout::kLeast));
   }
 }
 

@@ -193,7 +193,7 @@ TEST_F(LinksTest, AfterALinkIsClosedTheNextOfferOpensAnother) {
   EXPECT_THAT(News(), ElementsAre(Way::kTogether));
   Offer();  // the peer may not have seen yet that it is open
   EXPECT_THAT(Sent(), IsEmpty());
-  Offer(Kind::kOffer, kNow + Links::kNewsPatience);
+  Offer(Kind::kOffer, kNow + Links::kNewsTimeout);
   EXPECT_THAT(Sent(), ElementsAre(Kind::kLocation));
   EXPECT_THAT(News(), ElementsAre(Way::kByChunks));
 }
@@ -261,7 +261,7 @@ TEST_F(LinksTest, WhoDoesNotComeIsInvitedThreeTimes) {
   Hear(Kind::kLocation, "elsewhere");
   for (int i = 0; i < 10; ++i) {
     EXPECT_THAT(News(now), IsEmpty());
-    now += Links::kOpeningPatience;
+    now += Links::kOpeningTimeout;
   }
   const std::string log = ::testing::internal::GetCapturedStderr();
   EXPECT_THAT(log, HasSubstr("member 2 did not open the link"));

@@ -38,11 +38,11 @@ TEST(MergeTest, CountsEachChangeOnceWheneverAPeerMakesIt) {
     for (int round = 0; round < 3; ++round) {
       AddToAll(script, 1);
       peer_adds(2);
-      std::vector<float> box = script;
-      ASSERT_TRUE(AddUpdate(store, box));
+      std::vector<float> buffer = script;
+      ASSERT_TRUE(AddUpdate(store, buffer));
       peer_adds(4);
-      WriteChanges(store, box, 0, kMergedElements);
-      EXPECT_EQ(box, std::vector<float>(kMergedElements, 6));
+      WriteChanges(store, buffer, 0, kMergedElements);
+      EXPECT_EQ(buffer, std::vector<float>(kMergedElements, 6));
       AddToAll(script, 6);
       AddToAll(expected, 7);
       EXPECT_EQ(WeightsIn(store), expected);
@@ -57,10 +57,10 @@ TEST(MergeTest, TheLookaheadReachesOnlyTrainedWeightsOfTheScriptAndNeverTheStore
   WriteWeights(store, script);
   const auto step = [&](float update, float lookahead) {
     AddToAll(script, update);
-    std::vector<float> box = script;
-    ASSERT_TRUE(AddUpdate(store, box));
-    WriteChanges(store, box, lookahead, 3);
-    for (size_t i = 0; i < box.size(); ++i) script[i] += box[i];
+    std::vector<float> buffer = script;
+    ASSERT_TRUE(AddUpdate(store, buffer));
+    WriteChanges(store, buffer, lookahead, 3);
+    for (size_t i = 0; i < buffer.size(); ++i) script[i] += buffer[i];
   };
   step(4, 0.5f);
   EXPECT_EQ(script, (std::vector<float>{6, 6, 6, 4, 4}));
@@ -74,9 +74,9 @@ TEST(MergeTest, TheLookaheadReachesOnlyTrainedWeightsOfTheScriptAndNeverTheStore
 TEST(MergeTest, AddsNothingThatIsNotFinite) {
   store::HostStore store(kMergedElements, 10);
   store.SetThreads(3);
-  std::vector<float> box(kMergedElements, 1);
-  box.back() = std::numeric_limits<float>::infinity();
-  EXPECT_FALSE(AddUpdate(store, box));
+  std::vector<float> buffer(kMergedElements, 1);
+  buffer.back() = std::numeric_limits<float>::infinity();
+  EXPECT_FALSE(AddUpdate(store, buffer));
   for (const float weight : WeightsIn(store)) ASSERT_TRUE(std::isfinite(weight));
 }
 

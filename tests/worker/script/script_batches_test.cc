@@ -23,12 +23,12 @@ class ScriptBatchesTest : public testing::Test {
     model_.layout = store::MakeParameterLayout({{.name = "weight", .shape = {1}}});
     model_.samples = model_.dataset_samples = 7;
     model_.batch_size = kSmallBatch;
-    model_.box = MappedFile::Make(sizeof(float) + kMostDraws * kSmallBatch * sizeof(int32_t));
+    model_.buffer = MappedFile::Make(sizeof(float) + kMostDraws * kSmallBatch * sizeof(int32_t));
     batches_.SetBatching({model_.samples, kSmallBatch});
   }
 
   ScriptModel model_;
-  train::LeaseQueue leases_{{.batches_per_data_epoch = 3}};
+  train::LeaseQueue leases_{{.batches_per_epoch = 3}};
   ScriptBatches batches_{1, model_, leases_};
 };
 
@@ -74,11 +74,11 @@ struct Cutter {
       : model{.samples = job.samples,
               .batch_size = batch_size,
               .processes = processes,
-              .box = MappedFile::Make(kMostDraws * batch_size * processes * sizeof(int32_t))} {
+              .buffer = MappedFile::Make(kMostDraws * batch_size * processes * sizeof(int32_t))} {
     batches.SetBatching(job);
   }
-  void Lease(uint64_t id, int64_t first, int64_t end, int64_t data_epoch = 0) {
-    ASSERT_TRUE(leases.Add(id, {{data_epoch, first, end}}).ok());
+  void Lease(uint64_t id, int64_t first, int64_t end, int64_t epoch = 0) {
+    ASSERT_TRUE(leases.Add(id, {{epoch, first, end}}).ok());
   }
   json Ask(const ScriptBatches::Request& request) {
     return batches.Answer(request).value_or(
@@ -111,10 +111,10 @@ TEST(OwnBatches, AShortOneWaitsForTheNextLeaseWhileTheScriptHasWork) {
   EXPECT_EQ(cutter.Ask({.want = 2, .waits = true})["drawn"], json::parse("[[0, 24, 2, true]]"));
 }
 
-TEST(OwnBatches, HaveTheSamplesOfOneDataEpoch) {
+TEST(OwnBatches, HaveTheSamplesOfOneEpoch) {
   Cutter cutter({10, 2}, 8);
   cutter.Lease(1, 2, 4);
-  cutter.Lease(2, 4, 5, /*data_epoch=*/1);
+  cutter.Lease(2, 4, 5, /*epoch=*/1);
   EXPECT_EQ(cutter.Ask({.want = 3})["drawn"], json::parse("[[0, 4, 4, true], [1, 8, 2, true]]"));
 }
 

@@ -26,12 +26,12 @@ json Sound() {
       {"shuffle", true}};
 }
 
-absl::StatusOr<std::shared_ptr<const ScriptModel>> Read(const json& text, size_t box_bytes) {
-  return ReadScriptModel(
-      {.body = {{"kind", "model"}}, .files = {FileOf(text.dump()), MappedFile::Make(box_bytes)}});
+absl::StatusOr<std::shared_ptr<const ScriptModel>> Read(const json& text, size_t buffer_bytes) {
+  return ReadScriptModel({.body = {{"kind", "model"}},
+                          .files = {FileOf(text.dump()), MappedFile::Make(buffer_bytes)}});
 }
 
-constexpr size_t kBoxBytes = 9 * sizeof(float) + kMostDraws * 4 * sizeof(int32_t);
+constexpr size_t kBufferBytes = 9 * sizeof(float) + kMostDraws * 4 * sizeof(int32_t);
 
 TEST(AssignedMessage, CarriesTheLimitsThatTheScriptNeeds) {
   EXPECT_EQ(AssignedMessage(7, "uid"),
@@ -40,7 +40,7 @@ TEST(AssignedMessage, CarriesTheLimitsThatTheScriptNeeds) {
 }
 
 TEST(ScriptModel, PutsTrainedTensorsFirst) {
-  const auto model = Read(Sound(), kBoxBytes);
+  const auto model = Read(Sound(), kBufferBytes);
   ASSERT_TRUE(model.ok()) << model.status();
   EXPECT_EQ((*model)->layout.size, 9u);
   EXPECT_EQ((*model)->layout.trained_size, 7u);
@@ -50,18 +50,18 @@ TEST(ScriptModel, PutsTrainedTensorsFirst) {
   EXPECT_TRUE((*model)->shuffled);
 }
 
-TEST(ScriptModel, AJobNeedNotEndWithADataEpoch) {
+TEST(ScriptModel, AJobNeedNotEndWithAnEpoch) {
   json text = Sound();
-  EXPECT_EQ((*Read(text, kBoxBytes))->total_data_epochs(), 3);
-  text["batches"] = 4;  // a data epoch has 3
-  EXPECT_DOUBLE_EQ((*Read(text, kBoxBytes))->total_data_epochs(), 4.0 / 3);
+  EXPECT_EQ((*Read(text, kBufferBytes))->total_epochs(), 3);
+  text["batches"] = 4;  // an epoch has 3
+  EXPECT_DOUBLE_EQ((*Read(text, kBufferBytes))->total_epochs(), 4.0 / 3);
 }
 
 TEST(ScriptModel, NamesWhatIsWrong) {
   const auto wrong = [](const char* field, const json& value) {
     json text = Sound();
     text[field] = value;
-    return std::string(Read(text, kBoxBytes).status().message());
+    return std::string(Read(text, kBufferBytes).status().message());
   };
   EXPECT_THAT(wrong("tensors", json::array()), HasSubstr("no tensors"));
   EXPECT_THAT(wrong("tensors", {{"w", {0}, true}}), HasSubstr("tensor w has the shape [0]"));
@@ -73,12 +73,13 @@ TEST(ScriptModel, NamesWhatIsWrong) {
   EXPECT_THAT(wrong("batch_size", "8"), HasSubstr("batch_size: found \"8\""));
   EXPECT_THAT(wrong("batches", -1), HasSubstr("batches: found -1"));
   EXPECT_THAT(wrong("data_epochs", 1.5), HasSubstr("data_epochs: found 1.5"));
-  EXPECT_THAT(std::string(Read(Sound(), kBoxBytes - 4).status().message()), HasSubstr("its box"));
+  EXPECT_THAT(std::string(Read(Sound(), kBufferBytes - 4).status().message()),
+              HasSubstr("its box"));
   EXPECT_THAT(std::string(ReadScriptModel({.body = {}, .files = {}}).status().message()),
               HasSubstr("without its memory"));
 }
 
-// Whatever stands in the text, reading it ends, and what is read fits its box.
+// Whatever stands in the text, reading it ends, and what is read fits its buffer.
 TEST(ScriptModel, SurvivesAnyText) {
   std::mt19937 random(7);
   const std::string sound = Sound().dump();
@@ -99,9 +100,9 @@ TEST(ScriptModel, SurvivesAnyText) {
       if (text.empty()) text = "x";
     }
     const auto model =
-        ReadScriptModel({.body = {}, .files = {FileOf(text), MappedFile::Make(kBoxBytes)}});
+        ReadScriptModel({.body = {}, .files = {FileOf(text), MappedFile::Make(kBufferBytes)}});
     if (model.ok()) {
-      EXPECT_LE((*model)->weights().size_bytes(), kBoxBytes) << text;
+      EXPECT_LE((*model)->weights().size_bytes(), kBufferBytes) << text;
     }
   }
 }

@@ -28,11 +28,12 @@ class ScriptTrainerTest : public testing::Test {
         store::MakeParameterLayout({{.name = "weight", .shape = {static_cast<int64_t>(elements)}}});
     model->samples = model->dataset_samples = kSamples;
     model->batch_size = kBatch;
-    model->data_epochs = 2;
+    model->epochs = 2;
     model->shuffled = true;
-    model->box = MappedFile::Make(elements * sizeof(float) + kMostDraws * kBatch * sizeof(int32_t));
+    model->buffer =
+        MappedFile::Make(elements * sizeof(float) + kMostDraws * kBatch * sizeof(int32_t));
     model_ = model;
-    SetBox({1, 2, 3});
+    SetBuffer({1, 2, 3});
     trainer_ = std::make_unique<ScriptTrainer>(
         ScriptTrainerOptions{.seed = kSeed,
                              .on_hand_over =
@@ -47,10 +48,10 @@ class ScriptTrainerTest : public testing::Test {
   }
   ~ScriptTrainerTest() override { trainer_->Stop(); }
 
-  void SetBox(const std::vector<float>& values) {
+  void SetBuffer(const std::vector<float>& values) {
     std::ranges::copy(values, model_->weights().begin());
   }
-  std::vector<float> Box() const { return {model_->weights().begin(), model_->weights().end()}; }
+  std::vector<float> Buffer() const { return {model_->weights().begin(), model_->weights().end()}; }
   std::vector<float> Store() const {
     std::vector<float> values(store_.elements());
     store_.Read(values);
@@ -71,7 +72,7 @@ class ScriptTrainerTest : public testing::Test {
   // Hands over these weights. The exchanges that follow do not end yet.
   void HandOverAndHold(const std::vector<float>& weights) {
     holds_ = true;
-    SetBox(weights);
+    SetBuffer(weights);
     script_.Send({{"kind", "post"}, {"due", true}});
     EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status");
   }
@@ -82,7 +83,7 @@ class ScriptTrainerTest : public testing::Test {
   ImitatedScript script_;
   std::shared_ptr<const ScriptModel> model_;
   store::HostStore store_;
-  train::LeaseQueue leases_{{.batches_per_data_epoch = 3}};
+  train::LeaseQueue leases_{{.batches_per_epoch = 3}};
   std::atomic<int> steps_ = 0;
   std::atomic<bool> holds_ = false;               // exchanges end only when the test says so
   std::vector<std::function<void()>> exchanged_;  // for each such hand-over; on the link's thread
@@ -94,17 +95,17 @@ class ScriptTrainerTest : public testing::Test {
 TEST_F(ScriptTrainerTest, BeginsWithTheScriptsOwnWeights) {
   Begin();
   EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
-  EXPECT_THAT(Box(), ElementsAre(1, 2, 3));
+  EXPECT_THAT(Buffer(), ElementsAre(1, 2, 3));
 }
 
 TEST_F(ScriptTrainerTest, CountsTheScriptsWorkAndThePeersOnce) {
   Begin();
   store_.LoadWeights(0, std::vector<float>{2, 2});  // a peer has moved the first weight by 1
-  SetBox({1.5, 2, 4});                              // and the script two others
+  SetBuffer({1.5, 2, 4});                           // and the script two others
   const json back = Ask({{"kind", "post"}, {"due", true}, {"steps", 3}, {"loss", 0.5}});
   EXPECT_EQ(back["add"], true);
   EXPECT_THAT(Store(), ElementsAre(2.5, 2, 4));
-  EXPECT_THAT(Box(), ElementsAre(1, 0, 0));  // what the script has to add
+  EXPECT_THAT(Buffer(), ElementsAre(1, 0, 0));  // what the script has to add
   EXPECT_EQ(steps_, 1);
   EXPECT_EQ(trainer_->counts().steps, 3);
   EXPECT_EQ(trainer_->counts().loss, 0.5);
@@ -117,7 +118,7 @@ TEST_F(ScriptTrainerTest, HandsBackWhatTheExchangesAfterAHandOverHaveChanged) {
   store_.LoadWeights(0, std::vector<float>{2, 2});
   EndExchanges(0);
   EXPECT_EQ(script_.Receive()["add"], true);
-  EXPECT_THAT(Box(), ElementsAre(-1, 0, 0));
+  EXPECT_THAT(Buffer(), ElementsAre(-1, 0, 0));
   HandOverAndHold({2, 2, 3});
   EXPECT_THAT(Store(), ElementsAre(2, 2, 3)) << "no change counts twice";
 }
@@ -125,15 +126,15 @@ TEST_F(ScriptTrainerTest, HandsBackWhatTheExchangesAfterAHandOverHaveChanged) {
 TEST_F(ScriptTrainerTest, LooksAheadOnlyAfterAnExchange) {
   trainer_->SetProgress(4, 0);
   Begin();
-  SetBox({3, 2, 3});
+  SetBuffer({3, 2, 3});
   Ask({{"kind", "post"}, {"due", true}, {"steps", 1}});
-  EXPECT_THAT(Box(), ElementsAre(0, 0, 0));
+  EXPECT_THAT(Buffer(), ElementsAre(0, 0, 0));
   store_.CountExchange();
-  SetBox({5, 2, 3});
+  SetBuffer({5, 2, 3});
   Ask({{"kind", "next"}, {"want", 1}, {"steps", 1}});
   Ask({{"kind", "post"}, {"due", true}, {"steps", 1}});
-  EXPECT_THAT(Box(), ElementsAre(testing::FloatNear(Lookahead(4, 1), 1e-6f), 0, 0));
-  EXPECT_GT(Box()[0], 0);
+  EXPECT_THAT(Buffer(), ElementsAre(testing::FloatNear(Lookahead(4, 1), 1e-6f), 0, 0));
+  EXPECT_GT(Buffer()[0], 0);
   EXPECT_THAT(Store(), ElementsAre(5, 2, 3));
 }
 
@@ -155,7 +156,7 @@ TEST_F(ScriptTrainerTest, LosesNoStepIfTheJobEndsWhileExchangesAreAwaited) {
   trainer_->Finish();
   EXPECT_EQ(script_.Receive()["kind"], "box");
   EXPECT_EQ(script_.Receive()["kind"], "post");
-  SetBox({3, 5, 3});
+  SetBuffer({3, 5, 3});
   EXPECT_EQ(Ask({{"kind", "post"}, {"due", true}})["kind"], "box");
   EXPECT_THAT(Store(), ElementsAre(3, 5, 3));
 }
@@ -169,7 +170,7 @@ TEST_F(ScriptTrainerTest, GivesTheScriptWeightsThatHaveReplacedItsOwnWhileExchan
   trainer_->TakeWeights();
   trainer_->Resume();
   EXPECT_EQ(script_.Receive()["add"], false);
-  EXPECT_THAT(Box(), ElementsAre(7, 8, 9));
+  EXPECT_THAT(Buffer(), ElementsAre(7, 8, 9));
 }
 
 class LargeScriptTrainerTest : public ScriptTrainerTest {
@@ -179,7 +180,7 @@ class LargeScriptTrainerTest : public ScriptTrainerTest {
 
 TEST_F(LargeScriptTrainerTest, AnswersRequestsForBatchesWhileItMerges) {
   Begin();
-  SetBox({5});
+  SetBuffer({5});
   store_.Apply([this](size_t offset, std::span<float>, std::span<float>) {
     if (offset > 0) return;
     // The merge cannot get past this chunk meanwhile.
@@ -188,17 +189,17 @@ TEST_F(LargeScriptTrainerTest, AnswersRequestsForBatchesWhileItMerges) {
   });
   EXPECT_EQ(script_.Receive()["add"], true);
   EXPECT_EQ(Store()[0], 5);
-  EXPECT_EQ(Box()[0], 0);
+  EXPECT_EQ(Buffer()[0], 0);
 }
 
 TEST_F(LargeScriptTrainerTest, LosesNoStepIfTheJobEndsDuringAMerge) {
   Begin();
-  SetBox({5});
+  SetBuffer({5});
   script_.Send({{"kind", "post"}, {"due", true}});
   script_.Send({{"kind", "finish"}});
   EXPECT_EQ(script_.Receive()["kind"], "box");
   EXPECT_EQ(script_.Receive()["kind"], "post");
-  SetBox({6, 2, 3});
+  SetBuffer({6, 2, 3});
   script_.Send({{"kind", "post"}});
   Ask({{"kind", "status"}});
   script_.link->Do([this] {
@@ -220,29 +221,29 @@ TEST_F(ScriptTrainerTest, TellsAScriptThatListensOfAnExchangeOnceAndItsFetchOwes
   Ask({{"kind", "post"}, {"due", true}});
   trainer_->NoteExchange(1ms, 1);
   EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status") << "it does not listen";
-  SetBox({1, 2, 3});
+  SetBuffer({1, 2, 3});
   Ask({{"kind", "post"}, {"due", true}, {"listens", true}});
   store_.LoadWeights(0, std::vector<float>{2, 2});
   trainer_->NoteExchange(1ms, 1);
   trainer_->NoteExchange(1ms, 1);
   EXPECT_EQ(script_.Receive()["kind"], "mixed");
-  SetBox({1, 2, 4});
+  SetBuffer({1, 2, 4});
   EXPECT_EQ(Ask({{"kind", "post"}})["kind"], "box");
-  EXPECT_THAT(Box(), ElementsAre(1, 0, 0));
+  EXPECT_THAT(Buffer(), ElementsAre(1, 0, 0));
   EXPECT_THAT(Store(), ElementsAre(2, 2, 4));
   EXPECT_EQ(steps_, 2);
 }
 
 TEST_F(ScriptTrainerTest, KeepsSoundWeightsFromAScriptThatHasLostIts) {
   Begin();
-  SetBox({1, std::numeric_limits<float>::quiet_NaN(), 3});
+  SetBuffer({1, std::numeric_limits<float>::quiet_NaN(), 3});
   EXPECT_EQ(Ask({{"kind", "post"}, {"due", true}})["add"], false);
   EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
-  EXPECT_THAT(Box(), ElementsAre(1, 2, 3));
+  EXPECT_THAT(Buffer(), ElementsAre(1, 2, 3));
   EXPECT_EQ(steps_, 0);
   EXPECT_EQ(trainer_->counts().skipped_steps, 1);
   for (int i = 0; i < 19; ++i) {
-    SetBox({std::numeric_limits<float>::infinity(), 0, 0});
+    SetBuffer({std::numeric_limits<float>::infinity(), 0, 0});
     EXPECT_TRUE(failure_.ok());
     Ask({{"kind", "post"}});
   }
@@ -302,12 +303,12 @@ TEST_F(ScriptTrainerTest, TakesTheStepsAtTheEndAndTellsOfTheLastOne) {
   Begin();
   trainer_->Finish();
   EXPECT_EQ(script_.Receive()["kind"], "post");
-  SetBox({2, 2, 3});
+  SetBuffer({2, 2, 3});
   EXPECT_EQ(Ask({{"kind", "post"}})["kind"], "box");
   EXPECT_THAT(Store(), ElementsAre(2, 2, 3));
   EXPECT_EQ(Ask({{"kind", "finish"}})["kind"], "post");
   script_.link->Do([this] { EXPECT_THAT(last_steps_, IsEmpty()); });
-  SetBox({2, 5, 3});  // with the gradients that it had accumulated
+  SetBuffer({2, 5, 3});  // with the gradients that it had accumulated
   script_.Send({{"kind", "post"}});
   Ask({{"kind", "status"}});
   trainer_->Finish();  // again, under a new member id
@@ -316,11 +317,11 @@ TEST_F(ScriptTrainerTest, TakesTheStepsAtTheEndAndTellsOfTheLastOne) {
   });
 }
 
-TEST_F(ScriptTrainerTest, TellsTheScriptWhoSpeaksAndOnceWhatWasSaid) {
+TEST_F(ScriptTrainerTest, TellsTheScriptWhetherItIsTheChiefAndForwardsEachMessageOnce) {
   Begin();
   const json request = {{"kind", "next"}, {"want", 1}};
   EXPECT_EQ(Ask(request)["speaks"], false);
-  trainer_->SetVoice({.speaks = true, .said = "loss 1", .inherited_turn = 3});
+  trainer_->SetChief({.is_chief = true, .message = "loss 1", .inherited_turn = 3});
   json answer = Ask(request);
   EXPECT_EQ(answer["speaks"], true);
   EXPECT_EQ(answer["said"], "loss 1");
@@ -328,7 +329,7 @@ TEST_F(ScriptTrainerTest, TellsTheScriptWhoSpeaksAndOnceWhatWasSaid) {
   EXPECT_FALSE(Ask(request).contains("said"));
   script_.Send({{"kind", "say"}, {"text", "loss 0.5"}});
   Ask(request);
-  EXPECT_EQ(trainer_->says(), "loss 0.5");
+  EXPECT_EQ(trainer_->chief_message(), "loss 0.5");
 }
 
 TEST_F(ScriptTrainerTest, TakesTheFinalWeightsFromTheScriptThatEvaluates) {
@@ -340,15 +341,15 @@ TEST_F(ScriptTrainerTest, TakesTheFinalWeightsFromTheScriptThatEvaluates) {
       [&](absl::StatusOr<train::Finalized> result) { found.set_value(std::move(result)); });
   script_.Send({{"kind", "post"}});
   script_.Receive();
-  SetBox({1, 2, 3});
+  SetBuffer({1, 2, 3});
   script_.Send({{"kind", "post"}});
   script_.Receive();
   script_.Send({{"kind", "finish"}});
-  // It had the box: it gives it back with what it has done.
+  // It had the buffer: it gives it back with what it has done.
   EXPECT_EQ(script_.Receive()["kind"], "post");
   script_.Send({{"kind", "post"}});
   EXPECT_EQ(script_.Receive()["kind"], "finalize");
-  SetBox({7, 8, 9});
+  SetBuffer({7, 8, 9});
   EXPECT_EQ(
       Ask({{"kind", "finalized"}, {"accuracy", 0.5}, {"metrics", {{"recall", 0.25}}}})["kind"],
       "saved");

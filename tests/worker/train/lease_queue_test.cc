@@ -13,7 +13,7 @@ namespace {
 
 constexpr int64_t kBatches = 10;
 
-LeaseQueueOptions TenBatches() { return {.batches_per_data_epoch = kBatches, .seed = 7}; }
+LeaseQueueOptions TenBatches() { return {.batches_per_epoch = kBatches, .seed = 7}; }
 
 void Train(LeaseQueue& queue, const Draw& draw) {
   ASSERT_TRUE(queue.Start(draw));
@@ -68,7 +68,7 @@ TEST(LeaseQueue, ALeaseGrantedAgainGoesOnWhereItWas) {
   EXPECT_EQ(queue.Next()->batch, 1);
 }
 
-TEST(LeaseQueue, RangesOutsideTheDataEpochAreRefused) {
+TEST(LeaseQueue, RangesOutsideTheEpochAreRefused) {
   LeaseQueue queue(TenBatches());
   const std::vector<std::vector<BatchRange>> bad = {
       {},          {{0, 0, 11}}, {{0, -1, 2}},           {{0, 3, 3}},
@@ -198,7 +198,7 @@ TEST(LeaseQueue, DrawsAtRandomOnlyWithoutCoordinatorAndWithoutLeases) {
   for (int i = 0; i < 200; ++i) {
     const Draw draw = *queue.Next();
     EXPECT_FALSE(draw.leased());
-    EXPECT_EQ(draw.data_epoch, 3);
+    EXPECT_EQ(draw.epoch, 3);
     batches.insert(draw.batch);
   }
   EXPECT_EQ(batches.size(), static_cast<size_t>(kBatches));
@@ -216,8 +216,8 @@ TEST(LeaseQueue, ARandomBatchGivesWayToALease) {
 }
 
 TEST(LeaseQueue, MembersDrawDifferently) {
-  LeaseQueue one({.batches_per_data_epoch = 1000, .seed = 1});
-  LeaseQueue other({.batches_per_data_epoch = 1000, .seed = 2});
+  LeaseQueue one({.batches_per_epoch = 1000, .seed = 1});
+  LeaseQueue other({.batches_per_epoch = 1000, .seed = 2});
   one.SetConnected(false);
   other.SetConnected(false);
   int equal = 0;
@@ -274,7 +274,7 @@ TEST(LeaseQueue, TellsWhenTrainingStarves) {
 
 TEST(LeaseQueue, EveryBatchIsTrainedOnceWhileLeasesComeAndGo) {
   std::atomic<bool> starved = true;
-  auto options = LeaseQueueOptions{.batches_per_data_epoch = 1000};
+  auto options = LeaseQueueOptions{.batches_per_epoch = 1000};
   options.on_starved = [&](bool now) { starved = now; };
   LeaseQueue queue(options);
   std::vector<int64_t> trained;

@@ -16,7 +16,7 @@ TEST(Permutation, HoldsEverySampleOnce) {
   }
 }
 
-TEST(Permutation, IsAFunctionOfSeedAndDataEpoch) {
+TEST(Permutation, IsAFunctionOfSeedAndEpoch) {
   EXPECT_EQ(Permutation(1, 2, 100), Permutation(1, 2, 100));
   EXPECT_NE(Permutation(1, 2, 100), Permutation(1, 3, 100));
   EXPECT_NE(Permutation(1, 2, 100), Permutation(2, 2, 100));
@@ -40,11 +40,11 @@ TEST(Permutation, PutsEverySampleEverywhere) {
 }
 
 TEST(Batches, OnlyTheLastIsShortAndASingleSampleIsDropped) {
-  EXPECT_EQ(BatchesPerDataEpoch(64, 32), 2);
-  EXPECT_EQ(BatchesPerDataEpoch(65, 32), 2);
-  EXPECT_EQ(BatchesPerDataEpoch(66, 32), 3);
-  EXPECT_EQ(BatchesPerDataEpoch(31, 32), 1);
-  EXPECT_EQ(BatchesPerDataEpoch(1, 32), 0);
+  EXPECT_EQ(BatchesPerEpoch(64, 32), 2);
+  EXPECT_EQ(BatchesPerEpoch(65, 32), 2);
+  EXPECT_EQ(BatchesPerEpoch(66, 32), 3);
+  EXPECT_EQ(BatchesPerEpoch(31, 32), 1);
+  EXPECT_EQ(BatchesPerEpoch(1, 32), 0);
   EXPECT_EQ(BatchSamples(0, 66, 32), 32);
   EXPECT_EQ(BatchSamples(1, 66, 32), 32);
   EXPECT_EQ(BatchSamples(2, 66, 32), 2);

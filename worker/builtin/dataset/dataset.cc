@@ -45,7 +45,7 @@ absl::StatusOr<std::unique_ptr<const Dataset>> OpenSynthetic(const Source& sourc
 
 }  // namespace
 
-int32_t Dataset::GetAugmented(uint64_t /*seed*/, int64_t /*data_epoch*/, int64_t index,
+int32_t Dataset::GetAugmented(uint64_t /*seed*/, int64_t /*epoch*/, int64_t index,
                               std::span<float> image) const {
   return Get(Split::kTrain, index, image);
 }

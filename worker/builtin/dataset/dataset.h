@@ -47,9 +47,9 @@ class Dataset {
   // training set), to `image` of shape().elements() floats and returns its label in [0, classes()).
   virtual int32_t Get(Split split, int64_t index, std::span<float> image) const = 0;
 
-  // A training sample as training sees it in one data epoch: Get(kTrain, ...) with the dataset's
+  // A training sample as training sees it in one epoch: Get(kTrain, ...) with the dataset's
   // usual random augmentation, if it has one. Depends only on the arguments.
-  virtual int32_t GetAugmented(uint64_t seed, int64_t data_epoch, int64_t index,
+  virtual int32_t GetAugmented(uint64_t seed, int64_t epoch, int64_t index,
                                std::span<float> image) const;
 
   // InternalError, with the reason, while many samples in a row cannot be read: the files are gone.

@@ -70,11 +70,11 @@ int32_t ImageTable::Get(Split split, int64_t index, std::span<float> image) cons
   return LabelOf(split, index);
 }
 
-Placement ImageTable::Place(uint64_t seed, int64_t data_epoch, int64_t index) const {
+Placement ImageTable::Place(uint64_t seed, int64_t epoch, int64_t index) const {
   GRAPEVINE_CHECK(index >= 0 && index < size(Split::kTrain));
   Placement placement{.index = static_cast<int32_t>(index)};
   if (options_.max_shift == 0) return placement;
-  train::RandomStream random(seed, static_cast<uint64_t>(data_epoch), static_cast<uint64_t>(index));
+  train::RandomStream random(seed, static_cast<uint64_t>(epoch), static_cast<uint64_t>(index));
   const auto shift = [&] {
     return static_cast<int16_t>(static_cast<int32_t>(random.Below(2 * options_.max_shift + 1)) -
                                 options_.max_shift);
@@ -85,12 +85,12 @@ Placement ImageTable::Place(uint64_t seed, int64_t data_epoch, int64_t index) co
   return placement;
 }
 
-int32_t ImageTable::GetAugmented(uint64_t seed, int64_t data_epoch, int64_t index,
+int32_t ImageTable::GetAugmented(uint64_t seed, int64_t epoch, int64_t index,
                                  std::span<float> image) const {
   if (options_.max_shift == 0) return Get(Split::kTrain, index, image);
   const Shape& shape = options_.shape;
   GRAPEVINE_CHECK(image.size() == shape.elements());
-  const Placement placement = Place(seed, data_epoch, index);
+  const Placement placement = Place(seed, epoch, index);
   const int32_t right = placement.right;
 
   PixelBuffer pixels(shape.elements());

@@ -55,7 +55,7 @@ class ImageTable final : public Dataset {
     return static_cast<int64_t>(Images(split).labels.size());
   }
   int32_t Get(Split split, int64_t index, std::span<float> image) const override;
-  int32_t GetAugmented(uint64_t seed, int64_t data_epoch, int64_t index,
+  int32_t GetAugmented(uint64_t seed, int64_t epoch, int64_t index,
                        std::span<float> image) const override;
   absl::Status Readable() const override { return unread_.Verdict(); }
   std::vector<Warning> Warnings() const override { return unread_.Warnings(); }
@@ -63,7 +63,7 @@ class ImageTable final : public Dataset {
 
   // For callers that compute the values themselves: the placement that GetAugmented uses, the label
   // and the bytes of a sample, and for each channel value = byte * factor + offset.
-  Placement Place(uint64_t seed, int64_t data_epoch, int64_t index) const;
+  Placement Place(uint64_t seed, int64_t epoch, int64_t index) const;
   int32_t LabelOf(Split split, int64_t index) const { return Images(split).labels[index]; }
   // InvalidArgument when a file has been cut short or cannot be read any more. REQUIRES:
   // pixels.size() is shape().elements().

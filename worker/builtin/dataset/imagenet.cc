@@ -123,10 +123,9 @@ class ImageNet final : public Dataset {
     return Read(Files(split), index, nullptr, image);
   }
 
-  int32_t GetAugmented(uint64_t seed, int64_t data_epoch, int64_t index,
+  int32_t GetAugmented(uint64_t seed, int64_t epoch, int64_t index,
                        std::span<float> image) const override {
-    train::RandomStream random(seed, static_cast<uint64_t>(data_epoch),
-                               static_cast<uint64_t>(index));
+    train::RandomStream random(seed, static_cast<uint64_t>(epoch), static_cast<uint64_t>(index));
     return Read(train_, index, &random, image);
   }
 

@@ -89,7 +89,7 @@ void Prefetch::Run() {
 void Prefetch::Fill(const train::Draw& draw, PreparedBatch& batch) {
   const int64_t samples = dataset_.size(Split::kTrain);
   const size_t elements = dataset_.shape().elements();
-  const std::vector<int32_t>& order = OrderOf(draw.data_epoch);
+  const std::vector<int32_t>& order = OrderOf(draw.epoch);
   batch.draw = draw;
   batch.number = ++number_;
   batch.samples = train::BatchSamples(draw.batch, samples, options_.batch_size);
@@ -98,24 +98,24 @@ void Prefetch::Fill(const train::Draw& draw, PreparedBatch& batch) {
   if (options_.placements) {
     const ImageTable& table = *dataset_.table();
     for (int64_t i = 0; i < batch.samples; ++i) {
-      batch.placements[i] = table.Place(options_.seed, draw.data_epoch, indices[i]);
+      batch.placements[i] = table.Place(options_.seed, draw.epoch, indices[i]);
       batch.labels[i] = table.LabelOf(Split::kTrain, indices[i]);
     }
     return;
   }
   pool_.ParallelFor(batch.samples, [&](int64_t i) {
     const std::span<float> image(batch.images.data() + i * elements, elements);
-    batch.labels[i] = dataset_.GetAugmented(options_.seed, draw.data_epoch, indices[i], image);
+    batch.labels[i] = dataset_.GetAugmented(options_.seed, draw.epoch, indices[i], image);
   });
 }
 
-const std::vector<int32_t>& Prefetch::OrderOf(int64_t data_epoch) {
+const std::vector<int32_t>& Prefetch::OrderOf(int64_t epoch) {
   for (const Order& order : orders_) {
-    if (order.data_epoch == data_epoch) return order.samples;
+    if (order.epoch == epoch) return order.samples;
   }
   if (orders_.size() == 2) orders_.pop_front();
   orders_.push_back(
-      {data_epoch, train::Permutation(options_.seed, data_epoch, dataset_.size(Split::kTrain))});
+      {epoch, train::Permutation(options_.seed, epoch, dataset_.size(Split::kTrain))});
   return orders_.back().samples;
 }
 

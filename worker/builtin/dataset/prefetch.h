@@ -64,7 +64,7 @@ class Prefetch {
  private:
   void Run();
   void Fill(const train::Draw& draw, PreparedBatch& batch);
-  const std::vector<int32_t>& OrderOf(int64_t data_epoch);
+  const std::vector<int32_t>& OrderOf(int64_t epoch);
 
   const PrefetchOptions options_;
   const Dataset& dataset_;
@@ -74,9 +74,9 @@ class Prefetch {
   // Used by the thread only.
   ThreadPool pool_;
   uint64_t number_ = 0;
-  // The permutations in use: at most two, since a lease can span data epochs.
+  // The permutations in use: at most two, since a lease can span epochs.
   struct Order {
-    int64_t data_epoch;
+    int64_t epoch;
     std::vector<int32_t> samples;
   };
   std::deque<Order> orders_;

@@ -44,7 +44,7 @@ class Network;
 // and machine.
 //
 // Everything is allocated when the model is made, except the operations for a short training batch.
-// Those of the latest size are kept, since each data epoch ends with a batch of the same size.
+// Those of the latest size are kept, since each epoch ends with a batch of the same size.
 //
 // Thread-compatible.
 class Model {

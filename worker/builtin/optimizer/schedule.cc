@@ -18,7 +18,7 @@ double Schedule::Scaled() const {
   return std::pow(followed_, std::lerp(without, with_exchanges, exchanges_per_step_));
 }
 
-double Schedule::NextRate(double data_epochs, int members, uint64_t exchanges) {
+double Schedule::NextRate(double epochs, int members, uint64_t exchanges) {
   const uint64_t made = std::min(exchanges - std::exchange(exchanges_, exchanges), kMostInAStep);
   if (steps_ > 0) exchanges_per_step_ += (static_cast<double>(made) - exchanges_per_step_) / steps_;
   steps_ = std::min(steps_ + 1, kStepsRemembered);
@@ -26,12 +26,12 @@ double Schedule::NextRate(double data_epochs, int members, uint64_t exchanges) {
   followed_ = std::min(followed_, static_cast<double>(members));
   double rate = options_.learning_rate * Scaled();
   followed_ *= std::exp2(1 / kStepsToDouble);
-  if (data_epochs < options_.warmup_data_epochs) {
-    const double done = std::max(0.0, data_epochs) / options_.warmup_data_epochs;
+  if (epochs < options_.warmup_epochs) {
+    const double done = std::max(0.0, epochs) / options_.warmup_epochs;
     rate *= kFirstWarmup + (1 - kFirstWarmup) * done;
   }
   for (double milestone : options_.milestones) {
-    if (data_epochs >= milestone) rate *= options_.factor;
+    if (epochs >= milestone) rate *= options_.factor;
   }
   return rate;
 }

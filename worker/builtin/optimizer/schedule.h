@@ -25,8 +25,8 @@ inline constexpr Scaling Scaling::kNone{0, 0};
 struct ScheduleOptions {
   double learning_rate = 0;  // for the batch of one member
   Scaling scaling = Scaling::kLinear;
-  double warmup_data_epochs = 0;   // may be a fraction; 0 for none
-  std::vector<double> milestones;  // data epochs, ascending
+  double warmup_epochs = 0;        // may be a fraction; 0 for none
+  std::vector<double> milestones;  // epochs, ascending
   double factor = 0.1;
 };
 
@@ -45,7 +45,7 @@ struct ScheduleOptions {
 //
 // "Members followed" starts at 1 and then follows the roster's size, but takes at least
 // kStepsToDouble of the member's own steps to double. This is Goyal's gradual warm-up (§2.2) for
-// any roster. It counts own steps, since a data epoch has only a few where many members share it. A
+// any roster. It counts own steps, since an epoch has only a few where many members share it. A
 // roster that shrinks is followed at once: without the others to average with, the rate is too
 // high.
 //
@@ -56,10 +56,10 @@ class Schedule {
 
   explicit Schedule(ScheduleOptions options) : options_(std::move(options)) {}
 
-  // The rate of the next step; call it once for each. `data_epochs`: passes over the data by all
+  // The rate of the next step; call it once for each. `epochs`: passes over the data by all
   // members together. It may stand still or go back (a checkpoint was restored). members >= 1.
   // `exchanges`: those that this member has made so far.
-  double NextRate(double data_epochs, int members, uint64_t exchanges);
+  double NextRate(double epochs, int members, uint64_t exchanges);
 
  private:
   double Scaled() const;

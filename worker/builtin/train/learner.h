@@ -15,7 +15,7 @@ struct LearnerOptions {
   optimizer::SgdOptions sgd;                // `learning_rate` is not read
   std::optional<double> max_gradient_norm;  // > 0; see optimizer::ClipToNorm
   bool relative_limit = false;              // instead; see optimizer::RelativeLimit
-  // Samples in the last batch of each data epoch if it is shorter than the others, else 0. The
+  // Samples in the last batch of each epoch if it is shorter than the others, else 0. The
   // learner prepares for this size in advance.
   int last_batch = 0;
   // Set if a learner on a GPU is to make the images of each batch itself: it copies the table when

@@ -68,7 +68,7 @@ class NetworkTrainer::Loop {
   void Pause() {
     MutexLock lock(mutex_);
     paused_ = true;
-    data_epochs_ = 0;
+    epochs_ = 0;
     progress_meter_.SetProgress(progress_meter_.members(), 0);
     prefetch_.Interrupt();
     while (in_step_) changed_.Wait(mutex_);
@@ -80,9 +80,9 @@ class NetworkTrainer::Loop {
     changed_.NotifyAll();
   }
 
-  void SetProgress(uint32_t members, double data_epochs) {
+  void SetProgress(uint32_t members, double epochs) {
     MutexLock lock(mutex_);
-    progress_meter_.SetProgress(members, data_epochs);
+    progress_meter_.SetProgress(members, epochs);
   }
 
   void AddJob(std::function<void(bool cancelled)> job) {
@@ -162,9 +162,9 @@ class NetworkTrainer::Loop {
       const dataset::PreparedBatch* const next = prefetch_.AfterNext();
       if (leases_.Start(batch->draw)) Step(*batch, next);
       prefetch_.Release();
-      if (options_.await_turn) {
+      if (options_.await_exchanges) {
         EndSteps();
-        AwaitTurn();
+        AwaitExchanges();
       } else if (next == nullptr) {
         EndSteps();  // it may be long until there is another one
       }
@@ -173,9 +173,9 @@ class NetworkTrainer::Loop {
     while (DoJob()) continue;
   }
 
-  void AwaitTurn() {
+  void AwaitExchanges() {
     const Time begun = clock_.Now();
-    options_.await_turn();
+    options_.await_exchanges();
     const Duration waited = clock_.Now() - begun;
     Tell(Activity::Kind::kWaitForMembers, begun);
     waited_ += ToSeconds(waited);
@@ -316,14 +316,12 @@ class NetworkTrainer::Loop {
     return weights_;
   }
 
-  // Follows the job's progress and not the data epoch of the batch, since leases of different data
+  // Follows the job's progress and not the epoch of the batch, since leases of different
   // epochs are out at the same time.
   double LearningRate() {
     MutexLock lock(mutex_);
-    data_epochs_ =
-        std::max(data_epochs_, progress_meter_.DataEpochs(dataset_.size(dataset::Split::kTrain)));
-    return schedule_.NextRate(data_epochs_, static_cast<int>(progress_meter_.members()),
-                              store_.mixes());
+    epochs_ = std::max(epochs_, progress_meter_.Epochs(dataset_.size(dataset::Split::kTrain)));
+    return schedule_.NextRate(epochs_, static_cast<int>(progress_meter_.members()), store_.mixes());
   }
 
   // Leaves the weights as they are. One bad batch, or one bad exchange that later ones average out,
@@ -382,7 +380,7 @@ class NetworkTrainer::Loop {
   bool paused_ ABSL_GUARDED_BY(mutex_) = true;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   bool in_step_ ABSL_GUARDED_BY(mutex_) = false;
-  double data_epochs_ ABSL_GUARDED_BY(mutex_) = 0;  // latest estimate
+  double epochs_ ABSL_GUARDED_BY(mutex_) = 0;  // latest estimate
   std::deque<std::function<void(bool cancelled)>> jobs_ ABSL_GUARDED_BY(mutex_);
   ProgressMeter progress_meter_ ABSL_GUARDED_BY(mutex_);
 };
@@ -398,8 +396,8 @@ void NetworkTrainer::Start() { loop_->Start(); }
 void NetworkTrainer::Stop() { loop_->Stop(); }
 void NetworkTrainer::Pause() { loop_->Pause(); }
 void NetworkTrainer::Resume() { loop_->Resume(); }
-void NetworkTrainer::SetProgress(uint32_t members, double data_epochs) {
-  loop_->SetProgress(members, data_epochs);
+void NetworkTrainer::SetProgress(uint32_t members, double epochs) {
+  loop_->SetProgress(members, epochs);
 }
 TrainerCounts NetworkTrainer::counts() const { return loop_->counts(); }
 

@@ -26,7 +26,7 @@ struct TrainerOptions {
   std::function<void()> on_step = [] {};
   // Waits, between steps, until the trainer may begin another one; nobody waits for the trainer
   // meanwhile. Empty if it always may.
-  std::function<void()> await_turn;
+  std::function<void()> await_exchanges;
   // Called on the trainer thread with true before it is paused or evaluates, and with false after.
   std::function<void(bool)> on_rest = [](bool) {};
   // Runs after each activity, one after the other, on the trainer thread.
@@ -55,9 +55,9 @@ class NetworkTrainer final : public Trainer {
   void Stop() override;
   void Pause() override;
   void Resume() override;
-  // The learning rate follows the job's data epochs. Between calls the trainer estimates them as if
+  // The learning rate follows the job's epochs. Between calls the trainer estimates them as if
   // all members were as fast as itself. The estimate never decreases between two pauses.
-  void SetProgress(uint32_t members, double data_epochs) override;
+  void SetProgress(uint32_t members, double epochs) override;
   void Finalize(std::function<void(absl::StatusOr<Finalized>)> done) override;
   TrainerCounts counts() const override;
 

@@ -7,7 +7,7 @@
 namespace grapevine::transport {
 namespace {
 
-constexpr Duration kSocketPatience = 5s;
+constexpr Duration kSocketTimeout = 5s;
 // How often to check a socket that is opening.
 constexpr Duration kLookAgain = 5ms;
 
@@ -21,7 +21,7 @@ PeerStream::State PeerStream::state() const {
 void PeerStream::Open(std::unique_ptr<Connection> connection) {
   if (connection == nullptr) return;
   socket_ = std::make_unique<FrameStream>(std::move(connection));
-  deadline_ = std::chrono::steady_clock::now() + kSocketPatience;
+  deadline_ = std::chrono::steady_clock::now() + kSocketTimeout;
 }
 
 void PeerStream::Invite(const Connection::Options& options) {

@@ -73,10 +73,10 @@ TEST_F(ImageNetTest, TrainingSeesPartsOfImagesAndMirrorsThem) {
   ASSERT_TRUE(imagenet.ok());
   int white_left = 0, white_right = 0;
   std::vector<float> again(image_.size());
-  for (int64_t data_epoch = 0; data_epoch < 20; ++data_epoch) {
+  for (int64_t epoch = 0; epoch < 20; ++epoch) {
     for (int64_t index = 0; index < 3; ++index) {
-      const int32_t label = (*imagenet)->GetAugmented(7, data_epoch, index, image_);
-      EXPECT_EQ((*imagenet)->GetAugmented(7, data_epoch, index, again), label);
+      const int32_t label = (*imagenet)->GetAugmented(7, epoch, index, image_);
+      EXPECT_EQ((*imagenet)->GetAugmented(7, epoch, index, again), label);
       EXPECT_EQ(again, image_);
       const auto [least, most] = std::ranges::minmax(image_);
       EXPECT_GT(least, -3);

@@ -20,12 +20,12 @@ const SyntheticDataset& Ten() {
   return dataset;
 }
 
-// Draws batches of 4 of 10 samples, data epoch after data epoch, `count` of them.
+// Draws batches of 4 of 10 samples, epoch after epoch, `count` of them.
 std::function<std::optional<train::Draw>()> Count(int64_t count) {
   return [next = int64_t{0}, count]() mutable -> std::optional<train::Draw> {
     if (next == count) return std::nullopt;
     const int64_t n = next++;
-    return train::Draw{.data_epoch = n / 3, .batch = n % 3, .lease = 1, .position = n};
+    return train::Draw{.epoch = n / 3, .batch = n % 3, .lease = 1, .position = n};
   };
 }
 
@@ -74,10 +74,10 @@ TEST(Prefetch, NamesThePlacesOfSamplesInATable) {
   }
 }
 
-TEST(Prefetch, DataEpochsMayAlternate) {
+TEST(Prefetch, EpochsMayAlternate) {
   Prefetch prefetch({.batch_size = 4, .seed = 5}, Ten(),
                     [n = int64_t{0}]() mutable -> std::optional<train::Draw> {
-                      return train::Draw{.data_epoch = 100 - n++ % 3, .batch = 0};
+                      return train::Draw{.epoch = 100 - n++ % 3, .batch = 0};
                     });
   prefetch.Start();
   std::vector<float> image(4);

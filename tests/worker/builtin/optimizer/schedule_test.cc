@@ -9,9 +9,9 @@ namespace grapevine::optimizer {
 namespace {
 
 // After as many steps as any roster of these tests takes to be followed.
-double Settled(Schedule& schedule, double data_epochs, int members) {
-  for (int step = 0; step < 1000; ++step) schedule.NextRate(data_epochs, members, 0);
-  return schedule.NextRate(data_epochs, members, 0);
+double Settled(Schedule& schedule, double epochs, int members) {
+  for (int step = 0; step < 1000; ++step) schedule.NextRate(epochs, members, 0);
+  return schedule.NextRate(epochs, members, 0);
 }
 
 TEST(ScheduleTest, GrowsWithTheRosterAsTheScalingSays) {
@@ -29,8 +29,8 @@ TEST(ScheduleTest, GrowsWithTheRosterAsTheScalingSays) {
   }
 }
 
-TEST(ScheduleTest, WarmsUpFromATenthOverFractionsOfADataEpoch) {
-  Schedule schedule({.learning_rate = 1, .warmup_data_epochs = 0.5});
+TEST(ScheduleTest, WarmsUpFromATenthOverFractionsOfAnEpoch) {
+  Schedule schedule({.learning_rate = 1, .warmup_epochs = 0.5});
   EXPECT_DOUBLE_EQ(schedule.NextRate(0, 1, 0), 0.1);
   EXPECT_DOUBLE_EQ(schedule.NextRate(0.25, 1, 0), 0.55);
   EXPECT_DOUBLE_EQ(schedule.NextRate(0.5, 1, 0), 1);
@@ -75,21 +75,21 @@ TEST(ScheduleTest, ManyExchangesDuringAPauseCountForFew) {
 }
 
 // Own steps that a member takes until its rate is that of the roster, to within rounding.
-int StepsToFollow(Schedule& schedule, int members, double data_epochs_per_step) {
+int StepsToFollow(Schedule& schedule, int members, double epochs_per_step) {
   double position = 1;
-  for (int step = 0; step < 10'000; ++step, position += data_epochs_per_step) {
+  for (int step = 0; step < 10'000; ++step, position += epochs_per_step) {
     if (schedule.NextRate(position, members, 0) > 0.9999 * members) return step;
   }
   return -1;
 }
 
-// A data epoch of digits is 90 own steps of one member and 2 of each of 40.
+// An epoch of digits is 90 own steps of one member and 2 of each of 40.
 TEST(ScheduleTest, BeginsAtTheRateOfOneMemberWhateverTheRosterAndTheData) {
-  for (const double data_epochs_per_step : {1e-5, 1.0 / 90, 0.5, 3.0}) {
+  for (const double epochs_per_step : {1e-5, 1.0 / 90, 0.5, 3.0}) {
     for (const auto& [members, steps] :
          {std::pair{1, 0}, {2, 50}, {8, 150}, {40, 267}, {1000, 499}}) {
       Schedule schedule({.learning_rate = 1});
-      EXPECT_NEAR(StepsToFollow(schedule, members, data_epochs_per_step), steps, 1)
+      EXPECT_NEAR(StepsToFollow(schedule, members, epochs_per_step), steps, 1)
           << members << " members";
     }
   }

@@ -85,7 +85,7 @@ TEST(Recalibrate, TheStatisticsAreTheMeanOverTheBatches) {
   auto weights = rig.Weights();
   ASSERT_TRUE(Recalibrate(*rig.model, *rig.dataset, weights, {.batch_size = 4}).ok());
 
-  // Three whole batches of the first data epoch of seed 0; two samples are left over.
+  // Three whole batches of the first epoch of seed 0; two samples are left over.
   const auto order = Permutation(0, 0, 14);
   const size_t elements = rig.dataset->shape().elements();
   std::vector<double> sum(weights.size() - trained);

@@ -53,18 +53,18 @@ absl::StatusOr<Evaluation> EvaluateNow(NetworkTrainer& trainer) {
 TEST(Trainer, OneMemberAloneLearnsTheDigits) {
   Steps steps;
   TrainingRig rig({.on_step = steps.Counter()});
-  constexpr int64_t kDataEpochs = 10;
-  rig.GrantDataEpochs(kDataEpochs);
+  constexpr int64_t kEpochs = 10;
+  rig.GrantEpochs(kEpochs);
   rig.trainer->Start();
   rig.trainer->Resume();
-  steps.Await(kDataEpochs * rig.batches);
+  steps.Await(kEpochs * rig.batches);
   const auto evaluation = EvaluateNow(*rig.trainer);
   ASSERT_TRUE(evaluation.ok());
   EXPECT_GE(evaluation->accuracy, 0.97);
   EXPECT_EQ(evaluation->samples, 360);
   const TrainerCounts counts = rig.trainer->counts();
-  EXPECT_EQ(counts.steps, kDataEpochs * rig.batches);
-  EXPECT_EQ(counts.samples, kDataEpochs * 1437);
+  EXPECT_EQ(counts.steps, kEpochs * rig.batches);
+  EXPECT_EQ(counts.samples, kEpochs * 1437);
   EXPECT_EQ(counts.unleased_samples, 0);
   EXPECT_EQ(counts.skipped_steps, 0);
   EXPECT_EQ(counts.staleness[0], static_cast<uint64_t>(counts.steps));
@@ -94,7 +94,7 @@ TEST(Trainer, NoStepGoesOnWhileItPausesOrEvaluates) {
   NetworkTrainer trainer(
       {.batch_size = 8, .schedule = {.learning_rate = 0.1}, .on_step = steps.Counter()}, learner,
       *rig.model, *rig.dataset, *rig.store, *rig.leases);
-  rig.GrantDataEpochs(100);
+  rig.GrantEpochs(100);
   trainer.Start();
   trainer.Resume();
   steps.Await(10);
@@ -119,13 +119,13 @@ TEST(Trainer, ItsSpeedIsLowerIfItOftenWaitsForOthers) {
   NetworkTrainer trainer({.batch_size = 8,
                           .schedule = {.learning_rate = 0.1},
                           .on_step = steps.Counter(),
-                          .await_turn =
+                          .await_exchanges =
                               [&] {
                                 if (++turns % 50 != 0) return;
                                 std::this_thread::sleep_for(std::chrono::milliseconds(20));
                               }},
                          learner, *rig.model, *rig.dataset, *rig.store, *rig.leases);
-  rig.GrantDataEpochs(200);
+  rig.GrantEpochs(200);
   trainer.Start();
   trainer.Resume();
   steps.Await(200 * rig.batches);
@@ -149,7 +149,7 @@ TEST(Trainer, ItsRateGrowsLessWithoutExchanges) {
                count();
              }},
         learner, *rig.model, *rig.dataset, *rig.store, *rig.leases);
-    rig.GrantDataEpochs(200);
+    rig.GrantEpochs(200);
     trainer.SetProgress(16, 0);
     trainer.Start();
     trainer.Resume();
@@ -164,7 +164,7 @@ TEST(Trainer, OneMemberAloneComesToTheSameWeightsEachTime) {
   for (auto& w : weights) {
     Steps steps;
     TrainingRig rig({.on_step = steps.Counter()});
-    rig.GrantDataEpochs(2);
+    rig.GrantEpochs(2);
     rig.trainer->Start();
     rig.trainer->Resume();
     steps.Await(2 * rig.batches);
@@ -177,7 +177,7 @@ TEST(Trainer, OneMemberAloneComesToTheSameWeightsEachTime) {
 TEST(Trainer, NothingIsTrainedBeforeResume) {
   TrainingRig rig(Small());
   const auto before = rig.Weights();
-  rig.GrantDataEpochs(1);
+  rig.GrantEpochs(1);
   rig.trainer->Start();
   ASSERT_TRUE(EvaluateNow(*rig.trainer).ok());  // works while paused
   EXPECT_EQ(rig.trainer->counts().steps, 0);
@@ -189,7 +189,7 @@ TEST(Trainer, NothingIsTrainedBeforeResume) {
 TEST(Trainer, NoStepTouchesTheStoreWhilePaused) {
   Steps steps;
   TrainingRig rig(Small(steps.Counter()));
-  rig.GrantDataEpochs(1000);
+  rig.GrantEpochs(1000);
   rig.trainer->Start();
   for (int round = 0; round < 20; ++round) {
     rig.trainer->Resume();
@@ -208,7 +208,7 @@ TEST(Trainer, EvaluationLeavesTrainingAsItWas) {
   for (int with_evaluation = 0; with_evaluation < 2; ++with_evaluation) {
     Steps steps;
     TrainingRig rig(Small(steps.Counter()));
-    rig.GrantDataEpochs(4);
+    rig.GrantEpochs(4);
     rig.trainer->Start();
     rig.trainer->Resume();
     for (int64_t i = 0; i < 4 * rig.batches; ++i) {
@@ -226,7 +226,7 @@ TEST(Trainer, EvaluationLeavesTrainingAsItWas) {
 TEST(Trainer, TrainsAtRandomWhileTheCoordinatorIsAway) {
   Steps steps;
   TrainingRig rig(Small(steps.Counter()));
-  rig.GrantDataEpochs(1);
+  rig.GrantEpochs(1);
   rig.trainer->Start();
   rig.trainer->Resume();
   rig.leases->SetConnected(false);
@@ -241,7 +241,7 @@ TEST(Trainer, TrainsAtRandomWhileTheCoordinatorIsAway) {
 TEST(Trainer, RecalledBatchesAreNotTrainedOn) {
   Steps steps;
   TrainingRig rig(Small(steps.Counter()));
-  rig.GrantDataEpochs(1);
+  rig.GrantEpochs(1);
   rig.trainer->Start();
   rig.trainer->Resume();
   steps.Await(1);
@@ -273,7 +273,7 @@ TEST(Trainer, BadWeightsAreReportedAndNothingIsApplied) {
     rig.store->LoadWeights(chunk, std::vector<float>(rig.store->ChunkElements(chunk),
                                                      std::numeric_limits<float>::quiet_NaN()));
   }
-  rig.GrantDataEpochs(10);
+  rig.GrantEpochs(10);
   rig.trainer->Start();
   rig.trainer->Resume();
   const absl::Status status = failure.get_future().get();
@@ -309,7 +309,7 @@ TEST_F(LostFilesTest, TrainingEndsInsteadOfLearningGreyImages) {
       {.source = {.name = "mnist", .path = folder_.path()},
        .on_failure = [&](const absl::Status& status) { failure.set_value(status.ToString()); }});
   folder_.Cut("train-images-idx3-ubyte", 16);
-  rig.GrantDataEpochs(10);
+  rig.GrantEpochs(10);
   rig.trainer->Start();
   rig.trainer->Resume();
   EXPECT_THAT(failure.get_future().get(), testing::HasSubstr("train-images-idx3-ubyte: broken"));
@@ -334,7 +334,7 @@ TEST(Trainer, TheLearningRateFollowsTheRosterStepByStep) {
   Steps steps;
   TrainingRig rig(Small(steps.Counter()));
   rig.trainer->SetProgress(4, 0);
-  rig.GrantDataEpochs(1);
+  rig.GrantEpochs(1);
   rig.trainer->Start();
   rig.trainer->Resume();
   steps.Await(rig.batches);
@@ -342,7 +342,7 @@ TEST(Trainer, TheLearningRateFollowsTheRosterStepByStep) {
   EXPECT_NEAR(rig.trainer->counts().learning_rate, RateOfMany(rig.batches - 1), 1e-9);
 }
 
-// Leases are long: while one member works on the first data epoch, another has one of the next.
+// Leases are long: while one member works on the first epoch, another has one of the next.
 TEST(Trainer, TheLearningRateFollowsTheJobAndNotTheBatch) {
   Steps steps;
   auto options = Small(steps.Counter());
@@ -369,9 +369,9 @@ TEST(Trainer, TheLearningRateGoesOnUntilItIsToldAgain) {
   options.milestones = {2};
   TrainingRig rig(options);
   rig.trainer->Start();
-  rig.trainer->SetProgress(4, 1.5);  // the four of them come to 2 in an eighth of a data epoch each
+  rig.trainer->SetProgress(4, 1.5);  // the four of them come to 2 in an eighth of an epoch each
   rig.trainer->Resume();
-  rig.GrantDataEpochs(1);
+  rig.GrantEpochs(1);
   steps.Await(rig.batches);
   rig.trainer->SetProgress(4, 1.9);  // of a little earlier
   ASSERT_TRUE(rig.leases->Add(2, {{1, 0, 1}}).ok());
@@ -466,7 +466,7 @@ TEST(Trainer, TellsWhatItsTimeIsSpentOn) {
     if (activity.kind == Activity::Kind::kPause) paused = true;
   };
   TrainingRig rig(options);
-  rig.GrantDataEpochs(1);
+  rig.GrantEpochs(1);
   rig.trainer->Start();
   int evaluations = 0;
   for (; !paused; ++evaluations) ASSERT_TRUE(EvaluateNow(*rig.trainer).ok());
@@ -490,7 +490,7 @@ TEST(Trainer, FinalizeLeavesTheWeightsAloneAndEstimatesTheStatisticsAnew) {
       .batch_size = 4,
       .on_step = steps.Counter()};
   TrainingRig rig(options);
-  rig.GrantDataEpochs(1);
+  rig.GrantEpochs(1);
   rig.trainer->Start();
   rig.trainer->Resume();
   steps.Await(rig.batches);

@@ -47,9 +47,9 @@ struct TrainingRig {
       store->LoadWeights(chunk, std::span(initial).subspan(store->ChunkOffset(chunk),
                                                            store->ChunkElements(chunk)));
     }
-    batches = BatchesPerDataEpoch(dataset->size(dataset::Split::kTrain), options.batch_size);
+    batches = BatchesPerEpoch(dataset->size(dataset::Split::kTrain), options.batch_size);
     leases = std::make_unique<LeaseQueue>(
-        LeaseQueueOptions{.batches_per_data_epoch = batches, .seed = options.seed});
+        LeaseQueueOptions{.batches_per_epoch = batches, .seed = options.seed});
     learner = std::make_unique<HostLearner>(
         LearnerOptions{.sgd = {.momentum = 0.9f, .weight_decay = 1e-4f},
                        .max_gradient_norm = options.max_gradient_norm},
@@ -65,8 +65,8 @@ struct TrainingRig {
         *learner, *model, *dataset, *store, *leases);
   }
 
-  // Leases data epochs [0, n), one lease each.
-  void GrantDataEpochs(int64_t n) {
+  // Leases epochs [0, n), one lease each.
+  void GrantEpochs(int64_t n) {
     for (int64_t e = 0; e < n; ++e) {
       ASSERT_TRUE(leases->Add(static_cast<uint64_t>(e + 1), {{e, 0, batches}}).ok());
     }

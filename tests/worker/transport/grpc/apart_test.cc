@@ -87,7 +87,7 @@ struct Host {
   store::HostStore store{kElements, kChunk};
   links::HostLinkMaker link_maker{store};
   gossip::Driver driver{{.policy = {.encoding = Encoding::kBFloat16},
-                         .least_patience = 60s,
+                         .least_timeout = 60s,
                          .on_exchange =
                              [this](const gossip::Exchange& exchange, Time) {
                                if (exchange.outcome() != gossip::Exchange::Outcome::kCompleted)

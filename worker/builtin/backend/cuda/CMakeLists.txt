@@ -8,7 +8,7 @@ if(GRAPEVINE_CUDA)
   target_include_directories(worker_builtin_backend_cuda_kernels PRIVATE ${PROJECT_SOURCE_DIR})
   target_compile_options(worker_builtin_backend_cuda_kernels PRIVATE --extended-lambda --expt-relaxed-constexpr)
 
-  grapevine_library(worker_builtin_backend_cuda_card
+  grapevine_library(worker_builtin_backend_cuda_gpu
     SOURCES cublaslt_linear.cc cuda_device.cc cudnn_convolution.cc nccl_group.cc nccl_link.cc thread_stacks.cc
     DEPS base worker_builtin_backend worker_builtin_backend_cuda worker_links
     PRIVATE_DEPS worker_builtin_backend_cuda_kernels grapevine_cuda fmt::fmt)

@@ -40,15 +40,15 @@ class BatchNorm final : public Operation {
   void Load(std::span<const std::span<const float>> parameters) override {
     GRAPEVINE_CHECK(parameters.size() == 4);
     float* copy = parameters_;
-    const auto on_card = [&](std::span<const float> values) -> const float* {
+    const auto on_gpu = [&](std::span<const float> values) -> const float* {
       if (shared_.device.Holds(values.data())) return values.data();
       shared_.device.Copy(values.data(), copy, values.size_bytes());
       return std::exchange(copy, copy + values.size());
     };
-    channels_.scale = on_card(parameters[0]);
-    channels_.shift = on_card(parameters[1]);
-    channels_.running_mean = on_card(parameters[2]);
-    channels_.running_variance = on_card(parameters[3]);
+    channels_.scale = on_gpu(parameters[0]);
+    channels_.shift = on_gpu(parameters[1]);
+    channels_.running_mean = on_gpu(parameters[2]);
+    channels_.running_variance = on_gpu(parameters[3]);
   }
 
   void ReadGradients(std::span<const std::span<float>> gradients) const override {

@@ -17,7 +17,7 @@ namespace {
 thread_local bool recording = false;
 thread_local bool refused = false;
 
-constexpr int kOldestCard = 80;  // compute capability 8.0: the first with BFloat16
+constexpr int kOldestGpu = 80;  // compute capability 8.0: the first with BFloat16
 // A wait spins if the last one was shorter. Sleeping leaves the processor to others, but waking up
 // takes some 50 µs.
 constexpr std::chrono::milliseconds kLongWait{4};
@@ -32,29 +32,29 @@ std::string Version(int number) {  // as CUDA counts: 13000 is 13.0
 // Thread-compatible.
 class RecordedGraph final : public Recording {
  public:
-  RecordedGraph(cudaGraphExec_t steps, Stream stream, int card)
-      : steps_(steps), stream_(stream), card_(card) {}
+  RecordedGraph(cudaGraphExec_t steps, Stream stream, int gpu)
+      : steps_(steps), stream_(stream), gpu_(gpu) {}
   ~RecordedGraph() override { cudaGraphExecDestroy(steps_); }
   RecordedGraph(const RecordedGraph&) = delete;
   RecordedGraph& operator=(const RecordedGraph&) = delete;
 
   void Play() override {
-    MustWork(cudaSetDevice(card_), "turning to it");
+    MustWork(cudaSetDevice(gpu_), "turning to it");
     MustWork(cudaGraphLaunch(steps_, stream_), "starting a step");
   }
 
  private:
   const cudaGraphExec_t steps_;
   const Stream stream_;
-  const int card_;
+  const int gpu_;
 };
 
 // Thread-compatible.
-class Card final : public Device {
+class Gpu final : public Device {
  public:
   // `number` counts the GPUs that this process may use. Throws OutOfMemory, since the first device
   // of a process takes some memory for itself.
-  explicit Card(int number) : number_(number), workspace_(*this) {
+  explicit Gpu(int number) : number_(number), workspace_(*this) {
     cudaError_t error = cudaSetDevice(number_);
     if (error == cudaSuccess) error = cudaStreamCreateWithFlags(&stream_, cudaStreamNonBlocking);
     if (error == cudaErrorMemoryAllocation) {
@@ -73,7 +73,7 @@ class Card final : public Device {
           "making a mark");
     }
   }
-  ~Card() override {
+  ~Gpu() override {
     cudaSetDevice(number_);
     cudnn_.reset();
     cublaslt_.reset();
@@ -102,7 +102,7 @@ class Card final : public Device {
   // meets the next call.
   void Free(void* memory) override {
     Finish();
-    MutexLock lock(card_memory);
+    MutexLock lock(gpu_memory);
     cudaFree(memory);
   }
 
@@ -143,15 +143,15 @@ class Card final : public Device {
   }
   void Leave(void* reached) override {
     Finish();
-    MutexLock lock(card_memory);
+    MutexLock lock(gpu_memory);
     if (cudaIpcCloseMemHandle(reached) != cudaSuccess) cudaGetLastError();  // its process has died
   }
 
-  std::unique_ptr<CardLink> Invite(std::string& invitation) override {
+  std::unique_ptr<GpuLink> Invite(std::string& invitation) override {
     TurnTo();
     return InviteOverNccl(invitation);
   }
-  std::unique_ptr<CardLink> Join(const std::string& invitation) override {
+  std::unique_ptr<GpuLink> Join(const std::string& invitation) override {
     TurnTo();
     return JoinOverNccl(invitation);
   }
@@ -169,7 +169,7 @@ class Card final : public Device {
     return memory;
   }
   void FreePinned(void* memory) override {
-    MutexLock lock(card_memory);
+    MutexLock lock(gpu_memory);
     cudaFreeHost(memory);
   }
 
@@ -281,7 +281,7 @@ absl::Status NoAnswer(cudaError_t error) {
 
 }  // namespace
 
-void EndForFailedCard(std::string_view what, std::string_view why) {
+void EndForFailedGpu(std::string_view what, std::string_view why) {
   if (recording) {
     refused = true;
     return;
@@ -296,7 +296,7 @@ void EndForFailedCard(std::string_view what, std::string_view why) {
     throw LibraryError(refusal);
   }
   LogError("the GPU failed in {}: {}", what, why);
-  std::_Exit(kCardFailed);  // destructors would call the GPU again
+  std::_Exit(kGpuFailed);  // destructors would call the GPU again
 }
 
 cudaError_t MakeUrgentStream(Stream* stream) {
@@ -306,13 +306,13 @@ cudaError_t MakeUrgentStream(Stream* stream) {
 }
 
 void MustWork(cudaError_t error, std::string_view what) {
-  if (error != cudaSuccess) EndForFailedCard(what, cudaGetErrorString(error));
+  if (error != cudaSuccess) EndForFailedGpu(what, cudaGetErrorString(error));
 }
 
-absl::StatusOr<Cards> FindCards() {
+absl::StatusOr<Gpus> FindGpus() {
   MakeRoomInStacks();
-  int cards = 0;
-  const cudaError_t error = cudaGetDeviceCount(&cards);
+  int gpus = 0;
+  const cudaError_t error = cudaGetDeviceCount(&gpus);
   if (error == cudaErrorInsufficientDriver) {
     int driver = 0;
     cudaDriverGetVersion(&driver);
@@ -321,25 +321,25 @@ absl::StatusOr<Cards> FindCards() {
         fmt::format("the GPU's driver is too old: it knows CUDA {}, needed is {}", Version(driver),
                     Version(CUDART_VERSION)));
   }
-  if (error == cudaErrorNoDevice || (error == cudaSuccess && cards == 0)) {
+  if (error == cudaErrorNoDevice || (error == cudaSuccess && gpus == 0)) {
     return absl::NotFoundError("no GPU: the driver shows this process none");
   }
   if (error != cudaSuccess) return NoAnswer(error);
-  Cards found{.group = GroupByNccl};
-  for (int number = cards - 1; number >= 0; --number) {  // the first one gives the name
-    cudaDeviceProp card{};
-    if (const cudaError_t unread = cudaGetDeviceProperties(&card, number); unread != cudaSuccess) {
+  Gpus found{.group = GroupByNccl};
+  for (int number = gpus - 1; number >= 0; --number) {  // the first one gives the name
+    cudaDeviceProp gpu{};
+    if (const cudaError_t unread = cudaGetDeviceProperties(&gpu, number); unread != cudaSuccess) {
       return NoAnswer(unread);
     }
-    if (card.major * 10 + card.minor < kOldestCard) {
+    if (gpu.major * 10 + gpu.minor < kOldestGpu) {
       return absl::FailedPreconditionError(
           fmt::format("the GPU is too old: {} has compute capability {}.{}, needed is {}.{}",
-                      card.name, card.major, card.minor, kOldestCard / 10, kOldestCard % 10));
+                      gpu.name, gpu.major, gpu.minor, kOldestGpu / 10, kOldestGpu % 10));
     }
-    found.name = fmt::format("{}, {} GiB", card.name, (card.totalGlobalMem + (1 << 29)) >> 30);
-    found.open.insert(found.open.begin(), [number] { return std::make_unique<Card>(number); });
+    found.name = fmt::format("{}, {} GiB", gpu.name, (gpu.totalGlobalMem + (1 << 29)) >> 30);
+    found.open.insert(found.open.begin(), [number] { return std::make_unique<Gpu>(number); });
   }
-  if (cards > 1) found.name = fmt::format("{} x {}", cards, found.name);
+  if (gpus > 1) found.name = fmt::format("{} x {}", gpus, found.name);
   return found;
 }
 

@@ -37,10 +37,10 @@ std::span<const Product> ProductsOf(const ProductsOptions& options) {
 enum Operand : int64_t { kX = 1, kWeight = 2, kY = 3 };
 
 // Without tensor cores the fastest plans need much workspace.
-int64_t MostWorkspace(Precision precision, size_t card_memory) {
+int64_t MostWorkspace(Precision precision, size_t gpu_memory) {
   constexpr int64_t kLeast = int64_t{1} << 30;
   if (precision != Precision::kFloat32) return kLeast;
-  return std::clamp(static_cast<int64_t>(card_memory / 16), kLeast, 4 * kLeast);
+  return std::clamp(static_cast<int64_t>(gpu_memory / 16), kLeast, 4 * kLeast);
 }
 
 void MustFit(fe::error_t error) {
@@ -77,17 +77,17 @@ class Stopwatch {
   cudaEvent_t begin_ = nullptr, end_ = nullptr;
 };
 
-// One product of a convolution, ready to run. `card` is null for this machine's GPU.
+// One product of a convolution, ready to run. `GPU` is null for this machine's GPU.
 class Plan {
  public:
   Plan(const ProductsOptions& options, Product product, int64_t most_workspace,
-       cudnnHandle_t handle, std::shared_ptr<const fe::DeviceProperties> card) {
+       cudnnHandle_t handle, std::shared_ptr<const fe::DeviceProperties> gpu) {
     const bool bfloat16 = options.precision == Precision::kBFloat16;
     const auto element = bfloat16 ? fe::DataType_t::BFLOAT16 : fe::DataType_t::FLOAT;
     graph_.set_io_data_type(element)
         .set_intermediate_data_type(fe::DataType_t::FLOAT)
         .set_compute_data_type(fe::DataType_t::FLOAT);
-    if (card != nullptr) graph_.set_device_properties(std::move(card));
+    if (gpu != nullptr) graph_.set_device_properties(std::move(gpu));
     const Shape weight{options.y.c, options.x.c, options.kernel, options.kernel};
 
     std::shared_ptr<fe::graph::Tensor_attributes> out;
@@ -153,7 +153,7 @@ class Plan {
   void Run(cudnnHandle_t handle, void* x, void* weight, void* y, void* workspace) {
     std::unordered_map<int64_t, void*> operands = {{kX, x}, {kWeight, weight}, {kY, y}};
     fe::error_t error = graph_.execute(handle, operands, workspace);
-    if (error.is_bad()) EndForFailedCard("a convolution", error.get_message());
+    if (error.is_bad()) EndForFailedGpu("a convolution", error.get_message());
   }
 
  private:
@@ -350,10 +350,10 @@ std::unique_ptr<Cudnn> StartCudnn(Device& device, Workspace& workspace) {
   return std::make_unique<StartedCudnn>(device, workspace);
 }
 
-absl::Status CheckConvolution(const ProductsOptions& options, const std::string& card) {
+absl::Status CheckConvolution(const ProductsOptions& options, const std::string& gpu) {
   try {
     auto properties = std::make_shared<fe::DeviceProperties>();
-    MustFit(properties->deserialize({card.begin(), card.end()}));
+    MustFit(properties->deserialize({gpu.begin(), gpu.end()}));
     const int64_t most_workspace = MostWorkspace(options.precision, 0);
     for (const Product product : ProductsOf(options)) {
       Plan(options, product, most_workspace, nullptr, properties);

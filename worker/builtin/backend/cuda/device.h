@@ -69,7 +69,7 @@ class Recording {
 
 // One end of a link between the GPUs of two processes. Never waits for the other end.
 // Thread-compatible.
-class CardLink {
+class GpuLink {
  public:
   enum class State {
     kOpening,  // the other end is not there yet
@@ -77,7 +77,7 @@ class CardLink {
     kSwapping,
     kBroken,  // for good
   };
-  virtual ~CardLink() = default;
+  virtual ~GpuLink() = default;
   virtual State Advance() = 0;
   // Begins to send `mine` and to receive `theirs`, while the other end does the same. Both are in
   // the GPU's memory; do not touch them until the state is kReady again. Until the other end takes
@@ -113,8 +113,8 @@ class Device {
   virtual void* Reach(const std::string& location) = 0;
   virtual void Leave(void* reached) = 0;
   // A link to the process that calls Join with the text of `invitation`; null if there can be none.
-  virtual std::unique_ptr<CardLink> Invite(std::string& invitation) = 0;
-  virtual std::unique_ptr<CardLink> Join(const std::string& invitation) = 0;
+  virtual std::unique_ptr<GpuLink> Invite(std::string& invitation) = 0;
+  virtual std::unique_ptr<GpuLink> Join(const std::string& invitation) = 0;
   // Host memory that is copied at full speed and without waiting.
   virtual void* AllocatePinned(size_t bytes) = 0;
   virtual void FreePinned(void* memory) = 0;
@@ -144,9 +144,9 @@ class Device {
 // work. Spans hold one address in each GPU's memory, beginning with the first GPU.
 //
 // Thread-compatible.
-class CardGroup {
+class GpuGroup {
  public:
-  virtual ~CardGroup() = default;
+  virtual ~GpuGroup() = default;
   virtual void Spread(std::span<float* const> memory,
                       size_t size) = 0;  // from the first to the others
   virtual void Sum(std::span<float* const> memory, size_t size) = 0;  // of all, into the first

@@ -39,7 +39,7 @@ class DeviceLinkMaker::Reached final : public links::Link {
   void BeginAverage(const links::Averaging& /*terms*/) override {
     MutexLock lock(own_.mutex_);
     AverageInPlace(own_.device_->stream(), own_.elements(), own_.scratch_.get(), own_.weights(),
-                   weights_, own_.sums_on_card_.get());
+                   weights_, own_.sums_on_gpu_.get());
     sums_ = own_.TakeSums();
   }
   wire::MixResult sums() const override { return sums_; }
@@ -53,7 +53,7 @@ class DeviceLinkMaker::Reached final : public links::Link {
 // Averages piece by piece, so that its memory does not grow with the model. Lives on one thread.
 class DeviceLinkMaker::Linked final : public links::Link {
  public:
-  Linked(DeviceStore& own, std::unique_ptr<CardLink> link)
+  Linked(DeviceStore& own, std::unique_ptr<GpuLink> link)
       : own_(own),
         piece_(std::min(own.elements(), kPiece)),
         mine_(piece_, *own.device_),
@@ -70,13 +70,13 @@ class DeviceLinkMaker::Linked final : public links::Link {
 
   State Advance() override {
     switch (link_->Advance()) {
-      case CardLink::State::kOpening:
+      case GpuLink::State::kOpening:
         return State::kOpening;
-      case CardLink::State::kSwapping:
+      case GpuLink::State::kSwapping:
         return State::kAveraging;
-      case CardLink::State::kBroken:
+      case GpuLink::State::kBroken:
         return State::kBroken;
-      case CardLink::State::kReady:
+      case GpuLink::State::kReady:
         break;
     }
     if (at_ < own_.elements()) {
@@ -114,7 +114,7 @@ class DeviceLinkMaker::Linked final : public links::Link {
     MixChunk(own_.device_->stream(), Encoding::kFloat32,
              reinterpret_cast<const std::byte*>(mine_.get()),
              reinterpret_cast<const std::byte*>(theirs_.get()), size(), own_.scratch_.get(),
-             own_.weights() + at_, own_.sums_on_card_.get());
+             own_.weights() + at_, own_.sums_on_gpu_.get());
     const wire::MixResult sums = own_.TakeSums();
     sums_.distance_sq += sums.distance_sq;
     sums_.norm_sq += sums.norm_sq;
@@ -124,7 +124,7 @@ class DeviceLinkMaker::Linked final : public links::Link {
   DeviceStore& own_;
   const size_t piece_;
   Buffer<float> mine_, theirs_;
-  std::unique_ptr<CardLink> link_;
+  std::unique_ptr<GpuLink> link_;
   size_t at_ = own_.elements();  // the elements before it have been mixed
   wire::MixResult sums_;
 };
@@ -150,10 +150,10 @@ std::unique_ptr<links::Link> DeviceLinkMaker::Join(std::string_view invitation) 
 }
 
 std::unique_ptr<links::Link> DeviceLinkMaker::LinkedBy(
-    const std::function<std::unique_ptr<CardLink>(Device&)>& link) {
+    const std::function<std::unique_ptr<GpuLink>(Device&)>& link) {
   auto made = Made<links::Link>([&]() -> std::unique_ptr<links::Link> {
     MutexLock lock(store_.mutex_);
-    std::unique_ptr<CardLink> end = link(*store_.device_);
+    std::unique_ptr<GpuLink> end = link(*store_.device_);
     if (end == nullptr) return nullptr;
     return std::make_unique<Linked>(store_, std::move(end));
   });

@@ -29,7 +29,7 @@ class DeviceLinkMaker final : public links::LinkMaker {
   class Linked;
 
   std::unique_ptr<links::Link> LinkedBy(
-      const std::function<std::unique_ptr<CardLink>(Device&)>& link);
+      const std::function<std::unique_ptr<GpuLink>(Device&)>& link);
 
   DeviceStore& store_;
   std::string location_;

@@ -33,11 +33,11 @@ DeviceStore::DeviceStore(std::unique_ptr<Device> device, size_t elements, size_t
       momentum_(elements, *device_),
       encoded_bytes_(EncodedBytes(chunk_elements)),
       encoded_(2 * encoded_bytes_, *device_),
-      encoded_on_card_(2 * encoded_bytes_, *device_),
+      encoded_on_gpu_(2 * encoded_bytes_, *device_),
       snapshot_(chunk_elements, *device_),
       scratch_(ExchangeScratch(chunk_elements), *device_),
       sums_(1, *device_),
-      sums_on_card_(1, *device_) {
+      sums_on_gpu_(1, *device_) {
   device_->GoFirst();
   const std::vector<float> zeros(chunk_elements);
   for (uint32_t chunk = 0; chunk < chunks(); ++chunk) {
@@ -72,8 +72,8 @@ void DeviceStore::Encode(const wire::Range& range, Encoding encoding,
   } else {
     device_->Copy(weights, snapshot_.get(), size * sizeof(float));
     EncodeChunk(device_->stream(), encoding, snapshot_.get(), size, scratch_.get(),
-                encoded_on_card_.get());
-    device_->Copy(encoded_on_card_.get(), encoded_.get(), out.size());
+                encoded_on_gpu_.get());
+    device_->Copy(encoded_on_gpu_.get(), encoded_.get(), out.size());
   }
   device_->Wait();
   std::memcpy(out.data(), encoded_.get(), out.size());
@@ -85,15 +85,15 @@ wire::MixResult DeviceStore::Mix(const wire::Range& range, Encoding encoding,
   MutexLock lock(mutex_);
   std::memcpy(encoded_.get(), own.data(), own.size());
   wire::Gather(peer, {encoded_.get() + encoded_bytes_, own.size()});
-  device_->Copy(encoded_.get(), encoded_on_card_.get(), encoded_bytes_ + own.size());
-  MixChunk(device_->stream(), encoding, encoded_on_card_.get(),
-           encoded_on_card_.get() + encoded_bytes_, range.elements, scratch_.get(),
-           weights_.get() + range.offset, sums_on_card_.get());
+  device_->Copy(encoded_.get(), encoded_on_gpu_.get(), encoded_bytes_ + own.size());
+  MixChunk(device_->stream(), encoding, encoded_on_gpu_.get(),
+           encoded_on_gpu_.get() + encoded_bytes_, range.elements, scratch_.get(),
+           weights_.get() + range.offset, sums_on_gpu_.get());
   return TakeSums();
 }
 
 wire::MixResult DeviceStore::TakeSums() {
-  device_->Copy(sums_on_card_.get(), sums_.get(), sizeof(MixSums));
+  device_->Copy(sums_on_gpu_.get(), sums_.get(), sizeof(MixSums));
   device_->Wait();
   return {.distance_sq = sums_.get()->distance_sq, .norm_sq = sums_.get()->norm_sq};
 }

@@ -49,10 +49,10 @@ class DeviceStore final : public store::ParameterStore {
   // One chunk, as encoded by each of two members.
   const size_t encoded_bytes_;
   const PinnedBuffer<std::byte> encoded_;
-  const Buffer<std::byte> encoded_on_card_;
+  const Buffer<std::byte> encoded_on_gpu_;
   const Buffer<float> snapshot_, scratch_;
   const PinnedBuffer<MixSums> sums_;
-  const Buffer<MixSums> sums_on_card_;
+  const Buffer<MixSums> sums_on_gpu_;
 };
 
 }  // namespace grapevine::backend::cuda

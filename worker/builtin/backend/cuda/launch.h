@@ -152,9 +152,9 @@ __global__ void __launch_bounds__(kSumThreads)
 // As many blocks as the GPU runs at once, since more would wait for the first ones to end.
 template <typename Kernel>
 uint32_t BlocksAtOnce(Kernel kernel) {
-  int card = 0, processors = 0, each = 0;
-  cudaGetDevice(&card);
-  cudaDeviceGetAttribute(&processors, cudaDevAttrMultiProcessorCount, card);
+  int gpu = 0, processors = 0, each = 0;
+  cudaGetDevice(&gpu);
+  cudaDeviceGetAttribute(&processors, cudaDevAttrMultiProcessorCount, gpu);
   cudaOccupancyMaxActiveBlocksPerMultiprocessor(&each, kernel, kSumThreads, 0);
   const uint32_t blocks = processors * each;
   return blocks < 1 ? 1 : blocks < kMostSumBlocks ? blocks : kMostSumBlocks;

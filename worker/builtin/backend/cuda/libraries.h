@@ -13,10 +13,10 @@
 // Access to the vendor's libraries. Only for sources of this folder.
 namespace grapevine::backend::cuda {
 
-// Ends the process with kCardFailed unless `error` is a success. During a recording, only the
+// Ends the process with kGpuFailed unless `error` is a success. During a recording, only the
 // recording fails; while something is made, throws if the GPU still works.
 void MustWork(cudaError_t error, std::string_view what);
-void EndForFailedCard(std::string_view what, std::string_view why);
+void EndForFailedGpu(std::string_view what, std::string_view why);
 
 // A stream whose work goes before that of training: its kernels are short, but would wait until
 // those of a convolution leave a multiprocessor.
@@ -24,7 +24,7 @@ cudaError_t MakeUrgentStream(Stream* stream);
 
 // Held to free memory and to start joint work of several GPUs. Freeing may wait for all work that
 // has begun on its GPU, and joint work ends only after it has begun on every GPU.
-inline Mutex card_memory;
+inline Mutex gpu_memory;
 
 // Memory that the libraries' calls share, since they run one after the other. Thread-compatible.
 class Workspace {
@@ -79,10 +79,10 @@ std::unique_ptr<CublasLt> StartCublasLt(Stream stream, Workspace& workspace);
 void MakeRoomInStacks();
 
 // See Device::Invite and Join.
-std::unique_ptr<CardLink> InviteOverNccl(std::string& invitation);
-std::unique_ptr<CardLink> JoinOverNccl(const std::string& invitation);
+std::unique_ptr<GpuLink> InviteOverNccl(std::string& invitation);
+std::unique_ptr<GpuLink> JoinOverNccl(const std::string& invitation);
 
-// See Cards::group.
-std::unique_ptr<CardGroup> GroupByNccl(std::span<Device* const> devices);
+// See Gpus::group.
+std::unique_ptr<GpuGroup> GroupByNccl(std::span<Device* const> devices);
 
 }  // namespace grapevine::backend::cuda

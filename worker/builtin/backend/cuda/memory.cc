@@ -10,7 +10,7 @@ template <typename T>
 void Shared<T>::CopyIn(std::span<const float> plain, const Shape& shape, T* to) {
   GRAPEVINE_CHECK(plain.size() == shape.size());
   Move move{Move::Kind::kPlainToNhwc, plain.data(), to, shape};
-  if (device.Holds(plain.data())) return CopyOnCard(move);
+  if (device.Holds(plain.data())) return CopyOnGpu(move);
   float* const scratch = Scratch(plain.size());
   device.Copy(plain.data(), scratch, plain.size_bytes());
   move.from = scratch;
@@ -21,7 +21,7 @@ template <typename T>
 void Shared<T>::CopyOut(const T* from, const Shape& shape, std::span<float> plain) {
   GRAPEVINE_CHECK(plain.size() == shape.size());
   Move move{Move::Kind::kNhwcToPlain, from, plain.data(), shape};
-  if (device.Holds(plain.data())) return CopyOnCard(move);
+  if (device.Holds(plain.data())) return CopyOnGpu(move);
   move.to = Scratch(plain.size());
   Copy<T>(device.stream(), {&move, 1});
   device.Copy(move.to, plain.data(), plain.size_bytes());
@@ -30,7 +30,7 @@ void Shared<T>::CopyOut(const T* from, const Shape& shape, std::span<float> plai
 template <typename T>
 void Shared<T>::CopyOut(const float* from, std::span<float> plain) {
   if (!device.Holds(plain.data())) return device.Copy(from, plain.data(), plain.size_bytes());
-  CopyOnCard({Move::Kind::kPlainToPlain, from, plain.data(), {1, static_cast<int>(plain.size())}});
+  CopyOnGpu({Move::Kind::kPlainToPlain, from, plain.data(), {1, static_cast<int>(plain.size())}});
 }
 
 template <typename T>
@@ -43,7 +43,7 @@ void Shared<T>::CopyTogether(const std::function<void()>& copies) {
 }
 
 template <typename T>
-void Shared<T>::CopyOnCard(const Move& move) {
+void Shared<T>::CopyOnGpu(const Move& move) {
   together_ ? moves_.push_back(move) : Copy<T>(device.stream(), {&move, 1});
 }
 

@@ -73,8 +73,8 @@ using GradientPool = backend::GradientPool<Buffer<T>>;
 template <typename T>
 class Shared {
  public:
-  explicit Shared(Device& card)
-      : device(card), pool([&card](size_t size) { return Buffer<T>(size, card); }) {}
+  explicit Shared(Device& gpu)
+      : device(gpu), pool([&gpu](size_t size) { return Buffer<T>(size, gpu); }) {}
 
   // Memory for one call at a time, which suffices since all work is done in order. Reserve it when
   // an operation is made, since recorded work keeps its address.
@@ -98,7 +98,7 @@ class Shared {
   GradientPool<T> pool;
 
  private:
-  void CopyOnCard(const Move& move);
+  void CopyOnGpu(const Move& move);
 
   Buffer<float> scratch_;
   std::vector<Move> moves_;  // to be done together

@@ -10,11 +10,11 @@ namespace grapevine::backend::cuda {
 namespace {
 
 void MustWork(ncclResult_t result, std::string_view what) {
-  if (result != ncclSuccess) EndForFailedCard(what, ncclGetErrorString(result));
+  if (result != ncclSuccess) EndForFailedGpu(what, ncclGetErrorString(result));
 }
 
 // Thread-compatible.
-class NcclGroup final : public CardGroup {
+class NcclGroup final : public GpuGroup {
  public:
   explicit NcclGroup(std::span<Device* const> devices)
       : devices_(devices.begin(), devices.end()), ranks_(devices.size()) {
@@ -46,7 +46,7 @@ class NcclGroup final : public CardGroup {
  private:
   template <typename Call>
   void OnEach(Call call) {
-    MutexLock lock(card_memory);
+    MutexLock lock(gpu_memory);
     MustWork(ncclGroupStart(), "NCCL");
     for (size_t i = 0; i < devices_.size(); ++i) {
       MustWork(call(i, devices_[i]->stream()), "sharing over NCCL");
@@ -60,7 +60,7 @@ class NcclGroup final : public CardGroup {
 
 }  // namespace
 
-std::unique_ptr<CardGroup> GroupByNccl(std::span<Device* const> devices) {
+std::unique_ptr<GpuGroup> GroupByNccl(std::span<Device* const> devices) {
   return std::make_unique<NcclGroup>(devices);
 }
 

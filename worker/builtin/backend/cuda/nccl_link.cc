@@ -11,7 +11,7 @@ namespace {
 constexpr int kMostBlocks = 4;
 
 // Thread-compatible.
-class NcclLink final : public CardLink {
+class NcclLink final : public GpuLink {
  public:
   // `rank`: 0 for the end that made the id, 1 for the end that received it.
   NcclLink(const ncclUniqueId& id, int rank) : other_(1 - rank) {
@@ -73,14 +73,14 @@ class NcclLink final : public CardLink {
 
 }  // namespace
 
-std::unique_ptr<CardLink> InviteOverNccl(std::string& invitation) {
+std::unique_ptr<GpuLink> InviteOverNccl(std::string& invitation) {
   ncclUniqueId id;
   if (ncclGetUniqueId(&id) != ncclSuccess) return nullptr;
   invitation = absl::BytesToHexString({id.internal, sizeof id.internal});
   return std::make_unique<NcclLink>(id, 0);
 }
 
-std::unique_ptr<CardLink> JoinOverNccl(const std::string& invitation) {
+std::unique_ptr<GpuLink> JoinOverNccl(const std::string& invitation) {
   ncclUniqueId id;
   if (invitation.size() != 2 * sizeof id.internal) return nullptr;
   absl::HexStringToBytes(invitation).copy(id.internal, sizeof id.internal);

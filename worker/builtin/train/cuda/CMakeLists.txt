@@ -5,13 +5,13 @@ grapevine_library(worker_builtin_train_cuda
     worker_builtin_train)
 
 if(GRAPEVINE_CUDA)
-  grapevine_library(worker_builtin_train_cuda_card
+  grapevine_library(worker_builtin_train_cuda_gpu
     SOURCES open_compute.cc
-    DEPS worker_builtin_train_cuda worker_builtin_backend_cuda_card)
+    DEPS worker_builtin_train_cuda worker_builtin_backend_cuda_gpu)
   add_library(worker_builtin_train_cuda_kernels STATIC training_kernels.cu)
   target_include_directories(worker_builtin_train_cuda_kernels PRIVATE ${PROJECT_SOURCE_DIR})
   target_compile_options(worker_builtin_train_cuda_kernels PRIVATE --extended-lambda --expt-relaxed-constexpr)
-  target_link_libraries(worker_builtin_train_cuda_card PRIVATE worker_builtin_train_cuda_kernels)
+  target_link_libraries(worker_builtin_train_cuda_gpu PRIVATE worker_builtin_train_cuda_kernels)
 else()
-  grapevine_library(worker_builtin_train_cuda_card SOURCES without_cuda.cc DEPS worker_builtin_backend_cuda worker_builtin_train)
+  grapevine_library(worker_builtin_train_cuda_gpu SOURCES without_cuda.cc DEPS worker_builtin_backend_cuda worker_builtin_train)
 endif()

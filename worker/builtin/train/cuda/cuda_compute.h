@@ -14,7 +14,6 @@ namespace grapevine::train::cuda {
 absl::StatusOr<std::unique_ptr<Compute>> OpenCompute(backend::cuda::Precision precision);
 
 // Computes on these GPUs.
-std::unique_ptr<Compute> MakeCompute(backend::cuda::Cards cards,
-                                     backend::cuda::Precision precision);
+std::unique_ptr<Compute> MakeCompute(backend::cuda::Gpus gpus, backend::cuda::Precision precision);
 
 }  // namespace grapevine::train::cuda

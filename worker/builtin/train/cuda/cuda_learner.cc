@@ -23,9 +23,9 @@ namespace {
 using backend::BFloat16;
 using backend::Mode;
 using backend::cuda::Buffer;
-using backend::cuda::CardGroup;
 using backend::cuda::Device;
 using backend::cuda::DeviceStore;
+using backend::cuda::GpuGroup;
 using backend::cuda::NhwcTensor;
 using backend::cuda::PinnedBuffer;
 using backend::cuda::Precision;
@@ -46,9 +46,9 @@ absl::StatusOr<std::vector<uint8_t>> PixelsOf(const dataset::ImageTable& table) 
 }
 
 // A data set in GPU memory. Thread-compatible.
-class TableOnCard {
+class TableOnGpu {
  public:
-  TableOnCard(const dataset::ImageTable& table, std::span<const uint8_t> pixels, Device& device)
+  TableOnGpu(const dataset::ImageTable& table, std::span<const uint8_t> pixels, Device& device)
       : pixels_(pixels.size(), device),
         factor_(table.factor().size(), device),
         offset_(table.offset().size(), device) {
@@ -72,8 +72,8 @@ class Slot {
       : sample_bytes_(sample_bytes),
         samples_(sample_bytes * samples, device),
         labels_(samples, device),
-        samples_on_card_(sample_bytes * samples, device),
-        labels_on_card_(samples, device) {}
+        samples_on_gpu_(sample_bytes * samples, device),
+        labels_on_gpu_(samples, device) {}
 
   // Fetches the samples from `first` on, unless they are there already. `fetcher` copies while the
   // GPU computes.
@@ -86,31 +86,31 @@ class Slot {
     const size_t bytes = sample_bytes_ * samples;
     std::ranges::copy(all.subspan(sample_bytes_ * first, bytes), samples_.get());
     std::ranges::copy(batch.labels.subspan(first, samples), labels_.get());
-    fetcher.Copy(samples_.get(), samples_on_card_.get(), bytes);
-    fetcher.Copy(labels_.get(), labels_on_card_.get(), sizeof(int32_t) * samples);
+    fetcher.Copy(samples_.get(), samples_on_gpu_.get(), bytes);
+    fetcher.Copy(labels_.get(), labels_on_gpu_.get(), sizeof(int32_t) * samples);
     fetcher.Wait();
   }
 
   // In GPU memory.
-  const float* images() const { return reinterpret_cast<const float*>(samples_on_card_.get()); }
+  const float* images() const { return reinterpret_cast<const float*>(samples_on_gpu_.get()); }
   const dataset::Placement* placements() const {
-    return reinterpret_cast<const dataset::Placement*>(samples_on_card_.get());
+    return reinterpret_cast<const dataset::Placement*>(samples_on_gpu_.get());
   }
-  const int32_t* labels() const { return labels_on_card_.get(); }
+  const int32_t* labels() const { return labels_on_gpu_.get(); }
 
  private:
   const size_t sample_bytes_;
   uint64_t number_ = 0;
   const PinnedBuffer<std::byte> samples_;
   const PinnedBuffer<int32_t> labels_;
-  const Buffer<std::byte> samples_on_card_;
-  const Buffer<int32_t> labels_on_card_;
+  const Buffer<std::byte> samples_on_gpu_;
+  const Buffer<int32_t> labels_on_gpu_;
 };
 
 // How many samples of a batch each GPU gets: as equal as possible, but never a single one.
-std::vector<int> SharesOf(int samples, size_t cards) {
-  const int sharing = std::min(static_cast<int>(cards), samples / 2);
-  std::vector<int> shares(cards);
+std::vector<int> SharesOf(int samples, size_t gpus) {
+  const int sharing = std::min(static_cast<int>(gpus), samples / 2);
+  std::vector<int> shares(gpus);
   for (int i = 0; i < sharing; ++i) shares[i] = samples / sharing + (i < samples % sharing ? 1 : 0);
   return shares;
 }
@@ -124,7 +124,7 @@ class Branch {
 
   // `own_model` is null if the model belongs to the caller, and `table` if images are given.
   Branch(nn::Model& model, std::unique_ptr<nn::Model> own_model, Teacher teacher,
-         std::unique_ptr<TableOnCard> table)
+         std::unique_ptr<TableOnGpu> table)
       : own_model_(std::move(own_model)),
         model_(model),
         shared_(SharedOf<T>(*teacher.backend)),
@@ -209,7 +209,7 @@ class Branch {
   nn::Model& model_;
   Shared<T>& shared_;
   const std::unique_ptr<Device> fetcher_;
-  const std::unique_ptr<TableOnCard> table_;  // null if images are given
+  const std::unique_ptr<TableOnGpu> table_;  // null if images are given
   std::array<Slot, kSlots> slots_;
   std::array<std::unique_ptr<Recording>, kSlots> recorded_;  // null if it cannot be recorded
   int recorded_for_ = 0;                                     // samples of the whole batch
@@ -225,7 +225,7 @@ class CudaLearner final : public Learner {
   using Branches = std::vector<std::unique_ptr<Branch<T>>>;
 
   CudaLearner(const LearnerOptions& options, const nn::Model& model, DeviceStore& store,
-              Branches branches, std::unique_ptr<CardGroup> group)
+              Branches branches, std::unique_ptr<GpuGroup> group)
       : batch_size_(model.batch_size() * static_cast<int>(branches.size())),
         classes_(branches[0]->classes()),
         store_(store),
@@ -235,13 +235,13 @@ class CudaLearner final : public Learner {
         device_(branches_[0]->shared().device),
         learning_rates_(Branch<T>::kSlots, device_),
         verdicts_(Branch<T>::kSlots, device_),
-        learning_rate_on_card_(1, device_),
-        verdict_on_card_(1, device_),
+        learning_rate_on_gpu_(1, device_),
+        verdict_on_gpu_(1, device_),
         recent_norm_(1, device_) {
     const store::ParameterLayout& layout = model.layout();
     sgd_ = {.flat = branches_[0]->flat(),
-            .verdict = verdict_on_card_.get(),
-            .learning_rate = learning_rate_on_card_.get(),
+            .verdict = verdict_on_gpu_.get(),
+            .learning_rate = learning_rate_on_gpu_.get(),
             .weights = store.weights(),
             .velocity = store.momentum(),
             .ranges = {layout.decayed_size, layout.trained_size, layout.size},
@@ -324,7 +324,7 @@ class CudaLearner final : public Learner {
 
   void Enqueue(int slot, int samples) {
     const FlatRanges& ranges = sgd_.ranges;
-    device_.Copy(learning_rates_.get() + slot, learning_rate_on_card_.get(), sizeof(float));
+    device_.Copy(learning_rates_.get() + slot, learning_rate_on_gpu_.get(), sizeof(float));
     // What others add during the step counts for the next one.
     device_.Copy(store_.weights(), weights_[0], ranges.size * sizeof(float));
     if (group_ != nullptr) group_->Spread(weights_, ranges.size);
@@ -336,17 +336,17 @@ class CudaLearner final : public Learner {
       group_->Sum(gradients_, ranges.trained);
       group_->Sum(losses_, 1);
     }
-    Judge(device_.stream(), sgd_.flat, ranges, learning_rate_on_card_.get(), limit_,
-          branches_[0]->shared().Scratch(JudgeScratch()), verdict_on_card_.get());
+    Judge(device_.stream(), sgd_.flat, ranges, learning_rate_on_gpu_.get(), limit_,
+          branches_[0]->shared().Scratch(JudgeScratch()), verdict_on_gpu_.get());
     ApplySgd(device_.stream(), sgd_);
-    device_.Copy(verdict_on_card_.get(), verdicts_.get() + slot, sizeof(StepVerdict));
+    device_.Copy(verdict_on_gpu_.get(), verdicts_.get() + slot, sizeof(StepVerdict));
   }
 
   const int batch_size_;
   const int classes_;
   DeviceStore& store_;
   const Branches branches_;
-  const std::unique_ptr<CardGroup> group_;  // null for one GPU
+  const std::unique_ptr<GpuGroup> group_;  // null for one GPU
   ThreadPool pool_;
   Device& device_;                                                   // of the first GPU
   int next_ = 0;                                                     // the slot of the next step
@@ -357,8 +357,8 @@ class CudaLearner final : public Learner {
   const PinnedBuffer<float> learning_rates_;
   const PinnedBuffer<StepVerdict> verdicts_;
   // On the first GPU.
-  const Buffer<float> learning_rate_on_card_;
-  const Buffer<StepVerdict> verdict_on_card_;
+  const Buffer<float> learning_rate_on_gpu_;
+  const Buffer<StepVerdict> verdict_on_gpu_;
   const Buffer<float> recent_norm_;
   SgdOperands sgd_;
   NormLimit limit_;
@@ -369,7 +369,7 @@ class CudaLearner final : public Learner {
 template <typename T>
 absl::StatusOr<std::unique_ptr<Learner>> Make(const LearnerOptions& options, nn::Model& model,
                                               DeviceStore& store, std::vector<Teacher> teachers,
-                                              std::unique_ptr<CardGroup> group) {
+                                              std::unique_ptr<GpuGroup> group) {
   std::vector<uint8_t> pixels;
   if (options.table != nullptr) {
     auto read = PixelsOf(*options.table);
@@ -390,10 +390,10 @@ absl::StatusOr<std::unique_ptr<Learner>> Make(const LearnerOptions& options, nn:
       const absl::Status prepared = its.Prepare(last[i]);
       if (!prepared.ok()) return prepared;
     }
-    std::unique_ptr<TableOnCard> table;
+    std::unique_ptr<TableOnGpu> table;
     if (options.table != nullptr) {
-      table = std::make_unique<TableOnCard>(*options.table, pixels,
-                                            SharedOf<T>(*teachers[i].backend).device);
+      table = std::make_unique<TableOnGpu>(*options.table, pixels,
+                                           SharedOf<T>(*teachers[i].backend).device);
     }
     branches.push_back(std::make_unique<Branch<T>>(its, std::move(copy), std::move(teachers[i]),
                                                    std::move(table)));
@@ -411,7 +411,7 @@ absl::StatusOr<std::unique_ptr<Learner>> MakeLearner(const LearnerOptions& optio
                                                      nn::Model& model, DeviceStore& store,
                                                      Precision precision,
                                                      std::vector<Teacher> teachers,
-                                                     std::unique_ptr<CardGroup> group) {
+                                                     std::unique_ptr<GpuGroup> group) {
   if (precision == Precision::kBFloat16) {
     return Make<BFloat16>(options, model, store, std::move(teachers), std::move(group));
   }

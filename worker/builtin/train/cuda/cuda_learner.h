@@ -24,6 +24,6 @@ struct Teacher {
 absl::StatusOr<std::unique_ptr<Learner>> MakeLearner(
     const LearnerOptions& options, nn::Model& model, backend::cuda::DeviceStore& store,
     backend::cuda::Precision precision, std::vector<Teacher> teachers,
-    std::unique_ptr<backend::cuda::CardGroup> group);
+    std::unique_ptr<backend::cuda::GpuGroup> group);
 
 }  // namespace grapevine::train::cuda

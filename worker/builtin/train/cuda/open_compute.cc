@@ -8,10 +8,10 @@
 namespace grapevine::train::cuda {
 
 absl::StatusOr<std::unique_ptr<Compute>> OpenCompute(backend::cuda::Precision precision) {
-  absl::StatusOr<backend::cuda::Cards> cards = backend::cuda::FindCards();
-  if (!cards.ok()) return cards.status();
-  LogInfo("computing on {}", cards->name);
-  return backend::cuda::Made<Compute>([&] { return MakeCompute(*std::move(cards), precision); });
+  absl::StatusOr<backend::cuda::Gpus> gpus = backend::cuda::FindGpus();
+  if (!gpus.ok()) return gpus.status();
+  LogInfo("computing on {}", gpus->name);
+  return backend::cuda::Made<Compute>([&] { return MakeCompute(*std::move(gpus), precision); });
 }
 
 }  // namespace grapevine::train::cuda

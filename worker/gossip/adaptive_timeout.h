@@ -10,7 +10,7 @@ namespace grapevine::gossip {
 // never causes a timeout.
 //
 // Thread-compatible.
-class Patience {
+class AdaptiveTimeout {
  public:
   static constexpr Duration kLeast = 1s;
   static constexpr Duration kMost = 10s;
@@ -31,6 +31,6 @@ class Patience {
 // How long members that wait for each other wait for one that is slow, but not lost: 20 times as
 // long as the last wait took, but at least kForSlow.
 inline constexpr Duration kForSlow = 60s;
-Duration PatienceWithSlow(Duration last);
+Duration TimeoutForSlow(Duration last);
 
 }  // namespace grapevine::gossip

@@ -1,4 +1,4 @@
-#include "tests/conformance/imitated_card.h"
+#include "tests/conformance/imitated_gpu.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -20,12 +20,12 @@ namespace {
 
 constexpr std::align_val_t kAlignment{256};
 
-// All memory that any card or its host has allocated: what a driver knows of.
+// All memory that any GPU or its host has allocated: what a driver knows of.
 //
 // Thread-safe.
 class KnownMemory {
  public:
-  enum class Kind { kOrdinary, kCard, kPinned };
+  enum class Kind { kOrdinary, kGpu, kPinned };
 
   void* Allocate(size_t bytes, Kind kind) {
     auto* const memory =
@@ -96,9 +96,9 @@ struct Wire {
 };
 
 // Thread-compatible.
-class ImitatedLink final : public CardLink {
+class ImitatedLink final : public GpuLink {
  public:
-  ImitatedLink(std::shared_ptr<Wire> wire, int end, std::shared_ptr<LinksOfCard> links)
+  ImitatedLink(std::shared_ptr<Wire> wire, int end, std::shared_ptr<LinksOfGpu> links)
       : wire_(std::move(wire)), end_(end), links_(std::move(links)) {
     links_->Add(this, [this] { return Swaps(); });
     MutexLock lock(wire_->mutex);
@@ -141,11 +141,11 @@ class ImitatedLink final : public CardLink {
 
   const std::shared_ptr<Wire> wire_;
   const int end_;
-  const std::shared_ptr<LinksOfCard> links_;
+  const std::shared_ptr<LinksOfGpu> links_;
 };
 
-// Does at once what cards would do in the order of their work. Thread-compatible.
-class ImitatedGroup final : public CardGroup {
+// Does at once what GPUs would do in the order of their work. Thread-compatible.
+class ImitatedGroup final : public GpuGroup {
  public:
   explicit ImitatedGroup(std::span<Device* const> devices)
       : devices_(devices.begin(), devices.end()) {}
@@ -254,73 +254,73 @@ std::unique_ptr<Products> MakeNaive(const ProductsOptions& options, int rows, in
 }  // namespace
 
 // Thread-compatible.
-class ImitatedCard::Tape final : public Recording {
+class ImitatedGpu::Tape final : public Recording {
  public:
-  Tape(ImitatedCard& card, std::deque<Work> work) : card_(card), work_(std::move(work)) {}
+  Tape(ImitatedGpu& gpu, std::deque<Work> work) : gpu_(gpu), work_(std::move(work)) {}
   void Play() override {
-    for (const Work& work : work_) card_.Run(work);
+    for (const Work& work : work_) gpu_.Run(work);
   }
 
  private:
-  ImitatedCard& card_;
+  ImitatedGpu& gpu_;
   const std::deque<Work> work_;
 };
 
-void LinksOfCard::Add(const void* link, std::function<bool()> swaps) {
+void LinksOfGpu::Add(const void* link, std::function<bool()> swaps) {
   MutexLock lock(mutex_);
   links_[link] = std::move(swaps);
 }
 
-void LinksOfCard::Remove(const void* link) {
+void LinksOfGpu::Remove(const void* link) {
   MutexLock lock(mutex_);
   links_.erase(link);
 }
 
-bool LinksOfCard::AnySwaps() const {
+bool LinksOfGpu::AnySwaps() const {
   MutexLock lock(mutex_);
   return std::ranges::any_of(links_, [](const auto& link) { return link.second(); });
 }
 
-void LinksOfCard::AwaitSwaps() const {
+void LinksOfGpu::AwaitSwaps() const {
   for (int i = 0; i < 20'000 && AnySwaps(); ++i) std::this_thread::sleep_for(1ms);
   GRAPEVINE_CHECK(!AnySwaps());
 }
 
-ImitatedCard::~ImitatedCard() { Wait(); }
+ImitatedGpu::~ImitatedGpu() { Wait(); }
 
-void* ImitatedCard::Allocate(size_t bytes) {
+void* ImitatedGpu::Allocate(size_t bytes) {
   GRAPEVINE_CHECK(tape_ == nullptr);
-  if (bytes > free_) throw OutOfMemory("the imitated card is full");
+  if (bytes > free_) throw OutOfMemory("the imitated GPU is full");
   free_ -= bytes;
-  return Known().Allocate(bytes, KnownMemory::Kind::kCard);
+  return Known().Allocate(bytes, KnownMemory::Kind::kGpu);
 }
 
-void ImitatedCard::Free(void* memory) {
+void ImitatedGpu::Free(void* memory) {
   links_->AwaitSwaps();
   Wait();
   free_ += Known().Free(memory);
 }
 
-bool ImitatedCard::Holds(const void* memory) {
-  return Known().KindOf(memory) == KnownMemory::Kind::kCard;
+bool ImitatedGpu::Holds(const void* memory) {
+  return Known().KindOf(memory) == KnownMemory::Kind::kGpu;
 }
 
-std::unique_ptr<CardGroup> GroupImitated(std::span<Device* const> devices) {
+std::unique_ptr<GpuGroup> GroupImitated(std::span<Device* const> devices) {
   return std::make_unique<ImitatedGroup>(devices);
 }
 
-std::string ImitatedCard::LocationOf(void* memory) {
+std::string ImitatedGpu::LocationOf(void* memory) {
   return std::to_string(reinterpret_cast<uintptr_t>(memory));
 }
 
-void* ImitatedCard::Reach(const std::string& location) {
+void* ImitatedGpu::Reach(const std::string& location) {
   auto* const memory = reinterpret_cast<void*>(std::strtoull(location.c_str(), nullptr, 10));
   return Holds(memory) ? memory : nullptr;
 }
 
-void ImitatedCard::Leave(void*) { Wait(); }
+void ImitatedGpu::Leave(void*) { Wait(); }
 
-std::unique_ptr<CardLink> ImitatedCard::Invite(std::string& invitation) {
+std::unique_ptr<GpuLink> ImitatedGpu::Invite(std::string& invitation) {
   auto wire = std::make_shared<Wire>();
   MutexLock lock(Sent().mutex);
   invitation = std::to_string(Sent().wires.size());
@@ -328,30 +328,30 @@ std::unique_ptr<CardLink> ImitatedCard::Invite(std::string& invitation) {
   return std::make_unique<ImitatedLink>(std::move(wire), 0, links_);
 }
 
-std::unique_ptr<CardLink> ImitatedCard::Join(const std::string& invitation) {
+std::unique_ptr<GpuLink> ImitatedGpu::Join(const std::string& invitation) {
   MutexLock lock(Sent().mutex);
   const auto found = Sent().wires.find(invitation);
   if (found == Sent().wires.end()) return nullptr;
   return std::make_unique<ImitatedLink>(found->second, 1, links_);
 }
 
-void* ImitatedCard::AllocatePinned(size_t bytes) {
+void* ImitatedGpu::AllocatePinned(size_t bytes) {
   return Known().Allocate(bytes, KnownMemory::Kind::kPinned);
 }
 
-void ImitatedCard::FreePinned(void* memory) {
+void ImitatedGpu::FreePinned(void* memory) {
   Wait();
   Known().Free(memory);
 }
 
-void ImitatedCard::Copy(const void* from, void* to, size_t bytes) {
+void ImitatedGpu::Copy(const void* from, void* to, size_t bytes) {
   const bool ordinary = Known().KindOf(from) == KnownMemory::Kind::kOrdinary ||
                         Known().KindOf(to) == KnownMemory::Kind::kOrdinary;
   Run([=] { CopyWords(from, to, bytes); });
   if (ordinary) Wait();
 }
 
-void ImitatedCard::Wait() {
+void ImitatedGpu::Wait() {
   GRAPEVINE_CHECK(tape_ == nullptr);
   while (!queue_.empty()) {
     queue_.front()();
@@ -359,20 +359,20 @@ void ImitatedCard::Wait() {
   }
 }
 
-void ImitatedCard::Mark(int mark) {
+void ImitatedGpu::Mark(int mark) {
   reached_[mark] = false;
   queue_.push_back([this, mark] { reached_[mark] = true; });
 }
 
 // Does no more than it has to, so that what is touched too early shows.
-void ImitatedCard::Await(int mark) {
+void ImitatedGpu::Await(int mark) {
   while (!reached_[mark]) {
     queue_.front()();
     queue_.pop_front();
   }
 }
 
-std::unique_ptr<Recording> ImitatedCard::Record(const std::function<void()>& work) {
+std::unique_ptr<Recording> ImitatedGpu::Record(const std::function<void()>& work) {
   std::deque<Work> recorded;
   tape_ = &recorded;
   work();
@@ -380,11 +380,11 @@ std::unique_ptr<Recording> ImitatedCard::Record(const std::function<void()>& wor
   return std::make_unique<Tape>(*this, std::move(recorded));
 }
 
-std::unique_ptr<Products> ImitatedCard::MakeConvolution(const ProductsOptions& options) {
+std::unique_ptr<Products> ImitatedGpu::MakeConvolution(const ProductsOptions& options) {
   return MakeNaive(options, options.kernel, options.kernel, this);
 }
 
-std::unique_ptr<Products> ImitatedCard::MakeLinear(const ProductsOptions& options) {
+std::unique_ptr<Products> ImitatedGpu::MakeLinear(const ProductsOptions& options) {
   return MakeNaive(options, options.x.h, options.x.w, this);
 }
 

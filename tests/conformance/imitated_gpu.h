@@ -11,11 +11,11 @@
 
 namespace grapevine::backend::cuda {
 
-// The links of a process on one card. As on a real one, whatever frees memory or closes a link
+// The links of a process on one GPU. As on a real one, whatever frees memory or closes a link
 // waits until none of them swaps, and a swap ends only with the other end's or with its own link.
 //
 // Thread-safe.
-class LinksOfCard {
+class LinksOfGpu {
  public:
   void Add(const void* link, std::function<bool()> swaps);
   void Remove(const void* link);
@@ -29,20 +29,20 @@ class LinksOfCard {
   std::map<const void*, std::function<bool()>> links_ ABSL_GUARDED_BY(mutex_);
 };
 
-// A card whose memory is the host's and whose products are naive loops: with the kernels compiled
-// for the CPU, the rest of the cuda backend runs on it as it is. As on a card, work waits until
+// A GPU whose memory is the host's and whose products are naive loops: with the kernels compiled
+// for the CPU, the rest of the cuda backend runs on it as it is. As on a GPU, work waits until
 // somebody waits for it, a recording does nothing until it is played, and several of these reach
 // one another's memory. New memory is full of NaN, so that what is read before it was written
 // shows.
 //
 // Thread-compatible.
-class ImitatedCard : public Device, private CUstream_st {
+class ImitatedGpu : public Device, private CUstream_st {
  public:
-  // Allocations beyond `bytes` at one time fail. Devices on the same card share its links.
-  explicit ImitatedCard(size_t bytes = size_t{1} << 30,
-                        std::shared_ptr<LinksOfCard> links = std::make_shared<LinksOfCard>())
+  // Allocations beyond `bytes` at one time fail. Devices on the same GPU share its links.
+  explicit ImitatedGpu(size_t bytes = size_t{1} << 30,
+                       std::shared_ptr<LinksOfGpu> links = std::make_shared<LinksOfGpu>())
       : bytes_(bytes), free_(bytes), links_(std::move(links)) {}
-  ~ImitatedCard() override;
+  ~ImitatedGpu() override;
 
   void* Allocate(size_t bytes) override;
   void Free(void* memory) override;
@@ -51,8 +51,8 @@ class ImitatedCard : public Device, private CUstream_st {
   std::string LocationOf(void* memory) override;
   void* Reach(const std::string& location) override;
   void Leave(void* reached) override;
-  std::unique_ptr<CardLink> Invite(std::string& invitation) override;
-  std::unique_ptr<CardLink> Join(const std::string& invitation) override;
+  std::unique_ptr<GpuLink> Invite(std::string& invitation) override;
+  std::unique_ptr<GpuLink> Join(const std::string& invitation) override;
   void* AllocatePinned(size_t bytes) override;
   void FreePinned(void* memory) override;
   void Copy(const void* from, void* to, size_t bytes) override;
@@ -74,12 +74,12 @@ class ImitatedCard : public Device, private CUstream_st {
 
   const size_t bytes_;
   size_t free_;
-  const std::shared_ptr<LinksOfCard> links_;
+  const std::shared_ptr<LinksOfGpu> links_;
   std::deque<Work> queue_;
   std::deque<Work>* tape_ = nullptr;  // while it records
   bool reached_[2] = {true, true};    // marks
 };
 
-std::unique_ptr<CardGroup> GroupImitated(std::span<Device* const> devices);
+std::unique_ptr<GpuGroup> GroupImitated(std::span<Device* const> devices);
 
 }  // namespace grapevine::backend::cuda
