@@ -164,10 +164,21 @@ TEST(Pacer, ExchangesMakeModelsEqualIfTheAverageFails) {
   Members members = FourInATree(network, {.transport = api::Transport::kGrpc});
   members.erase(members.begin() + 1);  // member 2, which is above 3
   for (auto& member : members) member->driver.Finish(kTree[member->id - 1]);
-  for (auto& member : members) {
-    EXPECT_TRUE(Eventually([&] { return member->driver.counts().completed > 0; })) << member->id;
-  }
+  const auto equal = [&] {
+    const std::vector<float> first = members[0]->Weights();
+    const auto near = [](float a, float b) { return std::abs(a - b) < 1e-5f; };
+    return std::ranges::all_of(members, [&](const auto& member) {
+      return member->driver.counts().completed > 0 &&
+             std::ranges::equal(member->Weights(), first, near);
+    });
+  };
+  EXPECT_TRUE(Eventually(equal));
   for (auto& member : members) member->driver.Stop(RealNow() + 10s);
+  for (auto& member : members) {
+    for (const float weight : member->Weights()) {
+      ASSERT_NEAR(weight, (1 + 3 + 4) / 3.0f, 1e-4f) << member->id;
+    }
+  }
 }
 
 TEST(Pacer, TheLastAverageGoesOnWithoutAMemberThatIsRemoved) {
