@@ -23,7 +23,7 @@ ENTRYPOINT ["/usr/bin/grapevine-worker"]
 ARG VERSION=unknown
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Grapevine worker" \
-      org.opencontainers.image.description="Trains one copy of a model and averages it with its neighbours: the worker of Grapevine" \
+      org.opencontainers.image.description="Trains one replica of a built-in model and averages it with other Grapevine workers" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.revision="$REVISION"

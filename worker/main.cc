@@ -13,17 +13,21 @@ int main(int argc, char** argv) {
   using namespace grapevine;
   // Before any thread is started, so that only the main thread gets them.
   const sigset_t signals = worker::BlockSignals();
-  CLI::App app("Trains one copy of a model and averages it with its neighbours.",
-               "grapevine-worker");
+  CLI::App app(
+      "A Grapevine worker: trains one replica of a model, or runs as the sidecar of a training "
+      "script, and averages the model with other workers.",
+      "grapevine-worker");
   app.set_version_flag("--version", "grapevine-worker " GRAPEVINE_VERSION);
   std::string format = "text";
-  app.add_option("--log-format", format, "text or json")->check(CLI::IsMember({"text", "json"}));
+  app.add_option("--log-format", format, "Log format")->check(CLI::IsMember({"text", "json"}));
   worker::WorkOptions options;
-  app.add_option("--profile", options.profile,
-                 "write what it does and when to this file, for ui.perfetto.dev")
+  app.add_option(
+         "--profile", options.profile,
+         "Write a trace of steps, waits and exchanges to this file; open it in ui.perfetto.dev")
       ->envname("GRAPEVINE_PROFILE");
-  app.add_option("--guest", options.script_socket,
-                 "the socket to the script that trains; the Python package sets it");
+  app.add_option(
+      "--guest", options.script_socket,
+      "Run as the sidecar of the script on this socket descriptor (set by the Python package)");
   CLI11_PARSE(app, argc, argv);
   RaiseOpenFilesLimit();
   if (format == "json") options.log_format = LogFormat::kJson;

@@ -278,7 +278,7 @@ def measure_kill(options, folder, seed, _):
     lull = max(report["exchanges"]["seconds_max"], *(worker.lull(COMPLETED, killed, end) for worker in others))
     event = report["events"][0]
     noticed, published = event["noticed_after"], event["published_after"]
-    replaced = exchanged - new.started if "copy of a donor's state: done" in log else float("inf")
+    replaced = exchanged - new.started if "state transfer: done" in log else float("inf")
     text = (
         f"noticed {1000 * noticed:.0f} ms  views {1000 * published:.1f} ms  longest lull {lull:.2f} s  "
         f"replacement exchanged after {replaced:.2f} s  {exchanges(report)}"

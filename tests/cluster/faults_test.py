@@ -9,7 +9,7 @@ from jobs import SYSTEM, JobTest, with_shell, without_image
 from kube import claim, delete_pod, eventually, kubectl, volumes
 
 FOREVER = {"epochs": 100_000}
-VIEW = re.compile(r"^(\S+) .*view of epoch (\d+)", re.MULTILINE)
+VIEW = re.compile(r"^(\S+) .*graph version (\d+)", re.MULTILINE)
 
 
 class LeaversTest(JobTest):

@@ -313,7 +313,7 @@ class WorkerImageTest(ImageTest, unittest.TestCase):
         process = self.start(GRAPEVINE_HUB=f"127.0.0.1:{PORT}", **WORKER)
         line = ""
         for line in process.stdout:
-            if "the hub is away" in line:
+            if "the coordinator is unreachable" in line:
                 break
         process.terminate()
         said, _ = process.communicate(timeout=PATIENCE)

@@ -62,7 +62,7 @@ class JoinTest(LabTest):
         self.assertEqual(len(logs), 2)
         for text in (run.said(), joined.said(), *logs):
             self.assertNotIn(token, text)
-            self.assertNotIn("stay on gRPC", text)
+            self.assertNotIn("falling back to gRPC", text)
 
     def test_ctrl_c_leaves_in_order_and_kill_loses_only_that_machine(self):
         run = self.run_job(DIGITS, *ENDLESS, "--workers", 1)

@@ -268,7 +268,7 @@ TEST(Run, SaysThatItsWorkersDoNotUseTheGpuTheyRequest) {
   unsetenv("CUDA_VISIBLE_DEVICES");
   ASSERT_EQ(run.Wait(), 0) << run.Output();
   EXPECT_THAT(run.Report()["warning"].get<std::string>(),
-              HasSubstr("the pod requests nvidia.com/gpu, but the worker computes on the CPU: "));
+              HasSubstr("the pod requests nvidia.com/gpu, but the worker trains on the CPU: "));
 }
 
 TEST(Run, EndsThoughItsJobAsksToBeClearedAway) {

@@ -210,8 +210,8 @@ class TakeoverTest : public ClusterTest {
       const std::string pod = fmt::format("{}-{}-0", job_, slot);
       SCOPED_TRACE(WorkerLog(pod));
       EXPECT_THAT(Logged(pod, "trained on "), SizeIs(1));
-      EXPECT_THAT(Logged(pod, "registered, reached at 127.0.0."), SizeIs(1));
-      const std::vector<int64_t> views = Logged(pod, "view of epoch ");
+      EXPECT_THAT(Logged(pod, "registered with address 127.0.0."), SizeIs(1));
+      const std::vector<int64_t> views = Logged(pod, "graph version ");
       EXPECT_EQ(std::ranges::adjacent_find(views, std::greater<>()), views.end());
       const int64_t more = Sum(Logged(pod, " steps; "));
       leased += Sum(Logged(pod, "trained on ")) - more;

@@ -11,10 +11,11 @@
 namespace grapevine::worker {
 namespace {
 
-absl::Status Refusal(const char* field, const char* found, std::string allowed) {
+absl::Status Refusal(const char* field, const char* found, std::string allowed, std::string hint) {
   return absl::InvalidArgumentError(api::Describe({{.path = fmt::format("spec.training.{}", field),
                                                     .found = fmt::format("\"{}\"", found),
-                                                    .allowed = std::move(allowed)}}));
+                                                    .allowed = std::move(allowed),
+                                                    .hint = std::move(hint)}}));
 }
 
 backend::cuda::Precision OnGpu(api::Precision precision) {
@@ -33,7 +34,7 @@ std::unique_ptr<train::Compute> OnCpu(api::Precision precision, int threads) {
     if (backend::onednn::HasBFloat16()) {
       return train::MakeHostCompute(backend::onednn::MakeBFloat16Backend(threads));
     }
-    LogWarn("computing in Float32: this processor has no instructions for BFloat16");
+    LogWarn("using Float32: this CPU does not support BFloat16");
   }
   return train::MakeHostCompute(backend::onednn::MakeBackend(threads));
 }
@@ -49,19 +50,19 @@ absl::StatusOr<ComputeChoice> ChooseCompute(const api::Training& training, int t
   if (on_gpu.ok()) return ComputeChoice{.compute = *std::move(on_gpu)};
   const std::string why(on_gpu.status().message());
   if (training.device == api::Device::kGpu) {
-    return Refusal("device", ToString(training.device), "Auto or CPU: " + why);
+    return Refusal("device", ToString(training.device), "Auto or CPU", why);
   }
   if (training.precision == api::Precision::kTensorFloat32) {
-    return Refusal("precision", ToString(training.precision),
-                   "Float32 or BFloat16, since this needs a GPU: " + why);
+    return Refusal("precision", ToString(training.precision), "Float32 or BFloat16 without a GPU",
+                   why);
   }
   ComputeChoice choice{.compute = OnCpu(training.precision, threads)};
   if (!gpu.empty()) {
     choice.gpu_unused =
-        fmt::format("the pod requests {}, but the worker computes on the CPU: {}", gpu, why);
+        fmt::format("the pod requests {}, but the worker trains on the CPU: {}", gpu, why);
     LogWarn("{}", choice.gpu_unused);
   } else if (!absl::IsNotFound(on_gpu.status())) {
-    LogWarn("computing on the CPU: {}", why);
+    LogWarn("training on the CPU: {}", why);
   }
   return choice;
 }

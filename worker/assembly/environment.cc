@@ -36,19 +36,20 @@ absl::StatusOr<Environment> ReadEnvironment() {
     if (value->empty()) missing += fmt::format(" {}", name);
   }
   if (!missing.empty()) {
-    return absl::InvalidArgumentError(fmt::format("not set in the environment:{}", missing));
+    return absl::InvalidArgumentError(
+        fmt::format("required environment variables are not set:{}", missing));
   }
   if (!found.token.empty() && found.trusted.empty()) {
     return absl::InvalidArgumentError(
-        "GRAPEVINE_TOKEN: only allowed together with GRAPEVINE_TRUSTED, so that no other server "
-        "than the operator gets the token");
+        "GRAPEVINE_TRUSTED must be set when GRAPEVINE_TOKEN is set, so that the token is sent only "
+        "to the operator");
   }
   const std::string threads = get("GRAPEVINE_THREADS", "1");
   const char* end = threads.data() + threads.size();
   const auto [stop, error] = std::from_chars(threads.data(), end, found.threads);
   if (error != std::errc() || stop != end || found.threads < 1 || found.threads > 1024) {
-    return absl::InvalidArgumentError(fmt::format(
-        "GRAPEVINE_THREADS: found '{}', allowed is an integer from 1 to 1024", threads));
+    return absl::InvalidArgumentError(
+        fmt::format("GRAPEVINE_THREADS must be an integer from 1 to 1024, got '{}'", threads));
   }
   return found;
 }

@@ -22,9 +22,10 @@ constexpr int kLeastPart = 3;  // least samples per GPU if several share a batch
 Unfit WhyNoModel(const api::Training& training, const absl::Status& status) {
   const std::string why(status.message());
   if (!absl::IsResourceExhausted(status)) return {"InvalidModel", why};
-  return {"InvalidModel", fmt::format("spec.training.batchSize: found {}, which is too much for "
-                                      "{}: {}",
-                                      training.batch_size, api::ToString(training.model), why)};
+  return {"InvalidModel",
+          fmt::format(
+              "spec.training.batchSize must be small enough for {} to fit in memory, got {} ({})",
+              api::ToString(training.model), training.batch_size, why)};
 }
 
 // The images that a GPU augments itself. Null for a CPU, and if samples are not held as bytes.
@@ -43,10 +44,9 @@ std::optional<Unfit> MakeModel(const JobPartsOptions& options, JobParts& job) {
   job.dataset = *std::move(dataset);
   const int parts = job.compute->parts(), batch_size = job.spec.training.batch_size;
   if (parts > 1 && (batch_size % parts != 0 || batch_size < kLeastPart * parts)) {
-    return Unfit{"InvalidModel",
-                 fmt::format("spec.training.batchSize: found {}, allowed are multiples of {}, the "
-                             "number of the worker's GPUs, from {} on",
-                             batch_size, parts, kLeastPart * parts)};
+    return Unfit{"InvalidModel", fmt::format("spec.training.batchSize must be a multiple of {} and "
+                                             "at least {}, got {} (the worker has {} GPUs)",
+                                             parts, kLeastPart * parts, batch_size, parts)};
   }
   const dataset::Shape& shape = job.dataset->shape();
   auto model = nn::MakeModel({.name = api::ToString(job.spec.training.model),
@@ -160,10 +160,11 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
   if (!options.dataset.empty()) job.spec.training.dataset.path = options.dataset;
   job.checkpoints_kept = job.spec.checkpoint.keep;
   if (job.spec.scripted != (options.link != nullptr)) {
-    return Unfit{"InvalidSpec", job.spec.scripted
-                                    ? "the job has no training, and this worker has no script"
-                                    : "spec.training: found a built-in model, allowed is nothing "
-                                      "where pods run a script"};
+    return Unfit{"InvalidSpec",
+                 job.spec.scripted
+                     ? "spec.training must be set unless the worker is started by a training script"
+                     : "spec.training must be unset when the pods run a training script, got a "
+                       "built-in model"};
   }
   store::HostStore* host_store = nullptr;
   if (job.spec.scripted) {

@@ -48,10 +48,10 @@ std::optional<Unfit> FindCheckpoint(const JobParts& job, const std::set<std::str
   found = checkpoint::FindNewest(job.spec.checkpoint.path, job.uid, unreadable);
   const uint64_t wanted = job.layout.hash;
   if (!found || found->manifest.layout_hash == wanted) return std::nullopt;
-  return Unfit{
-      "InvalidCheckpoint",
-      fmt::format("{}: found a model with the layout hash {:016x}, allowed is that of {}, {:016x}",
-                  found->file, found->manifest.layout_hash, ModelName(job), wanted)};
+  return Unfit{"InvalidCheckpoint",
+               fmt::format("{}: the checkpoint is of another model: its layout hash must be "
+                           "{:016x} ({}), got {:016x}",
+                           found->file, wanted, ModelName(job), found->manifest.layout_hash)};
 }
 
 proto::Checkpoint Describe(const checkpoint::Found& found) {
@@ -88,7 +88,7 @@ absl::Status LoadBuiltIn(const proto::Start& start, JobParts& job) {
     case proto::Start::FROM_HELD:
       return absl::OkStatus();
     default:
-      return absl::InvalidArgumentError("the hub named no way to start");
+      return absl::InvalidArgumentError("the coordinator did not specify the initial weights");
   }
 }
 

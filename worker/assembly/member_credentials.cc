@@ -20,9 +20,8 @@ absl::StatusOr<std::string> ReadToken(const std::string& path) {
   while (!token.empty() && (token.back() == '\n' || token.back() == '\r')) token.pop_back();
   if (token.empty() || token.size() > kMaxTokenBytes) {
     return absl::NotFoundError(
-        fmt::format("GRAPEVINE_TOKEN: allowed is a file with a token of at most {} bytes, found is "
-                    "{} with {}",
-                    kMaxTokenBytes, path, token.empty() ? "none" : "more"));
+        fmt::format("GRAPEVINE_TOKEN must be a file with a token of at most {} bytes, got {} ({})",
+                    kMaxTokenBytes, path, token.empty() ? "missing or empty" : "too long"));
   }
   return token;
 }

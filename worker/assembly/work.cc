@@ -104,8 +104,8 @@ absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& pr
   if (!metrics.ok()) return metrics.status();
   control::TopologyClient client(coordinator, worker, clock);
   worker.SetClient(&client);
-  LogInfo("peers at {}, metrics on port {}, hub {}", (*transport)->address(), (*metrics)->port(),
-          environment.coordinator);
+  LogInfo("listening for workers at {}, metrics on port {}, coordinator at {}",
+          (*transport)->address(), (*metrics)->port(), environment.coordinator);
   client.Start();
   int signal = 0;
   const sigset_t ending = EndingSignals(signals, script != nullptr);

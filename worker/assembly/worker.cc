@@ -63,7 +63,7 @@ JobPartsOptions Worker::PartsOptions() {
               [this] { client_->Post([](control::Session& session) { session.OnNews(); }); },
           .on_failure =
               [this](const absl::Status& status) {
-                LogError("training has failed: {}", std::string(status.message()));
+                LogError("training failed: {}", std::string(status.message()));
                 failed_ = true;
                 client_->Post([this, status](control::Session& session) {
                   session.Leave(std::string(status.message()));
@@ -158,7 +158,7 @@ void Worker::BecomeMember(uint64_t member) {
       std::make_shared<SliceEvaluator>(member, job_, [this](const SliceEvaluator::Work& work) {
         client_->Post([work](control::Session& session) { work(session); });
       });
-  LogInfo("registered, reached at {}", transport_.address());
+  LogInfo("registered with address {}", transport_.address());
 }
 
 void Worker::Begin(const proto::Start& start) {
@@ -183,7 +183,7 @@ void Worker::OnLoaded(const proto::Start& start, const absl::Status& status,
     return session.OnUnreadable(status, fits ? Describe(*instead) : proto::Checkpoint());
   }
   if (job_ && status.ok() && start.from() != proto::Start::FROM_HELD) job_->trainer->TakeWeights();
-  LogInfo("start {}: {}", proto::Start::From_Name(start.from()),
+  LogInfo("loading the initial weights ({}): {}", proto::Start::From_Name(start.from()),
           status.ok() ? "done" : std::string(status.message()));
   session.OnStarted(status, 0);
 }
@@ -200,7 +200,7 @@ void Worker::BeginCopy(const proto::Start& start) {
         const Time ended = clock_.Now();
         if (options_.profile != nullptr) options_.profile->OnCopy(begun, ended, status.ok());
         const double seconds = ToSeconds(ended - begun);
-        LogInfo("copy of a donor's state: {} after {:.3f} s",
+        LogInfo("state transfer: {} after {:.3f} s",
                 status.ok() ? "done" : std::string(status.message()), seconds);
         client_->Post(
             [status, seconds](control::Session& session) { session.OnStarted(status, seconds); });
@@ -210,14 +210,14 @@ void Worker::BeginCopy(const proto::Start& start) {
 void Worker::SetSpec(const std::string& spec_json) {
   const auto spec = ParseSpec(spec_json);
   if (!spec.ok()) {
-    LogError("the job's new spec cannot be used: {}", std::string(spec.status().message()));
+    LogError("ignoring the job's new spec: {}", std::string(spec.status().message()));
     return;
   }
   const int32_t keep = spec->checkpoint.keep;
-  LogInfo("the job's spec has changed: {} in {}, as {}, and {} kept",
+  LogInfo("the job's spec changed: {} per {}, encoding {}, keeping {}",
           Counted(spec->exchange.per_step.value_or(1), "exchange"),
           Counted(spec->exchange.every_steps.value_or(1), "step"),
-          spec->exchange.encoding ? api::ToString(*spec->exchange.encoding) : "the links allow",
+          spec->exchange.encoding ? api::ToString(*spec->exchange.encoding) : "Auto",
           Counted(keep, "checkpoint"));
   job_->driver->SetPolicy(ExchangePolicyOf(*spec));
   if (job_->script_trainer != nullptr) job_->script_trainer->SetOverrides(ScriptOverridesOf(*spec));
@@ -225,7 +225,7 @@ void Worker::SetSpec(const std::string& spec_json) {
 }
 
 void Worker::SetView(const gossip::View& view) {
-  LogInfo("view of epoch {}: {} with {}", view.epoch,
+  LogInfo("graph version {}: {} with {}", view.epoch,
           view.side == api::Side::kActive ? "active" : "passive",
           Counted(static_cast<int64_t>(view.neighbours.size()), "neighbour"));
   job_->driver->SetView(view);
@@ -247,13 +247,13 @@ void Worker::Train() {
 }
 
 void Worker::Finish(const gossip::TreePlace& tree) {
-  LogInfo("finish: no more gradients");
+  LogInfo("training finished; starting the final average");
   job_->trainer->Finish();
   job_->driver->Finish(tree);
 }
 
 void Worker::Idle() {
-  job_->driver->Idle([] { LogInfo("idle: no more exchanges"); });
+  job_->driver->Idle([] { LogInfo("exchanges stopped"); });
 }
 
 void Worker::Evaluate(uint64_t id) {
@@ -350,7 +350,7 @@ void Worker::FillReport(proto::Report& report) {
 }
 
 void Worker::Stop(const std::string& reason, bool refused) {
-  LogInfo("stop: {}", reason);
+  LogInfo("stopping: {}", reason);
   refused_ = refused;
   stop_reason_ = reason;
   stopped_ = true;
@@ -387,7 +387,7 @@ void Worker::Part(Time deadline) {
     const gossip::GossipCounts counts = job->driver->counts();
     if (counts.parted || counts.neighbours == 0 || stopped_) return;
   }
-  LogWarn("no last exchange: others lack this member's last steps");
+  LogWarn("the last exchange before leaving timed out; this worker's latest steps are lost");
 }
 
 void Worker::WindDown() {
@@ -402,8 +402,10 @@ void Worker::Shutdown(Time deadline) {
     job_->driver->Stop(deadline);
     job_->trainer->Stop();
     const train::TrainerCounts counts = job_->trainer->counts();
-    LogInfo("trained on {} samples in {} steps; {} of these samples without a lease",
-            counts.samples, counts.steps, counts.unleased_samples);
+    LogInfo(
+        "trained on {} samples in {} steps; {} of these samples were not assigned by the "
+        "coordinator",
+        counts.samples, counts.steps, counts.unleased_samples);
   }
   tasks_.Stop();
 }

@@ -97,8 +97,10 @@ class File {
       const ssize_t got = pread(fd_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
       if (got < 0 && errno == EINTR) continue;
       if (got < 0)
-        return absl::DataLossError(fmt::format("{}: reading: {}", path_, std::strerror(errno)));
-      if (got == 0) return absl::DataLossError(fmt::format("{}: ends at byte {}", path_, offset));
+        return absl::DataLossError(fmt::format("{}: cannot read: {}", path_, std::strerror(errno)));
+      if (got == 0)
+        return absl::DataLossError(
+            fmt::format("{}: unexpected end of file at byte {}", path_, offset));
       bytes = bytes.subspan(static_cast<size_t>(got));
       offset += static_cast<uint64_t>(got);
     }
@@ -144,8 +146,8 @@ absl::StatusOr<Manifest> DecodeManifest(const std::map<std::string, std::string>
     return found == metadata.end() ? std::string() : found->second;
   };
   if (IsOfLaterRelease(value("format"))) {
-    return absl::InvalidArgumentError(fmt::format(
-        "its format is {:?}, which only a later release reads", Beginning(value("format"), 40)));
+    return absl::InvalidArgumentError(
+        fmt::format("its format {:?} requires a newer release", Beginning(value("format"), 40)));
   }
   Manifest manifest{.job_uid = value("jobUid")};
   const std::string hash = value("layoutHash");
@@ -174,7 +176,8 @@ absl::StatusOr<Manifest> DecodeManifest(const std::map<std::string, std::string>
     if (!range.is_array() || range.size() != 3 ||
         !std::all_of(range.begin(), range.end(), IsCount<json>) || range[1] >= range[2] ||
         range[0] < progress["dataEpoch"]) {
-      return absl::InvalidArgumentError("a done range in its metadata is malformed");
+      return absl::InvalidArgumentError(
+          "a range of completed batches in its metadata is malformed");
     }
     manifest.done.push_back(
         {range[0].get<int64_t>(), range[1].get<int64_t>(), range[2].get<int64_t>()});
@@ -247,8 +250,9 @@ absl::StatusOr<OpenedFile> ReadHeader(const std::string& path, const File& file)
   uint64_t length = 0;
   for (size_t i = 0; i < kLengthBytes; ++i) length |= uint64_t{length_bytes[i]} << (8 * i);
   if (length > kMaxHeaderBytes || length > size - kLengthBytes) {
-    return invalid(fmt::format("a header of {} bytes in a file of {}; at most {} are allowed",
-                               length, size, kMaxHeaderBytes));
+    return invalid(
+        fmt::format("the header must be at most {} bytes and fit in the file of {} bytes, got {}",
+                    kMaxHeaderBytes, size, length));
   }
   std::string text(length, '\0');
   if (auto read = file.Read(kLengthBytes, text); !read.ok()) return read;
@@ -284,12 +288,12 @@ absl::StatusOr<Placement> Match(const FileHeader& header, const store::Parameter
     by_name.erase(found);
     if (tensor->type != "F32") {
       return absl::FailedPreconditionError(
-          fmt::format("tensor {:?} has the type {}, the model's is F32", name, tensor->type));
+          fmt::format("the dtype of tensor {:?} must be F32, got {}", name, tensor->type));
     }
     if (tensor->shape == entry.shape) return tensor;
-    return absl::FailedPreconditionError(fmt::format("tensor {:?} has shape {}, the model's is {}",
-                                                     name, DescribeShape(tensor->shape),
-                                                     DescribeShape(entry.shape)));
+    return absl::FailedPreconditionError(fmt::format("the shape of tensor {:?} must be {}, got {}",
+                                                     name, DescribeShape(entry.shape),
+                                                     DescribeShape(tensor->shape)));
   };
   Placement placement;
   for (const ParameterEntry& entry : layout.entries) {
@@ -307,7 +311,7 @@ absl::StatusOr<Placement> Match(const FileHeader& header, const store::Parameter
   }
   if (!by_name.empty()) {
     return absl::FailedPreconditionError(
-        fmt::format("tensor {:?} is not the model's", by_name.begin()->first));
+        fmt::format("tensor {:?} is not in the model", by_name.begin()->first));
   }
   return placement;
 }
@@ -336,9 +340,9 @@ absl::Status ReadPart(const File& file, uint64_t tensors_at, const store::Parame
 // flush files and return EINVAL for a folder: there is nothing to wait for.
 absl::Status FlushFolder(const std::string& path) {
   const File folder(path, O_RDONLY | O_DIRECTORY);
-  if (!folder.is_open()) return StatusOf(errno, "opening its folder");
+  if (!folder.is_open()) return StatusOf(errno, "cannot open its directory");
   if (fsync(folder.fd()) == 0 || errno == EINVAL || errno == EOPNOTSUPP) return absl::OkStatus();
-  return StatusOf(errno, "flushing its folder");
+  return StatusOf(errno, "cannot sync its directory");
 }
 
 using Writer = std::function<absl::Status(const File&)>;
@@ -382,7 +386,7 @@ absl::Status WriteWhole(const std::string& path, const Writer& write) {
   const std::filesystem::path folder = std::filesystem::absolute(path).parent_path();
   std::error_code error;
   std::filesystem::create_directories(folder, error);
-  if (error) return StatusOf(error.value(), "making its folder");
+  if (error) return StatusOf(error.value(), "cannot create its directory");
   const std::filesystem::path mark = folder / kCannotRename;
   const bool marked = std::filesystem::exists(mark, error);
   absl::Status status = marked ? WriteInPlace(path, write) : WriteAndRename(path, write);
@@ -413,7 +417,8 @@ absl::Status WriteScript(const std::string& path, const Manifest& manifest,
   if (text.size() < kLengthBytes) return invalid("too short");
   std::memcpy(&length, text.data(), sizeof length);
   if (length > kMaxHeaderBytes || length > text.size() - kLengthBytes) {
-    return invalid(fmt::format("a header of {} bytes, allowed are {}", length, kMaxHeaderBytes));
+    return invalid(fmt::format("the header must be at most {} bytes and fit in the state, got {}",
+                               kMaxHeaderBytes, length));
   }
   const std::string_view tensors = text.substr(kLengthBytes + length);
   auto header = DecodeFileHeader(text.substr(kLengthBytes, length), tensors.size());
@@ -433,10 +438,11 @@ absl::Status LoadScript(const std::string& path,
   if (!opened.ok()) return opened.status();
   std::error_code error;
   const uintmax_t size = std::filesystem::file_size(path, error);
-  if (error) return StatusOf(error.value(), fmt::format("{}: examining", path));
+  if (error) return StatusOf(error.value(), fmt::format("{}: cannot stat", path));
   const std::span<std::byte> state = allocate(size);
   if (state.size() < size) {
-    return absl::ResourceExhaustedError(fmt::format("{}: no memory for its {} bytes", path, size));
+    return absl::ResourceExhaustedError(
+        fmt::format("{}: cannot allocate {} bytes to read it", path, size));
   }
   return file.Read(0, {reinterpret_cast<char*>(state.data()), size});
 }

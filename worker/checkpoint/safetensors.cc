@@ -43,14 +43,14 @@ absl::StatusOr<TensorEntry> DecodeTensor(const std::string& name, const Json& js
   const uint64_t element = BytesOf(type);
   if (element == 0) {
     const std::string found = json["dtype"].dump(-1, ' ', true, Json::error_handler_t::replace);
-    return invalid(fmt::format("dtype {} is not known", Beginning(found, kMostQuoted)));
+    return invalid(fmt::format("unknown dtype {}", Beginning(found, kMostQuoted)));
   }
   TensorEntry entry{.name = name, .type = type};
   const Json& shape = json["shape"];
   if (!shape.is_array()) return invalid("shape must be an array");
   uint64_t elements = 1;
   for (const Json& extent : shape) {
-    if (!IsCount(extent)) return invalid("extents must be non-negative integers");
+    if (!IsCount(extent)) return invalid("dimensions must be non-negative integers");
     const auto value = extent.get<uint64_t>();
     // Every tensor is in the file, so a valid product cannot be larger than the file.
     if (value > tensor_bytes || (value != 0 && elements > tensor_bytes / value)) {
@@ -66,13 +66,15 @@ absl::StatusOr<TensorEntry> DecodeTensor(const std::string& name, const Json& js
   const auto begin = offsets[0].get<uint64_t>();
   const auto end = offsets[1].get<uint64_t>();
   if (begin > end || end > tensor_bytes) {
-    return invalid(fmt::format("data_offsets {} to {} do not lie in the {} bytes after the header",
-                               begin, end, tensor_bytes));
+    return invalid(
+        fmt::format("data_offsets must be within the {} bytes after the header, got {} to {}",
+                    tensor_bytes, begin, end));
   }
   entry.offset = begin;
   entry.bytes = end - begin;
   if (entry.bytes != elements * element) {
-    return invalid(fmt::format("{} bytes, its shape needs {}", entry.bytes, elements * element));
+    return invalid(fmt::format("the size must be {} bytes for its shape, got {}",
+                               elements * element, entry.bytes));
   }
   return entry;
 }
@@ -104,7 +106,7 @@ absl::StatusOr<FileHeader> DecodeFileHeader(std::string_view text, uint64_t tens
     if (name == kMetadata) {
       if (!value.is_object()) return Invalid("__metadata__ must be an object");
       for (const auto& [key, text_value] : value.items()) {
-        if (!text_value.is_string()) return Invalid("__metadata__ must only have strings");
+        if (!text_value.is_string()) return Invalid("__metadata__ must contain only strings");
         header.metadata[key] = text_value.get<std::string>();
       }
       continue;
@@ -120,14 +122,14 @@ absl::StatusOr<FileHeader> DecodeFileHeader(std::string_view text, uint64_t tens
   for (const TensorEntry& tensor : header.tensors) {
     if (tensor.offset != end) {
       return Invalid(
-          fmt::format("tensor {:?} begins at byte {}, where the one before it ends at {}",
-                      Beginning(tensor.name, kMostQuoted), tensor.offset, end));
+          fmt::format("tensor {:?} must begin at byte {}, where the previous one ends, got {}",
+                      Beginning(tensor.name, kMostQuoted), end, tensor.offset));
     }
     end += tensor.bytes;
   }
   if (end != tensor_bytes) {
     return Invalid(
-        fmt::format("{} bytes after the header, the tensors need {}", tensor_bytes, end));
+        fmt::format("the data after the header must be {} bytes, got {}", end, tensor_bytes));
   }
   return header;
 }

@@ -148,7 +148,7 @@ void Session::OnMessage(const proto::HubMessage& message) {
     case proto::HubMessage::kFinalize:
     case proto::HubMessage::kEvaluateSlice:
       if (built_) return OnDirective(message);
-      LogWarn("ignored a request of the hub that came before the model was built");
+      LogWarn("ignoring a request from the coordinator: the model is not built yet");
       return;
     case proto::HubMessage::KIND_NOT_SET:
       return;
@@ -195,7 +195,7 @@ void Session::OnDirective(const proto::HubMessage& message) {
 bool Session::Prove(proto::Proof& proof) {
   absl::StatusOr<proto::Proof> made = options_.prove();
   if (!made.ok()) {
-    LogError("cannot prove this worker's identity: {}", std::string(made.status().message()));
+    LogError("cannot authenticate to the coordinator: {}", std::string(made.status().message()));
     return false;
   }
   proof = *std::move(made);
@@ -315,7 +315,7 @@ void Session::BeginNext() {
   starting_ = *std::exchange(next_start_, std::nullopt);
   const bool keep = starting_->from() == proto::Start::FROM_HELD;
   if (keep && !holds_state_) {
-    return OnStarted(absl::FailedPreconditionError("this worker holds no state"), 0);
+    return OnStarted(absl::FailedPreconditionError("this worker has no model state"), 0);
   }
   // From here on, what is in memory does not count as progress until this member is admitted.
   holds_state_ = keep;
@@ -376,7 +376,7 @@ void Session::OnLease(const proto::Lease& lease) {
     ranges.push_back({range.data_epoch(), range.first_batch(), range.end_batch()});
   }
   const absl::Status status = parts_.leases()->Add(lease.lease(), std::move(ranges));
-  if (!status.ok()) LogError("cannot use a lease: {}", std::string(status.message()));
+  if (!status.ok()) LogError("invalid batch assignment: {}", std::string(status.message()));
   asked_for_lease_ = false;
 }
 

@@ -290,9 +290,9 @@ void TopologyClient::Thread::OnFinished() {
   if (opened_at_ && now - *std::exchange(opened_at_, std::nullopt) >= kLasting) attempt_ = 0;
   if (attempt_ == 0) {
     if (status_.ok()) {
-      LogInfo("the hub has closed the stream");
+      LogInfo("the coordinator closed the stream");
     } else {
-      LogWarn("the hub is away: {}", status_.error_message());
+      LogWarn("the coordinator is unreachable: {}", status_.error_message());
     }
   }
   stream_.reset();

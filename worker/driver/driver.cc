@@ -183,7 +183,7 @@ void Driver::Thread::Run() {
     }
     events_.clear();
   }
-  state_.EndCopy(absl::UnavailableError("this member stops"));
+  state_.EndCopy(absl::UnavailableError("this worker is stopping"));
   if (engine_.exchange()) Happened(ExchangeBarred{});
   TellIdle();
   Publish();

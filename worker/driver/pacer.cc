@@ -42,8 +42,10 @@ std::vector<GossipEvent> Pacer::Advance(Time now, uint64_t steps, const Engine& 
 
 void Pacer::BeginLastAverage(Time now, Side side) {
   if (finish_.script_is_late()) {
-    LogWarn("the script has not called finish() after {:.0f} s, so the last average begins",
-            ToSeconds(Finish::kScriptTimeout));
+    LogWarn(
+        "the script has not called finish() after {:.0f} s; starting the final average without its "
+        "last steps",
+        ToSeconds(Finish::kScriptTimeout));
   }
   if (!by_tree()) {
     // Not resting, so that a call from a neighbour does not begin a pass before the last one.

@@ -13,11 +13,11 @@ void PeerLog::Add(Time now, const transport::Event& event) {
   std::erase_if(logged_, [now](const auto& each) { return each.second + kSilence <= now; });
   if (!logged_.emplace(event.peer, now).second) return;
   if (event.kind != transport::Event::Kind::kRejected) {
-    LogWarn("member {} is out of reach: {}", event.peer, event.reason);
+    LogWarn("member {} is unreachable: {}", event.peer, event.reason);
   } else if (event.peer == 0) {
-    LogWarn("an unknown peer is rejected: {}", event.reason);
+    LogWarn("rejected an unknown peer: {}", event.reason);
   } else {
-    LogWarn("member {} is rejected: {}", event.peer, event.reason);
+    LogWarn("rejected member {}: {}", event.peer, event.reason);
   }
 }
 

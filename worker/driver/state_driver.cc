@@ -20,7 +20,7 @@ void StateDriver::SetIdentity(MemberId member) {
   member_ = member;
   donor_.Reset();
   joiner_.Cancel();
-  EndCopy(absl::UnavailableError("the member took a new identity"));
+  EndCopy(absl::UnavailableError("this worker got a new member id"));
 }
 
 void StateDriver::Copy(Time now, std::vector<Neighbour> donors, store::ParameterStore& into,
@@ -85,7 +85,7 @@ void StateDriver::Do(Time now, const Effects& effects, const transport::Payload&
       if (script_) script_->take();
       EndCopy(absl::OkStatus());
     } else if (effect.kind == Effect::Kind::kCopyFailed) {
-      EndCopy(absl::UnavailableError("no donor served all of its state"));
+      EndCopy(absl::UnavailableError("no worker completed the state transfer"));
     } else {
       pass_on_(effect);
     }

@@ -139,8 +139,8 @@ std::vector<PeerReached> Links::Advance(Time now) {
     const bool late = state == State::kOpening && known.since + kOpeningTimeout <= now;
     if (late && known.invitations == kMostInvitations) {
       LogWarn(
-          "member {} did not open the link to which it was invited: exchanges with it stay on TCP, "
-          "which is slower; check that members can reach each other at any port",
+          "cannot open a direct link to member {}; falling back to TCP, which is slower. Check "
+          "that workers can reach each other on all ports",
           peer);
     }
     if (known.link != nullptr && (late || state == State::kBroken)) {

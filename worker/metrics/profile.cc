@@ -76,7 +76,7 @@ absl::StatusOr<std::unique_ptr<Profile>> Profile::Open(const std::string& path,
     const int reason = errno;
     if (file >= 0) close(file);
     return absl::InvalidArgumentError(
-        fmt::format("--profile {}: cannot be written: {}", path, std::strerror(reason)));
+        fmt::format("--profile {}: cannot write the file: {}", path, std::strerror(reason)));
   }
   std::unique_ptr<Profile> profile(new Profile(path, file, most_bytes));
   profile->Introduce(worker);
@@ -120,7 +120,7 @@ void Profile::OnActivity(const Activity& activity) {
     case Activity::Kind::kWaitForBatch:
       return Add(Row::kWaits, "for a batch", begun, ended);
     case Activity::Kind::kWaitForMembers:
-      return Add(Row::kWaits, "for other members", begun, ended);
+      return Add(Row::kWaits, "for other workers", begun, ended);
     case Activity::Kind::kPause:
       return Add(Row::kWaits, "paused", begun, ended);
     case Activity::Kind::kEvaluation:
@@ -136,7 +136,7 @@ void Profile::OnExchange(const gossip::Exchange& exchange, Time ended) {
 }
 
 void Profile::OnCopy(Time begun, Time ended, bool done) {
-  Add(Row::kJoining, done ? "copy" : "copy failed", begun, ended);
+  Add(Row::kJoining, done ? "state transfer" : "state transfer failed", begun, ended);
 }
 
 void Profile::OnCheckpoint(Time begun, Time ended, bool done) {
@@ -162,8 +162,8 @@ void Profile::Write(std::string_view event) {
     bytes_ += text.size();
     return;
   }
-  LogWarn("the profile {} ends here: {}", path_,
-          fits ? "it cannot be written" : "it has reached its largest size");
+  LogWarn("stopped writing the profile {}: {}", path_,
+          fits ? "a write failed" : "it reached the size limit");
   // A part may have been written.
   [[maybe_unused]] const int cut = ftruncate(file_, static_cast<off_t>(bytes_));
   CloseLocked();

@@ -70,10 +70,10 @@ MetricFamily Seconds(const char* name, const char* help, const api::ExchangeBuck
 }
 
 MetricFamily Staleness(const train::TrainerCounts& trainer) {
-  MetricFamily family = Family("staleness_steps",
-                               "Exchanges mixed in between the read of the weights for a gradient "
-                               "and its application.",
-                               MetricType::Histogram);
+  MetricFamily family =
+      Family("staleness_steps",
+             "Exchanges that changed the weights between computing a gradient and applying it.",
+             MetricType::Histogram);
   ClientMetric::Histogram& histogram = family.metric.emplace_back().histogram;
   for (int b = 0; b < train::kStalenessBuckets; ++b) {
     histogram.sample_count += trainer.staleness[b];
@@ -102,43 +102,48 @@ std::vector<MetricFamily> Describe(const WorkerCounts& counts) {
     return is_known ? value : std::numeric_limits<double>::quiet_NaN();
   };
   return {
-      Counter("steps_total", "Gradients applied.", number(trainer.steps)),
-      Counter("skipped_steps_total", "Gradients not applied: they or their loss were not finite.",
+      Counter("steps_total", "Optimizer steps of this worker.", number(trainer.steps)),
+      Counter("skipped_steps_total",
+              "Steps skipped because the loss or the gradient was not finite.",
               number(trainer.skipped_steps)),
-      Counter("samples_total", "Samples trained on, leased or not.", number(trainer.samples)),
+      Counter("samples_total",
+              "Samples trained on, including those not assigned by the coordinator.",
+              number(trainer.samples)),
       Seconds("step_seconds", "Duration of a step.", trainer.step_seconds, trainer.trainer_seconds),
-      Gauge("loss", "Mean loss of the last steps.", trainer.loss),
+      Gauge("loss", "Mean training loss of recent steps.", trainer.loss),
       Gauge("learning_rate", "Learning rate of the last step.",
             known(trainer.steps > 0, trainer.learning_rate)),
-      Gauge("test_accuracy", "Fraction of the test set classified correctly, last evaluation.",
+      Gauge("test_accuracy", "Accuracy on the test set at the last evaluation, from 0 to 1.",
             known(evaluation.samples > 0, evaluation.accuracy)),
       Gauge("test_loss", "Mean loss over the test set at the last evaluation.",
             known(evaluation.samples > 0, evaluation.loss)),
-      Counter("exchanges_total", "Exchanges begun by this worker, by how they ended.", "result",
+      Counter("exchanges_total",
+              "Exchanges started by this worker, by result; torn means interrupted.", "result",
               {{"completed", number(gossip.begun.completed)},
                {"busy", number(gossip.begun.busy)},
                {"refused", number(gossip.begun.refused)},
                {"timed_out", number(gossip.begun.timed_out)},
                {"torn", number(gossip.begun.torn)}}),
       Seconds("exchange_seconds",
-              "Duration of completed exchanges begun by this worker; the sum is an estimate.",
+              "Duration of completed exchanges started by this worker; the sum is an estimate.",
               gossip.begun.seconds, EstimatedSum(gossip.begun.seconds)),
       Counter("averages_total",
-              "Averages of all members at once that this worker began, by whether it got the mean.",
-              "result",
+              "Averages over all workers that this worker took part in, by result.", "result",
               {{"completed", number(gossip.averages)}, {"missed", number(gossip.missed_averages)}}),
-      Counter("wait_seconds_total", "Time between steps in which it waited for other members.",
+      Counter("wait_seconds_total", "Time spent waiting for other workers between steps.",
               trainer.waited_seconds),
-      Counter("exchange_bytes_total", "Bytes on the links to other workers.", "direction",
+      Counter("exchange_bytes_total", "Bytes sent to and received from other workers.", "direction",
               {{"sent", number(traffic.bytes_sent)}, {"received", number(traffic.bytes_received)}}),
       Staleness(trainer),
-      Gauge("neighbours", "Neighbours in the view in force.", number(gossip.neighbours)),
-      Gauge("epoch", "Epoch of the view in force.", number(gossip.view_epoch)),
-      Gauge("peer_distance", "Distance of the two models in the last completed exchange.",
+      Gauge("neighbours", "Number of workers that this worker may exchange with.",
+            number(gossip.neighbours)),
+      Gauge("epoch", "Graph version that this worker uses.", number(gossip.view_epoch)),
+      Gauge("peer_distance", "Distance between the two models in the last completed exchange.",
             known(gossip.completed > 0, gossip.peer_distance)),
-      Gauge("device_memory_bytes", "Memory of the GPU that it computes on; 0 on a CPU.",
+      Gauge("device_memory_bytes", "Total memory of this worker's GPU; 0 on a CPU.",
             number(device.bytes)),
-      Gauge("device_memory_free_bytes", "Free memory of the GPU, for all processes that share it.",
+      Gauge("device_memory_free_bytes",
+            "Free memory of this worker's GPU, which other processes may share.",
             number(device.free_bytes)),
   };
 }

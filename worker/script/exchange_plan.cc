@@ -79,13 +79,13 @@ std::string Bottleneck(const ExchangeCosts& costs) {
   const double cpu = costs.merge_cpu + costs.exchange_cpu;
   if (exchanges_limit || Contention(costs) * cpu > costs.copy) {
     return fmt::format(
-        "processor: an exchange needs {} of processor time, and a step takes {}. Give each worker "
-        "more cores than its script uses",
+        "processor: an exchange needs {} of CPU time, and a step takes {}. Give each worker more "
+        "cores than its script uses",
         Seconds(cpu), Seconds(costs.step));
   }
   return fmt::format(
-      "copy: copying the weights out of the script and back stops it for {}, and a step takes {}. "
-      "Train fewer parameters, or on a GPU leave memory free for a copy of them",
+      "copy: copying the weights to the sidecar and back blocks the script for {}, and a step "
+      "takes {}. Train fewer parameters, or leave enough GPU memory free for a copy of them",
       Seconds(costs.copy), Seconds(costs.step));
 }
 

@@ -80,7 +80,7 @@ void ScriptLink::Send(const nlohmann::json& body, const std::shared_ptr<MappedFi
   } while (sent < 0 && errno == EINTR);
   // A script that has gone is noticed where messages are read.
   if (sent < 0 && errno != EPIPE && errno != ECONNRESET) {
-    LogError("cannot tell the script '{}': {}", body.value("kind", ""), std::strerror(errno));
+    LogError("cannot send '{}' to the script: {}", body.value("kind", ""), std::strerror(errno));
   }
 }
 

@@ -23,13 +23,13 @@ absl::Status Wrong(std::string_view what) {
 absl::StatusOr<store::ParameterEntry> ReadTensor(const json& tensor) {
   if (!tensor.is_array() || tensor.size() != 3 || !tensor[0].is_string() || !tensor[1].is_array() ||
       !tensor[2].is_boolean()) {
-    return Wrong("a tensor is not [name, shape, trained]");
+    return Wrong("a tensor must be [name, shape, trained]");
   }
   store::ParameterEntry entry{.name = tensor[0]};
   int64_t elements = 1;
   for (const json& extent : tensor[1]) {
     if (!extent.is_number_integer() || extent < 1 || extent > kMostElements / elements) {
-      return Wrong(fmt::format("tensor {} has the shape {}", entry.name, tensor[1].dump()));
+      return Wrong(fmt::format("tensor {} has an invalid shape: {}", entry.name, tensor[1].dump()));
     }
     entry.shape.push_back(extent.get<int64_t>());
     elements *= entry.shape.back();
@@ -46,7 +46,7 @@ absl::Status ReadCount(const json& text, const char* field, int64_t least, int64
   }
   if (!found.is_number_integer() || found < least) {
     return Wrong(
-        fmt::format("{}: found {}, allowed is an integer from {}", field, found.dump(), least));
+        fmt::format("{} must be an integer of at least {}, got {}", field, least, found.dump()));
   }
   value = found.get<int64_t>();
   return absl::OkStatus();
@@ -84,7 +84,7 @@ json AssignedMessage(uint64_t member, const std::string& job_uid) {
 
 absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message& message) {
   if (message.files.size() != 2 || !message.files[0] || !message.files[1]) {
-    return Wrong("it comes without its memory");
+    return Wrong("the message has no shared memory");
   }
   const std::span<const std::byte> bytes = message.files[0]->bytes();
   const json text = json::parse(
@@ -116,8 +116,8 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
   model->by_epoch = text.value("by_data_epoch", json(false)) == true;
   model->buffer = message.files[1];
   if (model->buffer->bytes().size() != BufferBytes(*model)) {
-    return Wrong(fmt::format("its box has {} bytes, not {}", model->buffer->bytes().size(),
-                             BufferBytes(*model)));
+    return Wrong(fmt::format("the shared buffer must be {} bytes, got {}", BufferBytes(*model),
+                             model->buffer->bytes().size()));
   }
   return model;
 }

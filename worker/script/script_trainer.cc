@@ -9,7 +9,6 @@ namespace grapevine::script {
 namespace {
 
 using nlohmann::json;
-using State = SharedBuffer::State;
 
 constexpr double kMostThreads = 8;     // more do not get more out of the memory
 constexpr int kMostNotFinite = 20;     // times in a row
@@ -228,7 +227,7 @@ std::optional<gossip::SharedBytes> ScriptTrainer::StateForJoiner() {
 std::span<std::byte> ScriptTrainer::AllocateState(size_t bytes) {
   donor_buffer_ = MappedFile::Make(bytes);
   if (donor_buffer_) return donor_buffer_->bytes();
-  LogError("no memory for a donor's state of {} bytes", bytes);
+  LogError("cannot allocate {} bytes for a state transfer", bytes);
   return {};
 }
 
@@ -256,7 +255,7 @@ void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state,
 
 void ScriptTrainer::OnState(const Message& message) {
   absl::StatusOr<gossip::SharedBytes> state =
-      absl::ResourceExhaustedError("there is no memory for the script's state");
+      absl::ResourceExhaustedError("cannot allocate memory for the script's state");
   if (message.files.size() == 1 && message.files[0]) {
     state = gossip::SharedBytes{.bytes = message.files[0]->bytes(), .owner = message.files[0]};
   }
@@ -268,7 +267,7 @@ void ScriptTrainer::OnState(const Message& message) {
   }
   MutexLock lock(mutex_);
   state_asked_ = false;
-  if (!state.ok()) return LogError("no state for a joiner: {}", state.status().ToString());
+  if (!state.ok()) return LogError("cannot serve a state transfer: {}", state.status().ToString());
   state_ = *std::move(state);
   state_at_ = clock_.Now();
 }
@@ -276,7 +275,7 @@ void ScriptTrainer::OnState(const Message& message) {
 void ScriptTrainer::Finalize(std::function<void(absl::StatusOr<train::Finalized>)> done) {
   link_.Post([this, done = std::move(done)]() mutable {
     if (auto earlier = std::exchange(finalize_, std::move(done))) {
-      earlier(absl::CancelledError("it was asked for again"));
+      earlier(absl::CancelledError("replaced by a newer request"));
     }
     AskToFinalize();
   });
@@ -403,7 +402,8 @@ void ScriptTrainer::Serve() {
   if (paused_) return;
   if (buffer_.owned() && !at_end_) {
     if (!new_weights_ && !buffer_.merged()) Merge();
-    if (new_weights_ ? !buffer_.busy() : buffer_.state() == State::kMerged) HandBack();
+    const bool awaits_exchanges = buffer_.state() == SharedBuffer::State::kAwaitsExchanges;
+    if (!buffer_.busy() && (new_weights_ || !awaits_exchanges)) HandBack();
   }
   // The script waits for a batch, so it hands over the buffer only if asked.
   if (new_weights_ && request_ && buffer_.Request()) link_.Send({{"kind", "post"}});
@@ -437,8 +437,8 @@ void ScriptTrainer::AwaitExchanges() {
 }
 
 void ScriptTrainer::HandBack() {
-  tells_mixed_ =
-      last_hand_over_.listens;  // before the pass, which may miss what is mixed meanwhile
+  // Before the pass, which may miss what is mixed meanwhile.
+  tells_mixed_ = last_hand_over_.listens;
   const uint64_t mixes = store_.mixes();
   const bool mixed = std::exchange(mixes_, mixes) != mixes;
   if (new_weights_ || !buffer_.update().finite) {
@@ -487,8 +487,8 @@ void ScriptTrainer::NoteMerged() {
     if (last_hand_over_.due && !finished_ && !at_end_ && !paused_) AwaitExchanges();
   } else if (++not_finite_ == kMostNotFinite) {
     options_.on_failure(absl::InternalError(
-        "the model's weights are no longer finite, although the script got valid ones again each "
-        "time; a lower learning rate or clipped gradients may help"));
+        "training diverged: the model's weights are no longer finite, even after repeated resets "
+        "to the last finite weights; try a lower learning rate or gradient clipping"));
   }
 }
 

@@ -47,7 +47,7 @@ struct ScriptOverrides {
 
 // The chief is the worker that evaluates, saves and logs for the job: see topology::v1::Progress.
 struct Chief {
-  bool is_chief = false;        // this worker is
+  bool is_chief = false;        // whether this worker is the chief
   std::string message;          // the chief's last one to all workers; empty: unchanged
   int64_t inherited_turn = -1;  // the epoch whose grapevine.turn() it has from a lost worker
 };
@@ -92,7 +92,7 @@ class ScriptTrainer final : public train::Trainer {
   // Both from any thread.
   void SetChief(Chief chief);
   void SetOverrides(const ScriptOverrides& overrides);
-  // The last message of the script as the chief, for the next report. From any thread.
+  // The script's last message as the chief, for the next report. From any thread.
   std::string chief_message() const;
   // Gives the script the weights in the store, and takes back what it makes of them. Happens once
   // the script has called finish(), however long that takes.

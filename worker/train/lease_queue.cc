@@ -33,13 +33,14 @@ absl::Status LeaseQueue::Add(uint64_t id, std::vector<BatchRange> ranges) {
     if (range.data_epoch < 0 || range.first_batch < 0 || range.end_batch <= range.first_batch ||
         range.end_batch > per_epoch) {
       return absl::InvalidArgumentError(
-          fmt::format("lease {}: batches {} to {} of data epoch {}, which has {}", id,
-                      range.first_batch, range.end_batch, range.data_epoch, per_epoch));
+          fmt::format("lease {}: the range must be within the {} batches of epoch {}, got {} to {}",
+                      id, per_epoch, range.data_epoch, range.first_batch, range.end_batch));
     }
     lease.batches += range.size();
   }
   if (id == 0 || lease.batches == 0) {
-    return absl::InvalidArgumentError(fmt::format("lease {} of {} batches", id, lease.batches));
+    return absl::InvalidArgumentError(
+        fmt::format("lease {} has an invalid id or size ({} batches)", id, lease.batches));
   }
   lease.ranges = std::move(ranges);
   {

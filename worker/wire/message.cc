@@ -46,7 +46,7 @@ void EncodeHeader(const Header& header, std::span<std::byte, kHeaderBytes> out) 
 absl::StatusOr<Header> DecodeHeader(std::span<const std::byte> bytes) {
   if (bytes.size() < kHeaderBytes) {
     return absl::InvalidArgumentError(
-        fmt::format("a header of {} bytes is cut short: {} are due", bytes.size(), kHeaderBytes));
+        fmt::format("a header must be {} bytes, got {}", kHeaderBytes, bytes.size()));
   }
   const auto kind = Get<uint8_t>(bytes, 0);
   if (kind < static_cast<uint8_t>(Kind::kOffer) || kind > static_cast<uint8_t>(Kind::kScales)) {
@@ -61,7 +61,7 @@ absl::StatusOr<Header> DecodeHeader(std::span<const std::byte> bytes) {
       kind == static_cast<uint8_t>(Kind::kSum) || kind == static_cast<uint8_t>(Kind::kMean);
   if ((members != 0) != averages_all) {
     return absl::InvalidArgumentError(
-        fmt::format("{} members in a message of kind {}", members, kind));
+        fmt::format("invalid member count {} in a message of kind {}", members, kind));
   }
   const Header header{
       .kind = static_cast<Kind>(kind),
@@ -72,8 +72,8 @@ absl::StatusOr<Header> DecodeHeader(std::span<const std::byte> bytes) {
       .payload_bytes = Get<uint32_t>(bytes, 24),
       .crc32c = Get<uint32_t>(bytes, 28)};
   if (header.payload_bytes > kMaxPayloadBytes) {
-    return absl::InvalidArgumentError(fmt::format("a payload of {} bytes is over the maximum of {}",
-                                                  header.payload_bytes, kMaxPayloadBytes));
+    return absl::InvalidArgumentError(fmt::format("a payload must be at most {} bytes, got {}",
+                                                  kMaxPayloadBytes, header.payload_bytes));
   }
   return header;
 }

@@ -33,13 +33,13 @@ TEST_F(ComputeChoiceTest, TheCpuComputesInAllButTensorFloat32) {
   EXPECT_EQ(Refusal(Device::kAuto, Precision::kBFloat16), "");
   EXPECT_EQ(Refusal(Device::kCpu, Precision::kBFloat16), "");
   EXPECT_THAT(Refusal(Device::kAuto, Precision::kTensorFloat32),
-              StartsWith("spec.training.precision: found \"TensorFloat32\", allowed is Float32 or "
-                         "BFloat16, since this needs a GPU: "));
+              StartsWith("spec.training.precision must be Float32 or BFloat16 without a GPU, got "
+                         "\"TensorFloat32\" ("));
 }
 
 TEST_F(ComputeChoiceTest, AGpuIsNotReplacedByACpu) {
   EXPECT_THAT(Refusal(Device::kGpu, Precision::kFloat32),
-              StartsWith("spec.training.device: found \"GPU\", allowed is Auto or CPU: "));
+              StartsWith("spec.training.device must be Auto or CPU, got \"GPU\" ("));
 }
 
 TEST_F(ComputeChoiceTest, WarnsIfThePodRequestsAGpuThatItDoesNotSee) {

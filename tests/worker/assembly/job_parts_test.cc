@@ -37,8 +37,8 @@ TEST(JobParts, ABatchThatIsTooMuchForTheGpuIsNamed) {
   ASSERT_TRUE(unfit);
   EXPECT_EQ(unfit->reason, "InvalidModel");
   EXPECT_EQ(unfit->message,
-            "spec.training.batchSize: found 16384, which is too much for mlp: the imitated GPU is "
-            "full");
+            "spec.training.batchSize must be small enough for mlp to fit in memory, got 16384 (the "
+            "imitated GPU is full)");
 }
 
 }  // namespace

@@ -83,7 +83,7 @@ TEST_F(CredentialsTest, ATokenThatIsNotThereIsSaidSoAndNeverShown) {
   EXPECT_THAT(std::string(credentials_->Prove().status().message()), HasSubstr("GRAPEVINE_TOKEN"));
   Write(std::string(20'000, 't'));
   const absl::Status status = credentials_->Prove().status();
-  EXPECT_THAT(std::string(status.message()), HasSubstr("with more"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("(too long)"));
   EXPECT_THAT(std::string(status.message()), Not(HasSubstr("ttt")));
   std::filesystem::remove(file_);
   EXPECT_FALSE(credentials_->Prove().ok());

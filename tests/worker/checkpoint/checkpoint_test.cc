@@ -91,7 +91,7 @@ TEST_F(CheckpointTest, AnotherModelsFileIsRefusedAndTheStoreUntouched) {
       {store::MakeParameterLayout({{"first.weight", {3, 2}, ParameterKind::kWeight}}), "[2, 3]"},
       {store::MakeParameterLayout({{"second.weight", {6}, ParameterKind::kWeight}}), "missing"},
       {store::MakeParameterLayout({{"first.weight", {2, 3}, ParameterKind::kWeight}}),
-       "not the model's"}};
+       "not in the model"}};
   for (const auto& [layout, message] : others) {
     store::HostStore other(layout.size, kChunk);
     Fill(other, 7);
@@ -117,7 +117,7 @@ TEST_F(CheckpointTest, AFormatOfALaterReleaseIsRefused) {
   EXPECT_TRUE(with("pt").ok());
   const absl::Status later = with("grapevine checkpoint 9");
   EXPECT_EQ(later.code(), absl::StatusCode::kInvalidArgument);
-  EXPECT_THAT(std::string(later.message()), HasSubstr("later release"));
+  EXPECT_THAT(std::string(later.message()), HasSubstr("newer release"));
 }
 
 TEST_F(CheckpointTest, AMissingFileIsNotFound) {
@@ -260,7 +260,7 @@ TEST_F(CheckpointTest, AWriterThatIsKilledLeavesTheLastCheckpointWhole) {
 TEST_F(CheckpointTest, AFolderThatCannotBeMadeIsAnError) {
   WriteBytes(Path("file"), "x");
   const absl::Status status = Write(Path("file/one.safetensors"), SomeManifest(), layout_, store_);
-  EXPECT_EQ(status.ToString(), "UNAVAILABLE: making its folder: Not a directory");
+  EXPECT_EQ(status.ToString(), "UNAVAILABLE: cannot create its directory: Not a directory");
 }
 
 TEST_F(CheckpointTest, TrainingGoesOnWhileItIsWritten) {

@@ -53,7 +53,7 @@ INSTANTIATE_TEST_SUITE_P(
         Bad{"{\"a\":", "not a JSON object"}, Bad{R"({"a":3})", "must have dtype"},
         Bad{R"({"a":{"dtype":"F32","shape":[2]}})", "must have dtype"},
         Bad{R"({"a":{"dtype":"F4","shape":[4],"data_offsets":[0,8]}})", "\"F4\""},
-        Bad{R"({"a":{"dtype":32,"shape":[2],"data_offsets":[0,8]}})", "is not known"},
+        Bad{R"({"a":{"dtype":32,"shape":[2],"data_offsets":[0,8]}})", "unknown dtype"},
         Bad{R"({"a":{"dtype":"F32","shape":2,"data_offsets":[0,8]}})", "array"},
         Bad{R"({"a":{"dtype":"F32","shape":[-2],"data_offsets":[0,8]}})", "non-negative"},
         Bad{R"({"a":{"dtype":"F32","shape":[2.0],"data_offsets":[0,8]}})", "non-negative"},
@@ -64,16 +64,20 @@ INSTANTIATE_TEST_SUITE_P(
         Bad{R"({"a":{"dtype":"F32","shape":[4,4,4,4],"data_offsets":[0,8]}})", "larger"},
         Bad{R"({"a":{"dtype":"F32","shape":[2],"data_offsets":[0]}})", "two non-negative"},
         Bad{R"({"a":{"dtype":"F32","shape":[2],"data_offsets":[0,"8"]}})", "two non-negative"},
-        Bad{R"({"a":{"dtype":"F32","shape":[2],"data_offsets":[8,0]}})", "do not lie"},
-        Bad{R"({"a":{"dtype":"F32","shape":[2],"data_offsets":[4,12]}})", "do not lie"},
-        Bad{R"({"a":{"dtype":"F32","shape":[1],"data_offsets":[0,8]}})", "its shape needs 4"},
-        Bad{R"({"a":{"dtype":"F32","shape":[1],"data_offsets":[4,8]}})", "begins at byte 4"},
-        Bad{R"({"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}})", "8 bytes after"},
+        Bad{R"({"a":{"dtype":"F32","shape":[2],"data_offsets":[8,0]}})",
+            "data_offsets must be within"},
+        Bad{R"({"a":{"dtype":"F32","shape":[2],"data_offsets":[4,12]}})",
+            "data_offsets must be within"},
+        Bad{R"({"a":{"dtype":"F32","shape":[1],"data_offsets":[0,8]}})",
+            "must be 4 bytes for its shape"},
+        Bad{R"({"a":{"dtype":"F32","shape":[1],"data_offsets":[4,8]}})",
+            "must begin at byte 0, where the previous one ends, got 4"},
+        Bad{R"({"a":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}})", "must be 4 bytes, got 8"},
         Bad{R"({"a":{"dtype":"F32","shape":[2],"data_offsets":[0,8]},)"
             R"("b":{"dtype":"F32","shape":[1],"data_offsets":[4,8]}})",
-            "begins at byte 4"},
+            "must begin at byte 8, where the previous one ends, got 4"},
         Bad{R"({"__metadata__":3})", "must be an object"},
-        Bad{R"({"__metadata__":{"a":3}})", "must only have strings"}));
+        Bad{R"({"__metadata__":{"a":3}})", "must contain only strings"}));
 
 TEST(Safetensors, DeepNestingDoesNotExhaustTheStack) {
   EXPECT_FALSE(DecodeFileHeader(std::string(1'000'000, '['), 8).ok());

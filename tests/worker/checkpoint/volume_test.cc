@@ -156,7 +156,7 @@ TEST_F(VolumeTest, OneThatCannotFlushFoldersTakesCheckpointsAllTheSame) {
   folder_error = EINVAL;
   EXPECT_EQ(WriteAt(1), absl::OkStatus());
   folder_error = EIO;
-  EXPECT_EQ(WriteAt(2).message(), "flushing its folder: Input/output error");
+  EXPECT_EQ(WriteAt(2).message(), "cannot sync its directory: Input/output error");
   folder_error = 0;
   EXPECT_EQ(Files(), 2);
 }

@@ -167,7 +167,7 @@ TEST_F(SessionTest, CannotKeepWhatItDoesNotHold) {
   Build(7);
   session_.OnMessage(StartMessage(proto::Start::FROM_HELD));
   EXPECT_THAT(parts_.Take(), IsEmpty());
-  EXPECT_EQ(SentOne().leave().reason(), "this worker holds no state");
+  EXPECT_EQ(SentOne().leave().reason(), "this worker has no model state");
   session_.OnMessage(StartMessage(proto::Start::FROM_SEED));
   EXPECT_THAT(parts_.Take(), ElementsAre("begin FROM_SEED"));
 }

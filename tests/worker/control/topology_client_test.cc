@@ -202,7 +202,8 @@ TEST_F(TopologyClientTest, OnlyAStreamThatLastedEndsTheBackoff) {
   }
   const std::string log = ::testing::internal::GetCapturedStderr();
   size_t told = 0;
-  for (size_t at = 0; (at = log.find("the hub is away", at)) != log.npos; ++at) ++told;
+  for (size_t at = 0; (at = log.find("the coordinator is unreachable", at)) != log.npos; ++at)
+    ++told;
   EXPECT_EQ(told, 2u) << log;  // the first stream and the fourth
 }
 

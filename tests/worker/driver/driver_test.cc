@@ -253,8 +253,8 @@ TEST(Driver, SaysWhyAPeerIsLostOrRejectedButNotEachTime) {
   }
   const std::string log = ::testing::internal::GetCapturedStderr();
   EXPECT_EQ(std::count(log.begin(), log.end(), '\n'), 2) << log;
-  EXPECT_THAT(log, HasSubstr("member 2 is out of reach: nobody is at the peer's address"));
-  EXPECT_THAT(log, HasSubstr("member 3 is rejected: a hello of another job"));
+  EXPECT_THAT(log, HasSubstr("member 2 is unreachable: nobody is at the peer's address"));
+  EXPECT_THAT(log, HasSubstr("rejected member 3: a hello of another job"));
 }
 
 TEST(Driver, AMemberThatDiesInTheMiddleHoldsNobodyUp) {

@@ -26,8 +26,8 @@ TEST(PeerLog, SaysOfEachPeerOnceInAWhileWhyItIsGone) {
   log.Add(begin + 10s, event(Kind::kPeerLost, 2));
   const std::string text = ::testing::internal::GetCapturedStderr();
   EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 4) << text;
-  for (const char* line : {"member 2 is out of reach: so it is", "member 3 is rejected: so it is",
-                           "an unknown peer is rejected: so it is"}) {
+  for (const char* line : {"member 2 is unreachable: so it is", "rejected member 3: so it is",
+                           "rejected an unknown peer: so it is"}) {
     EXPECT_THAT(text, ::testing::HasSubstr(line));
   }
 }

@@ -264,7 +264,7 @@ TEST_F(LinksTest, WhoDoesNotComeIsInvitedThreeTimes) {
     now += Links::kOpeningTimeout;
   }
   const std::string log = ::testing::internal::GetCapturedStderr();
-  EXPECT_THAT(log, HasSubstr("member 2 did not open the link"));
+  EXPECT_THAT(log, HasSubstr("cannot open a direct link to member 2"));
   EXPECT_EQ(std::ranges::count(log, '\n'), 1);
   EXPECT_EQ(links_.wake_at(now), Time::max());
   EXPECT_THAT(Sent(), ElementsAre(Kind::kInvitation, Kind::kInvitation, Kind::kInvitation));

@@ -67,8 +67,8 @@ TEST_F(ProfileTest, EachKindOfWorkHasARowAndLastsAsLongAsItDid) {
   profile.reset();
   std::vector<std::string> found;
   for (const json& span : Spans()) found.push_back(span["name"]);
-  EXPECT_THAT(found, testing::ElementsAre("step", "for a batch", "paused", "evaluation", "copy",
-                                          "checkpoint failed"));
+  EXPECT_THAT(found, testing::ElementsAre("step", "for a batch", "paused", "evaluation",
+                                          "state transfer", "checkpoint failed"));
   const std::vector<json> spans = Spans();
   EXPECT_EQ(spans[0]["dur"], 2500);
   EXPECT_EQ(spans[0]["args"]["waited_for_store_us"], 70);

@@ -64,19 +64,23 @@ TEST(ScriptModel, NamesWhatIsWrong) {
     return std::string(Read(text, kBufferBytes).status().message());
   };
   EXPECT_THAT(wrong("tensors", json::array()), HasSubstr("no tensors"));
-  EXPECT_THAT(wrong("tensors", {{"w", {0}, true}}), HasSubstr("tensor w has the shape [0]"));
+  EXPECT_THAT(wrong("tensors", {{"w", {0}, true}}),
+              HasSubstr("tensor w has an invalid shape: [0]"));
   EXPECT_THAT(wrong("tensors", {{"w", {1 << 30, 1 << 30}, true}}), HasSubstr("tensor w"));
-  EXPECT_THAT(wrong("samples", 0), HasSubstr("samples: found 0"));
-  EXPECT_THAT(wrong("processes", 0), HasSubstr("processes: found 0"));
-  EXPECT_THAT(wrong("processes", 2), HasSubstr("its box"));
+  EXPECT_THAT(wrong("samples", 0), HasSubstr("samples must be an integer of at least 1, got 0"));
+  EXPECT_THAT(wrong("processes", 0),
+              HasSubstr("processes must be an integer of at least 1, got 0"));
+  EXPECT_THAT(wrong("processes", 2), HasSubstr("the shared buffer must be"));
   EXPECT_THAT(wrong("processes", int64_t{1} << 62), HasSubstr("too large"));
-  EXPECT_THAT(wrong("batch_size", "8"), HasSubstr("batch_size: found \"8\""));
-  EXPECT_THAT(wrong("batches", -1), HasSubstr("batches: found -1"));
-  EXPECT_THAT(wrong("data_epochs", 1.5), HasSubstr("data_epochs: found 1.5"));
+  EXPECT_THAT(wrong("batch_size", "8"),
+              HasSubstr("batch_size must be an integer of at least 1, got \"8\""));
+  EXPECT_THAT(wrong("batches", -1), HasSubstr("batches must be an integer of at least 0, got -1"));
+  EXPECT_THAT(wrong("data_epochs", 1.5),
+              HasSubstr("data_epochs must be an integer of at least 1, got 1.5"));
   EXPECT_THAT(std::string(Read(Sound(), kBufferBytes - 4).status().message()),
-              HasSubstr("its box"));
+              HasSubstr("the shared buffer must be"));
   EXPECT_THAT(std::string(ReadScriptModel({.body = {}, .files = {}}).status().message()),
-              HasSubstr("without its memory"));
+              HasSubstr("no shared memory"));
 }
 
 // Whatever stands in the text, reading it ends, and what is read fits its buffer.

@@ -8,8 +8,8 @@ namespace grapevine::backend {
 namespace {
 
 absl::Status DoesNotFit(const char* operation, const Shape& x) {
-  return absl::InvalidArgumentError(
-      fmt::format("{} does not fit {} x {} x {} x {}", operation, x.n, x.c, x.h, x.w));
+  return absl::InvalidArgumentError(fmt::format(
+      "{} does not support an input of shape {} x {} x {} x {}", operation, x.n, x.c, x.h, x.w));
 }
 
 bool Positive(const Shape& x) { return x.n > 0 && x.c > 0 && x.h > 0 && x.w > 0; }

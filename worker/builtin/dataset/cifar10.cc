@@ -22,8 +22,9 @@ constexpr int32_t kCifar10Classes = 10;
 
 absl::Status CheckLabel(const std::string& path, int64_t sample, uint8_t label) {
   if (label < kCifar10Classes) return absl::OkStatus();
-  return absl::InvalidArgumentError(fmt::format("{}: label {} of sample {}, must be 0 to {}", path,
-                                                label, sample, kCifar10Classes - 1));
+  return absl::InvalidArgumentError(
+      fmt::format("{}: the label of sample {} must be from 0 to {}, got {}", path, sample,
+                  kCifar10Classes - 1, label));
 }
 
 absl::Status AddBinary(const std::string& path, int64_t samples, ByteImages& images) {
@@ -33,8 +34,9 @@ absl::Status AddBinary(const std::string& path, int64_t samples, ByteImages& ima
   auto file = OpenUnpacked(path, size);
   if (!file.ok()) return file.status();
   if ((*file)->size() != size) {
-    return absl::InvalidArgumentError(fmt::format("{}: {} bytes, must be {} ({} records of {})",
-                                                  path, (*file)->size(), size, samples, record));
+    return absl::InvalidArgumentError(
+        fmt::format("{}: the size must be {} bytes ({} records of {}), got {}", path, size, samples,
+                    record, (*file)->size()));
   }
   std::vector<uint8_t> piece;
   for (int64_t i = 0; i < samples; ++i) {
@@ -58,15 +60,16 @@ absl::Status AddPickle(const std::string& path, int64_t samples, ByteImages& ima
   if (!file.ok()) return file.status();
   const auto invalid = [&](const std::string& fault) {
     return absl::InvalidArgumentError(fmt::format(
-        "{}: {}; the binary version, cifar-10-binary.tar.gz, is read too", path, fault));
+        "{}: {}; the binary version, cifar-10-binary.tar.gz, is also supported", path, fault));
   };
-  if ((*file)->size() > kMostBytes) return invalid("too long for a file of CIFAR-10");
+  if ((*file)->size() > kMostBytes) return invalid("too large for a CIFAR-10 file");
   std::vector<uint8_t> bytes((*file)->size());
   if (auto status = (*file)->Read(0, bytes); !status.ok()) return status;
   const auto pickled = ParseCifar10Pickle(bytes, kCifar10Shape.elements());
   if (!pickled.ok()) return invalid(std::string(pickled.status().message()));
   if (static_cast<int64_t>(pickled->labels.size()) != samples) {
-    return invalid(fmt::format("{} images, must be {}", pickled->labels.size(), samples));
+    return invalid(
+        fmt::format("the number of images must be {}, got {}", samples, pickled->labels.size()));
   }
   for (int64_t i = 0; i < samples; ++i) {
     if (auto status = CheckLabel(path, i, pickled->labels[i]); !status.ok()) return status;

@@ -102,7 +102,7 @@ absl::StatusOr<PickledImages> ParseCifar10Pickle(std::span<const uint8_t> bytes,
     const std::optional<Value> value = Next(rest);
     if (!value || value->opcode == '.') {
       return absl::InvalidArgumentError(
-          fmt::format("not the format of CIFAR-10's Python version, from byte {} on", at));
+          fmt::format("not a file of CIFAR-10's Python version: unexpected data at byte {}", at));
     }
     if (behind == kLabels && value->IsNumber()) {
       images.labels.push_back(static_cast<uint8_t>(std::min<uint64_t>(value->number, 255)));
@@ -117,11 +117,12 @@ absl::StatusOr<PickledImages> ParseCifar10Pickle(std::span<const uint8_t> bytes,
     if (behind == kNothing && value->IsText("labels")) behind = kLabels;
     if (behind == kNothing && value->IsText("data")) behind = kPixels;
   }
-  if (by_column) return absl::InvalidArgumentError("its pixels are stored column by column");
+  if (by_column)
+    return absl::InvalidArgumentError("pixels must be in row-major order, got column-major");
   if (pixels.size() != images.labels.size() * elements) {
-    return absl::InvalidArgumentError(fmt::format("{} bytes of pixels, must be {} for {} labels",
-                                                  pixels.size(), images.labels.size() * elements,
-                                                  images.labels.size()));
+    return absl::InvalidArgumentError(
+        fmt::format("the pixels must take {} bytes for {} labels, got {}",
+                    images.labels.size() * elements, images.labels.size(), pixels.size()));
   }
   images.pixels = pixels.data() - bytes.data();
   return images;

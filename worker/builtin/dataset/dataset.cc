@@ -25,16 +25,15 @@ absl::StatusOr<std::unique_ptr<const Dataset>> OpenSynthetic(const Source& sourc
   if (shape.channels < 1 || shape.height < 1 || shape.width < 1 || source.classes < 2 ||
       source.samples < 2) {
     return absl::InvalidArgumentError(
-        asked + "; extents must be at least 1, classes and samples at least 2");
+        asked + "; dimensions must be at least 1, classes and samples at least 2");
   }
   // In floating point, so that no product overflows.
   const double bytes =
       1.0 * sizeof(float) * source.classes * shape.channels * shape.height * shape.width;
   if (bytes > kMostSyntheticBytes) {
-    return absl::InvalidArgumentError(
-        fmt::format("{}; an image of 4-byte floats for each class takes {:.0f} bytes, at most "
-                    "{:.0f} are allowed",
-                    asked, bytes, kMostSyntheticBytes));
+    return absl::InvalidArgumentError(fmt::format(
+        "{}; one float32 image per class must take at most {:.0f} bytes in total, got {:.0f}",
+        asked, kMostSyntheticBytes, bytes));
   }
   return std::make_unique<SyntheticDataset>(
       SyntheticOptions{.shape = shape,
@@ -57,7 +56,7 @@ absl::StatusOr<std::unique_ptr<const Dataset>> Open(const Source& source) {
   if (source.name == "imagenet") return OpenImageNet(source.path);
   if (source.name == "synthetic") return OpenSynthetic(source);
   return absl::InvalidArgumentError(fmt::format(
-      "dataset {:?}: must be digits, mnist, cifar10, imagenet or synthetic", source.name));
+      "the dataset must be digits, mnist, cifar10, imagenet or synthetic, got {:?}", source.name));
 }
 
 }  // namespace grapevine::dataset

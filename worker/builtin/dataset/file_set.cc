@@ -67,15 +67,15 @@ std::string Advice(std::span<const std::string> files) {
   constexpr size_t kMost = 5;
   const auto archive = std::ranges::find_if(files, IsArchive);
   if (archive != files.end()) return fmt::format("unpack {} first", *archive);
-  if (files.empty()) return "the folder is empty";
+  if (files.empty()) return "the directory is empty";
   const auto shown = files.first(std::min(files.size(), kMost));
-  return fmt::format("found are {}{}", fmt::join(shown, ", "),
+  return fmt::format("the directory contains {}{}", fmt::join(shown, ", "),
                      shown.size() < files.size() ? " and others" : "");
 }
 
 absl::Status Missing(const fs::path& path, std::span<const std::string> files) {
   return absl::NotFoundError(
-      fmt::format("{}: no such file, nor with .gz; {}", path.string(), Advice(files)));
+      fmt::format("{}: no such file, with or without .gz; {}", path.string(), Advice(files)));
 }
 
 }  // namespace
@@ -108,9 +108,9 @@ absl::StatusOr<std::vector<std::string>> ChooseFiles(const std::string& folder,
   }
   for (auto other = std::next(best); other != folders.end(); ++other) {
     if (other->first.first != place.first || other->second.count < wanted.size()) continue;
-    return absl::InvalidArgumentError(fmt::format("{}: both {} and {} have {}, name one of them",
-                                                  folder, place.second, other->first.second,
-                                                  wanted[0]));
+    return absl::InvalidArgumentError(
+        fmt::format("{}: both {} and {} contain {}; set the path to one of them", folder,
+                    place.second, other->first.second, wanted[0]));
   }
   std::vector<std::string> paths;
   paths.reserve(found.files.size());

@@ -72,8 +72,8 @@ class FileBytes final : public Bytes {
       if (got < 0 && errno == EINTR) continue;
       if (got <= 0) {
         return absl::InvalidArgumentError(
-            fmt::format("{}: broken after {} of {} bytes: {}", path_, offset, size_,
-                        got == 0 ? "it was cut short" : std::strerror(errno)));
+            fmt::format("{}: read failed after {} of {} bytes: {}", path_, offset, size_,
+                        got == 0 ? "unexpected end of file" : std::strerror(errno)));
       }
       offset += static_cast<size_t>(got);
       out = out.subspan(static_cast<size_t>(got));
@@ -106,13 +106,13 @@ absl::StatusOr<std::vector<uint8_t>> ReadFile(const std::string& path, size_t ma
     const char* message = gzerror(file.get(), &code);
     if (got < 0 || code != Z_OK) {
       return absl::InvalidArgumentError(
-          fmt::format("{}: broken after {} bytes: {}", path, had + std::max(got, 0),
+          fmt::format("{}: read failed after {} bytes: {}", path, had + std::max(got, 0),
                       code == Z_ERRNO ? std::strerror(errno) : message));
     }
     bytes.resize(had + got);
     if (bytes.size() > max_bytes) {
       return absl::InvalidArgumentError(
-          fmt::format("{}: holds more than the {} bytes allowed", path, max_bytes));
+          fmt::format("{}: larger than the limit of {} bytes", path, max_bytes));
     }
     if (static_cast<size_t>(got) < want) return bytes;
   }

@@ -42,8 +42,8 @@ absl::StatusOr<Header> ReadHeader(std::span<const uint8_t> bytes, JpegDecoder& d
   }
   const ImageSize& size = header.size;
   if (size.height < 1 || size.width < 1 || int64_t{size.height} * size.width > kMostPixels) {
-    return absl::InvalidArgumentError(fmt::format(
-        "a JPEG of {} x {} pixels, at most {} are allowed", size.width, size.height, kMostPixels));
+    return absl::InvalidArgumentError(fmt::format("a JPEG must have at most {} pixels, got {} x {}",
+                                                  kMostPixels, size.width, size.height));
   }
   return header;
 }

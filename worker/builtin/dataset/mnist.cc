@@ -51,29 +51,30 @@ absl::StatusOr<IdxFile> ReadIdx(const std::string& path, uint32_t magic,
     return absl::InvalidArgumentError(fmt::format("{}: {}", idx.path, what));
   };
   if (size < idx.header) {
-    return invalid(fmt::format("{} bytes, shorter than its header of {}", size, idx.header));
+    return invalid(
+        fmt::format("the size must be at least {} bytes for the header, got {}", idx.header, size));
   }
   std::vector<uint8_t> header(idx.header);
   if (auto status = idx.bytes->Read(0, header); !status.ok()) return status;
   if (BigEndian(header, 0) != magic) {
-    return invalid(
-        fmt::format("starts with {:#010x}, must be {:#010x} (IDX, unsigned bytes, {} "
-                    "dimensions)",
-                    BigEndian(header, 0), magic, 1 + extents.size()));
+    return invalid(fmt::format(
+        "the magic number must be {:#010x} (IDX, unsigned bytes, {} dimensions), got {:#010x}",
+        magic, 1 + extents.size(), BigEndian(header, 0)));
   }
   idx.count = BigEndian(header, 4);
   if (idx.count == 0 || idx.count > kMaxSamples) {
-    return invalid(fmt::format("{} samples, must be 1 to {}", idx.count, kMaxSamples));
+    return invalid(
+        fmt::format("the number of samples must be from 1 to {}, got {}", kMaxSamples, idx.count));
   }
   for (size_t i = 0; i < extents.size(); ++i) {
     const uint32_t found = BigEndian(header, 8 + 4 * i);
     if (found != extents[i]) {
-      return invalid(fmt::format("extent {} is {}, must be {}", i + 1, found, extents[i]));
+      return invalid(fmt::format("dimension {} must be {}, got {}", i + 1, extents[i], found));
     }
   }
   if (size != idx.header + sample * idx.count) {
-    return invalid(fmt::format("{} bytes, must be {} for the {} samples of its header", size,
-                               idx.header + sample * idx.count, idx.count));
+    return invalid(fmt::format("the size must be {} bytes for the {} samples in its header, got {}",
+                               idx.header + sample * idx.count, idx.count, size));
   }
   return idx;
 }
@@ -88,17 +89,17 @@ absl::StatusOr<ByteImages> ReadSplit(const std::string& images_path,
   if (!labels.ok()) return labels.status();
   if (images->count != labels->count) {
     return absl::InvalidArgumentError(
-        fmt::format("{}: {} labels, must be as many as the {} images of {}", labels->path,
-                    labels->count, images->count, images->path));
+        fmt::format("{}: the number of labels must be {}, one per image in {}, got {}",
+                    labels->path, images->count, images->path, labels->count));
   }
   std::vector<uint8_t> values(labels->count);
   if (auto status = labels->bytes->Read(labels->header, values); !status.ok()) return status;
   const auto bad = std::find_if(values.begin(), values.end(),
                                 [](uint8_t label) { return label >= kMnistClasses; });
   if (bad != values.end()) {
-    return absl::InvalidArgumentError(fmt::format("{}: label {} of sample {}, must be 0 to {}",
-                                                  labels->path, *bad, bad - values.begin(),
-                                                  kMnistClasses - 1));
+    return absl::InvalidArgumentError(
+        fmt::format("{}: the label of sample {} must be from 0 to {}, got {}", labels->path,
+                    bad - values.begin(), kMnistClasses - 1, *bad));
   }
   return InOrder(std::move(images->bytes), images->header, kMnistShape.elements(),
                  std::move(values));

@@ -22,7 +22,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view kWanted = "wanted are JPEG or PNG files in train/CLASS/ and val/CLASS/";
+constexpr std::string_view kWanted = "expected JPEG or PNG files in train/CLASS/ and val/CLASS/";
 constexpr size_t kMostLabelBytes = size_t{1} << 28;
 
 // Sorted by name, since file systems list folders in different orders.
@@ -122,12 +122,13 @@ absl::StatusOr<fs::path> FindRoot(const fs::path& folder) {
   }
   if (with_train.size() == 1) return folder / with_train[0];
   if (with_train.size() > 1) {
-    return absl::InvalidArgumentError(fmt::format(
-        "{}: several data sets, name the folder of one: {}", folder.string(), Names(with_train)));
+    return absl::InvalidArgumentError(
+        fmt::format("{}: contains several datasets; set the path to one of them: {}",
+                    folder.string(), Names(with_train)));
   }
   const std::string found =
-      listing->folders.empty() ? "" : "found are the folders " + Names(listing->folders) + "; ";
-  return absl::NotFoundError(fmt::format("{}: no such folder; {}{}", (folder / "train").string(),
+      listing->folders.empty() ? "" : "found the directories " + Names(listing->folders) + "; ";
+  return absl::NotFoundError(fmt::format("{}: no such directory; {}{}", (folder / "train").string(),
                                          found, Remedy(*listing)));
 }
 
@@ -150,8 +151,8 @@ class SplitReader {
         return Invalid(name, "no such class in train");
       }
       if (listing->pictures.empty() && !listing->others.empty()) {
-        return Invalid(name, fmt::format("only JPEG and PNG files are read, found are {}",
-                                         Names(listing->others)));
+        return Invalid(
+            name, fmt::format("images must be JPEG or PNG files, got {}", Names(listing->others)));
       }
       if (listing->pictures.empty()) empty.push_back(name);
       for (const std::string& picture : listing->pictures) {
@@ -163,7 +164,7 @@ class SplitReader {
     }
     if (!empty.empty()) {
       Warn("ClassWithoutPictures",
-           fmt::format("{} without pictures: {}",
+           fmt::format("{} without images: {}",
                        empty.size() == 1 ? "a class" : fmt::format("{} classes", empty.size()),
                        Names(empty)));
     }
@@ -191,8 +192,9 @@ class SplitReader {
       }
       const std::optional<int32_t> label = LabelOf(found->second);
       if (!label) {
-        return absl::InvalidArgumentError(fmt::format("{}: class '{}' of {} has no folder in train",
-                                                      labels.string(), found->second, picture));
+        return absl::InvalidArgumentError(
+            fmt::format("{}: class '{}' of {} has no directory in train", labels.string(),
+                        found->second, picture));
       }
       files_.Add(*label, folder_ / picture);
     }
@@ -217,12 +219,12 @@ class SplitReader {
   absl::Status Finish() {
     if (files_.size() == 0) {
       return absl::InvalidArgumentError(
-          fmt::format("{}: no pictures; {}", folder_.string(), kWanted));
+          fmt::format("{}: no images; {}", folder_.string(), kWanted));
     }
     if (!left_out_.empty()) {
-      Warn("PictureLeftOut", fmt::format("{} left out, only JPEG and PNG are read: {}",
-                                         Counted(static_cast<int64_t>(left_out_.size()), "picture"),
-                                         Names(left_out_)));
+      Warn("PictureLeftOut",
+           fmt::format("{} skipped, since only JPEG and PNG are supported: {}",
+                       Counted(static_cast<int64_t>(left_out_.size()), "image"), Names(left_out_)));
     }
     return absl::OkStatus();
   }
@@ -262,9 +264,9 @@ absl::Status ReadTest(const fs::path& folder, const fs::path& root, PictureFolde
   }
   if (!listing->folders.empty()) return reader.ReadClasses(listing->folders);
   return absl::InvalidArgumentError(
-      fmt::format("{}: {} in no folder of a class; {}, or val_annotations.txt beside them with a "
-                  "line PICTURE CLASS for each",
-                  val.string(), Counted(static_cast<int64_t>(listing->pictures.size()), "picture"),
+      fmt::format("{}: {} outside the class directories; {}, or a val_annotations.txt next to the "
+                  "images with a line IMAGE CLASS for each",
+                  val.string(), Counted(static_cast<int64_t>(listing->pictures.size()), "image"),
                   Remedy(*listing)));
 }
 
@@ -292,8 +294,8 @@ absl::StatusOr<PictureFolders> FindPictures(const std::string& folder) {
   found.classes = std::move(listing->folders);
   if (found.classes.size() < 2) {
     return absl::InvalidArgumentError(
-        fmt::format("{}: {} folders of classes, at least 2 are needed; {}", train.string(),
-                    found.classes.size(), Remedy(*listing)));
+        fmt::format("{}: the number of class directories must be at least 2, got {}; {}",
+                    train.string(), found.classes.size(), Remedy(*listing)));
   }
   auto status = SplitReader(train, found, found.train).ReadClasses(found.classes);
   if (status.ok()) status = ReadTest(folder, *root, found);

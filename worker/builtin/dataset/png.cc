@@ -27,8 +27,8 @@ class PngDecoder {
     if (PNG_IMAGE_FAILED(image_)) return Refusal();
     if (uint64_t{image_.height} * image_.width > uint64_t{kMostPixels}) {
       return absl::InvalidArgumentError(
-          fmt::format("a PNG of {} x {} pixels, at most {} are allowed", image_.width,
-                      image_.height, kMostPixels));
+          fmt::format("a PNG must have at most {} pixels, got {} x {}", kMostPixels, image_.width,
+                      image_.height));
     }
     return ImageSize{.height = static_cast<int32_t>(image_.height),
                      .width = static_cast<int32_t>(image_.width)};

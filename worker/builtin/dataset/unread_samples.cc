@@ -20,7 +20,7 @@ void UnreadSamples::Note(const absl::Status& read) {
   last_ = read;
   ++in_a_row_;
   if (!std::has_single_bit(++count_)) return;
-  warning_ = fmt::format("{}{} could not be read and became grey, the last one: {}",
+  warning_ = fmt::format("{}{} could not be read and got a grey image instead; last error: {}",
                          count_ == 1 ? "" : "at least ", Counted(count_, "sample"),
                          std::string(read.message()));
   LogWarn("{}", warning_);
@@ -35,7 +35,7 @@ std::vector<Warning> UnreadSamples::Warnings() const {
 absl::Status UnreadSamples::Verdict() const {
   if (in_a_row_ < kMostInARow) return absl::OkStatus();
   MutexLock lock(mutex_);
-  return absl::InternalError(fmt::format("{} samples in a row could not be read, the last one: {}",
+  return absl::InternalError(fmt::format("{} samples in a row could not be read; last error: {}",
                                          in_a_row_.load(), std::string(last_.message())));
 }
 

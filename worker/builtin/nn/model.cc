@@ -119,16 +119,16 @@ void Model::ForwardStatistics(const Batch& batch, std::span<float> statistics_ou
 absl::StatusOr<std::unique_ptr<Model>> MakeModel(const ModelOptions& options,
                                                  backend::Backend& backend) {
   if (options.batch_size < 2 || options.classes < 2) {
-    return absl::InvalidArgumentError(fmt::format(
-        "a model needs a batch size and a number of classes of at least 2, not {} and {}",
-        options.batch_size, options.classes));
+    return absl::InvalidArgumentError(
+        fmt::format("the batch size and the number of classes must be at least 2, got {} and {}",
+                    options.batch_size, options.classes));
   }
   const auto make = std::ranges::find(kMakers, options.name, &Maker::name);
   if (make == std::end(kMakers)) {
     std::string names;
     for (const Maker& maker : kMakers) names += fmt::format(" {}", maker.name);
     return absl::InvalidArgumentError(
-        fmt::format("no model \"{}\": there are{}", options.name, names));
+        fmt::format("unknown model \"{}\"; known models:{}", options.name, names));
   }
   Model::Build build = [options, make = make->make](int n, backend::Backend& where) {
     return make({n, options.channels, options.height, options.width}, options.classes, where);

@@ -61,8 +61,8 @@ absl::StatusOr<SliceSums> EvaluateSlice(nn::Model& model, const dataset::Dataset
   const int64_t samples = dataset.size(Split::kTest);
   if (slice.first < 0 || slice.first >= slice.end || slice.end > samples) {
     return absl::InvalidArgumentError(
-        fmt::format("slice: found samples {} to {}, allowed are some of the test set's {}",
-                    slice.first, slice.end, samples));
+        fmt::format("a slice must be a non-empty range of the {} test samples, got {} to {}",
+                    samples, slice.first, slice.end));
   }
   model.LoadWeights(weights);
   Reader reader(dataset, Split::kTest, pass);

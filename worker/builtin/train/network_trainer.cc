@@ -333,11 +333,11 @@ class NetworkTrainer::Loop {
       progress_meter_.AddSamples(step.samples, step.draw.leased() ? 0 : step.samples);
     }
     if (++skipped_in_a_row_ != kMaxSkippedInARow) return;
-    Fail(absl::InternalError(fmt::format(
-        "loss or gradient not finite in {} steps in a row, at learning rate {:.4g}; training has "
-        "diverged; a lower learningRate, a number for maxGradientNorm, learningRateScaling Sqrt or "
-        "a longer warm-up may help",
-        kMaxSkippedInARow, step.learning_rate)));
+    Fail(absl::InternalError(
+        fmt::format("training diverged: loss or gradient not finite in {} steps in a row, at "
+                    "learning rate {:.4g}; try a lower learningRate, a number for maxGradientNorm, "
+                    "learningRateScaling Sqrt or a longer warm-up",
+                    kMaxSkippedInARow, step.learning_rate)));
   }
 
   void Fail(const absl::Status& why) {

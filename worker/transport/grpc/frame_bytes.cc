@@ -41,9 +41,9 @@ grpc::ByteBuffer ToByteBuffer(Frame frame) {
 absl::StatusOr<Frame> ToFrame(const grpc::ByteBuffer& buffer) {
   const size_t length = buffer.Length();
   if (length < wire::kHeaderBytes || length > wire::kHeaderBytes + wire::kMaxPayloadBytes) {
-    return absl::InvalidArgumentError(fmt::format("message of {} bytes; a frame has {} to {}",
-                                                  length, wire::kHeaderBytes,
-                                                  wire::kHeaderBytes + wire::kMaxPayloadBytes));
+    return absl::InvalidArgumentError(
+        fmt::format("a frame must be {} to {} bytes, got {}", wire::kHeaderBytes,
+                    wire::kHeaderBytes + wire::kMaxPayloadBytes, length));
   }
   auto slices = std::make_shared<Slices>();
   if (!buffer.Dump(slices.get()).ok()) return absl::InvalidArgumentError("message cannot be read");
@@ -61,15 +61,15 @@ absl::StatusOr<Frame> ToFrame(const grpc::ByteBuffer& buffer) {
     if (!bytes.empty()) frame.payload.pieces.push_back(bytes);
   }
   frame.payload.owner = std::move(slices);
-  if (header_filled < header.size()) return absl::InvalidArgumentError("message is cut short");
+  if (header_filled < header.size()) return absl::InvalidArgumentError("message is truncated");
 
   absl::StatusOr<wire::Header> decoded = wire::DecodeHeader(header);
   if (!decoded.ok()) return decoded.status();
   frame.header = *decoded;
   if (frame.header.payload_bytes != frame.payload.size()) {
-    return absl::InvalidArgumentError(fmt::format("header promises a payload of {} bytes, {} came",
-                                                  frame.header.payload_bytes,
-                                                  frame.payload.size()));
+    return absl::InvalidArgumentError(
+        fmt::format("the payload must be {} bytes according to its header, got {}",
+                    frame.header.payload_bytes, frame.payload.size()));
   }
   return frame;
 }

@@ -22,8 +22,8 @@ Time Now() { return std::chrono::steady_clock::now(); }
 
 void WarnOfGrpc(MemberId peer) {
   LogWarn(
-      "no TCP connection to member {} opens: exchanges with it stay on gRPC, which is slower; "
-      "check that members can reach each other at any port",
+      "cannot open a TCP connection to member {}; falling back to gRPC, which is slower. Check "
+      "that workers can reach each other on all ports",
       peer);
 }
 
@@ -32,7 +32,7 @@ void WarnOfGrpc(MemberId peer) {
 absl::StatusOr<std::unique_ptr<GrpcTransport>> GrpcTransport::Create(const GrpcOptions& options) {
   if (options.listen.find(':') == std::string::npos) {
     return absl::InvalidArgumentError(
-        fmt::format("listen address '{}' is not host:port", options.listen));
+        fmt::format("the listen address must be host:port, got '{}'", options.listen));
   }
   KeepFreedMemory();
   WaitApart();
@@ -54,7 +54,7 @@ absl::StatusOr<std::unique_ptr<GrpcTransport>> GrpcTransport::Create(const GrpcO
   transport->server_ = builder.BuildAndStart();
   transport->completions_ = std::make_unique<Completions>(std::move(queue));
   if (transport->server_ == nullptr) {
-    return absl::UnavailableError(fmt::format("{} cannot be served", options.listen));
+    return absl::UnavailableError(fmt::format("cannot serve at {}", options.listen));
   }
   transport->listener_->Start();
   const std::string& host =
@@ -103,20 +103,20 @@ void GrpcTransport::Forget(MemberId member) {
 void GrpcTransport::Send(MemberId member, Frame frame) {
   const auto it = peers_.find(member);
   if (it == peers_.end() || !has_identity_) {
-    Report(Event::Kind::kPeerLost, member, "no address is known");
+    Report(Event::Kind::kPeerLost, member, "its address is unknown");
     return;
   }
   Peer& peer = it->second;
   if (peer.sender == nullptr) {
     if (peer.accepted == nullptr && peer.address.empty()) {
-      Report(Event::Kind::kPeerLost, member, "no address is known");
+      Report(Event::Kind::kPeerLost, member, "its address is unknown");
       return;
     }
     peer.sender = peer.accepted != nullptr ? peer.accepted : Dial(member, peer);
   }
   Link& link = *peer.sender;
   if (link.queue.size() + link.stream.queued() >= kMaxQueuedFrames) {
-    Lose(member, fmt::format("more than {} frames wait for it", kMaxQueuedFrames));
+    Lose(member, fmt::format("more than {} frames are queued for it", kMaxQueuedFrames));
   } else {
     link.stream.Send(std::move(frame));
   }
@@ -237,7 +237,7 @@ void GrpcTransport::OnStarted(Link& link, bool ok) {
 void GrpcTransport::OnAccepted(AcceptedLink& link) {
   grpc::Status refusal;
   if (link.method() != kExchangeMethod) {
-    refusal = {grpc::StatusCode::UNIMPLEMENTED, "only members' exchanges are served here"};
+    refusal = {grpc::StatusCode::UNIMPLEMENTED, "this port serves only exchanges between workers"};
   } else if (!has_identity_) {
     refusal = {grpc::StatusCode::UNAVAILABLE, "not a member of a job yet"};
   } else if (CountStrangers() >= kMaxStrangers) {
@@ -331,7 +331,7 @@ void GrpcTransport::OnHello(Link& link) {
   if (verdict.ok()) verdict = CheckHello(*hello, identity_);
   if (verdict.ok() && link.dialled && hello->sender.member != link.peer) {
     verdict = absl::FailedPreconditionError(
-        fmt::format("dialled member {}, member {} answered", link.peer, hello->sender.member));
+        fmt::format("the peer must be member {}, got member {}", link.peer, hello->sender.member));
   }
   if (!verdict.ok()) {
     Reject(link, verdict);
@@ -499,7 +499,7 @@ void GrpcTransport::ExpireGreetings() {
     if (link->dialled) {
       Lose(link->peer, "no answer");
     } else {
-      Reject(*link, absl::DeadlineExceededError("no Hello came"));
+      Reject(*link, absl::DeadlineExceededError("no Hello was received"));
     }
   }
 }

@@ -49,19 +49,19 @@ absl::StatusOr<Hello> DecodeHello(std::span<const std::byte> bytes) {
   Hello hello;
   hello.version = static_cast<uint32_t>(Take(bytes, 4));
   if (hello.version > kPeerVersions.highest) return hello;
-  if (bytes.size() < kFixedBytes - 8) return absl::InvalidArgumentError("Hello is cut short");
+  if (bytes.size() < kFixedBytes - 8) return absl::InvalidArgumentError("Hello is truncated");
   hello.sender.member = Take(bytes, 8);
   hello.receiver = Take(bytes, 8);
   hello.sender.layout_hash = Take(bytes, 8);
   const uint64_t length = Take(bytes, 4);
   if (length > kMaxJobUidBytes || length != bytes.size()) {
-    return absl::InvalidArgumentError(
-        fmt::format("Hello names a job uid of {} bytes, {} bytes follow, at most {} are allowed",
-                    length, bytes.size(), kMaxJobUidBytes));
+    return absl::InvalidArgumentError(fmt::format(
+        "the job uid in Hello must be at most {} bytes and fill the remaining {} bytes, got {}",
+        kMaxJobUidBytes, bytes.size(), length));
   }
   hello.sender.job_uid.assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
   if (!std::ranges::all_of(hello.sender.job_uid, [](char c) { return c > ' ' && c <= '~'; })) {
-    return absl::InvalidArgumentError("Hello names a job uid with invalid characters");
+    return absl::InvalidArgumentError("the job uid in Hello has invalid characters");
   }
   return hello;
 }
@@ -74,19 +74,20 @@ absl::StatusOr<uint32_t> VersionWith(const Hello& hello, uint32_t highest) {
 absl::Status CheckHello(const Hello& hello, const Identity& self) {
   if (hello.sender.job_uid != self.job_uid) {
     return absl::FailedPreconditionError(
-        fmt::format("member of job '{}', this end is of '{}'", hello.sender.job_uid, self.job_uid));
+        fmt::format("the sender's job must be '{}', got '{}'", self.job_uid, hello.sender.job_uid));
   }
   if (hello.receiver != self.member) {
     return absl::FailedPreconditionError(
-        fmt::format("meant for member {}, this end is member {}", hello.receiver, self.member));
+        fmt::format("the receiver must be member {}, got member {}", self.member, hello.receiver));
   }
   if (hello.sender.layout_hash != self.layout_hash) {
-    return absl::FailedPreconditionError(fmt::format("layout hash {:016x}, this end's is {:016x}",
-                                                     hello.sender.layout_hash, self.layout_hash));
+    return absl::FailedPreconditionError(
+        fmt::format("the models differ: the layout hash must be {:016x}, got {:016x}",
+                    self.layout_hash, hello.sender.layout_hash));
   }
   if (hello.sender.member == 0 || hello.sender.member == self.member) {
     return absl::FailedPreconditionError(
-        fmt::format("sender calls itself member {}", hello.sender.member));
+        fmt::format("invalid member id of the sender: {}", hello.sender.member));
   }
   return absl::OkStatus();
 }

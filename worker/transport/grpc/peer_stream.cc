@@ -36,8 +36,7 @@ void PeerStream::Join(const Connection::Options& options, const Frame& invitatio
 }
 
 absl::Status PeerStream::OnBegins() {
-  if (socket_ == nullptr)
-    return absl::UnavailableError("the connection for its frames did not open");
+  if (socket_ == nullptr) return absl::UnavailableError("its data connection did not open");
   peer_moved_ = true;
   return absl::OkStatus();
 }
@@ -75,7 +74,7 @@ absl::StatusOr<std::optional<Frame>> PeerStream::Advance(bool ready) {
       moved_ = true;
     } else if (state == Connection::State::kBroken || !is_new(std::chrono::steady_clock::now())) {
       // The other end may have sent frames over it.
-      if (peer_moved_) return absl::UnavailableError("the connection for its frames did not open");
+      if (peer_moved_) return absl::UnavailableError("its data connection did not open");
       socket_.reset();
     }
     return std::nullopt;

@@ -56,15 +56,15 @@ TEST(Cifar10PickleTest, PicklesOfAnotherFormAreRefused) {
   const auto refusal = [](const std::vector<uint8_t>& file) {
     return std::string(ParseCifar10Pickle(file, kElements).status().message());
   };
-  EXPECT_THAT(refusal({}), HasSubstr("from byte 0 on"));
+  EXPECT_THAT(refusal({}), HasSubstr("unexpected data at byte 0"));
   EXPECT_THAT(refusal(PickleCifar10({1, 2, 3}, pixels)),
-              HasSubstr("6144 bytes of pixels, must be 9216"));
+              HasSubstr("must take 9216 bytes for 3 labels, got 6144"));
   auto by_column = PickleCifar10({1, 2}, pixels);
   *std::ranges::find(by_column, 0x89) = 0x88;  // False, True
-  EXPECT_THAT(refusal(by_column), HasSubstr("column by column"));
+  EXPECT_THAT(refusal(by_column), HasSubstr("got column-major"));
   // What it would call is in a line of its own, and is not even read.
   const std::string evil = "cos\nsystem\n(S'echo'\ntR.";
-  EXPECT_THAT(refusal({evil.begin(), evil.end()}), HasSubstr("not the format of CIFAR-10's"));
+  EXPECT_THAT(refusal({evil.begin(), evil.end()}), HasSubstr("not a file of CIFAR-10's"));
 }
 
 }  // namespace

@@ -138,9 +138,9 @@ TEST(Cifar10, ALabelOutOfRangeIsRefused) {
   folder.Write("data_batch_2.bin", bytes);
   const auto opened = OpenCifar10(folder.path(), 3);
   EXPECT_EQ(opened.status().code(), absl::StatusCode::kInvalidArgument);
-  EXPECT_THAT(
-      std::string(opened.status().message()),
-      AllOf(HasSubstr("data_batch_2.bin"), HasSubstr("label 10 of sample 1"), HasSubstr("0 to 9")));
+  EXPECT_THAT(std::string(opened.status().message()),
+              AllOf(HasSubstr("data_batch_2.bin"),
+                    HasSubstr("the label of sample 1 must be from 0 to 9, got 10")));
 }
 
 }  // namespace

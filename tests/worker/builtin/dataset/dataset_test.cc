@@ -47,7 +47,7 @@ TEST(Open, ASyntheticSetFitsInMemory) {
   EXPECT_THAT(std::string(opened.status().message()),
               HasSubstr("shape 1024 x 1024 x 1024, 100000 classes"));
   EXPECT_THAT(std::string(opened.status().message()),
-              HasSubstr("429496729600000 bytes, at most 1073741824 are allowed"));
+              HasSubstr("at most 1073741824 bytes in total, got 429496729600000"));
 }
 
 }  // namespace

@@ -57,17 +57,17 @@ TEST(FileSetTest, TwoDataSetsAreNotConfused) {
        "MNIST/raw/train-images-idx3-ubyte", "MNIST/raw/train-labels-idx1-ubyte"});
   EXPECT_EQ(chosen.status().code(), absl::StatusCode::kInvalidArgument);
   EXPECT_THAT(std::string(chosen.status().message()),
-              HasSubstr("/d: both FashionMNIST/raw and MNIST/raw have train-images-idx3-ubyte"));
+              HasSubstr("/d: both FashionMNIST/raw and MNIST/raw contain train-images-idx3-ubyte"));
 }
 
 TEST(FileSetTest, SaysWhatIsMissing) {
   EXPECT_THAT(Refusal({"MNIST/raw/train-images-idx3-ubyte", "train.csv"}),
               HasSubstr("/d/MNIST/raw/train-labels-idx1-ubyte: no such file"));
   EXPECT_THAT(Refusal({}), AllOf(HasSubstr("/d/train-images-idx3-ubyte: no such file"),
-                                 HasSubstr("the folder is empty")));
+                                 HasSubstr("the directory is empty")));
   EXPECT_THAT(Refusal({"a.csv", "archive (2).zip"}), HasSubstr("unpack archive (2).zip first"));
   EXPECT_THAT(Refusal({"a", "b", "c", "d", "e", "f"}),
-              HasSubstr("found are a, b, c, d, e and others"));
+              HasSubstr("the directory contains a, b, c, d, e and others"));
 }
 
 // Names put together from pieces that mean something: what is chosen was there, and is of one

@@ -118,7 +118,7 @@ TEST(ImageTable, AnImageThatCannotBeReadComesOutGrey) {
     EXPECT_TRUE(table.Readable().ok()) << i;
     table.Get(Split::kTrain, 1, image);
   }
-  EXPECT_THAT(table.Readable().message(), testing::HasSubstr("cut short"));
+  EXPECT_THAT(table.Readable().message(), testing::HasSubstr("unexpected end of file"));
   table.Get(Split::kTrain, 0, image);
   EXPECT_TRUE(table.Readable().ok());
 }

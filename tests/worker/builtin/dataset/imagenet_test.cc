@@ -127,9 +127,10 @@ TEST_F(ImageNetTest, AFolderOfAnotherFormIsRefused) {
   std::filesystem::remove_all(folder_.Path("val"));
   EXPECT_THAT(Refusal(), HasSubstr(folder_.Path("val")));
   folder_.Write("val/d.JPEG", {});  // as it is before it is sorted into classes
-  EXPECT_THAT(Refusal(), HasSubstr(folder_.Path("val") + ": 1 picture in no folder of a class"));
+  EXPECT_THAT(Refusal(),
+              HasSubstr(folder_.Path("val") + ": 1 image outside the class directories"));
   std::filesystem::remove_all(folder_.Path("train/n10"));
-  EXPECT_THAT(Refusal(), HasSubstr("1 folders of classes, at least 2"));
+  EXPECT_THAT(Refusal(), HasSubstr("class directories must be at least 2, got 1"));
   std::filesystem::remove_all(folder_.Path("train"));
   EXPECT_EQ(OpenImageNet(folder_.path()).status().code(), absl::StatusCode::kNotFound);
 }

@@ -72,7 +72,8 @@ TEST(InputFile, AFileThatIsCutShortSaysSo) {
   EXPECT_TRUE(held->Read(2'000, part).ok());
   const absl::Status status = held->Read(4'000, part);
   EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("file: broken after 7000 of 10000 bytes"));
+  EXPECT_THAT(std::string(status.message()),
+              HasSubstr("file: read failed after 7000 of 10000 bytes"));
 }
 
 TEST(InputFile, AMissingFileIsNotFound) {

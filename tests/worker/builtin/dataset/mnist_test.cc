@@ -97,21 +97,21 @@ TEST_F(MnistTest, AMissingFolderIsNotFound) {
 
 TEST_F(MnistTest, ATruncatedFileIsRefused) {
   folder_.Cut(kTrainImages, 16 + 20 * 784 - 1);
-  ExpectInvalid(kTrainImages, "15695 bytes", "must be 15696");
+  ExpectInvalid(kTrainImages, "got 15695", "must be 15696");
 }
 
 TEST_F(MnistTest, BytesAfterTheLastSampleAreRefused) {
   auto bytes = Labels(20);
   bytes.push_back(0);
   folder_.Write(kTrainLabels, bytes);
-  ExpectInvalid(kTrainLabels, "29 bytes", "must be 28");
+  ExpectInvalid(kTrainLabels, "got 29", "must be 28");
 }
 
 TEST_F(MnistTest, AFileShorterThanItsHeaderIsRefused) {
   folder_.Cut(kTrainImages, 7);
-  ExpectInvalid(kTrainImages, "7 bytes", "16");
+  ExpectInvalid(kTrainImages, "got 7", "at least 16");
   folder_.Cut(kTrainImages, 0);
-  ExpectInvalid(kTrainImages, "0 bytes", "16");
+  ExpectInvalid(kTrainImages, "got 0", "at least 16");
 }
 
 TEST_F(MnistTest, AWrongMagicIsRefused) {
@@ -135,20 +135,20 @@ TEST_F(MnistTest, ACountThatLiesIsRefusedWithoutMemoryForIt) {
 
 TEST_F(MnistTest, ImagesWithoutLabelsAreRefused) {
   folder_.Write(kTrainLabels, Labels(19));
-  ExpectInvalid(kTrainLabels, "19 labels", "20 images");
+  ExpectInvalid(kTrainLabels, "got 19", "labels must be 20");
 }
 
 TEST_F(MnistTest, ALabelOutOfRangeIsRefused) {
   auto bytes = Labels(20);
   bytes[8 + 4] = 10;
   folder_.Write(kTrainLabels, bytes);
-  ExpectInvalid(kTrainLabels, "label 10 of sample 4", "0 to 9");
+  ExpectInvalid(kTrainLabels, "got 10", "sample 4 must be from 0 to 9");
 }
 
 TEST_F(MnistTest, AnEmptySetIsRefused) {
   folder_.Write(kTrainImages, Images(0));
   folder_.Write(kTrainLabels, Labels(0));
-  ExpectInvalid(kTrainImages, "0 samples", "1 to");
+  ExpectInvalid(kTrainImages, "got 0", "samples must be from 1 to");
 }
 
 TEST(RealMnist, IsNormalised) {

@@ -85,7 +85,7 @@ TEST_F(PictureFoldersTest, ImageNetIsReadAsKaggleHasIt) {
          "ILSVRC/Data/CLS-LOC/val/ILSVRC2012_val_00000001.JPEG",
          "ILSVRC/Data/CLS-LOC/test/ILSVRC2012_test_00000001.JPEG",
          "ILSVRC/Annotations/CLS-LOC/train/n1/n1_0.xml"});
-  EXPECT_THAT(Refusal(), AllOf(HasSubstr("CLS-LOC/val: 1 picture in no folder of a class"),
+  EXPECT_THAT(Refusal(), AllOf(HasSubstr("CLS-LOC/val: 1 image outside the class directories"),
                                HasSubstr("val/CLASS/"), HasSubstr("val_annotations.txt")));
   WriteText("LOC_val_solution.csv",
             "ImageId,PredictionString\r\nILSVRC2012_val_00000001,n2 85 1 499 272 \r\n");
@@ -106,7 +106,7 @@ TEST_F(PictureFoldersTest, LabelsMustNameEachPictureAndAClass) {
   EXPECT_THAT(Refusal(), AllOf(HasSubstr(folder_.Path("val/val_annotations.txt") + ": no line for"),
                                HasSubstr("4.jpg")));
   WriteText("val/val_annotations.txt", "3.jpg a\n4.jpg c");
-  EXPECT_THAT(Refusal(), HasSubstr("class 'c' of 4.jpg has no folder in train"));
+  EXPECT_THAT(Refusal(), HasSubstr("class 'c' of 4.jpg has no directory in train"));
   WriteText("val/val_annotations.txt", "3.jpg a\n4.jpg b");
   EXPECT_THAT(Files(Found().test), ElementsAre("val/3.jpg 0", "val/4.jpg 1"));
   // As some scripts leave it, sorted.
@@ -119,36 +119,38 @@ TEST_F(PictureFoldersTest, WhatIsNotReadIsSaid) {
   std::vector<std::string> warnings;
   for (const Warning& each : Found().warnings)
     warnings.push_back(each.reason + ": " + each.message);
-  EXPECT_THAT(warnings,
-              ElementsAre("ClassWithoutPictures: " + folder_.Path("train") +
-                              ": a class without pictures: b",
-                          "PictureLeftOut: " + folder_.Path("train") +
-                              ": 1 picture left out, only JPEG and PNG are read: a/2.webp"));
+  EXPECT_THAT(
+      warnings,
+      ElementsAre("ClassWithoutPictures: " + folder_.Path("train") + ": a class without images: b",
+                  "PictureLeftOut: " + folder_.Path("train") +
+                      ": 1 image skipped, since only JPEG and PNG are supported: a/2.webp"));
   Write({"train/b/5.tif"});
-  EXPECT_THAT(Refusal(), AllOf(HasSubstr(folder_.Path("train/b") + ": only JPEG and PNG files"),
-                               HasSubstr("5.tif")));
+  EXPECT_THAT(Refusal(),
+              AllOf(HasSubstr(folder_.Path("train/b") + ": images must be JPEG or PNG files"),
+                    HasSubstr("5.tif")));
 }
 
 TEST_F(PictureFoldersTest, WhatIsWantedIsSaid) {
   Write({"pictures/a/1.jpg"});
-  EXPECT_THAT(Refusal(), AllOf(HasSubstr(folder_.Path("train") + ": no such folder"),
-                               HasSubstr("found are the folders pictures"),
+  EXPECT_THAT(Refusal(), AllOf(HasSubstr(folder_.Path("train") + ": no such directory"),
+                               HasSubstr("found the directories pictures"),
                                HasSubstr("train/CLASS/ and val/CLASS/")));
   Write({"one/train/a/1.jpg", "two/train/a/1.jpg"});
-  EXPECT_THAT(Refusal(), HasSubstr("several data sets, name the folder of one: one, two"));
+  EXPECT_THAT(Refusal(), HasSubstr("several datasets; set the path to one of them: one, two"));
   Write({"train/1.jpg"});
-  EXPECT_THAT(Refusal(), HasSubstr("0 folders of classes, at least 2"));
+  EXPECT_THAT(Refusal(), HasSubstr("class directories must be at least 2, got 0"));
 }
 
 TEST_F(PictureFoldersTest, ArchivesAreNamedThatAreStillPacked) {
   const auto unpack = [](const char* names) {
-    return HasSubstr(std::string("; unpack ") + names + " first; wanted are JPEG or PNG files in");
+    return HasSubstr(std::string("; unpack ") + names + " first; expected JPEG or PNG files in");
   };
   Write({"ILSVRC2012_img_train.tar", "ILSVRC2012_img_val.tar", "notes.txt"});
-  EXPECT_THAT(Refusal(), AllOf(HasSubstr(folder_.Path("train") + ": no such folder; unpack"),
+  EXPECT_THAT(Refusal(), AllOf(HasSubstr(folder_.Path("train") + ": no such directory; unpack"),
                                unpack("ILSVRC2012_img_train.tar, ILSVRC2012_img_val.tar")));
   Write({"train/n1.tar", "train/n2.tar"});  // the first one holds an archive for each class
-  EXPECT_THAT(Refusal(), AllOf(HasSubstr("0 folders of classes"), unpack("n1.tar, n2.tar")));
+  EXPECT_THAT(Refusal(), AllOf(HasSubstr("class directories must be at least 2, got 0"),
+                               unpack("n1.tar, n2.tar")));
   Write({"train/n1/1.jpg", "train/n2/2.jpg"});
   EXPECT_THAT(Refusal(), AllOf(HasSubstr(folder_.Path("val")), unpack("ILSVRC2012_img_train.tar, "
                                                                       "ILSVRC2012_img_val.tar")));

@@ -312,7 +312,8 @@ TEST_F(LostFilesTest, TrainingEndsInsteadOfLearningGreyImages) {
   rig.GrantEpochs(10);
   rig.trainer->Start();
   rig.trainer->Resume();
-  EXPECT_THAT(failure.get_future().get(), testing::HasSubstr("train-images-idx3-ubyte: broken"));
+  EXPECT_THAT(failure.get_future().get(),
+              testing::HasSubstr("train-images-idx3-ubyte: read failed"));
   rig.trainer->Pause();
   EXPECT_LE(rig.trainer->counts().steps, 1);
 }

@@ -117,10 +117,10 @@ TEST(GrpcTransport, AStrangersHelloIsRejectedAtBothEndsWithTheReason) {
   foreign.job_uid = "theirs";
   other_model.layout_hash = 8;
   const std::vector<std::pair<Bytes, std::string>> cases = {
-      {HelloFrom(foreign, 2), "member of job 'theirs', this end is of 'job'"},
-      {HelloFrom(other_model, 2), "layout hash 0000000000000008"},
-      {HelloFrom(Member(1), 3), "meant for member 3, this end is member 2"},
-      {HelloFrom(Member(2), 2), "calls itself member 2"},
+      {HelloFrom(foreign, 2), "the sender's job must be 'job', got 'theirs'"},
+      {HelloFrom(other_model, 2), "got 0000000000000008"},
+      {HelloFrom(Member(1), 3), "the receiver must be member 2, got member 3"},
+      {HelloFrom(Member(2), 2), "invalid member id of the sender: 2"},
       {EncodeHello({.version = 9, .sender = Member(1), .receiver = 2}), "protocol version 9"},
   };
   for (const auto& [hello, reason] : cases) {
@@ -171,7 +171,7 @@ TEST(GrpcTransport, OtherMethodsAreNotServed) {
 TEST(GrpcTransport, AStreamWithoutAHelloIsGivenUp) {
   const auto transport = MakeMember(2);
   RawClient client(transport->address(), {});
-  EXPECT_THAT(Await(*transport, Event::Kind::kRejected).reason, HasSubstr("no Hello came"));
+  EXPECT_THAT(Await(*transport, Event::Kind::kRejected).reason, HasSubstr("no Hello was received"));
   EXPECT_FALSE(client.Status().ok());
 }
 
@@ -187,7 +187,7 @@ TEST(GrpcTransport, AStreamWithoutAHelloIsGivenUpHoweverBusyThisEndIs) {
     transport->Poll(deadline, events);
   }
   ASSERT_EQ(events.size(), 1u);
-  EXPECT_THAT(events[0].reason, HasSubstr("no Hello came"));
+  EXPECT_THAT(events[0].reason, HasSubstr("no Hello was received"));
   EXPECT_FALSE(client.Status().ok());
 }
 
@@ -235,7 +235,8 @@ TEST(GrpcTransport, APeerThatReadsNothingIsLostBeforeTheQueueGrowsWithoutBound) 
   const auto deaf = MakeMember(2);
   transport->SetAddress(2, deaf->address());
   for (size_t i = 0; i <= kMaxQueuedFrames; ++i) transport->Send(2, Control(Kind::kOffer));
-  EXPECT_THAT(Await(*transport, Event::Kind::kPeerLost).reason, HasSubstr("4096 frames wait"));
+  EXPECT_THAT(Await(*transport, Event::Kind::kPeerLost).reason,
+              HasSubstr("4096 frames are queued"));
 }
 
 TEST(GrpcTransport, StrangersAreBounded) {

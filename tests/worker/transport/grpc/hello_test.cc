@@ -71,16 +71,17 @@ TEST(Hello, TheFirstDifferenceIsNamed) {
 
   Hello foreign = good;
   foreign.sender.job_uid = "other";
-  EXPECT_THAT(CheckHello(foreign, self).message(), HasSubstr("job 'other'"));
+  EXPECT_THAT(CheckHello(foreign, self).message(), HasSubstr("got 'other'"));
   Hello misled = good;
   misled.receiver = 5;
-  EXPECT_THAT(CheckHello(misled, self).message(), HasSubstr("meant for member 5"));
+  EXPECT_THAT(CheckHello(misled, self).message(), HasSubstr("got member 5"));
   Hello other_model = good;
   other_model.sender.layout_hash = 1;
-  EXPECT_THAT(CheckHello(other_model, self).message(), HasSubstr("layout hash 0000000000000001"));
+  EXPECT_THAT(std::string(CheckHello(other_model, self).message()),
+              testing::ContainsRegex("layout hash must be .*, got 0000000000000001"));
   Hello nobody = good;
   nobody.sender.member = 0;
-  EXPECT_THAT(CheckHello(nobody, self).message(), HasSubstr("member 0"));
+  EXPECT_THAT(CheckHello(nobody, self).message(), HasSubstr("member id of the sender: 0"));
   Hello myself = good;
   myself.sender.member = self.member;
   EXPECT_FALSE(CheckHello(myself, self).ok());

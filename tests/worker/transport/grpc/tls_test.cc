@@ -168,7 +168,7 @@ TEST_F(TlsTest, WhoIsDialledMustBeTheMemberThatIsMeant) {
   one_->Send(2, Offer(1));
   const Event lost = AwaitAt(*one_, other.get(), Event::Kind::kPeerLost);
   EXPECT_EQ(lost.peer, 2u);
-  EXPECT_THAT(lost.reason, HasSubstr("meant for member 2"));
+  EXPECT_THAT(lost.reason, HasSubstr("got member 2"));
 
   const TestAuthority foreign;
   Shown shown_foreign(foreign.Member(5));

@@ -71,7 +71,7 @@ class MatrixProduct {
         cublasLtMatmul(handle_, product_, &one, a, a_, b, b_, &zero, d, d_, d, d_, &algorithm_,
                        workspace, kWorkspace, stream);
     if (status != CUBLAS_STATUS_SUCCESS) {
-      EndForFailedGpu("a linear layer", cublasLtGetStatusString(status));
+      EndForFailedGpu("running a linear layer", cublasLtGetStatusString(status));
     }
   }
 

@@ -39,8 +39,8 @@ class RecordedGraph final : public Recording {
   RecordedGraph& operator=(const RecordedGraph&) = delete;
 
   void Play() override {
-    MustWork(cudaSetDevice(gpu_), "turning to it");
-    MustWork(cudaGraphLaunch(steps_, stream_), "starting a step");
+    MustWork(cudaSetDevice(gpu_), "selecting the device");
+    MustWork(cudaGraphLaunch(steps_, stream_), "launching a CUDA graph");
   }
 
  private:
@@ -59,18 +59,19 @@ class Gpu final : public Device {
     if (error == cudaSuccess) error = cudaStreamCreateWithFlags(&stream_, cudaStreamNonBlocking);
     if (error == cudaErrorMemoryAllocation) {
       cudaGetLastError();  // clears the error: a full GPU is not a broken one
-      throw OutOfMemory("the GPU's memory is full");
+      throw OutOfMemory("the GPU is out of memory");
     }
     if (error == cudaErrorDevicesUnavailable) {
       cudaGetLastError();
-      throw LibraryError("the GPU is busy: its compute mode keeps other processes out");
+      throw LibraryError("the GPU is in use by another process and its compute mode is exclusive");
     }
-    MustWork(error, "beginning to use it");
+    MustWork(error, "initializing the device");
     for (Milestone& mark : marks_) {
-      MustWork(cudaEventCreateWithFlags(&mark.spinning, cudaEventDisableTiming), "making a mark");
+      MustWork(cudaEventCreateWithFlags(&mark.spinning, cudaEventDisableTiming),
+               "creating an event");
       MustWork(
           cudaEventCreateWithFlags(&mark.sleeping, cudaEventDisableTiming | cudaEventBlockingSync),
-          "making a mark");
+          "creating an event");
     }
   }
   ~Gpu() override {
@@ -92,8 +93,9 @@ class Gpu final : public Device {
     if (error == cudaErrorMemoryAllocation) {
       cudaGetLastError();  // clears the error: a full GPU is not a broken one
       const auto [free, total] = Memory();
-      throw OutOfMemory(fmt::format("the GPU has {} MiB free of {} MiB, {} MiB more are needed",
-                                    free >> 20, total >> 20, (bytes >> 20) + 1));
+      throw OutOfMemory(fmt::format(
+          "the GPU is out of memory: tried to allocate {} MiB, {} MiB of {} MiB are free",
+          (bytes >> 20) + 1, free >> 20, total >> 20));
     }
     MustWork(error, "allocating memory");
     return memory;
@@ -111,7 +113,7 @@ class Gpu final : public Device {
   std::pair<size_t, size_t> Memory() const override {
     TurnTo();
     size_t free = 0, total = 0;
-    MustWork(cudaMemGetInfo(&free, &total), "asking for its memory");
+    MustWork(cudaMemGetInfo(&free, &total), "querying free memory");
     return {free, total};
   }
 
@@ -163,7 +165,7 @@ class Gpu final : public Device {
     if (error == cudaErrorMemoryAllocation) {
       cudaGetLastError();
       throw OutOfMemory(
-          fmt::format("the host has no {} KiB to pin for the GPU", (bytes >> 10) + 1));
+          fmt::format("cannot allocate {} KiB of pinned host memory", (bytes >> 10) + 1));
     }
     MustWork(error, "allocating pinned memory");
     return memory;
@@ -186,23 +188,23 @@ class Gpu final : public Device {
   }
   void Mark(int mark) override {
     TurnTo();
-    MustWork(cudaGetLastError(), "starting work");
+    MustWork(cudaGetLastError(), "launching a kernel");
     Milestone& made = marks_[mark];
     made.latest = last_wait_ < kLongWait ? made.spinning : made.sleeping;
-    MustWork(cudaEventRecord(made.latest, stream_), "its work");
+    MustWork(cudaEventRecord(made.latest, stream_), "running kernels");
   }
   void Await(int mark) override {
     using Clock = std::chrono::steady_clock;
     TurnTo();
     const Clock::time_point begin = Clock::now();
-    MustWork(cudaEventSynchronize(marks_[mark].latest), "its work");
+    MustWork(cudaEventSynchronize(marks_[mark].latest), "running kernels");
     last_wait_ = Clock::now() - begin;
   }
   void GoFirst() override {
     TurnTo();
     cudaStreamDestroy(stream_);
     stream_ = nullptr;
-    MustWork(MakeUrgentStream(&stream_), "making a stream");
+    MustWork(MakeUrgentStream(&stream_), "creating a stream");
   }
   Stream stream() override {
     TurnTo();
@@ -224,7 +226,7 @@ class Gpu final : public Device {
     if (error == cudaSuccess && !refused) error = cudaGraphInstantiate(&steps, graph, 0);
     if (graph != nullptr) cudaGraphDestroy(graph);
     if (steps != nullptr) return std::make_unique<RecordedGraph>(steps, stream_, number_);
-    LogWarn("steps are not recorded, and slower for it: {}", cudaGetErrorString(error));
+    LogWarn("cannot capture a CUDA graph, so steps will be slower: {}", cudaGetErrorString(error));
     cudaGetLastError();  // clears the error
     return nullptr;
   }
@@ -246,7 +248,7 @@ class Gpu final : public Device {
     cudaEvent_t spinning = nullptr, sleeping = nullptr, latest = nullptr;
   };
 
-  void TurnTo() const { MustWork(cudaSetDevice(number_), "turning to it"); }
+  void TurnTo() const { MustWork(cudaSetDevice(number_), "selecting the device"); }
   void Finish() const {
     cudaSetDevice(number_);
     cudaStreamSynchronize(stream_);
@@ -255,13 +257,13 @@ class Gpu final : public Device {
   // The same in every process of this machine, whichever GPUs each may use.
   std::string Name() const {
     char address[32] = {};
-    MustWork(cudaDeviceGetPCIBusId(address, sizeof address, number_), "asking for its address");
+    MustWork(cudaDeviceGetPCIBusId(address, sizeof address, number_), "querying the PCI bus ID");
     return fmt::format("{}/{}/", links::BootId(), address);
   }
 
   static cudaMemoryType KindOf(const void* memory) {
     cudaPointerAttributes found{};
-    MustWork(cudaPointerGetAttributes(&found, memory), "looking at memory");
+    MustWork(cudaPointerGetAttributes(&found, memory), "querying pointer attributes");
     return found.type;
   }
 
@@ -276,7 +278,7 @@ class Gpu final : public Device {
 
 absl::Status NoAnswer(cudaError_t error) {
   return absl::FailedPreconditionError(
-      fmt::format("the GPU does not answer: {}", cudaGetErrorString(error)));
+      fmt::format("cannot query the GPU: {}", cudaGetErrorString(error)));
 }
 
 }  // namespace
@@ -289,13 +291,13 @@ void EndForFailedGpu(std::string_view what, std::string_view why) {
   if (making > 0 && cudaDeviceSynchronize() == cudaSuccess) {
     size_t free = 0, total = 0;
     cudaMemGetInfo(&free, &total);
-    const std::string refusal = fmt::format("the GPU, with {} MiB free of {} MiB, refused {}: {}",
-                                            free >> 20, total >> 20, what, why);
+    const std::string refusal = fmt::format("GPU error while {}: {} ({} MiB of {} MiB are free)",
+                                            what, why, free >> 20, total >> 20);
     cudaGetLastError();  // clears the error, so that the next call is not blamed for it
     if (free < kFull) throw OutOfMemory(refusal);
     throw LibraryError(refusal);
   }
-  LogError("the GPU failed in {}: {}", what, why);
+  LogError("GPU error while {}: {}", what, why);
   std::_Exit(kGpuFailed);  // destructors would call the GPU again
 }
 
@@ -316,13 +318,13 @@ absl::StatusOr<Gpus> FindGpus() {
   if (error == cudaErrorInsufficientDriver) {
     int driver = 0;
     cudaDriverGetVersion(&driver);
-    if (driver == 0) return absl::NotFoundError("no GPU: found no NVIDIA driver");
+    if (driver == 0) return absl::NotFoundError("no GPU: no NVIDIA driver was found");
     return absl::FailedPreconditionError(
-        fmt::format("the GPU's driver is too old: it knows CUDA {}, needed is {}", Version(driver),
-                    Version(CUDART_VERSION)));
+        fmt::format("the NVIDIA driver is too old: its CUDA version must be at least {}, got {}",
+                    Version(CUDART_VERSION), Version(driver)));
   }
   if (error == cudaErrorNoDevice || (error == cudaSuccess && gpus == 0)) {
-    return absl::NotFoundError("no GPU: the driver shows this process none");
+    return absl::NotFoundError("no GPU: no CUDA device is visible to this process");
   }
   if (error != cudaSuccess) return NoAnswer(error);
   Gpus found{.group = GroupByNccl};
@@ -332,9 +334,9 @@ absl::StatusOr<Gpus> FindGpus() {
       return NoAnswer(unread);
     }
     if (gpu.major * 10 + gpu.minor < kOldestGpu) {
-      return absl::FailedPreconditionError(
-          fmt::format("the GPU is too old: {} has compute capability {}.{}, needed is {}.{}",
-                      gpu.name, gpu.major, gpu.minor, kOldestGpu / 10, kOldestGpu % 10));
+      return absl::FailedPreconditionError(fmt::format(
+          "the GPU is too old: the compute capability of {} must be at least {}.{}, got {}.{}",
+          gpu.name, kOldestGpu / 10, kOldestGpu % 10, gpu.major, gpu.minor));
     }
     found.name = fmt::format("{}, {} GiB", gpu.name, (gpu.totalGlobalMem + (1 << 29)) >> 30);
     found.open.insert(found.open.begin(), [number] { return std::make_unique<Gpu>(number); });

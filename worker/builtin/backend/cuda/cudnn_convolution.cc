@@ -153,7 +153,7 @@ class Plan {
   void Run(cudnnHandle_t handle, void* x, void* weight, void* y, void* workspace) {
     std::unordered_map<int64_t, void*> operands = {{kX, x}, {kWeight, weight}, {kY, y}};
     fe::error_t error = graph_.execute(handle, operands, workspace);
-    if (error.is_bad()) EndForFailedGpu("a convolution", error.get_message());
+    if (error.is_bad()) EndForFailedGpu("running a convolution", error.get_message());
   }
 
  private:
@@ -309,7 +309,7 @@ class StartedCudnn final : public Cudnn {
  private:
   static void MustStart(cudnnStatus_t status) {
     if (status != CUDNN_STATUS_SUCCESS) {
-      throw LibraryError(fmt::format("cuDNN did not start: {}", cudnnGetErrorString(status)));
+      throw LibraryError(fmt::format("cannot initialize cuDNN: {}", cudnnGetErrorString(status)));
     }
   }
 

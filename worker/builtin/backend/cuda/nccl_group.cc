@@ -23,7 +23,7 @@ class NcclGroup final : public GpuGroup {
     const ncclResult_t result =
         ncclCommInitAll(ranks_.data(), static_cast<int>(ranks_.size()), numbers.data());
     if (result != ncclSuccess) {
-      throw LibraryError(fmt::format("NCCL cannot join the GPUs: {}", ncclGetErrorString(result)));
+      throw LibraryError(fmt::format("cannot initialize NCCL: {}", ncclGetErrorString(result)));
     }
   }
   ~NcclGroup() override {
@@ -47,11 +47,11 @@ class NcclGroup final : public GpuGroup {
   template <typename Call>
   void OnEach(Call call) {
     MutexLock lock(gpu_memory);
-    MustWork(ncclGroupStart(), "NCCL");
+    MustWork(ncclGroupStart(), "running an NCCL collective");
     for (size_t i = 0; i < devices_.size(); ++i) {
-      MustWork(call(i, devices_[i]->stream()), "sharing over NCCL");
+      MustWork(call(i, devices_[i]->stream()), "running an NCCL collective");
     }
-    MustWork(ncclGroupEnd(), "sharing over NCCL");
+    MustWork(ncclGroupEnd(), "running an NCCL collective");
   }
 
   const std::vector<Device*> devices_;

@@ -61,7 +61,7 @@ class NcclLink final : public GpuLink {
  private:
   void Note(ncclResult_t result) {
     if (result == ncclSuccess || result == ncclInProgress || state_ == State::kBroken) return;
-    LogWarn("a link over NCCL is broken: {}", ncclGetErrorString(result));
+    LogWarn("an NCCL link failed: {}", ncclGetErrorString(result));
     state_ = State::kBroken;
   }
 

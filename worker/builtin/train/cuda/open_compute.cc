@@ -10,7 +10,7 @@ namespace grapevine::train::cuda {
 absl::StatusOr<std::unique_ptr<Compute>> OpenCompute(backend::cuda::Precision precision) {
   absl::StatusOr<backend::cuda::Gpus> gpus = backend::cuda::FindGpus();
   if (!gpus.ok()) return gpus.status();
-  LogInfo("computing on {}", gpus->name);
+  LogInfo("training on {}", gpus->name);
   return backend::cuda::Made<Compute>([&] { return MakeCompute(*std::move(gpus), precision); });
 }
 
