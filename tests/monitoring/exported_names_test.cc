@@ -52,8 +52,8 @@ Exported Scraped() {
   of_operator.OnRequest("GET", "10.0.0.1:443", 200, 1s);
   EXPECT_TRUE(of_operator.Serve("127.0.0.1:0").ok());
   Add(metrics::Scrape(of_operator.port()), exported);
-  const auto of_worker =
-      metrics::WorkerMetrics::Serve("127.0.0.1:0", [] { return metrics::WorkerCounts(); });
+  const auto of_worker = worker::metrics::WorkerMetrics::Serve(
+      "127.0.0.1:0", [] { return worker::metrics::WorkerCounts(); });
   EXPECT_TRUE(of_worker.ok()) << of_worker.status();
   if (of_worker.ok()) Add(metrics::Scrape((*of_worker)->port()), exported);
   return exported;

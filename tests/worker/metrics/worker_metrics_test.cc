@@ -14,6 +14,7 @@
 namespace grapevine::worker::metrics {
 namespace {
 
+using grapevine::metrics::Scrape;
 using testing::HasSubstr;
 
 TEST(WorkerMetrics, FromTheStartWhatIsCountedIsZeroAndWhatIsUnknownIsNotANumber) {
