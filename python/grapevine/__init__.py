@@ -12,9 +12,7 @@ either, it trains as it did before. Under torchrun all ranks together are one me
 
 from __future__ import annotations
 
-import os
-
-from ._errors import Error, Refused, Unsupported
+import sys
 
 TYPE_CHECKING = False  # that of typing, whose import takes longer than all else here
 if TYPE_CHECKING:
@@ -24,48 +22,34 @@ if TYPE_CHECKING:
     import torch
     from torch.utils.data import DataLoader
 
-    from ._job.calls import Gossip
-    from ._nesterov import Nesterov
-    from ._standalone import Alone
-    from ._status import Status
+    from ._job.worker import Worker
+    from ._standalone import Standalone
+    from ._types import Error, Nesterov, Refused, Status, Unsupported
 
 __all__ = ["Error", "Nesterov", "Refused", "Status", "Unsupported", "advance", "epochs", "finish", "join", "leave",
            "loader", "log", "share", "status", "stepped", "turn"]
 
-_job: Alone | Gossip | None = None
 _not_shown: set[str] = set()  # names that log() has warned of
+
+# Objects that version 0.3 has pickled name these modules.
+sys.modules.update({f"{__name__}.{old}": sys.modules[__name__] for old in ("_errors", "_nesterov", "_status")})
 
 
 def __getattr__(name: str) -> Any:
-    if name == "Nesterov":
-        from ._nesterov import Nesterov
+    """Imports on demand, so that `import grapevine` is fast and needs no other package."""
+    import importlib
 
-        return Nesterov
-    if name == "Status":
-        from ._status import Status
-
-        return Status
+    if name in ("lightning", "transformers"):
+        return importlib.import_module(f".{name}", __name__)
+    if name in __all__:
+        return getattr(importlib.import_module("._types", __name__), name)
     raise AttributeError(f"module 'grapevine' has no attribute {name!r}")
 
 
-def _here() -> Alone | Gossip:
-    """The object that carries out the calls. The first call that needs PyTorch imports it, not the package."""
-    global _job
-    if _job is None:
-        if os.environ.get("GRAPEVINE_HUB"):
-            from ._job.calls import Gossip
+def _here() -> Standalone | Worker:
+    from ._job import current
 
-            _job = Gossip()
-        else:
-            from ._standalone import Alone
-
-            _job = Alone()
-    return _job
-
-
-def _free() -> bool:
-    """Whether a job has started this process, and the script has not joined it."""
-    return bool(os.environ.get("GRAPEVINE_HUB")) and (_job is None or not _job.joined)
+    return current()
 
 
 def _list(one_or_more: Any) -> list[Any]:
@@ -88,10 +72,10 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
     `outer` is for rare exchanges: `outer=grapevine.Nesterov()` takes what each member has learned in
     `every` steps, by default 50, further with momentum, and then makes one exchange.
     """
-    from ._options import Options, check_joined, unwrap
+    from ._compat.wrappers import unwrap
+    from ._types import Options
 
     models, optimizers, others = ([unwrap(each) for each in some] for some in (_list(model), _list(optimizer), carry))
-    check_joined(models, optimizers, others)
     _here().join(models, optimizers, others, Options(every, lr_scale, exchange_frozen, outer))
 
 
@@ -155,7 +139,8 @@ def log(**numbers: Any) -> None:
         _not_shown.update(others)
         warnings.warn(f"log(): while a job trains it shows only the loss, not {', '.join(sorted(others))}; its result "
                       "has every number that evaluate() returns to finish()", stacklevel=2)
-    _here().log(numbers)
+    if "loss" in numbers:
+        _here().log(numbers["loss"])
 
 
 def status() -> Status:

@@ -5,29 +5,50 @@ They reject what a job would reject, so that mistakes show before the first job.
 from __future__ import annotations
 
 import atexit
+import itertools
 import sys
 import warnings
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import torch
-from torch.utils.data import DataLoader
+from torch.utils.data import DataLoader, DistributedSampler
 
-from ._accepted import check_advance, check_first_set, check_loader, length_of
-from ._data.samplers import accelerate_runs, distributed_loader, needs_equal_batches
+from ._checks import (
+    as_result,
+    check_advance,
+    check_finish,
+    check_first_epoch,
+    check_first_set,
+    check_join,
+    check_loader,
+    epoch_length,
+    print_result,
+)
+from ._compat import force, shards
+from ._compat.wrappers import accelerate_runs, redirected, unwrap
 from ._data.stream import with_length
-from ._errors import Unsupported
-from ._job.cuda_graphs import is_capturing
-from ._options import Options, check, check_finish, check_first_epoch, check_first_join, unwrap
-from ._result import as_result, show
 from ._sidecar.ranks import ranks
-from ._status import Status
-from ._weights import shards as _shards
-from ._weights.buffer import places
+from ._types import Options, Status, Unsupported
+from ._weights.buffer import slots
+from ._weights.cuda_graphs import is_capturing
 from ._weights.outer import OuterStep
 
 
-class Alone:
+def _distributed_loader(dataset: Any, batch_size: int, shuffle: bool | None = None, **options: Any) -> DataLoader[Any]:
+    """Gives each rank different batches, as `loader` does in a job."""
+    sampler: DistributedSampler[Any] = DistributedSampler(dataset, ranks().size, ranks().rank, shuffle=bool(shuffle))
+    loader, passes = DataLoader(dataset, batch_size, sampler=sampler, **options), itertools.count()
+
+    def batches() -> Iterator[Any]:
+        sampler.set_epoch(next(passes))
+        return DataLoader.__iter__(loader)
+
+    force(loader, "__class__", redirected(loader, batches))
+    return loader
+
+
+class Standalone:
     def __init__(self) -> None:
         self._epoch, self._count = 0, 1
         self.joined = self._has_batches = self._by_rank = self._began = self._left = self._finished = False
@@ -37,10 +58,9 @@ class Alone:
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
-        check_first_join(self.joined)
-        check(options)
+        check_join(self.joined, models, optimizers, carry, options)
         try:
-            _shards.check_supported(models, optimizers)
+            shards.check_supported(models, optimizers)
         except Unsupported as error:
             warnings.warn(f"a job would refuse this script: {error}", stacklevel=3)
         self.joined = True
@@ -61,26 +81,23 @@ class Alone:
         check_loader(dataset, batch_size, options)
         self._has_batches = True
         self._by_rank = ranks().size > 1 and not accelerate_runs()
-        if self._by_rank:
-            return distributed_loader(ranks(), dataset, batch_size, **options)
-        return DataLoader(dataset, batch_size, **options)
+        return (_distributed_loader if self._by_rank else DataLoader)(dataset, batch_size, **options)
 
     def share(self, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
         check_first_set("share", self._has_batches)
-        if length is None:
-            length_of(batches)
+        epoch_length(batches, length)
         self._has_batches = True
         return batches if length is None else with_length(batches, length)
 
     def epochs(self, count: int) -> Iterator[int]:
         check_first_epoch(self._began, self.joined, self._has_batches)
-        _shards.reshard(_shards.fsdp_modules(self._models))
-        if self._by_rank and _shards.is_tensor_parallel(self._models):
-            raise needs_equal_batches()
+        shards.reshard(shards.fsdp_modules(self._models))
+        if self._by_rank:
+            shards.check_data_parallel(self._models)
         self._began = True
         atexit.register(self._ask_for_finish)
-        frozen = places(self._models, frozen=True) if self._options.exchange_frozen else ()
-        self._outer = OuterStep.of(self._options, [*frozen, *places(self._models)])
+        frozen = slots(self._models, frozen=True) if self._options.exchange_frozen else ()
+        self._outer = OuterStep.of(self._options, [*frozen, *slots(self._models)])
         for self._epoch in range(count):
             self._count = count
             yield self._epoch
@@ -92,7 +109,7 @@ class Alone:
     def turn(self) -> bool:
         return True
 
-    def log(self, numbers: dict[str, Any]) -> None:
+    def log(self, loss: Any) -> None:
         pass
 
     def leave(self) -> None:
@@ -113,4 +130,4 @@ class Alone:
         self._finished = True
         result = as_result(evaluate() if evaluate else None)
         if ranks().rank == 0:
-            show(result)
+            print_result(result)

@@ -22,12 +22,13 @@ from lightning_utilities.core.rank_zero import rank_zero_only
 
 import grapevine
 
-from ._accepted import is_scheduler, known_length
+from ._checks import is_scheduler, known_length
+from ._compat.shards import fsdp1
+from ._job import can_join
 from ._job.schedules import follow
-from ._options import Options
 from ._sidecar.ranks import ranks, several_hosts
 from ._trainers.loop import Loop, Steps, connect, passed
-from ._weights.shards import fsdp1
+from ._types import Options
 
 if TYPE_CHECKING or "pytorch_lightning" not in sys.modules or "lightning.pytorch" in sys.modules:
     import lightning.pytorch as pl
@@ -67,7 +68,7 @@ class GossipCallback(pl.Callback):
         self._first = self._job = None
         trainer = function.__self__.trainer
         own = [each for each in trainer.callbacks if isinstance(each, GossipCallback)]
-        if own[0] is not self or trainer.state.fn != "fit" or not grapevine._free():
+        if own[0] is not self or trainer.state.fn != "fit" or not can_join():
             return
         if trainer.num_nodes > 1:
             raise several_hosts(f"the Trainer has {trainer.num_nodes} nodes")
@@ -78,7 +79,7 @@ class GossipCallback(pl.Callback):
             raise fsdp1()
         # The others are to see the job's steps.
         trainer.callbacks = [self, *(each for each in trainer.callbacks if each not in own)]
-        self._first = connect().member.id == 1
+        self._first = connect().connection.member == 1
         self._checks = trainer.num_sanity_val_steps
         if not self._first:
             trainer.num_sanity_val_steps = 0
@@ -89,7 +90,7 @@ class GossipCallback(pl.Callback):
         if self._first is not None:
             trainer.num_sanity_val_steps = self._checks
             if trainer.world_size > 1:  # Lightning's own handler would end the ranks at different steps
-                connect().handle_sigterm()
+                connect().ending.handle_sigterm()
             self._job = _Job(trainer, pl_module, self._options, self._first)
 
     def on_train_epoch_start(self, trainer: pl.Trainer, pl_module: pl.LightningModule) -> None:

@@ -21,11 +21,12 @@ from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, has_length
 
 import grapevine
 
-from ._accepted import is_scheduler
-from ._data.loader import is_leased
+from ._checks import is_scheduler
+from ._compat.wrappers import is_redirected, unwrap
+from ._job import can_join
 from ._job.schedules import follow, hold, release
-from ._options import Options, unwrap
 from ._trainers.loop import Loop, Steps, passed
+from ._types import Options
 
 automatic = False  # each Trainer gets a callback
 
@@ -72,7 +73,7 @@ class GossipCallback(TrainerCallback):
             raise grapevine.Unsupported("train() was called again after an error. A job goes on with one call: if "
                                         "auto_find_batch_size made it, set per_device_train_batch_size instead")
         self._job = None
-        if not grapevine._free():
+        if not can_join():
             return None
         own = SpeakersControl(**{name: getattr(control, name) for name in control.__dataclass_fields__})
         assert self.handler is not None
@@ -333,7 +334,7 @@ def _whole(find: Callable[[str], str | None]) -> Callable[[str], str | None]:
 
     @functools.wraps(find)
     def get_last_checkpoint(folder: str) -> str | None:
-        if (last := find(folder)) is None or pathlib.Path(last, _STATE).exists() or not grapevine._free():
+        if (last := find(folder)) is None or pathlib.Path(last, _STATE).exists() or not can_join():
             return last
         whole = [path for path in pathlib.Path(folder).glob(f"{PREFIX_CHECKPOINT_DIR}-*") if (path / _STATE).exists()]
         return str(max(whole, key=lambda path: int(path.name.rpartition("-")[2]))) if whole else None
@@ -343,7 +344,7 @@ def _whole(find: Callable[[str], str | None]) -> Callable[[str], str | None]:
 
 def _skip(loader: Any, batches: int) -> Any:
     """A member trains on what it has leased, wherever its checkpoint was."""
-    return loader if is_leased(loader) else skip_first_batches(loader, batches)
+    return loader if is_redirected(loader) else skip_first_batches(loader, batches)
 
 
 trainer_utils.get_last_checkpoint = _whole(trainer_utils.get_last_checkpoint)

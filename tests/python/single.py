@@ -1,6 +1,6 @@
 """A member of one process without a worker, for tests of the package's parts."""
 
-from grapevine._sidecar.memory import Memory
+from grapevine._sidecar.protocol import Memory
 from grapevine._sidecar.ranks import Ranks
 
 

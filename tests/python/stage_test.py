@@ -15,7 +15,7 @@ import torch
 import box_test
 import pretended_gpu
 from box_test import box_of, flat, weights
-from grapevine._sidecar.memory import Memory
+from grapevine._sidecar.protocol import Memory
 from grapevine._sidecar.ranks import Ranks
 from grapevine._weights import stage as _stage
 from grapevine._weights.buffer import Box

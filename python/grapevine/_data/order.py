@@ -11,7 +11,7 @@ from typing import Any
 
 import torch
 
-from .._errors import Unsupported
+from .._types import Unsupported
 
 _KEPT = 2  # data epochs: the next one opens while the last one ends
 _APART = 1_000_003  # more than the data epochs, which are added to a seed too
@@ -132,6 +132,9 @@ class Order:
         self.offset = 0  # of this rank's seed, where a script gives its ranks different batches that way
         self._sampler, self._length = sampler, length
         self._epochs: dict[int, _Epoch] = {}
+
+    def reseed(self, seed: int, offset: int) -> None:
+        self.seed, self.offset = seed, offset
 
     def batch(self, data_epoch: int, number: int) -> list[Any]:
         if data_epoch not in self._epochs:

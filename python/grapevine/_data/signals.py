@@ -1,7 +1,8 @@
-"""Slurm sends its notice, SIGTERM, to every process of a step. A loader's process that dies of it would fail the script
-before it can leave in order."""
+"""Shields a DataLoader's processes from the SIGTERM that is meant for the script.
 
-from __future__ import annotations
+torchrun sends it to the whole process group, and Slurm to every process of a step. A loader's process that died of it
+would make the script fail before it can leave the job.
+"""
 
 import functools
 import os
@@ -10,21 +11,32 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
+from .._compat import patch
+from .._sidecar.process import under_torchrun
+
+
+def shield_forks() -> None:
+    """For all loaders whose processes are forked, also those of validation sets."""
+    if under_torchrun():
+        os.register_at_fork(after_in_child=os.setpgrp)
+
 
 def shield(loader: Any) -> None:
-    """Under Slurm, only the script can end the processes of this DataLoader."""
-    if "SLURM_JOB_ID" in os.environ and loader.num_workers > 0:
-        loader.worker_init_fn = functools.partial(_start_process, os.getpid(), loader.worker_init_fn)
+    if loader.num_workers > 0 and (under_torchrun() or "SLURM_JOB_ID" in os.environ):
+        patch(loader, "worker_init_fn", functools.partial(_start_process, os.getpid(), loader.worker_init_fn))
 
 
 def _start_process(script: int, own: Callable[[int], None] | None, number: int) -> None:
-    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # also for the threads that follow
-    threading.Thread(target=_obey, args=(script,), daemon=True).start()
+    if under_torchrun():
+        os.setpgrp()
+    if "SLURM_JOB_ID" in os.environ:
+        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # also for the threads that follow
+        threading.Thread(target=_exit_on_sigterm_from, args=(script,), daemon=True).start()
     if own is not None:
         own(number)
 
 
-def _obey(script: int) -> None:
+def _exit_on_sigterm_from(script: int) -> None:
     while signal.sigwaitinfo({signal.SIGTERM}).si_pid != script:
         pass
     os._exit(0)

@@ -1,1 +1,28 @@
-"""The package's calls in a process that belongs to a job."""
+"""The package's calls in a job. This file chooses between them and the standalone ones, and imports no PyTorch."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from .._standalone import Standalone
+    from .worker import Worker
+
+_current: Standalone | Worker | None = None
+
+
+def current() -> Standalone | Worker:
+    """The object that carries out the calls in this process. In a job, the first call starts the sidecar."""
+    global _current
+    if _current is None:
+        from .._standalone import Standalone
+        from .worker import Worker
+
+        _current = Worker() if os.environ.get("GRAPEVINE_HUB") else Standalone()
+    return _current
+
+
+def can_join() -> bool:
+    """Whether a job has started this process, and the script has not joined it yet."""
+    return bool(os.environ.get("GRAPEVINE_HUB")) and (_current is None or not _current.joined)

@@ -9,9 +9,9 @@ from typing import Any
 
 from torch.optim.lr_scheduler import LRScheduler
 
-from .._accepted import is_scheduler
-from .._options import unwrap
-from .member import Member
+from .._checks import is_scheduler
+from .._compat.wrappers import unwrap
+from .._data.batches import Batches
 
 
 def follow(scheduler: Any, due: int, step: Callable[[], Any] | None = None) -> None:
@@ -42,12 +42,12 @@ def release(scheduler: Any) -> None:
 
 
 class Schedules:
-    def __init__(self, member: Member, data_epochs: int, first: dict[int, int]) -> None:
+    def __init__(self, batches: Batches, optimizers: list[Any], first: dict[int, int]) -> None:
         """Takes over the steps of all schedules in this process, since a script may keep them anywhere.
 
         `first` tells where some schedules stood before they got the job's state, by their id().
         """
-        self._member, self._data_epochs, self._first = member, data_epochs, first
+        self._batches, self._optimizers, self._first = batches, optimizers, first
         self._made = self._own = 0  # batches: of all members, and of this one
         self._calls: dict[int, int] = {}
         self._asked = self._steps = False
@@ -70,8 +70,8 @@ class Schedules:
 
     def _counts(self, scheduler: Any) -> bool:
         """Whether it is stepped for batches, and not for an epoch."""
-        return ((self._asked or self._member.in_pass) and is_scheduler(scheduler) and scheduler.last_epoch >= 0
-                and any(unwrap(scheduler.optimizer) is each for each in self._member.optimizers))
+        return ((self._asked or self._batches.in_pass) and is_scheduler(scheduler) and scheduler.last_epoch >= 0
+                and any(unwrap(scheduler.optimizer) is each for each in self._optimizers))
 
     def advance(self, scheduler: Any) -> None:
         self._asked = True
@@ -86,10 +86,9 @@ class Schedules:
 
     def _count(self) -> int:
         """The batches of all members. The job tells of them once a second, but this member's own count at once."""
-        own, self._own = self._member.taken - self._own, self._member.taken
-        assert self._member.plan is not None
-        total = self._data_epochs * self._member.plan.batches
-        self._made = min(max(self._member.batches_made(), self._made + own), total)
+        own, self._own = self._batches.taken - self._own, self._batches.taken
+        total = self._batches.epochs * self._batches.plan.batches
+        self._made = min(max(self._batches.done_by_job(), self._made + own), total)
         return self._made
 
     def _follow(self, scheduler: Any) -> None:
@@ -98,8 +97,8 @@ class Schedules:
         # A script that gathers gradients steps its schedule once in several batches. accelerate steps it once for
         # each rank.
         calls = self._calls[id(scheduler)] = self._calls.get(id(scheduler), 0) + 1
-        taken = max(self._member.taken, 1)
-        due = first + self._count() * min(calls, taken * self._member.group.ranks.size) // taken
+        taken = max(self._batches.taken, 1)
+        due = first + self._count() * min(calls, taken * self._batches.ranks.size) // taken
         self._steps = True
         try:
             follow(scheduler, due)

@@ -23,11 +23,10 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from .._errors import Error, Refused
-from . import protocol as _socket
-from .memory import Memory
-from .process import Worker, last_error
-from .protocol import Message
+from .._types import Error, Refused
+from . import protocol
+from .process import Sidecar, last_error
+from .protocol import Memory, Message
 from .ranks import Ranks, ranks_of_one_host
 
 _Value = TypeVar("_Value")
@@ -151,11 +150,11 @@ class _Leader(Group):
         super().__init__(ranks, receive)
         self._arrived: dict[socket.socket, deque[Message]] = {}  # by follower: where it has come, and this one not yet
         self._ends = False
-        self._worker = Worker()
+        self._sidecar = Sidecar()
         self._poller = select.poll()
-        self._poller.register(self._worker.fileno(), select.POLLIN)
         if ranks.size == 1:
             return
+        self._poller.register(self._sidecar.fileno(), select.POLLIN)
         self._listener = _new_socket()
         try:
             self._listener.bind(_address())
@@ -179,7 +178,7 @@ class _Leader(Group):
 
     def _hear(self, follower: socket.socket) -> None:
         try:
-            message = _socket.read(follower)
+            message = protocol.read(follower)
         except EOFError:
             raise Error("another rank of this member was killed or has exited; the pod's log says which") from None
         assert message is not None
@@ -204,14 +203,14 @@ class _Leader(Group):
 
     def _tell(self, message: Message, files: Sequence[int] = ()) -> None:
         for follower in self._followers():
-            _socket.send(follower, message, files)
+            protocol.send(follower, message, files)
 
     def send(self, message: Message, files: Sequence[int] = ()) -> None:
         self._collect(message["kind"])
-        self._worker.send(message, files)
+        self._sidecar.send(message, files)
 
     def send_at_once(self, message: Message) -> None:
-        self._worker.send(message)
+        self._sidecar.send(message)
 
     def meet(self, ready: bool = True) -> bool:
         others = self._collect("meet")
@@ -231,9 +230,7 @@ class _Leader(Group):
 
     def _read(self, seconds: float | None) -> Message | None:
         if self.ranks.size == 1:
-            if seconds:
-                self._poller.poll(1000 * seconds)
-            return self._worker.read(wait=seconds is None)
+            return self._sidecar.read(seconds)
         followers = self._followers()
         ready = dict(self._poller.poll(0 if self._ends else seconds and 1000 * seconds))
         for follower in followers:
@@ -242,7 +239,7 @@ class _Leader(Group):
         if self._woken in ready:
             os.read(self._woken, 1)
             self._ends = True
-        message: Message | None = {"kind": "end"} if self._ends else self._worker.read(wait=False)
+        message: Message | None = {"kind": "end"} if self._ends else self._sidecar.read(0)
         self._ends = False
         if message is not None:
             self._tell(message, [message["file"]] if "file" in message else [])
@@ -267,11 +264,11 @@ class _Follower(Group):
 
     def _tell_error(self) -> None:
         if error := last_error():
-            _socket.send(self._leader, {"kind": "raised", "rank": self.ranks.rank, "error": error})
+            protocol.send(self._leader, {"kind": "raised", "rank": self.ranks.rank, "error": error})
 
     def _hear(self, agreed: bool) -> Message:
         try:
-            message = _socket.read(self._leader)
+            message = protocol.read(self._leader)
         except EOFError:
             raise Error("rank 0 of this member has ended") from None
         assert message is not None
@@ -280,13 +277,13 @@ class _Follower(Group):
         return message
 
     def send(self, message: Message, files: Sequence[int] = ()) -> None:
-        _socket.send(self._leader, {"kind": message["kind"]})
+        protocol.send(self._leader, {"kind": message["kind"]})
 
     def send_at_once(self, message: Message) -> None:
         pass
 
     def meet(self, ready: bool = True) -> bool:
-        _socket.send(self._leader, {"kind": "meet", "ready": ready})
+        protocol.send(self._leader, {"kind": "meet", "ready": ready})
         return self.agree(ready)
 
     def agree(self, value: _Value) -> _Value:
@@ -297,7 +294,7 @@ class _Follower(Group):
         return Memory(self._hear(agreed=True)["file"])
 
     def ask_to_end(self) -> None:
-        _socket.send(self._leader, {"kind": "end"})
+        protocol.send(self._leader, {"kind": "end"})
 
     def _read(self, seconds: float | None) -> Message | None:
         message = self._hear(agreed=False)

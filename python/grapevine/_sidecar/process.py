@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import json
 import mmap
 import os
 import pathlib
+import select
 import shutil
 import socket
 import subprocess
 import sys
+import time
 import traceback
 from collections.abc import Sequence
 
-from .._errors import Error
-from . import protocol as _socket
+from .._types import Error
+from . import protocol
 from .protocol import Message
 
 _GOODBYE_SECONDS = 30.0  # more than the limits in worker/assembly/work.cc
@@ -28,6 +31,18 @@ def last_error() -> str:
     return "".join(traceback.format_exception_only(type(error), error)).strip()[:_MOST_ERROR] if error else ""
 
 
+def under_torchrun() -> bool:
+    return "TORCHELASTIC_RUN_ID" in os.environ
+
+
+def record_error_for_torchrun() -> None:
+    """Its summary is the only part of a failed pod's log that the job's events get."""
+    file, error = os.environ.get("TORCHELASTIC_ERROR_FILE"), last_error()
+    if under_torchrun() and file and error and pathlib.Path(file).parent.is_dir() and not os.path.exists(file):
+        details = {"py_callstack": error, "timestamp": str(int(time.time()))}
+        pathlib.Path(file).write_text(json.dumps({"message": {"message": error, "extraInfo": details}}))
+
+
 def _program() -> str:
     own = pathlib.Path(__file__).parents[1] / "bin" / "grapevine-worker"
     found = os.environ.get("GRAPEVINE_WORKER") or (str(own) if own.exists() else shutil.which("grapevine-worker"))
@@ -37,7 +52,7 @@ def _program() -> str:
     return found
 
 
-class Worker:
+class Sidecar:
     """The worker process, and the socket to it."""
 
     def __init__(self) -> None:
@@ -58,12 +73,16 @@ class Worker:
         return self._socket.fileno()
 
     def send(self, message: Message, files: Sequence[int] = ()) -> None:
-        _socket.send(self._socket, message, files)
+        protocol.send(self._socket, message, files)
 
-    def read(self, wait: bool) -> Message | None:
-        """The next message; None if there is none yet. Raises how the worker has ended, if it has."""
+    def read(self, seconds: float | None) -> Message | None:
+        """The next message; None if none comes in that time. Raises if the sidecar has exited."""
+        if seconds:
+            poller = select.poll()
+            poller.register(self._socket, select.POLLIN)
+            poller.poll(1000 * seconds)
         try:
-            message = _socket.read(self._socket, wait)
+            message = protocol.read(self._socket, wait=seconds is None)
         except EOFError:
             raise self._death() from None
         if message is None or message["kind"] != "log":

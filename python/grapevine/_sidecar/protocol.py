@@ -5,17 +5,42 @@ from __future__ import annotations
 import array
 import contextlib
 import json
+import mmap
+import os
 import socket
 import sys
 from collections.abc import Sequence
 from typing import Any
 
-from .._errors import Error
+from .._types import Error
 
 Message = dict[str, Any]
 
+MOST_DRAWS = 16  # batches whose samples fit into the shared buffer; as in worker/script/script_model.h
+MOST_METRICS = 50  # of a job's result; as in operator/coordinator/job_ending.cc
+MOST_CHIEF_STATE = 16 << 10  # characters; as in operator/coordinator/job.cc
 _MOST_BYTES = 64 << 10  # of one message; as in worker/script/script_link.h
 _ONE_FILE = socket.CMSG_LEN(array.array("i").itemsize)
+
+
+class Memory:
+    """A file without a name that another process can map too. It stays mapped until nothing refers to `map`."""
+
+    def __init__(self, file: int) -> None:
+        """Takes ownership of the file."""
+        self.file = file
+        self.map = mmap.mmap(file, 0)
+
+    @classmethod
+    def make(cls, size: int, beginning: bytes = b"") -> Memory:
+        file = os.memfd_create("grapevine", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
+        os.ftruncate(file, size)
+        memory = cls(file)
+        memory.map[:len(beginning)] = beginning
+        return memory
+
+    def close(self) -> None:
+        os.close(self.file)
 
 
 def send(to: socket.socket, message: Message, files: Sequence[int] = ()) -> None:

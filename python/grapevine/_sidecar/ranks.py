@@ -7,16 +7,13 @@ from typing import NamedTuple
 
 import torch.distributed
 
-from .._errors import Unsupported
+from .._compat.torch import has_process_group
+from .._types import Unsupported
 
 
 class Ranks(NamedTuple):
     rank: int = 0
     size: int = 1
-
-
-def has_process_group() -> bool:
-    return torch.distributed.is_available() and torch.distributed.is_initialized()
 
 
 def ranks() -> Ranks:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Any
 
-import grapevine
+from .._job import can_join
 
 
 def callbacks() -> list[Any]:
-    if not grapevine._free():
+    if not can_join():
         return []
     from ..lightning import GossipCallback
 

@@ -11,14 +11,12 @@ from typing import NamedTuple
 
 import torch
 
-from .._errors import Unsupported
+from .._compat import shards
+from .._compat.torch import is_persistent, own_tensors, plain_name
 from .._sidecar.group import Group
-from .._sidecar.ranks import has_process_group
-from . import shards as _shards
+from .._sidecar.protocol import MOST_DRAWS
+from .._types import Unsupported
 from .stage import BlockingStage, CudaStage, Part, Stage, pin, views
-
-MOST_DRAWS = 16  # batches whose samples fit into the order; as in worker/script/script_model.h
-
 
 # As safetensors names them.
 TYPES = {
@@ -27,7 +25,7 @@ TYPES = {
 }
 
 
-class Place(NamedTuple):
+class Slot(NamedTuple):
     """Finds a tensor by its module and name, since the script may replace the tensor object."""
 
     name: str
@@ -35,63 +33,50 @@ class Place(NamedTuple):
     key: str
     trained: bool
 
-    def whole(self) -> torch.Tensor:
+    def full(self) -> torch.Tensor:
         """As the model has it: perhaps sharded."""
-        kept = self.module._parameters if self.trained else self.module._buffers
-        found = kept.get(self.key)
-        if found is None:
+        if (found := own_tensors(self.module, self.trained).get(self.key)) is None:
             raise Unsupported(f"{self.name} is no longer a tensor of the model")
         return found
 
     def tensor(self) -> torch.Tensor:
         """This process's part. It may change between forward and backward, as with optimisers of several models."""
-        return _shards.local(self.whole())
+        return shards.local(self.full())
 
 
-def _plain(name: str) -> str:
-    """Removes the parts that torch.compile and activation checkpointing add to a name.
-
-    A script without a process group keeps the latter, since its job's checkpoints have them.
-    """
-    added = ("_orig_mod", "_checkpoint_wrapped_module") if has_process_group() else ("_orig_mod",)
-    return ".".join(part for part in name.split(".") if part not in added)
-
-
-def places(models: list[torch.nn.Module], frozen: bool = False) -> Iterator[Place]:
+def slots(models: list[torch.nn.Module], frozen: bool = False) -> Iterator[Slot]:
     """Trained parameters first, then floating-point buffers: the order of the box. `frozen`: those only instead."""
     for trained in (True,) if frozen else (True, False):
         seen: set[int] = set()
         for number, model in enumerate(models):
             prefix = f"{number}." if len(models) > 1 else ""
             for path, module in model.named_modules():
-                kept = module._parameters if trained else module._buffers
-                for key, tensor in kept.items():
+                for key, tensor in own_tensors(module, trained).items():
                     if tensor is None or id(tensor) in seen or not tensor.is_floating_point() or not tensor.numel():
                         continue
                     if trained and tensor.requires_grad == frozen:
                         continue
                     # Skips masks and tables, which are the same in all members.
-                    if not trained and (key in module._non_persistent_buffers_set
-                                        or not _shards.local(tensor).isfinite().all()):
+                    if not trained and not (is_persistent(module, key) and shards.local(tensor).isfinite().all()):
                         continue
                     seen.add(id(tensor))
-                    yield Place(prefix + _plain(f"{path}.{key}" if path else key), module, key, trained)
+                    yield Slot(prefix + plain_name(f"{path}.{key}" if path else key), module, key, trained)
 
 
 def model_tensors(models: list[torch.nn.Module]) -> Iterator[tuple[str, torch.Tensor]]:
-    """All tensors in `state_dict`, under the names that `places` uses."""
+    """All tensors in `state_dict`, under the names that `slots` uses."""
     for number, model in enumerate(models):
         prefix = f"{number}." if len(models) > 1 else ""
         for name, value in model.state_dict().items():
             if isinstance(value, torch.Tensor):
-                yield prefix + _plain(name), value
+                yield prefix + plain_name(name), value
 
 
 def needs_stage(device: torch.device) -> bool:
     return device.type != "cpu"
 
 
-class Box:
+class SharedBuffer:
     """As worker/script/script_trainer.h tells. Its methods touch it only while this member's script owns it.
 
     It holds the whole model. Each process of the member reads the parts that it has. Where several have the same part,
@@ -101,27 +86,27 @@ class Box:
     def __init__(self, models: list[torch.nn.Module], step_samples: int, with_frozen: bool, group: Group) -> None:
         """`step_samples`: how many samples the worker chooses for a step."""
         self._group = group
-        self._fsdp = _shards.fsdp_modules(models)
-        _shards.reshard(self._fsdp)
+        self._fsdp = shards.fsdp_modules(models)
+        shards.reshard(self._fsdp)
         for name, tensor in model_tensors(models):
             if tensor.dtype not in TYPES:
                 raise Unsupported(f"{name} is of type {tensor.dtype}, which members cannot send each other")
-        own = list(places(models))
-        frozen = list(places(models, frozen=True))
-        self.places = frozen + own if with_frozen else own
+        own = list(slots(models))
+        frozen = list(slots(models, frozen=True))
+        self.slots = frozen + own if with_frozen else own
         self._frozen = [] if with_frozen else frozen
-        wholes = [place.whole() for place in self.places]
+        wholes = [slot.full() for slot in self.slots]
         shapes = [whole.shape for whole in wholes]
         if not shapes:
             raise Unsupported("the model has no parameter that requires a gradient")
         elements = sum(shape.numel() for shape in shapes)
-        layout = zlib.crc32(repr([place.name for place in self.places]).encode() + repr(shapes).encode())
+        layout = zlib.crc32(repr([slot.name for slot in self.slots]).encode() + repr(shapes).encode())
         if group.agree(layout) != layout:
             raise Unsupported("the ranks of this member have different models, as with pipeline parallelism")
         self.memory = group.share(4 * (elements + MOST_DRAWS * step_samples))
         self._flat = torch.frombuffer(self.memory.map, dtype=torch.float32, count=elements)
         self._shapes = shapes
-        self._own_shapes = [place.tensor().shape for place in self.places]
+        self._own_shapes = [slot.tensor().shape for slot in self.slots]
         self._stages = self._make_stages()
         on_gpu = any(isinstance(stage, CudaStage) for stage in self._stages)
         self._may_lag = not group.meet(not on_gpu)  # on some rank, `put` returns before it has finished
@@ -133,14 +118,14 @@ class Box:
     def _make_stages(self) -> list[Stage]:
         """One for each device that the model is on."""
         by_device = defaultdict(list)
-        for number, (place, view) in enumerate(zip(self.places, views(self._flat, self._shapes), strict=True)):
-            whole, own = place.whole(), place.tensor()
+        for number, (slot, view) in enumerate(zip(self.slots, views(self._flat, self._shapes), strict=True)):
+            whole, own = slot.full(), slot.tensor()
             if own.is_meta:
-                raise Unsupported(f"{place.name} is on the meta device, so it has no values that workers could "
+                raise Unsupported(f"{slot.name} is on the meta device, so it has no values that workers could "
                                   "average: load it before training begins, and do not offload it")
             if own.numel():
-                by_device[own.device].append(Part(number, _shards.part_of(view, whole),
-                                                  _shards.writes(whole, self._group.ranks.rank)))
+                by_device[own.device].append(Part(number, shards.part_of(view, whole),
+                                                  shards.writes(whole, self._group.ranks.rank)))
         gpus = [device for device in by_device if device.type == "cuda"]
         pinned = bool(gpus) and pin(self._flat, gpus[0], self)
         return [CudaStage(parts, device, pinned) if device in gpus
@@ -148,12 +133,12 @@ class Box:
                 for device, parts in by_device.items()]
 
     def describe(self) -> list[tuple[str, list[int], bool]]:
-        return [(place.name, list(shape), place.trained)
-                for place, shape in zip(self.places, self._shapes, strict=True)]
+        return [(slot.name, list(shape), slot.trained)
+                for slot, shape in zip(self.slots, self._shapes, strict=True)]
 
-    def samples(self, place: int, count: int) -> list[int]:
+    def samples(self, slot: int, count: int) -> list[int]:
         """The samples for a step. The worker writes them into the box."""
-        first = place * self._step_samples
+        first = slot * self._step_samples
         return self._order[first:first + count].tolist()
 
     @torch.no_grad()
@@ -234,14 +219,14 @@ class Box:
         self._stopped += time.thread_time() - began
 
     def _tensors(self) -> list[torch.Tensor]:
-        _shards.reshard(self._fsdp)
-        for place in self._frozen:
-            if place.module._parameters[place.key].requires_grad:  # type: ignore[union-attr]
-                raise Unsupported(f"{place.name} was frozen when training began, and is not any more: "
+        shards.reshard(self._fsdp)
+        for slot in self._frozen:
+            if slot.full().requires_grad:
+                raise Unsupported(f"{slot.name} was frozen when training began, and is not any more: "
                                   "call join(..., exchange_frozen=True)")
-        tensors = [place.tensor() for place in self.places]
-        for place, tensor, own, shape in zip(self.places, tensors, self._own_shapes, self._shapes, strict=True):
+        tensors = [slot.tensor() for slot in self.slots]
+        for slot, tensor, own, shape in zip(self.slots, tensors, self._own_shapes, self._shapes, strict=True):
             if tensor.shape != own:
-                raise Unsupported(f"{place.name} has become {list(place.whole().shape)}; it was {list(shape)} when "
+                raise Unsupported(f"{slot.name} has become {list(slot.full().shape)}; it was {list(shape)} when "
                                   "training began, and members can only average tensors of one shape")
         return tensors

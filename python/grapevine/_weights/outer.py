@@ -7,10 +7,9 @@ from typing import Any
 
 import torch
 
-from .._nesterov import Nesterov
-from .._options import Options
-from . import shards as _shards
-from .buffer import Place
+from .._compat import shards
+from .._types import Nesterov, Options
+from .buffer import Slot
 
 _EVERY = 50  # steps, where the script names no number
 
@@ -23,21 +22,24 @@ class OuterStep:
     the mean of their progress; but nobody waits for the others. Buffers, such as BatchNorm's statistics, take no part.
     """
 
-    def __init__(self, rule: Nesterov, every: int, places: Iterable[Place]) -> None:
-        """`places`: trained parameters first, as in the box."""
+    def __init__(self, rule: Nesterov, every: int, slots: Iterable[Slot]) -> None:
+        """`slots`: trained parameters first, as in the box."""
         self.every = every
         self._rule = rule
         self._steps = 0  # since the last outer one
-        self._places = [place for place in places if place.trained]
+        self._slots = [slot for slot in slots if slot.trained]
         self.anchors = [tensor.clone() for tensor in self._weights()]  # the caller adds what peers change
         self._momentum = [torch.zeros_like(tensor) for tensor in self.anchors]
 
     @classmethod
-    def of(cls, options: Options, places: Iterable[Place]) -> OuterStep | None:
-        return cls(options.outer, options.every or _EVERY, places) if options.outer is not None else None
+    def of(cls, options: Options, slots: Iterable[Slot]) -> OuterStep | None:
+        return cls(options.outer, options.every or _EVERY, slots) if options.outer is not None else None
+
+    def set_every(self, every: int) -> None:
+        self.every = every
 
     def _weights(self) -> list[torch.Tensor]:
-        return [place.tensor() for place in self._places]
+        return [slot.tensor() for slot in self._slots]
 
     @torch.no_grad()
     def note_step(self) -> bool:
@@ -64,15 +66,15 @@ class OuterStep:
 
     def state_dict(self) -> dict[str, Any]:
         """For a process that joins or goes on from a checkpoint, whose anchor is the weights that it gets."""
-        return {"momentum": {place.name: _shards.as_part(momentum, place.whole())
-                             for place, momentum in zip(self._places, self._momentum, strict=True)}}
+        return {"momentum": {slot.name: shards.as_part(momentum, slot.full())
+                             for slot, momentum in zip(self._slots, self._momentum, strict=True)}}
 
     @torch.no_grad()
     def load_state_dict(self, state: dict[str, Any] | None) -> None:
         """None: that member took no outer steps."""
         found = state["momentum"] if state is not None else {}
-        for place, momentum in zip(self._places, self._momentum, strict=True):
-            if place.name in found:
-                momentum.copy_(_shards.part_of(found[place.name], place.whole()))
+        for slot, momentum in zip(self._slots, self._momentum, strict=True):
+            if slot.name in found:
+                momentum.copy_(shards.part_of(found[slot.name], slot.full()))
             else:
                 momentum.zero_()

@@ -15,6 +15,8 @@ from typing import NamedTuple
 
 import torch
 
+from .._compat.torch import foreach
+
 PIECE_ELEMENTS = 16 << 20  # of the small staging buffer: 64 MiB
 _RESERVE = 0.1  # of a GPU's memory stays free beside a full staging buffer, for longer batches and for evaluation
 _PORTABLE = 1  # cudaHostRegisterPortable: pinned for all GPUs
@@ -42,7 +44,7 @@ def views(flat: torch.Tensor, shapes: list[torch.Size]) -> list[torch.Tensor]:
 
 def _apply(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]]) -> None:
     """Calls `target.copy_(value)` or `target.add_(value)` for each pair."""
-    together = getattr(torch, f"_foreach_{operation}", None)  # private, and many times as fast for small tensors
+    together = foreach(operation)  # many times as fast for small tensors
     if together is None:
         for target, value in pairs:
             getattr(target, operation)(value)

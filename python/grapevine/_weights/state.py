@@ -17,10 +17,10 @@ from typing import Any
 
 import torch
 
-from .._errors import Error
+from .._compat import shards
 from .._sidecar.group import Group
-from .._sidecar.memory import Memory
-from . import shards as _shards
+from .._sidecar.protocol import Memory
+from .._types import Error
 from .buffer import TYPES, model_tensors
 
 _NAMED = {name: dtype for dtype, name in TYPES.items()}
@@ -28,73 +28,64 @@ _TREE = "script"  # of the metadata
 _KERNELS = ("fused", "foreach", "capturable")  # settings of an optimiser that depend on its device
 
 
-class _Tensors:
-    """Splits an object into its tensors, by name, and JSON for the rest."""
+def encode(value: Any, name: str = "", tensors: dict[str, torch.Tensor] | None = None) -> Any:
+    """Returns the object as JSON. Its tensors are added to `tensors`, under names that begin with `name`.
 
-    def __init__(self) -> None:
-        self.found: dict[str, torch.Tensor] = {}
-
-    def split(self, value: Any, name: str) -> Any:
-        """Returns the object as JSON. Lists and plain values stay as they are, tensors become their names."""
-        if value is None or isinstance(value, (bool, int, float, str)):
-            return value
-        if isinstance(value, torch.Tensor) and value.dtype in TYPES:
-            self.found[name] = value.detach()
-            return {"tensor": name}
-        if isinstance(value, (list, deque)):
-            return [self.split(each, f"{name}.{i}") for i, each in enumerate(value)]
-        if isinstance(value, tuple):
-            return {"tuple": [self.split(each, f"{name}.{i}") for i, each in enumerate(value)]}
-        if isinstance(value, dict):
-            kind = "counter" if isinstance(value, Counter) else "dict"
-            return {kind: [[self.split(key, name), self.split(each, f"{name}.{key}")] for key, each in value.items()]}
-        if type(value).__module__ == "numpy" and hasattr(value, "shape"):
-            return self._from_numpy(value, name)
-        return self._left_out(value, name)
-
-    def _from_numpy(self, value: Any, name: str) -> Any:
-        if value.shape:
-            with contextlib.suppress(TypeError):  # PyTorch does not have all of numpy's types
-                array = torch.from_numpy(value)
-                if array.dtype in TYPES:
-                    self.found[name] = array
-                    return {"array": name}
-        elif isinstance(value.item(), (bool, int, float, str)):
-            return value.item()
-        return self._left_out(value, name)
-
-    @staticmethod
-    def _left_out(value: Any, name: str) -> None:
-        warnings.warn(f"{name} is a {type(value).__name__}, which members that join later do not get", stacklevel=2)
-
-
-def _join(value: Any, tensors: dict[str, torch.Tensor]) -> Any:
-    """The reverse of `split`."""
-    if isinstance(value, list):
-        return [_join(each, tensors) for each in value]
-    if not isinstance(value, dict):
+    Without `tensors` it is the short form for messages: tensors are inline, and keys and unknown objects become text.
+    """
+    if value is None or isinstance(value, (bool, int, float, str)):
         return value
+    if isinstance(value, torch.Tensor) and value.dtype in TYPES:
+        if tensors is None:
+            return {"tensor": value.tolist()}
+        tensors[name] = value.detach()
+        return {"tensor": name}
+    if isinstance(value, (list, deque, tuple)):
+        items = [encode(each, f"{name}.{i}", tensors) for i, each in enumerate(value)]
+        return {"tuple": items} if isinstance(value, tuple) and tensors is not None else items
+    if tensors is None:
+        return {key: encode(each) for key, each in value.items()} if isinstance(value, dict) else str(value)
+    if isinstance(value, dict):
+        pairs = [[encode(key, name, tensors), encode(each, f"{name}.{key}", tensors)] for key, each in value.items()]
+        return {"counter" if isinstance(value, Counter) else "dict": pairs}
+    if type(value).__module__ == "numpy" and hasattr(value, "shape"):
+        if not value.shape and isinstance(value.item(), (bool, int, float, str)):
+            return value.item()
+        with contextlib.suppress(TypeError):  # PyTorch does not have all of numpy's types
+            if value.shape and (array := torch.from_numpy(value)).dtype in TYPES:
+                tensors[name] = array
+                return {"array": name}
+    warnings.warn(f"{name} has type {type(value).__name__}, so it is not copied to workers that join", stacklevel=2)
+    return None
+
+
+def decode(value: Any, tensors: dict[str, torch.Tensor] | None = None) -> Any:
+    """The reverse of `encode`."""
+    if not isinstance(value, dict):
+        return [decode(each, tensors) for each in value] if isinstance(value, list) else value
+    if value.keys() == {"tensor"}:
+        return torch.tensor(value["tensor"]) if tensors is None else tensors[value["tensor"]]
+    if tensors is None:
+        return {key: decode(each) for key, each in value.items()}
     (kind, content), = value.items()
-    if kind == "tensor":
-        return tensors[content]
     if kind == "array":
         return tensors[content].numpy()
     if kind == "tuple":
-        return tuple(_join(each, tensors) for each in content)
-    pairs = {_join(key, tensors): _join(each, tensors) for key, each in content}
+        return tuple(decode(content, tensors))
+    pairs = {decode(key, tensors): decode(each, tensors) for key, each in content}
     return Counter(pairs) if kind == "counter" else pairs
 
 
-def write(objects: dict[str, Any], plain: dict[str, torch.Tensor], group: Group) -> Memory:
+def write_state(objects: dict[str, Any], plain: dict[str, torch.Tensor], group: Group) -> Memory:
     """`plain` are the model's own tensors, which keep their names: any reader of safetensors finds them.
 
     The file has whole tensors, so that a member with any number of ranks can read it. Rank 0 decides which ones, and
     each rank writes its parts.
     """
-    split = _Tensors()
-    tree = {name: split.split(value, name) for name, value in objects.items()}
+    found: dict[str, torch.Tensor] = {}
+    tree = {name: encode(value, name, found) for name, value in objects.items()}
     # The largest elements first, so that each lies at a multiple of its size.
-    tensors = dict(sorted({**plain, **split.found}.items(), key=lambda named: -named[1].element_size()))
+    tensors = dict(sorted({**plain, **found}.items(), key=lambda named: -named[1].element_size()))
     header: dict[str, Any] = {"__metadata__": {_TREE: json.dumps(tree)}}
     end = 0
     for name, tensor in tensors.items():
@@ -104,8 +95,8 @@ def write(objects: dict[str, Any], plain: dict[str, torch.Tensor], group: Group)
     text += b" " * (-len(text) % 8)
     memory = group.share(8 + len(text) + end, len(text).to_bytes(8, "little") + text)
     for name, place in _places(memory.map, *_header(memory.map)):
-        if name in tensors and _shards.writes(tensors[name], group.ranks.rank):
-            _shards.part_of(place, tensors[name]).copy_(_shards.local(tensors[name]))
+        if name in tensors and shards.writes(tensors[name], group.ranks.rank):
+            shards.part_of(place, tensors[name]).copy_(shards.local(tensors[name]))
     return memory
 
 
@@ -129,13 +120,13 @@ def _places(data: mmap.mmap, first: int, header: dict[str, Any]) -> Iterator[tup
         yield name, torch.frombuffer(data, dtype=dtype, offset=offset, count=count).view(shape)
 
 
-def read(data: mmap.mmap) -> tuple[dict[str, Any], dict[str, torch.Tensor]]:
-    """The objects that `write` was given, and all tensors by name, which lie in `data`."""
+def read_state(data: mmap.mmap) -> tuple[dict[str, Any], dict[str, torch.Tensor]]:
+    """The objects that `write_state` was given, and all tensors by name, which lie in `data`."""
     try:
         first, header = _header(data)
         tensors = dict(_places(data, first, header))
         tree = json.loads(header["__metadata__"][_TREE])
-        return {name: _join(value, tensors) for name, value in tree.items()}, tensors
+        return {name: decode(value, tensors) for name, value in tree.items()}, tensors
     except (KeyError, TypeError, ValueError, RuntimeError) as error:
         raise Error(f"the state of another member, or of a checkpoint, cannot be read: {error!r}") from error
 
@@ -144,7 +135,7 @@ def load_models(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor])
     """Overwrites the tensors that the state has."""
     for name, own in model_tensors(models):
         if name in tensors and (tensors[name].shape == own.shape or _is_registered(own, models)):
-            _shards.copy_into(own, tensors[name])
+            shards.copy_into(own, tensors[name])
 
 
 def _is_registered(tensor: torch.Tensor, models: list[torch.nn.Module]) -> bool:
@@ -152,8 +143,8 @@ def _is_registered(tensor: torch.Tensor, models: list[torch.nn.Module]) -> bool:
 
     bitsandbytes makes one of a text with numbers in it, whose length may differ between kinds of GPUs.
     """
-    address = _shards.local(tensor).data_ptr()
-    return any(_shards.local(each).data_ptr() == address
+    address = shards.local(tensor).data_ptr()
+    return any(shards.local(each).data_ptr() == address
                for model in models for each in (*model.parameters(), *model.buffers()))
 
 
@@ -169,8 +160,8 @@ def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any]) -> N
     def own_tensor(parameter: torch.Tensor, name: str, value: torch.Tensor) -> torch.Tensor:
         own = optimizer.state.get(parameter, {}).get(name)
         if not isinstance(own, torch.Tensor) or (own.shape, own.dtype) != (value.shape, value.dtype):
-            return _shards.copy_for(parameter, value)
-        _shards.copy_into(own, value)
+            return shards.copy_for(parameter, value)
+        shards.copy_into(own, value)
         return own
 
     def own_state(number: Any, kept: Any) -> Any:

@@ -8,10 +8,10 @@ from collections import deque
 from collections.abc import Callable
 from typing import NamedTuple
 
-from .._options import Options
 from .._sidecar.group import Group
 from .._sidecar.protocol import Message
-from .buffer import Box
+from .._types import Options
+from .buffer import SharedBuffer
 from .outer import OuterStep
 
 _TIMED_STEPS = 16
@@ -34,7 +34,7 @@ class _At(enum.Enum):
     LEAVING = "the script's weights are in it, but a GPU may still be writing them"
 
 
-class Weights:
+class WeightSync:
     """Hands the box over as often as the sidecar has planned, and adds the changes that come back.
 
     Exchanges follow each of these hand-overs. If they are short, the script waits for them, so that its next forward
@@ -42,10 +42,11 @@ class Weights:
     hand-over fetches what a peer's exchange has changed as soon as that has ended.
     """
 
-    def __init__(self, box: Box, options: Options, group: Group, hand_over: Callable[[Message], None]) -> None:
+    def __init__(self, buffer: SharedBuffer, options: Options, group: Group,
+                 hand_over: Callable[[Message], None]) -> None:
         """`hand_over` tells the worker that it has the box, with these fields of "post"."""
-        self.box = box
-        self.outer = OuterStep.of(options, box.places)
+        self.buffer = buffer
+        self.outer = OuterStep.of(options, buffer.slots)
         self.own_every = self.outer.every if self.outer is not None else options.every  # the job may override it
         self._plan = ExchangePlan()
         self._group = group
@@ -68,14 +69,14 @@ class Weights:
     def follow(self, plan: ExchangePlan) -> None:
         self._plan = plan
         if self.outer is not None:
-            self.outer.every = plan.every
+            self.outer.set_every(plan.every)
 
     def receive(self, add: bool) -> None:
         """The worker has handed over the box. `add`: it has changes to add, not the weights themselves."""
         self._at = _At.HERE if add else _At.ADDED
         self._mixed = False
         if add:
-            self.box.load()
+            self.buffer.load()
         else:
             self.replace()
 
@@ -85,19 +86,19 @@ class Weights:
 
     def replace(self) -> None:
         """Takes the weights in the box as they are."""
-        self.box.take()
+        self.buffer.take()
         if self.outer is not None:
             self.outer.restart()
 
     def write(self) -> None:
         """Writes the weights into the box, which the worker then has."""
-        self.box.put()
-        self.box.wait()
+        self.buffer.put()
+        self.buffer.wait()
         self._at = _At.WORKER
 
     def note_batch(self) -> None:
         """The script takes a batch. A GPU may have written the box since the last step."""
-        if self._at is _At.LEAVING and self.box.ready():
+        if self._at is _At.LEAVING and self.buffer.ready():
             self._leave()
 
     def note_step(self) -> None:
@@ -119,24 +120,24 @@ class Weights:
             self.note_batch()
         self._stepped_at = time.perf_counter() - computing
 
-    def return_box(self) -> None:
+    def return_buffer(self) -> None:
         """Hands over the box with the weights as they are, if it is here."""
         if self._at in (_At.HERE, _At.ADDED):
             self._post(due=False)
         if self._at is _At.LEAVING:
-            self.box.wait()
+            self.buffer.wait()
             self._leave()
 
-    def bring_in(self) -> None:
+    def flush(self) -> None:
         """Hands over the steps made since the last time. Waits for the box if need be."""
         if self._at is _At.LEAVING:
-            self.return_box()
+            self.return_buffer()
         if self._steps == 0:
             return
         if self._at is _At.WORKER:
             self._group.ask({"kind": "box"})
         self._steps = 0
-        self.return_box()
+        self.return_buffer()
 
     def _post_if_due(self) -> None:
         if self._steps >= self._plan.every if self.outer is None else self._stepped_outer:
@@ -149,7 +150,7 @@ class Weights:
     def _wait_for_exchanges(self) -> float:
         """Returns for how long it has waited for a GPU to end the step, which counts as time of a step."""
         began = time.perf_counter()
-        self.box.wait()
+        self.buffer.wait()
         computing = time.perf_counter() - began
         self._leave(waits=True)
         self._group.wait_briefly_for("box", self._plan.wait)
@@ -159,16 +160,16 @@ class Weights:
     def _add(self) -> None:
         """Adds the other members' changes to the model, if they are here."""
         if self._at is _At.HERE:
-            self.box.add(self.outer.anchors if self.outer is not None else ())
+            self.buffer.add(self.outer.anchors if self.outer is not None else ())
             self._at = _At.ADDED
 
     def _post(self, due: bool) -> None:
         self._add()
-        self.box.put()
+        self.buffer.put()
         self._at = _At.LEAVING
         self._due = due
 
     def _leave(self, waits: bool = False) -> None:
         self._at = _At.WORKER
         self._hand_over({"due": self._due, "waits": waits, "listens": self._fetches_left > 0,
-                         "copy_seconds": self.box.stopped_seconds()})
+                         "copy_seconds": self.buffer.stopped_seconds()})

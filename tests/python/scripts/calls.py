@@ -68,9 +68,9 @@ refuse("ReduceLROnPlateau does not count", grapevine.advance, torch.optim.lr_sch
 in_job = not grapevine.status().alone
 sent = collections.Counter()
 if in_job:
-    worker = grapevine._here().member.group
-    send = worker.send
-    worker.send = lambda message, files=(): (sent.update([message["kind"]]), send(message, files))
+    group = grapevine._here().connection.group
+    send = group.send
+    group.send = lambda message, files=(): (sent.update([message["kind"]]), send(message, files))
 began = time.monotonic()
 steps = 0
 for _ in grapevine.epochs(2):

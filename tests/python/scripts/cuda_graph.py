@@ -13,7 +13,7 @@ _stage.PIECE_ELEMENTS = 10  # so that this model is a large one
 
 
 def hand_overs():
-    return grapevine._here().member.weights.box.uses
+    return grapevine._here().replica.sync.buffer.uses
 
 
 def replay(steps):

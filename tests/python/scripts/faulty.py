@@ -57,7 +57,7 @@ for epoch in grapevine.epochs(20):
         if "new group" in faults and epoch == 1:
             optimizer.add_param_group({"params": [torch.nn.Parameter(torch.ones(1))]})
         if "no worker" in faults and epoch == 1:
-            os.kill(grapevine._here().member.group._worker._process.pid, signal.SIGKILL)
+            os.kill(grapevine._here().connection.group._sidecar._process.pid, signal.SIGKILL)
         if "other data" in faults and not refused.exists():
             time.sleep(0.1)
         if "memory" in faults and epoch == 1:

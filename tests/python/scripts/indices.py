@@ -46,18 +46,18 @@ def undivided():
         os.kill(os.getpid(), signal.SIGTERM)
 
 
-def note_data_epochs(member):
+def note_data_epochs(batches):
     """Of each batch that the member trains on. The script's own epoch may be a later one."""
-    noted, deliver = [], member.deliver
+    noted, deliver = [], batches.deliver
 
     def noting():
-        prepared = list(member._prepared)
+        prepared = list(batches._prepared)
         if not deliver():
             return False
-        noted.append(prepared[0].data_epoch)
+        noted.append(prepared[0].epoch)
         return True
 
-    member.deliver = noting
+    batches.deliver = noting
     return noted
 
 
@@ -78,7 +78,7 @@ model.own = torch.nn.Parameter(torch.tensor(float(os.getpid())), requires_grad=F
 optimizer = torch.optim.AdamW(model.parameters(), lr=1e-4)
 scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 1e-4, total_steps=EPOCHS)  # raises after so many steps
 grapevine.join(model, optimizer, scheduler)
-data_epochs = note_data_epochs(grapevine._here().member)
+data_epochs = note_data_epochs(grapevine._here().batches)
 begun = False
 with open(pathlib.Path(os.environ["TRAINED"]) / str(os.getpid()), "w", buffering=1) as trained:
     for epoch in grapevine.epochs(EPOCHS):

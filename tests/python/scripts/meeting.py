@@ -36,7 +36,7 @@ def shape_link():
 
 
 def die():
-    grapevine._here().member.group._worker._process.kill()
+    grapevine._here().connection.group._sidecar._process.kill()
     os.kill(os.getpid(), signal.SIGKILL)
 
 

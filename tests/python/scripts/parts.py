@@ -1,4 +1,4 @@
-"""Four ranks shard a model in each way, and pass it through the box and through a state. Needs no worker."""
+"""Four ranks shard a model in each way, and pass it through the shared buffer and through a state. Needs no sidecar."""
 
 import contextlib
 import itertools
@@ -10,10 +10,9 @@ from torch.distributed.fsdp import fully_shard
 from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, parallelize_module
 
 import grapevine
+from grapevine._compat import shards
 from grapevine._sidecar import group as _group
-from grapevine._weights import buffer as _box
-from grapevine._weights import shards as _shards
-from grapevine._weights import state as _state
+from grapevine._weights import buffer, state
 from grapevine._weights.outer import OuterStep
 
 torch.distributed.init_process_group("gloo")
@@ -35,7 +34,7 @@ def network(kind):
 
 
 def whole(tensor):
-    return tensor.detach().full_tensor() if _shards.is_sharded(tensor) else tensor.detach()
+    return tensor.detach().full_tensor() if shards.is_sharded(tensor) else tensor.detach()
 
 
 def flat(model):
@@ -48,38 +47,38 @@ def step(model, optimizer):
     optimizer.step()
 
 
-def check_box(model, staged):
-    with unittest.mock.patch.object(_box, "needs_stage", lambda _: True) if staged else contextlib.nullcontext():
-        box = _box.Box([model], 0, False, group)
-    before, change = flat(model), torch.arange(len(box._flat), dtype=torch.float32)
-    box.put()
+def check_buffer(model, staged):
+    with unittest.mock.patch.object(buffer, "needs_stage", lambda _: True) if staged else contextlib.nullcontext():
+        shared = buffer.SharedBuffer([model], 0, False, group)
+    before, change = flat(model), torch.arange(len(shared._flat), dtype=torch.float32)
+    shared.put()
     group.meet()
-    assert box._flat.equal(before)
+    assert shared._flat.equal(before)
     group.meet()
-    box._flat.copy_(change)
+    shared._flat.copy_(change)
     with torch.no_grad():
         model(torch.ones(2, 7))  # after which FSDP holds whole parameters
     group.meet()
-    box.load()
-    box.add()
-    box.put()
+    shared.load()
+    shared.add()
+    shared.put()
     group.meet()
-    assert box._flat.equal(before + change) and flat(model).equal(before + change)
+    assert shared._flat.equal(before + change) and flat(model).equal(before + change)
 
 
 def check_state(kind, other):
     """A member that is sharded in another way makes the same next step."""
     models = [network(kind), network(other)]
     optimizers = [torch.optim.AdamW(each.parameters(), lr=0.1, foreach=False) for each in models]
-    outers = [OuterStep(grapevine.Nesterov(), 1, _box.places([each])) for each in models]
+    outers = [OuterStep(grapevine.Nesterov(), 1, buffer.slots([each])) for each in models]
     step(models[0], optimizers[0])
     outers[0].note_step()
-    memory = _state.write({"optimizer": optimizers[0].state_dict(), "outer": outers[0].state_dict()},
-                          models[0].state_dict(), group)
+    memory = state.write_state({"optimizer": optimizers[0].state_dict(), "outer": outers[0].state_dict()},
+                                models[0].state_dict(), group)
     group.meet()
-    objects, tensors = _state.read(memory.map)
-    _state.load_models([models[1]], tensors)
-    _state.load_optimizer(optimizers[1], objects["optimizer"])
+    objects, tensors = state.read_state(memory.map)
+    state.load_models([models[1]], tensors)
+    state.load_optimizer(optimizers[1], objects["optimizer"])
     outers[1].load_state_dict(objects["outer"])
     outers[1].restart()
     for model, optimizer, outer in zip(models, optimizers, outers, strict=True):
@@ -92,15 +91,18 @@ def check_offloaded():
     """With FSDP's CPU offload, the optimiser's state is to stay off the device of the mesh."""
     parameter = next(network("fsdp").parameters())
     with unittest.mock.patch.object(type(parameter.device_mesh), "device_type", "meta"):
-        copies = [_shards.copy_for(parameter, torch.ones(shape)) for shape in (parameter.shape, (3,))]
-    assert [(each.device.type, _shards.local(each).device.type) for each in copies] == 2 * [("cpu", "cpu")]
+        copies = [shards.copy_for(parameter, torch.ones(shape)) for shape in (parameter.shape, (3,))]
+    assert [(each.device.type, shards.local(each).device.type) for each in copies] == 2 * [("cpu", "cpu")]
 
 
 check_offloaded()
 KINDS = ["plain", "fsdp", "hybrid fsdp", "tp", "fsdp tp"]
 for kind, staged in itertools.product(KINDS, (False, True)):
-    check_box(network(kind), staged)
+    check_buffer(network(kind), staged)
 for kind, other in itertools.pairwise([*KINDS, "plain"]):
     check_state(kind, other)
-assert [kind for kind in KINDS if _shards.is_tensor_parallel([network(kind)])] == ["tp", "fsdp tp"]
+for kind in KINDS:
+    shards.check([network(kind)])
+    with unittest.TestCase().assertRaises(grapevine.Unsupported) if "tp" in kind else contextlib.nullcontext():
+        shards.check_data_parallel([network(kind)])
 torch.distributed.destroy_process_group()

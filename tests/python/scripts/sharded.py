@@ -81,16 +81,16 @@ def evaluate():
         return (model(x[2000:]).argmax(1) == y[2000:]).float().mean()
 
 
-steps, member = 0, getattr(grapevine._here(), "member", None)
+steps, assigned = 0, getattr(grapevine._here(), "batches", None)
 data_epochs = []
-if member is not None:  # the script's own epoch may be a later one than that of its batch
-    deliver = member.deliver
+if assigned is not None:  # the script's own epoch may be a later one than that of its batch
+    deliver = assigned.deliver
 
     def noting():
-        data_epochs[:] = [draw.data_epoch for draw in member._prepared][:1]
+        data_epochs[:] = [draw.epoch for draw in assigned._prepared][:1]
         return deliver()
 
-    member.deliver = noting
+    assigned.deliver = noting
 
 for epoch in grapevine.epochs(EPOCHS):
     if steps == 0:
@@ -109,7 +109,7 @@ for epoch in grapevine.epochs(EPOCHS):
         if FAULT and rank == 1 and steps == 20:
             fail()
         members = int(os.environ.get("MEMBERS", "1"))
-        if rank == 0 and member and len(pathlib.Path("began").read_text().splitlines()) < members:
+        if rank == 0 and assigned and len(pathlib.Path("began").read_text().splitlines()) < members:
             time.sleep(0.2)  # however slowly the others start
             assert grapevine.status().member > 0  # on one rank only
     if grapevine.turn():

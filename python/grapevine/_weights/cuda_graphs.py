@@ -7,8 +7,8 @@ import warnings
 
 import torch
 
-from .._errors import Unsupported
-from .._weights import shards as _shards
+from .._compat import shards
+from .._types import Unsupported
 
 _BATCHES = 25  # without a step, between two looks at the weights
 _LOOKS = 2  # in a row that find a change; a single one may come from a script that loads weights
@@ -51,7 +51,7 @@ class UnreportedSteps:
             self._report()
 
     def _measure(self) -> list[float]:
-        parts = [_shards.local(each) for optimizer in self._optimizers for group in optimizer.param_groups
+        parts = [shards.local(each) for optimizer in self._optimizers for group in optimizer.param_groups
                  for each in group["params"] if each.requires_grad]
         # In 16 bits a norm would hide small changes.
         return [part.norm(dtype=torch.promote_types(part.dtype, torch.float32)).nan_to_num().item()

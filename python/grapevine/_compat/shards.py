@@ -10,11 +10,24 @@ from typing import Any
 
 import torch
 
-from .._errors import Unsupported
+from .._types import Unsupported
+from .torch import TORCH
+
+_NAMES = ("distributed.tensor:DTensor._local_tensor", "distributed.tensor:DTensor._spec",
+          "distributed.tensor._utils:compute_local_shape_and_global_offset")
+_FSDP_NAMES = ("distributed.fsdp:FSDPModule._get_fsdp_state",)
+
+
+def check(models: list[torch.nn.Module]) -> None:
+    """Only for sharded models: importing DTensor takes a second, and the oldest versions of PyTorch lack it."""
+    if any(type(each).__name__ == "DTensor" for model in models for each in model.parameters()):
+        TORCH.check(_NAMES)
+    if any(kind.__name__ == "FSDPModule" for model in models for each in model.modules() for kind in type(each).mro()):
+        TORCH.check(_FSDP_NAMES)
 
 
 def is_sharded(tensor: torch.Tensor) -> bool:
-    return hasattr(tensor, "_local_tensor")  # importing DTensor takes a second
+    return hasattr(tensor, "_local_tensor")
 
 
 def local(tensor: torch.Tensor) -> torch.Tensor:
@@ -86,12 +99,14 @@ def reshard(modules: Iterable[Any]) -> None:
         module.reshard()
 
 
-def is_tensor_parallel(models: list[torch.nn.Module]) -> bool:
-    """Whether several processes need the same batch."""
+def check_data_parallel(models: list[torch.nn.Module]) -> None:
+    """For a loader that gives each rank a different batch."""
     of_fsdp = {id(each) for module in fsdp_modules(models) for each in module.parameters()}
     sharded: list[Any] = [each for model in models for each in model.parameters() if is_sharded(each)]
-    return any(id(each) not in of_fsdp or not each.placements[-1].is_shard()
-               or sum(not placement.is_replicate() for placement in each.placements) > 1 for each in sharded)
+    if any(id(each) not in of_fsdp or not each.placements[-1].is_shard()
+           or sum(not placement.is_replicate() for placement in each.placements) > 1 for each in sharded):
+        raise Unsupported("loader() gives each rank a different batch, but tensor parallelism needs the same one on "
+                          "all ranks; build a DataLoader and pass it to grapevine.share()")
 
 
 def check_supported(models: list[torch.nn.Module], optimizers: list[Any]) -> None:

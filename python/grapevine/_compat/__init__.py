@@ -1,0 +1,92 @@
+"""Every use of another library's private names, and every patch of one.
+
+Each module lists the names that it needs, and has a `check` that runs when a job starts.
+"""
+
+import contextlib
+import importlib
+import inspect
+import re
+import warnings
+import weakref
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from .._types import Unsupported
+
+_ABSENT = object()
+_warned: set[str] = set()
+_originals: dict[tuple[int, str], tuple[weakref.ref[Any], Any]] = {}  # by the id of an object and an attribute's name
+
+
+class Library(NamedTuple):
+    """A package, and the oldest and newest minor version that the tests run with."""
+
+    package: str
+    oldest: str
+    newest: str
+
+    def check(self, names: Iterable[str]) -> None:
+        """Raises if a name is missing, and warns once of a newer version. Names are like "nn:Module._buffers"."""
+        installed, library = importlib.import_module(self.package).__version__, self.package.partition(".")[0]
+        tested = self.oldest if self.oldest == self.newest else f"{self.oldest} to {self.newest}"
+        if missing := [name.replace(":", ".").lstrip(".") for name in names if not self._has(name)]:
+            raise Unsupported(f"{self.package} {installed} has no {', '.join(missing)}, which grapevine needs; install "
+                              f"a tested version ({tested}) or upgrade grapevine")
+        if _minor(installed) > _minor(self.newest) and library not in _warned:
+            _warned.add(library)
+            warnings.warn(f"grapevine is tested with {library} {tested}, but {installed} is installed", stacklevel=2)
+
+    def _has(self, name: str) -> bool:
+        module, _, path = name.partition(":")
+        *owners, last = path.split(".")
+        try:
+            owner = importlib.import_module(f".{module}", self.package)
+            for each in owners:
+                owner = getattr(owner, each)
+        except (ImportError, AttributeError):
+            return False
+        return hasattr(owner, last) or isinstance(owner, type) and _instances_have(owner, last)
+
+
+def _minor(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)[:2]]
+
+
+def _instances_have(kind: type, name: str) -> bool:
+    """Whether the class declares the attribute, or one of its methods uses it."""
+    members = [inspect.unwrap(each) for base in kind.__mro__ for each in vars(base).values() if callable(each)]
+    return (any(name in inspect.get_annotations(base) for base in kind.__mro__)
+            or any(name in each.__code__.co_names for each in members if inspect.isfunction(each)))
+
+
+def patch(owner: Any, name: str, value: Any) -> None:
+    """Sets an attribute of a module, class or object until `undo_patches`, even if its `__setattr__` refuses that."""
+    key = id(owner), name
+    original = type(owner) if name == "__class__" else vars(owner).get(name, _ABSENT)
+    _originals.setdefault(key, (weakref.ref(owner, lambda _: _originals.pop(key, None)), original))
+    force(owner, name, value)
+
+
+def undo_patches() -> None:
+    """Runs when the job ends."""
+    while _originals:
+        (_, name), (reference, original) = _originals.popitem()
+        if (owner := reference()) is not None and original is not _ABSENT:
+            force(owner, name, original)
+        else:
+            with contextlib.suppress(AttributeError):
+                delattr(owner, name)
+
+
+def force(owner: Any, name: str, value: Any) -> None:
+    """Like `patch`, but permanent: for objects that this package has made."""
+    if name == "__class__":
+        vars(object)[name].__set__(owner, value)  # accelerate's loaders have a property of that name
+    else:
+        (setattr if isinstance(owner, type) else object.__setattr__)(owner, name, value)
+
+
+def subclass(kind: type, **members: Any) -> type:
+    """A subclass with the same name, to be used as an object's `__class__`."""
+    return type(kind.__name__, (kind,), {"__qualname__": kind.__qualname__, "__module__": kind.__module__, **members})

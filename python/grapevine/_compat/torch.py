@@ -1,0 +1,51 @@
+"""The private names of PyTorch's modules and kernels."""
+
+import sys
+from collections.abc import Mapping
+from typing import Any
+
+import torch
+
+from . import Library
+
+TORCH = Library("torch", "2.4", "2.15")
+_NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
+          "nn.modules.batchnorm:_BatchNorm")
+_COMPILER_NAMES = ("_dynamo.eval_frame:OptimizedModule._orig_mod",)
+
+
+def check() -> None:
+    TORCH.check(_NAMES + (_COMPILER_NAMES if "torch._dynamo.eval_frame" in sys.modules else ()))
+
+
+def own_tensors(module: torch.nn.Module, parameters: bool) -> Mapping[str, torch.Tensor | None]:
+    """The module's parameters or buffers, without those of its children. Much faster than `named_parameters`."""
+    return module._parameters if parameters else module._buffers
+
+
+def is_persistent(module: torch.nn.Module, buffer: str) -> bool:
+    return buffer not in module._non_persistent_buffers_set
+
+
+def batch_norms(model: torch.nn.Module) -> list[Any]:
+    """The layers that use running statistics."""
+    return [each for each in model.modules()
+            if isinstance(each, torch.nn.modules.batchnorm._BatchNorm) and each.track_running_stats]
+
+
+def has_process_group() -> bool:
+    return torch.distributed.is_available() and torch.distributed.is_initialized()
+
+
+def plain_name(name: str) -> str:
+    """Removes the parts that torch.compile and activation checkpointing add to a tensor's name.
+
+    A script without a process group keeps the latter, since its job's checkpoints have them.
+    """
+    added = ("_orig_mod", "_checkpoint_wrapped_module") if has_process_group() else ("_orig_mod",)
+    return ".".join(part for part in name.split(".") if part not in added)
+
+
+def foreach(operation: str) -> Any:
+    """The kernel that does `copy_` or `add_` for lists of tensors. It is only faster, so it may be missing: None."""
+    return getattr(torch, f"_foreach_{operation}", None)

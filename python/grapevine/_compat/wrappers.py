@@ -1,0 +1,122 @@
+"""What accelerate, Fabric and PyTorch wrap around models, optimisers, loaders and samplers."""
+
+import copy
+import sys
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+from torch.utils.data import BatchSampler, DataLoader, DistributedSampler, RandomSampler, SequentialSampler
+
+from . import Library, subclass
+from .torch import has_process_group
+
+ACCELERATE = Library("accelerate", "1.12", "1.16")
+FABRIC = Library("lightning.fabric", "2.6", "2.6")
+_ACCELERATE_NAMES = ("optimizer:AcceleratedOptimizer.optimizer", "scheduler:AcceleratedScheduler.scheduler",
+                     "data_loader:BatchSamplerShard", "data_loader:DataLoaderShard.base_dataloader",
+                     "state:PartialState._shared_state", "accelerator:Accelerator._is_accelerate_prepared")
+_FABRIC_NAMES = ("wrappers:_FabricModule.module", "wrappers:_FabricOptimizer.optimizer",
+                 "wrappers:_FabricDataLoader._dataloader", "utilities.distributed:DistributedSamplerWrapper",
+                 "utilities.distributed:_DatasetSamplerWrapper._sampler")
+
+# By the name of a class, the attribute in which it keeps the wrapped object.
+_WRAPPERS = {"AcceleratedOptimizer": "optimizer", "AcceleratedScheduler": "scheduler", "OptimizedModule": "_orig_mod",
+             "_FabricModule": "module", "_FabricOptimizer": "optimizer", "DistributedDataParallel": "module"}
+_PREPARED = "_is_accelerate_prepared"  # accelerate's prepare() sets it, and does not wrap a loader that has it
+
+
+def check() -> None:
+    """Checks the libraries that the script has imported."""
+    for library, names in ((ACCELERATE, _ACCELERATE_NAMES), (FABRIC, _FABRIC_NAMES),
+                           (FABRIC._replace(package="lightning_fabric"), _FABRIC_NAMES)):
+        if library.package in sys.modules:
+            library.check(names)
+
+
+def unwrap(prepared: Any) -> Any:
+    """PyTorch's own model, optimiser or scheduler."""
+    for kind in type(prepared).__mro__:
+        if kind.__name__ in _WRAPPERS:
+            return unwrap(getattr(prepared, _WRAPPERS[kind.__name__]))
+    return prepared
+
+
+def unwrap_loader(loader: Any) -> Any:
+    return getattr(loader, "base_dataloader", loader)
+
+
+def accelerate_runs() -> bool:
+    """Its `prepare` divides a loader among the ranks. Until then, a loader has the length of all ranks together."""
+    state = sys.modules.get("accelerate.state")
+    return state is not None and bool(state.PartialState._shared_state)
+
+
+def awaits_prepare(loader: Any) -> bool:
+    return _PREPARED not in vars(loader) and accelerate_runs()
+
+
+def replace_loader(batches: Any, change: Callable[[DataLoader[Any]], DataLoader[Any]]) -> Any:
+    """Applies `change` to a DataLoader, also to one that accelerate or Fabric has prepared. None for other batches.
+
+    Batches still go to the device that those libraries have chosen.
+    """
+    if type(batches).__name__ == "_FabricDataLoader":
+        prepared = copy.copy(batches)
+        prepared._dataloader = change(batches._dataloader)
+        return prepared
+    if not isinstance(batches, DataLoader):
+        return None
+    loader = change(inner := unwrap_loader(batches))  # accelerate's one would end an epoch whenever no batch is free
+    if inner is not batches:
+        vars(loader)[_PREPARED] = getattr(batches, "device", True) is not None
+    return loader
+
+
+def redirected(loader: Any, batches: Callable[[], Iterator[Any]], length: Callable[[], int] | None = None) -> type:
+    """A `__class__` with which a DataLoader of any class yields other batches. Libraries still recognise it."""
+    kind = type(loader)
+    vars(loader).pop(_PREPARED, None)
+    return subclass(kind, __iter__=lambda self: map(_to_device, batches()) if vars(self).get(_PREPARED) else batches(),
+                    __len__=lambda self: kind.__len__(self) if length is None else length(), **{_PREPARED: True})
+
+
+def is_redirected(loader: Any) -> bool:
+    return getattr(type(loader), _PREPARED, False)
+
+
+def _to_device(batch: Any) -> Any:
+    from accelerate import PartialState
+    from accelerate.utils import send_to_device
+
+    return send_to_device(batch, PartialState().device)
+
+
+class Unsharded(NamedTuple):
+    """The batches of all ranks, and which of them the script's sampler gives to this rank."""
+
+    batch_sampler: Any
+    parts: int = 1
+    part: int = 0
+
+
+def unshard(batch_sampler: Any) -> Unsharded:
+    """Removes what PyTorch, Lightning or accelerate has added for several ranks. Other samplers stay as they are.
+
+    Workers with any number of ranks then have the same order.
+    """
+    if type(batch_sampler).__name__ == "BatchSamplerShard" and not batch_sampler.split_batches:
+        inner = batch_sampler.batch_sampler
+        if type(sampler := getattr(inner, "sampler", None)) is RandomSampler:
+            inner = copy.copy(inner)
+            inner.sampler = copy.copy(sampler)
+            inner.sampler.generator = None  # accelerate adds one only for several ranks
+        return Unsharded(inner, batch_sampler.num_processes, batch_sampler.process_index)
+    own: Any = batch_sampler.sampler if type(batch_sampler) is BatchSampler else None
+    if type(own).__name__ == "DistributedSamplerWrapper":
+        sampler = own.dataset._sampler
+    elif type(own) is DistributedSampler and has_process_group():
+        sampler = (RandomSampler if own.shuffle else SequentialSampler)(own.dataset)  # type: ignore[arg-type]
+    else:
+        return Unsharded(batch_sampler)
+    return Unsharded(BatchSampler(sampler, batch_sampler.batch_size, batch_sampler.drop_last), own.num_replicas,
+                     own.rank)

@@ -1,0 +1,226 @@
+"""The batches that the job assigns to this worker, and the epoch that the worker is in."""
+
+import os
+import random
+import sys
+import zlib
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, NamedTuple
+
+import torch
+
+from .._sidecar.connection import Connection
+from .._sidecar.protocol import MOST_DRAWS, Message
+from .._types import Unsupported
+from .._weights.replica import Replica
+from .order import Order
+
+# One request asks for batches that take about this long together: an answer takes up to half a millisecond while
+# PyTorch keeps all cores busy.
+_ASK_SECONDS = 0.04
+
+
+class Draw(NamedTuple):
+    """The samples that this worker trains on next: a batch for each of its ranks."""
+
+    epoch: int
+    position: int  # of the first sample in the epoch
+    leased: bool
+    samples: list[int]  # their indices; their positions if the script has its own sampler
+
+
+class Plan(NamedTuple):
+    """What the job trains on, according to the script's loader."""
+
+    samples: int  # that count in each epoch
+    batch_size: int  # of one rank
+    batches: int  # that the script's loop has in an epoch, if this is the only worker
+    dataset: int = 0  # samples that batches are drawn from; 0: the script has its own sampler
+    shuffle: bool = False
+    parts: int = 1  # different batches that the worker's ranks train on at a time
+    part: int = 0  # which of them is this rank's
+    total: int = 0  # batches of the loop in the whole job; 0: those of all epochs
+    before: int = 0  # of them, done before the job began
+    by_epoch: bool = False  # workers train on one epoch at a time
+    steps: int = 0  # of a scheduler in an epoch; 0: one for each batch
+
+    def own_part(self, draw: Draw) -> list[int]:
+        """This rank's samples. If there are too few, it repeats another rank's batch, since all ranks must step."""
+        first = self.part % -(-len(draw.samples) // self.batch_size) * self.batch_size
+        return draw.samples[first:first + self.batch_size]
+
+    def fewest(self, drop_last: bool) -> int:
+        """A batch is padded to this size with samples that do not count. Batch normalisation needs two."""
+        return self.batch_size if drop_last else min(2, self.batch_size)
+
+    def of_all_parts(self, batches: int) -> int:
+        """How many batches all ranks have together while the loop has so many."""
+        if not batches:
+            return 0
+        per_epoch = self.samples // self.batch_size
+        epochs, rest = divmod(batches, self.batches)
+        return epochs * per_epoch + min(rest * self.parts, per_epoch)
+
+
+class Batches:
+    """A batch is drawn by the sidecar, prepared by the loader, delivered to the script, and done after a step."""
+
+    def __init__(self, connection: Connection, replica: Replica) -> None:
+        self._connection, self._group, self._replica = connection, connection.group, replica
+        self.ranks = connection.group.ranks
+        self.plan = Plan(0, 0, 0)  # until `set_plan`
+        self.order: Order | None = None  # of the script's own sampler
+        self._generator: torch.Generator | None = None  # with which the script's own loader shuffles
+        self.epochs = 0  # of the job
+        self.epoch = 0
+        self.training = False  # the epoch has batches left; otherwise a loader yields its whole dataset
+        self.in_pass = False  # the script is in its loop over them
+        self.over = False  # the job has no more batches
+        self.taken = 0  # batches delivered in all
+        self.done = 0  # batches that are done and not reported yet
+        self._drawn: deque[Draw] = deque()
+        self._prepared: deque[Draw] = deque()
+        self._may_start: deque[bool] = deque()
+        self._delivered = 0  # since the last step
+        self._opened = -1  # the last epoch whose first batch was this worker's
+        self._job_epochs = 0.0  # done by all workers together, according to the last message
+        self._since_message = 0  # batches that this worker has done
+        connection.on("next", self._receive)
+
+    def set_plan(self, plan: Plan, generator: torch.Generator | None = None) -> None:
+        self.plan, self._generator = plan, generator
+
+    def set_order(self, order: Order) -> None:
+        """A loader that replaces another one keeps its seed."""
+        if self.order is not None:
+            order.reseed(self.order.seed, self.order.offset)
+        self.order = order
+
+    def begin(self, epochs: int) -> Message:
+        """Seeds the samplers and random generators. Returns the description of the data for the job."""
+        plan, self.epochs = self.plan, epochs
+        if plan.parts > self.ranks.size:
+            raise Unsupported(f"the sampler's num_replicas must be at most this worker's {self.ranks.size} ranks, got "
+                              f"{plan.parts}; the job itself divides the samples among workers")
+        if self.order is not None:
+            seed = self._group.agree(self.order.seed)
+            self.order.reseed(seed, self.order.seed - seed if plan.parts == 1 else 0)
+        # With equal seeds, all workers would augment alike and, with share(), train on the same batches.
+        own = zlib.crc32(os.environ.get("GRAPEVINE_POD", "").encode())
+        torch.manual_seed((torch.initial_seed() + own) % 2**63)
+        random.seed(random.getrandbits(64) + own)
+        if (numpy := sys.modules.get("numpy")) is not None:
+            numpy.random.seed((int(numpy.random.randint(2**31)) + own) % 2**32)
+        if self._generator is not None:
+            self._generator.manual_seed((self._generator.initial_seed() + own) % 2**63)
+        return {"samples": plan.samples, "batch_size": plan.batch_size, "processes": plan.parts,
+                "dataset": plan.dataset, "shuffle": plan.shuffle, "data_epochs": epochs, "by_data_epoch": plan.by_epoch,
+                "batches": plan.of_all_parts(plan.total), "batches_before": plan.of_all_parts(plan.before)}
+
+    def skip_to(self, epoch: int) -> None:
+        self.epoch = max(self.epoch, epoch)
+
+    def begin_epoch(self, epoch: int) -> None:
+        self.epoch, self.training = epoch, True
+
+    def has_turn(self) -> bool:
+        """True on one worker in each epoch."""
+        return self.epoch in (self._opened, self._connection.inherited_turn if self._connection.is_chief else -1)
+
+    def done_by_job(self) -> int:
+        """The batches that all workers together have done, as far as this one knows."""
+        known = round(self._job_epochs * self.plan.batches) + self._since_message
+        return min(known, self.plan.total or self.epochs * self.plan.batches)
+
+    def iterate(self, available: Callable[[], Iterable[Any]]) -> Iterator[Any]:
+        """This worker's batches in its epoch. `available` yields those that it can have now."""
+        self.in_pass = True
+        try:
+            while (draw := self.peek(wait=True)) is not None and draw.epoch <= self.epoch:
+                yield from available()
+            self.training = False
+        finally:
+            self.in_pass = False
+            self._end_pass()
+
+    def peek(self, wait: bool, want: int = 1) -> Draw | None:
+        """The next batch to prepare. None if there is none now or, with `wait`, if there will never be one."""
+        if not self._drawn and not self.over:
+            self._ask(want, wait=False)
+        if wait and not self._drawn:
+            self._count_delivered()  # even if the script still accumulates their gradients: others may wait for them
+            with self._connection.uninterrupted():
+                self._replica.sync.flush()  # the final average may begin before this script calls finish()
+            while not self._drawn and not self.over:
+                self._ask(want, wait=True)
+        return self._drawn[0] if self._drawn else None
+
+    def prepare(self) -> Draw:
+        """Takes the batch that `peek` returned."""
+        self._prepared.append(self._drawn.popleft())
+        return self._prepared[-1]
+
+    def has_prepared(self) -> bool:
+        return bool(self._prepared)
+
+    def deliver(self) -> bool:
+        """Takes the oldest prepared batch. Returns False if the job has given it to another worker since."""
+        with self._connection.uninterrupted():
+            self._replica.sync.note_batch()
+        while not self._may_start and not self.over:
+            self._ask(0, wait=False)
+        if self.over:
+            return False
+        draw = self._prepared.popleft()
+        if not self._may_start.popleft():
+            return False
+        self._replica.note_batch()
+        self._delivered += 1
+        self.taken += 1
+        if draw.leased and draw.position == 0:
+            self._opened = draw.epoch
+        return True
+
+    def note_step(self) -> None:
+        self._since_message += self._delivered
+        self._count_delivered()
+
+    def finish(self) -> None:
+        """Tells the job that this worker trains no more. A script that stops early ends the job for all workers."""
+        self.training = False
+        self._end_pass()
+        if not self.over:
+            self._connection.check_thread()
+            self._report({"kind": "next", "skip": True})
+            self._group.wait_for("next")
+        self._report({"kind": "finish"})
+
+    def _count_delivered(self) -> None:
+        self.done, self._delivered = self.done + self._delivered, 0
+
+    def _end_pass(self) -> None:
+        """Counts delivered batches as done, even without a step, and keeps the others for the next pass."""
+        self._count_delivered()
+        self._drawn.extendleft(reversed(self._prepared))
+        self._prepared.clear()
+
+    def _ask(self, want: int, wait: bool) -> None:
+        self._connection.check_thread()
+        seconds = self._replica.sync.step_seconds
+        at_once = max(1, min(MOST_DRAWS, int(_ASK_SECONDS / seconds) if seconds else 1))
+        if self.ranks.size > 1:
+            self._group.send({"kind": "status"})
+        self._report({"kind": "next", "start": at_once, "want": min(MOST_DRAWS, max(want, at_once)), "wait": wait})
+        self._group.wait_for("next")
+
+    def _report(self, message: Message) -> None:
+        with self._connection.uninterrupted():  # a worker that leaves reports exactly the batches that were not sent
+            done, self.done = self.done, 0
+            self._group.send({**message, "done": done, **self._replica.report()})
+
+    def _receive(self, message: Message) -> None:
+        self._job_epochs, self._since_message, self.over = message["data_epochs"], 0, message["over"]
+        for slot, (epoch, position, count, leased) in enumerate(message.get("drawn", [])):
+            self._drawn.append(Draw(epoch, position, leased, self._replica.sync.buffer.samples(slot, count)))
+        self._may_start.extend(message.get("started", []))

@@ -1,0 +1,129 @@
+"""How a worker ends: with the final average and the job's result, or by leaving early."""
+
+import contextlib
+import itertools
+import signal
+import threading
+import warnings
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import torch
+
+from .._checks import as_result, check_finish, print_result
+from .._compat import undo_patches
+from .._compat.torch import batch_norms
+from .._data.batches import Batches
+from .._sidecar.connection import Connection
+from .._sidecar.protocol import Message
+from .._types import Error
+from .._weights.replica import Replica
+
+_STATISTICS_BATCHES = 100  # that normalisation statistics are estimated from
+
+
+class Ending:
+    def __init__(self, connection: Connection, replica: Replica, batches: Batches) -> None:
+        self._connection, self._group, self._replica, self._batches = connection, connection.group, replica, batches
+        self._finished = self._submitted = self._exiting = False
+        self._handles_sigterm = (threading.current_thread() is threading.main_thread()
+                                 and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL)
+        self.handle_sigterm()
+        connection.on("end", lambda _: connection.call_when_safe(self._exit))
+        connection.on("again", self._refuse_restart)
+
+    def final_average(self) -> None:
+        """Ends training. Returns on one worker, which then has the average of all models and is the chief."""
+        check_finish(self._replica.began, self._finished)
+        self._finished = True
+        self._batches.finish()
+        self._group.wait_for("finalize")
+        self.restore_average()
+
+    def restore_average(self) -> None:
+        self._replica.sync.buffer.take()
+
+    def submit(self, evaluate: Callable[[], Any]) -> None:
+        """Sends the model as the job's final one, with its result. Returns once the job has saved it."""
+        try:
+            result = as_result(evaluate())
+        except Exception:
+            self._submit({})  # the model is saved anyway
+            raise
+        self._submit(result)
+        if self._group.ranks.rank == 0:
+            print_result(result)
+
+    def _submit(self, result: Message) -> None:
+        self._replica.sync.write()
+        self._submitted = True
+        self._group.send({"kind": "finalized", **result})
+        with contextlib.suppress(SystemExit):  # the job may be over by then, and this script has yet to save its files
+            self._group.wait_for("saved")
+        undo_patches()
+
+    def _refuse_restart(self, _: Message) -> None:
+        raise Error("the job resumes from an earlier checkpoint, but this script has already left its training loop")
+
+    def leave(self) -> None:
+        """Passes the last steps to the sidecar, which exchanges them with another worker before it exits."""
+        if self._replica.began and not self._finished:
+            self._replica.sync.flush()
+        self._group.send_at_once({"kind": "leave", "done": self._batches.done})
+
+    def handle_sigterm(self) -> None:
+        """Makes SIGTERM leave the job and exit, unless the script had a handler of its own."""
+        if self._handles_sigterm:
+            signal.signal(signal.SIGTERM, self._on_sigterm)
+
+    def _on_sigterm(self, *_: object) -> None:
+        if self._submitted:  # the code after finish() has not completed, so another worker has to run it
+            raise SystemExit(128 + signal.SIGTERM)
+        if self._group.ranks.size > 1 and self._replica.began:
+            self._group.ask_to_end()  # all ranks exit at the same point
+        else:
+            self._connection.call_when_safe(self._exit)
+
+    def _exit(self) -> None:
+        if not self._exiting:
+            self._exiting = True
+            self.leave()
+            raise SystemExit(0)
+
+
+class Statistics:
+    """Estimates BatchNorm's statistics again at the end: their average is not right for the averaged model."""
+
+    def __init__(self, models: list[torch.nn.Module]) -> None:
+        self._models = models
+        self._tracked = {layer: int(layer.num_batches_tracked or 0) for model in models for layer in batch_norms(model)}
+
+    def estimate(self, batches: Iterable[Any] | None, restore: Callable[[], None]) -> None:
+        """`restore` sets the models back if that fails."""
+        for model in self._models:
+            # Layers that the script keeps in eval() have trained with their statistics, so those stay.
+            layers = [each for each in batch_norms(model) if int(each.num_batches_tracked or 0) != self._tracked[each]]
+            if not layers or batches is None:
+                continue
+            try:
+                self._run(model, layers, batches)
+            except Exception as error:  # the model may need other arguments
+                restore()
+                warnings.warn("BatchNorm statistics are averaged over the workers and not estimated again, because the "
+                              f"model cannot be called with the loader's batches ({error!r})", stacklevel=2)
+
+    @staticmethod
+    @torch.no_grad()
+    def _run(model: torch.nn.Module, layers: list[Any], batches: Iterable[Any]) -> None:
+        with contextlib.ExitStack() as undo:
+            for module in model.modules():
+                undo.callback(setattr, module, "training", module.training)
+            model.eval()
+            for layer in layers:
+                undo.callback(setattr, layer, "momentum", layer.momentum)
+                layer.reset_running_stats()
+                layer.momentum = None  # the mean of all batches
+                layer.train()
+            device = next(model.parameters()).device
+            for batch in itertools.islice(batches, _STATISTICS_BATCHES):
+                model((batch[0] if isinstance(batch, (list, tuple)) else batch).to(device))

@@ -1,0 +1,159 @@
+"""The training state that goes to workers that join and into checkpoints, and how the epoch loop resumes from it."""
+
+import copy
+import mmap
+import warnings
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import torch
+
+from .._checks import is_scheduler
+from .._compat import shards
+from .._compat.wrappers import unwrap
+from .._data.batches import Batches
+from .._sidecar.connection import Connection
+from .._sidecar.protocol import Memory, Message
+from .._weights.buffer import model_tensors
+from .._weights.replica import Replica
+from .._weights.state import load_models, load_optimizer, read_state, settings_for, write_state
+from .schedules import follow
+
+
+def _address(tensor: torch.Tensor) -> tuple[int, torch.Size]:
+    return shards.local(tensor).data_ptr(), tensor.shape
+
+
+class StateTransfer:
+    def __init__(self, connection: Connection, replica: Replica, batches: Batches, on_load: Callable[[], None]) -> None:
+        self._group, self._replica, self._batches, self._on_load = connection.group, replica, batches, on_load
+        self.carry: list[Any] = []  # the script's other objects with a state_dict
+        self._rates: list[list[float]] = []  # as the script has set them, by optimiser and group
+        self._went_back = False  # perhaps to a checkpoint, whose batches are trained on again
+        self._before: list[Any] | None = None  # the schedulers at the beginning of the script's epoch
+        self._loaded: list[Any] | None = None  # `_before` of the state that was loaded
+        connection.on("state", self._send)
+        connection.on("box", self._load_attached)  # before the replica takes the weights that come with it
+        connection.on("load", self._replace)
+
+    def join(self, carry: list[Any]) -> None:
+        self.carry = carry
+        self._rates = [[float(group["lr"]) for group in each.param_groups] for each in self._replica.optimizers]
+
+    def _send(self, message: Message) -> None:
+        state = self.save(with_weights=message["whole"])
+        self._group.send({"kind": "state", "whole": message["whole"]}, [state.file])
+        state.close()
+
+    def _load_attached(self, message: Message) -> None:
+        if "file" in message:
+            memory = Memory(message["file"])
+            memory.close()
+            self.load(memory.map)
+
+    def _replace(self, message: Message) -> None:
+        self._load_attached(message)
+        self._replica.sync.write()
+        self._group.send({"kind": "loaded"})
+
+    @property
+    def _steps_per_epoch(self) -> int:
+        """Of a scheduler that counts steps. It differs between workers with different numbers of ranks."""
+        return self._batches.plan.steps or self._batches.plan.batches
+
+    def save(self, with_weights: bool) -> Memory:
+        """`with_weights`: including the tensors that workers average."""
+        replica, batches, outer = self._replica, self._batches, self._replica.sync.outer
+        objects = {"optimizers": [each.state_dict() for each in replica.optimizers],
+                   "carry": [each.state_dict() for each in self.carry], "data_epoch": batches.epoch,
+                   "before": self._before, "outer": outer.state_dict() if outer is not None else None,
+                   "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
+                   "rates": self._rates, "dataset": batches.plan.dataset}
+        tensors = dict(model_tensors(replica.models))
+        every = with_weights or self._group.ranks.rank > 0  # rank 0 chooses for all
+        return write_state(objects, tensors if every else self._not_averaged(tensors), self._group)
+
+    def _not_averaged(self, tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
+        # Tied weights have several names.
+        seen = {_address(tensors[each.name]) for each in self._replica.sync.buffer.slots if each.name in tensors}
+        rest = {}
+        for name, tensor in tensors.items():
+            if (address := _address(tensor)) not in seen or not tensor.numel():
+                seen.add(address)
+                rest[name] = tensor
+        return rest
+
+    def load(self, data: mmap.mmap) -> None:
+        objects, tensors = read_state(data)
+        replica, batches = self._replica, self._batches
+        load_models(replica.models, tensors)
+        alike = objects.get("pace", self._steps_per_epoch) == self._steps_per_epoch
+        # The schedulers of a worker of another size count other steps, so this one keeps its own.
+        kept = [] if alike else [each for each in self.carry if is_scheduler(each)]
+        if not alike:
+            self._keep_rates(objects, kept)
+        if objects.get("dataset", batches.plan.dataset) != batches.plan.dataset:
+            warnings.warn(f"the training set has {batches.plan.dataset} samples, but the job began with "
+                          f"{objects['dataset']}; some samples will be repeated and others skipped", stacklevel=2)
+        for optimizer, state in zip(replica.optimizers, objects["optimizers"], strict=True):
+            load_optimizer(optimizer, state)
+        for own, state in zip(self.carry, objects["carry"], strict=True):
+            if any(own is each for each in kept):
+                follow(own, min(state["last_epoch"], objects["data_epoch"]))  # right for one that counts epochs
+            elif state != {}:  # that of a disabled GradScaler, as on a CPU
+                own.load_state_dict(copy.deepcopy(state))  # which may keep tensors of it
+        if replica.sync.outer is not None:
+            replica.sync.outer.load_state_dict(objects.get("outer"))
+        if batches.order is not None and objects.get("order") is not None:
+            batches.order.reseed(objects["order"], batches.order.offset)
+        batches.skip_to(objects["data_epoch"])
+        self._went_back, self._loaded = replica.began, objects.get("before") if alike else None
+        self._on_load()
+
+    def _keep_rates(self, objects: dict[str, Any], schedulers: list[Any]) -> None:
+        """Puts this script's learning rates into the state of a worker of another size.
+
+        Rates that none of these schedulers sets are lowered by the factor by which that worker has lowered its own.
+        """
+        for optimizer, state, own_rates, rates in zip(self._replica.optimizers, objects["optimizers"], self._rates,
+                                                      objects["rates"], strict=True):
+            scheduled = any(unwrap(each.optimizer) is optimizer for each in schedulers)
+            for own, group, own_rate, rate in zip(optimizer.param_groups, state["param_groups"], own_rates, rates,
+                                                  strict=False):
+                if scheduled:
+                    group.update({name: value for name, value in own.items() if name.endswith("lr")})
+                elif rate > 0:
+                    group["lr"] = group["lr"] * (own_rate / rate)
+
+    def epochs(self, count: int) -> Iterator[int]:
+        """The epochs of the script's loop. Schedulers that it steps once an epoch are kept at the job's epoch."""
+        batches = self._batches
+        last = batches.epoch - 1  # a donor's or a checkpoint's, if this worker began with one
+        while (draw := batches.peek(wait=True)) is not None:
+            due = min(last + 1, count - 1) if self._went_back else last + 1
+            if due >= count:
+                return
+            if self._loaded is not None and (not self._went_back or draw.epoch == batches.epoch):
+                self._undo_last_step(self._loaded)
+            self._went_back, self._loaded = False, None
+            batches.begin_epoch(last := max(draw.epoch, due))
+            for scheduler in self.carry:
+                if is_scheduler(scheduler) and scheduler.last_epoch == due:
+                    follow(scheduler, last)  # through the epochs that passed without this worker
+            self._before = [_snapshot(each) if is_scheduler(each) and each.last_epoch == last else None
+                            for each in self.carry]
+            yield last
+
+    def _undo_last_step(self, before: list[Any]) -> None:
+        """For schedulers that the donor had already stepped for the next epoch."""
+        for scheduler, state in zip(self.carry, before, strict=True):
+            if state is not None and scheduler.last_epoch == state[0]["last_epoch"] + 1:
+                scheduler.load_state_dict(state[0])
+                for group, values in zip(scheduler.optimizer.param_groups, state[1], strict=True):
+                    group.update(settings_for(group, values))
+
+
+def _snapshot(scheduler: Any) -> list[Any]:
+    """The scheduler's state, and the rates that it has set."""
+    return copy.deepcopy([scheduler.state_dict(), [{key: value for key, value in group.items() if key != "params"}
+                                                   for group in scheduler.optimizer.param_groups]])

@@ -1,0 +1,90 @@
+"""Dispatches the sidecar's messages, and keeps what they say about the job."""
+
+import contextlib
+import threading
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+
+from .._types import Unsupported
+from .group import open_group
+from .protocol import Message
+
+
+class Connection:
+    """Messages are read only inside calls of `group`, on the thread that trains."""
+
+    def __init__(self) -> None:
+        self.group = open_group(self._receive)
+        self.member = 0  # this worker's id, once the job has assigned one
+        self.job = ""  # its uid
+        self.workers = 1
+        self.is_chief = False
+        self.chief_state = ""  # what the chief has published last
+        self.inherited_turn = -1  # the epoch whose turn the chief has taken over from a lost worker
+        self._status: Message = {}
+        self._handlers: dict[str, list[Callable[[Message], None]]] = defaultdict(list)
+        self._thread = 0
+        self._busy = False
+        self._deferred: Callable[[], None] | None = None
+
+    def on(self, kind: str, handler: Callable[[Message], None]) -> None:
+        """Handlers of one kind of message run in the order in which they were added."""
+        self._handlers[kind].append(handler)
+
+    def _receive(self, message: Message) -> None:
+        with self.uninterrupted():
+            kind = message["kind"]
+            if kind == "assigned":
+                self.member, self.job = message["member"], message["job"]
+            if kind == "status":
+                self._status = message
+            if kind in ("box", "next"):
+                self.workers = message["members"]
+            if kind in ("next", "finalize"):
+                self.is_chief = message["speaks"] or kind == "finalize"
+                self.chief_state = message.get("said", self.chief_state)
+                self.inherited_turn = message["inherited_turn"]
+            for handler in self._handlers[kind]:
+                handler(message)
+
+    def wait_for_id(self) -> int:
+        if not self.member:
+            self.group.wait_for("assigned")
+        return self.member
+
+    def publish(self, state: str) -> None:
+        """As the chief: sets `chief_state` in all workers, also in those that join later."""
+        self.group.send_at_once({"kind": "say", "text": state})
+
+    def status(self) -> Message:
+        """With several ranks it is the one that came with the last batches, since a script may ask on one rank only."""
+        if self.group.ranks.size > 1:
+            return self._status
+        self.check_thread()
+        return self.group.ask({"kind": "status"})
+
+    def check_thread(self) -> None:
+        """Rejects all threads but the first that calls this: one could take the answer that another waits for."""
+        self._thread = self._thread or threading.get_ident()
+        if threading.get_ident() != self._thread:
+            raise Unsupported("only the thread that trains may call grapevine; to prepare batches in parallel, use the "
+                              "loader's num_workers")
+
+    def call_when_safe(self, action: Callable[[], None]) -> None:
+        """For signal handlers: calls it now, or at the end of the `uninterrupted` block that is running."""
+        if self._busy:
+            self._deferred = action
+        else:
+            action()
+
+    @contextlib.contextmanager
+    def uninterrupted(self) -> Iterator[None]:
+        """For a change to the model or a report, which must not be left half done."""
+        outer, self._busy = self._busy, True
+        try:
+            yield
+        finally:
+            self._busy = outer
+        if self._deferred is not None and not self._busy:
+            action, self._deferred = self._deferred, None
+            action()
