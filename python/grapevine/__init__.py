@@ -1,20 +1,22 @@
-"""Trains a PyTorch script's model by gossip: five changed lines, and several processes train it together.
+"""Trains a PyTorch model on several workers that average their weights by gossip. A script needs five lines:
 
+    import grapevine
     train_loader = grapevine.loader(train_set, batch_size=128, shuffle=True)
     grapevine.join(model, optimizer, scheduler)
-    for epoch in grapevine.epochs(30):
-        ...
+    for epoch in grapevine.epochs(30): ...
     grapevine.finish(accuracy)
 
-`grapevine run --workers 4 -- python train.py` starts the script four times, and a TrainingJob runs it in pods. Without
-either, it trains as it did before. Under torchrun all ranks together are one member, and each makes these calls.
+`grapevine run --workers 4 -- python train.py` starts it as a job of four workers, and a TrainingJob runs it in pods.
+Outside a job it trains as it did before. Under torchrun all ranks together are one worker, and each makes these calls.
 """
 
 from __future__ import annotations
 
 import sys
 
-TYPE_CHECKING = False  # that of typing, whose import takes longer than all else here
+from ._job import current as _here
+
+TYPE_CHECKING = False  # as in typing, whose import takes longer than everything else here
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
     from typing import Any, Literal
@@ -22,12 +24,11 @@ if TYPE_CHECKING:
     import torch
     from torch.utils.data import DataLoader
 
-    from ._job.worker import Worker
-    from ._standalone import Standalone
     from ._types import Error, Nesterov, Refused, Status, Unsupported
 
 __all__ = ["Error", "Nesterov", "Refused", "Status", "Unsupported", "advance", "epochs", "finish", "join", "leave",
            "loader", "log", "share", "status", "stepped", "turn"]
+__version__ = "0.4.0"
 
 _not_shown: set[str] = set()  # names that log() has warned of
 
@@ -46,12 +47,6 @@ def __getattr__(name: str) -> Any:
     raise AttributeError(f"module 'grapevine' has no attribute {name!r}")
 
 
-def _here() -> Standalone | Worker:
-    from ._job import current
-
-    return current()
-
-
 def _list(one_or_more: Any) -> list[Any]:
     return list(one_or_more) if isinstance(one_or_more, (list, tuple)) else [one_or_more]
 
@@ -60,17 +55,20 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
          optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer], *carry: Any,
          every: int | None = None, lr_scale: Literal["none", "sqrt", "linear"] = "sqrt",
          exchange_frozen: bool = False, outer: Nesterov | None = None) -> None:
-    """Makes this process a member of its job, which averages `model` with other members from now on.
+    """Registers the model and the optimizer with the job. Call it once, before the first epoch. It does not wait.
 
-    Returns at once; the first epoch waits for the job's weights. `carry` are other objects with `state_dict` and
-    `load_state_dict`, such as a scheduler, that a process which joins later must get too. `every` is the number of
-    optimiser steps from one exchange of weights to the next; by default exchanges are as frequent as 15 % of the time
-    allows. `lr_scale` is how the learning rate grows with the number of members, since each of them makes so many times
-    fewer steps than one process would. The job can override both. Frozen parameters are copied to processes that join,
-    but not averaged. Set `exchange_frozen` if they will be trained later.
+    Outside a job it only checks its arguments, and applies `outer`.
 
-    `outer` is for rare exchanges: `outer=grapevine.Nesterov()` takes what each member has learned in
-    `every` steps, by default 50, further with momentum, and then makes one exchange.
+    Args:
+        model: The model to average with other workers, or a list of models.
+        optimizer: Its optimizer, or a list of all optimizers.
+        carry: Other objects with `state_dict` and `load_state_dict`, such as a scheduler. Workers that join later and
+            checkpoints get their state.
+        every: Optimizer steps between two exchanges. By default, exchanges are as frequent as 15 % of the time allows.
+            The job's spec can override it.
+        lr_scale: How the learning rate grows with the number of workers. The job's spec can override it.
+        exchange_frozen: Whether to average frozen parameters too. Set it if you unfreeze them later.
+        outer: An outer optimizer for rare exchanges. It steps once in `every` steps, by default 50, before an exchange.
     """
     from ._compat.wrappers import unwrap
     from ._types import Options
@@ -80,86 +78,97 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
 
 
 def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]:
-    """A `torch.utils.data.DataLoader` whose batches are shared out: each sample counts once in an epoch of the job.
+    """Returns a DataLoader that divides the training set among the workers, so each sample counts once an epoch.
 
-    Takes the options of a DataLoader except `sampler` and `batch_sampler`. Its length is that of all members together.
-    Under torchrun each rank gets batches of its own, as from a DistributedSampler.
+    `dataset` must be map-style, and `batch_size` is that of one rank. `options` are those of DataLoader, except
+    `sampler` and `batch_sampler`. The loader's length counts the batches of all workers. Under torchrun each rank gets
+    different batches, as with a DistributedSampler. Outside a job it yields all samples.
     """
     return _here().loader(dataset, batch_size, **options)
 
 
 def share(batches: Iterable[Any], length: int | None = None) -> Iterable[Any]:
-    """Shares out batches of your own: those of a DataLoader with a sampler or a stream, or of any iterable.
+    """Like `loader`, for your own DataLoader or any other iterable of batches. Returns the iterable to loop over.
 
-    An epoch ends when all members together have drawn `length` batches, by default `len(batches)`. Each batch of a
-    DataLoader with an index comes once in it. Members train on different batches of a stream, of which some may come
-    twice or not at all: each reads shards of its own if the data set has `num_shards`, as Hugging Face's do, and else
-    all of it. From any other iterable each member draws by itself.
+    An epoch ends when all workers together have drawn `length` batches, by default `len(batches)`. With a map-style
+    dataset, each batch comes once an epoch. With an iterable dataset, workers get different batches, of which some may
+    be repeated or skipped: each reads its own shards if the dataset has `num_shards`, and otherwise reads all of it.
+    From an iterable that is no DataLoader, each worker draws independently. Outside a job, only `length` has an effect.
 
-    Under torchrun, pass the batches of this rank, such as those of a DataLoader with a DistributedSampler. A batch of
-    each rank then counts as one.
+    Under torchrun, pass this rank's batches, as from a DistributedSampler. One batch of each rank then counts as one.
     """
     return _here().share(batches, length)
 
 
 def epochs(count: int) -> Iterator[int]:
-    """The epochs of the job, starting with the current one: a process that joins late does not start at 0."""
+    """Yields the numbers of the job's `count` epochs. Outside a job it is `range(count)`.
+
+    It first waits for the job's weights, and raises `Refused` if this script does not match the job. A worker that
+    joins late starts at the current epoch, and a worker skips an epoch in which it gets no batches.
+    """
     return _here().epochs(count)
 
 
 def advance(scheduler: torch.optim.lr_scheduler.LRScheduler) -> None:
-    """Steps a schedule that counts batches: by those of all members.
+    """Kept for older scripts: call `scheduler.step()` in the loop over the batches instead, which does the same.
 
-    `scheduler.step()` does the same in the loop over the batches. After that loop it steps a schedule by epoch.
+    Steps the scheduler once for each batch that any worker has trained on. Outside a job it steps it once.
     """
     _here().advance(scheduler)
 
 
 def stepped() -> None:
-    """Reports an optimiser step that was made without a call of `optimizer.step()`, as by replaying a CUDA graph.
+    """Reports an optimizer step that was made without calling `optimizer.step()`, as by replaying a CUDA graph.
 
-    Call it after each such step, outside of the graph. Weights are exchanged only after steps that Grapevine knows of.
+    Call it after each such step, outside the graph; otherwise no weights are exchanged. Outside a job it only counts
+    the step for `outer`.
     """
     _here().stepped()
 
 
 def turn() -> bool:
-    """True on only one member in each epoch: `if grapevine.turn(): validate()`."""
+    """Returns True on one worker in each epoch, and always outside a job: `if grapevine.turn(): validate()`."""
     return _here().turn()
 
 
 def log(**numbers: Any) -> None:
-    """Shows the `loss` in the job's metrics and on its screen. A tensor is read once a second, not each time.
+    """Shows `loss`, a number or a tensor, in the job's metrics and terminal. Outside a job nothing is shown.
 
-    Other numbers are not shown while a job trains: return them from `evaluate`, see `finish`.
+    A tensor is read only once a second. Other names cause a warning: return those numbers from `evaluate` in `finish`.
     """
     if others := numbers.keys() - {"loss"} - _not_shown:
         import warnings
 
         _not_shown.update(others)
-        warnings.warn(f"log(): while a job trains it shows only the loss, not {', '.join(sorted(others))}; its result "
-                      "has every number that evaluate() returns to finish()", stacklevel=2)
+        warnings.warn(f"log() shows only the loss, not {', '.join(sorted(others))}; to add other numbers to the job's "
+                      "result, return them from the function that you pass to finish()", stacklevel=2)
     if "loss" in numbers:
         _here().log(numbers["loss"])
 
 
 def status() -> Status:
-    """Where this process stands in its job."""
+    """Returns the state of this worker and its job. Outside a job, `alone` is True and `members` is 1."""
     return _here().status()
 
 
 def leave() -> None:
-    """Leaves the job: other members get its batches. The script should then end. SIGTERM does both automatically."""
+    """Leaves the job, so that other workers get this one's batches. Outside a job it does nothing.
+
+    The script should exit afterwards. SIGTERM does both, unless the script has its own handler.
+    """
     _here().leave()
 
 
 def finish(evaluate: Callable[[], Any] | None = None) -> None:
-    """Ends training. Returns on one member, with the job's final weights in its model; the others exit.
+    """Ends training. Returns on one worker, whose model has the final average of all models; the others exit.
 
-    `evaluate` is called there: it returns the accuracy or a dict of numbers, which become the job's result. So whatever
-    the script does afterwards, such as saving the model, happens only once. Under torchrun it returns on all ranks of
-    that member, and each calls `evaluate`.
+    So the code after it, such as saving the model, runs once. Under torchrun it runs on all ranks of that worker.
+    Outside a job it calls `evaluate` and prints the result.
+
+    Args:
+        evaluate: Called without arguments on that worker. It returns the accuracy, or a dict of numbers, which become
+            the job's result. An accuracy above 1 and up to 100 is taken as a percentage and divided by 100.
     """
     if evaluate is not None and not callable(evaluate):
-        raise TypeError("finish(): pass the function, as in finish(accuracy), and not what it returns")
+        raise TypeError(f"finish(): evaluate must be a function, got {evaluate!r}")
     _here().finish(evaluate)

@@ -1,8 +1,4 @@
-"""The package's calls in a process that no job has started: the script trains as if they were not there.
-
-They reject what a job would reject, so that mistakes show before the first job."""
-
-from __future__ import annotations
+"""The package's calls outside a job. They change nothing about training, but reject what a job would reject."""
 
 import atexit
 import itertools
@@ -14,25 +10,15 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader, DistributedSampler
 
-from ._checks import (
-    as_result,
-    check_advance,
-    check_finish,
-    check_first_epoch,
-    check_first_set,
-    check_join,
-    check_loader,
-    epoch_length,
-    print_result,
-)
-from ._compat import force, shards
-from ._compat.wrappers import accelerate_runs, redirected, unwrap
-from ._data.stream import with_length
+from . import _checks as checks
+from ._compat import shards
+from ._compat.wrappers import accelerate_runs, redirect, unwrap
+from ._data.loader import share
+from ._sidecar.process import last_error
 from ._sidecar.ranks import ranks
 from ._types import Options, Status, Unsupported
 from ._weights.buffer import slots
-from ._weights.cuda_graphs import is_capturing
-from ._weights.outer import OuterStep
+from ._weights.steps import OuterStep, is_capturing
 
 
 def _distributed_loader(dataset: Any, batch_size: int, shuffle: bool | None = None, **options: Any) -> DataLoader[Any]:
@@ -44,8 +30,7 @@ def _distributed_loader(dataset: Any, batch_size: int, shuffle: bool | None = No
         sampler.set_epoch(next(passes))
         return DataLoader.__iter__(loader)
 
-    force(loader, "__class__", redirected(loader, batches))
-    return loader
+    return redirect(loader, batches)
 
 
 class Standalone:
@@ -58,7 +43,7 @@ class Standalone:
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
-        check_join(self.joined, models, optimizers, carry, options)
+        checks.check_join(self.joined, models, optimizers, carry, options)
         try:
             shards.check_supported(models, optimizers)
         except Unsupported as error:
@@ -67,43 +52,40 @@ class Standalone:
         self._models, self._options = models, options
         if options.outer is not None:
             for optimizer in optimizers:
-                optimizer.register_step_post_hook(self._on_step)
+                optimizer.register_step_post_hook(lambda *_: self.stepped())
 
-    def _on_step(self, *_: object) -> None:
+    def stepped(self) -> None:
         if self._outer is not None and not is_capturing():
             self._outer.note_step()
 
-    def stepped(self) -> None:
-        self._on_step()
-
     def loader(self, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
-        check_first_set("loader", self._has_batches)
-        check_loader(dataset, batch_size, options)
+        checks.check_first_set("loader", self._has_batches)
+        checks.check_loader(dataset, batch_size, options)
         self._has_batches = True
         self._by_rank = ranks().size > 1 and not accelerate_runs()
         return (_distributed_loader if self._by_rank else DataLoader)(dataset, batch_size, **options)
 
     def share(self, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
-        check_first_set("share", self._has_batches)
-        epoch_length(batches, length)
+        checks.check_first_set("share", self._has_batches)
+        checks.epoch_length(batches, length)
         self._has_batches = True
-        return batches if length is None else with_length(batches, length)
+        return batches if length is None else share(None, batches, length)
 
     def epochs(self, count: int) -> Iterator[int]:
-        check_first_epoch(self._began, self.joined, self._has_batches)
+        checks.check_first_epoch(self._began, self.joined, self._has_batches)
         shards.reshard(shards.fsdp_modules(self._models))
         if self._by_rank:
             shards.check_data_parallel(self._models)
         self._began = True
-        atexit.register(self._ask_for_finish)
+        atexit.register(self._warn_unless_finished)
         frozen = slots(self._models, frozen=True) if self._options.exchange_frozen else ()
         self._outer = OuterStep.of(self._options, [*frozen, *slots(self._models)])
+        self._count = max(count, 1)
         for self._epoch in range(count):
-            self._count = count
             yield self._epoch
 
     def advance(self, scheduler: Any) -> None:
-        check_advance(unwrap(scheduler), self._has_batches)
+        checks.check_advance(unwrap(scheduler), self._has_batches)
         scheduler.step()
 
     def turn(self) -> bool:
@@ -119,15 +101,13 @@ class Standalone:
         return Status(member=0, members=1, data_epoch=self._epoch, progress=self._epoch / self._count, exchanges=0,
                       staleness=0.0, distance=0.0, alone=True)
 
-    def _ask_for_finish(self) -> None:
-        failed = getattr(sys, "last_value", None) is not None
-        if not (self._finished or self._left or failed):
-            print("grapevine: this script never called grapevine.finish(), without which a job has no result",
-                  file=sys.stderr)
+    def _warn_unless_finished(self) -> None:
+        if not (self._finished or self._left or last_error()):
+            print("grapevine: this script never called grapevine.finish(); a job would have no result", file=sys.stderr)
 
     def finish(self, evaluate: Callable[[], Any] | None) -> None:
-        check_finish(self._began, self._finished)
+        checks.check_finish(self._began, self._finished)
         self._finished = True
-        result = as_result(evaluate() if evaluate else None)
+        result = checks.as_result(evaluate() if evaluate else None)
         if ranks().rank == 0:
-            print_result(result)
+            checks.print_result(result)

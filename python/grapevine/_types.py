@@ -25,6 +25,8 @@ class Nesterov:
     It applies Nesterov momentum to the change that a worker has made to the weights since the last outer step.
     """
 
+    __module__ = "grapevine._nesterov"  # its name in pickled files, and so in torch.serialization.add_safe_globals
+
     lr: float = 0.7
     """The outer learning rate, above 0. With 1 and no momentum, the change is applied as it is."""
     momentum: float = 0.5

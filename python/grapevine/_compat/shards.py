@@ -1,9 +1,4 @@
-"""Tensors of which each process of a member has a part: the DTensors of FSDP2 and of tensor parallelism.
-
-Every other tensor is the same in all processes.
-"""
-
-from __future__ import annotations
+"""The DTensors of FSDP2 and tensor parallelism, of which each rank has a part. Other tensors are on every rank."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -31,28 +26,28 @@ def is_sharded(tensor: torch.Tensor) -> bool:
 
 
 def local(tensor: torch.Tensor) -> torch.Tensor:
-    """This process's part, in the same memory."""
+    """This rank's part, in the same memory."""
     part: torch.Tensor = getattr(tensor, "_local_tensor", tensor)
     return part.data
 
 
-def part_of(whole: torch.Tensor, like: Any) -> torch.Tensor:
-    """The view of a whole tensor that this process has of `like`."""
+def part_of(full: torch.Tensor, like: Any) -> torch.Tensor:
+    """The view of a full tensor that this rank has of `like`."""
     if not is_sharded(like):
-        return whole
+        return full
     from torch.distributed.tensor._utils import compute_local_shape_and_global_offset
 
     if any(each.is_partial() for each in like.placements):
-        raise Unsupported("a DTensor of the model or its optimizer is a partial sum, which members cannot exchange")
+        raise Unsupported("a DTensor of the model or its optimizer is a partial sum, which workers cannot exchange")
     shape = local(like).shape
     if not shape.numel():
-        return whole.new_empty(shape)
+        return full.new_empty(shape)
     _, offset = compute_local_shape_and_global_offset(like.shape, like.device_mesh, like.placements)
-    return whole[tuple(slice(first, first + size) for first, size in zip(offset, shape, strict=True))]
+    return full[tuple(slice(first, first + size) for first, size in zip(offset, shape, strict=True))]
 
 
 def writes(tensor: Any, rank: int) -> bool:
-    """Whether this process is the first of those that have the same part."""
+    """Whether this rank is the first of those that have the same part."""
     if not is_sharded(tensor):
         return rank == 0
     places = zip(tensor.placements, tensor.device_mesh.get_coordinate(), strict=True)
@@ -60,7 +55,7 @@ def writes(tensor: Any, rank: int) -> bool:
 
 
 def as_part(part: torch.Tensor, like: Any) -> torch.Tensor:
-    """A tensor that is sharded as `like` is, and of which this process has `part`."""
+    """A tensor that is sharded as `like` is, and of which this rank has `part`."""
     if not is_sharded(like):
         return part
     return _distributed(part, like.device_mesh, like.placements, shape=like.shape, stride=like.stride())
@@ -74,19 +69,19 @@ def _distributed(part: torch.Tensor, *layout: Any, **options: Any) -> torch.Tens
     return DTensor(part, described._spec, requires_grad=False)
 
 
-def copy_for(parameter: Any, whole: torch.Tensor) -> torch.Tensor:
+def copy_for(parameter: Any, full: torch.Tensor) -> torch.Tensor:
     """A copy of an optimiser's tensor for this parameter: on its device, and only the part that it needs."""
-    if not whole.dim():  # a count of steps, which the optimiser places itself
-        return whole.clone()
-    if whole.shape == parameter.shape:
-        return as_part(part_of(whole, parameter).to(parameter.device, copy=True), parameter)
-    copy = whole.to(parameter.device, copy=True)
+    if not full.dim():  # a count of steps, which the optimiser places itself
+        return full.clone()
+    if full.shape == parameter.shape:
+        return as_part(part_of(full, parameter).to(parameter.device, copy=True), parameter)
+    copy = full.to(parameter.device, copy=True)
     return _distributed(copy, parameter.device_mesh) if is_sharded(parameter) else copy
 
 
-def copy_into(own: torch.Tensor, whole: torch.Tensor) -> None:
-    """Overwrites this process's part of `own`."""
-    local(own).copy_(part_of(whole, own))
+def copy_into(own: torch.Tensor, full: torch.Tensor) -> None:
+    """Overwrites this rank's part of `own`."""
+    local(own).copy_(part_of(full, own))
 
 
 def fsdp_modules(models: Iterable[torch.nn.Module]) -> list[Any]:
@@ -94,14 +89,15 @@ def fsdp_modules(models: Iterable[torch.nn.Module]) -> list[Any]:
 
 
 def reshard(modules: Iterable[Any]) -> None:
-    """After a forward pass FSDP may hold whole copies in place of the parameters. Needs no other process."""
+    """After a forward pass FSDP may hold full copies in place of the parameters. Needs no other rank."""
     for module in modules:
         module.reshard()
 
 
 def check_data_parallel(models: list[torch.nn.Module]) -> None:
     """For a loader that gives each rank a different batch."""
-    of_fsdp = {id(each) for module in fsdp_modules(models) for each in module.parameters()}
+    reshard(modules := fsdp_modules(models))
+    of_fsdp = {id(each) for module in modules for each in module.parameters()}
     sharded: list[Any] = [each for model in models for each in model.parameters() if is_sharded(each)]
     if any(id(each) not in of_fsdp or not each.placements[-1].is_shard()
            or sum(not placement.is_replicate() for placement in each.placements) > 1 for each in sharded):
@@ -110,18 +106,17 @@ def check_data_parallel(models: list[torch.nn.Module]) -> None:
 
 
 def check_supported(models: list[torch.nn.Module], optimizers: list[Any]) -> None:
-    if any(hasattr(each, "_fsdp_flattened") or hasattr(each, "_is_flat_param")
-           for model in models for each in model.parameters()):
+    names = [type(each).__name__ for each in [*models, *optimizers]]
+    if "FullyShardedDataParallel" in names or any(hasattr(each, "_fsdp_flattened") or hasattr(each, "_is_flat_param")
+                                                  for model in models for each in model.parameters()):
         raise fsdp1()
-    for name in (type(each).__name__ for each in [*models, *optimizers]):
-        if name == "FullyShardedDataParallel":
-            raise fsdp1()
+    for name in names:
         if name.startswith(("DeepSpeed", "ZeroRedundancy")):
-            raise Unsupported(f"{name} shards in a way that members cannot exchange: use FSDP2, "
+            raise Unsupported(f"{name} shards in a way that workers cannot exchange; use FSDP2, "
                               "torch.distributed.fsdp.fully_shard")
 
 
 def fsdp1() -> Unsupported:
-    return Unsupported("FullyShardedDataParallel (FSDP1) flattens the parameters, so members cannot exchange them: use "
+    return Unsupported("FullyShardedDataParallel (FSDP1) flattens the parameters, so workers cannot exchange them; use "
                        "FSDP2, which is torch.distributed.fsdp.fully_shard, fsdp_version 2 for Hugging Face's Trainer, "
                        "and ModelParallelStrategy for Lightning")

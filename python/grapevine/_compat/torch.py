@@ -1,6 +1,7 @@
 """The private names of PyTorch's modules and kernels."""
 
 import sys
+from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any
 
@@ -46,6 +47,16 @@ def plain_name(name: str) -> str:
     return ".".join(part for part in name.split(".") if part not in added)
 
 
-def foreach(operation: str) -> Any:
-    """The kernel that does `copy_` or `add_` for lists of tensors. It is only faster, so it may be missing: None."""
-    return getattr(torch, f"_foreach_{operation}", None)
+def apply_pairs(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]]) -> None:
+    """Calls `target.copy_(value)` or `target.add_(value)` for each pair."""
+    together = getattr(torch, f"_foreach_{operation}", None)  # optional, and much faster for small tensors
+    if together is None:
+        for target, value in pairs:
+            getattr(target, operation)(value)
+        return
+    # Up to PyTorch 2.10, the CUDA kernel of _foreach_copy_ writes all targets in the type of the first one.
+    by_types = defaultdict(list)
+    for target, value in pairs:
+        by_types[target.dtype, value.dtype].append((target, value))
+    for alike in by_types.values():
+        together([target for target, _ in alike], [value for _, value in alike])

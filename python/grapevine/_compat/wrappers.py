@@ -2,12 +2,12 @@
 
 import copy
 import sys
-from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, NamedTuple, cast
 
 from torch.utils.data import BatchSampler, DataLoader, DistributedSampler, RandomSampler, SequentialSampler
 
-from . import Library, subclass
+from . import Library, force, subclass
 from .torch import has_process_group
 
 ACCELERATE = Library("accelerate", "1.12", "1.16")
@@ -55,15 +55,15 @@ def awaits_prepare(loader: Any) -> bool:
     return _PREPARED not in vars(loader) and accelerate_runs()
 
 
-def replace_loader(batches: Any, change: Callable[[DataLoader[Any]], DataLoader[Any]]) -> Any:
+def replace_loader(batches: Any, change: Callable[[DataLoader[Any]], DataLoader[Any]]) -> Iterable[Any] | None:
     """Applies `change` to a DataLoader, also to one that accelerate or Fabric has prepared. None for other batches.
 
     Batches still go to the device that those libraries have chosen.
     """
     if type(batches).__name__ == "_FabricDataLoader":
-        prepared = copy.copy(batches)
+        prepared: Any = copy.copy(batches)
         prepared._dataloader = change(batches._dataloader)
-        return prepared
+        return cast(Iterable[Any], prepared)
     if not isinstance(batches, DataLoader):
         return None
     loader = change(inner := unwrap_loader(batches))  # accelerate's one would end an epoch whenever no batch is free
@@ -72,12 +72,15 @@ def replace_loader(batches: Any, change: Callable[[DataLoader[Any]], DataLoader[
     return loader
 
 
-def redirected(loader: Any, batches: Callable[[], Iterator[Any]], length: Callable[[], int] | None = None) -> type:
-    """A `__class__` with which a DataLoader of any class yields other batches. Libraries still recognise it."""
+def redirect(loader: Any, batches: Callable[[], Iterator[Any]], length: Callable[[], int] | None = None,
+             assign: Callable[[Any, str, Any], None] = force) -> DataLoader[Any]:
+    """Makes a DataLoader of any class yield other batches, and returns it. Libraries still recognise its class."""
     kind = type(loader)
     vars(loader).pop(_PREPARED, None)
-    return subclass(kind, __iter__=lambda self: map(_to_device, batches()) if vars(self).get(_PREPARED) else batches(),
-                    __len__=lambda self: kind.__len__(self) if length is None else length(), **{_PREPARED: True})
+    assign(loader, "__class__", subclass(
+        kind, __iter__=lambda self: map(_to_device, batches()) if vars(self).get(_PREPARED) else batches(),
+        __len__=lambda self: kind.__len__(self) if length is None else length(), **{_PREPARED: True}))
+    return cast(DataLoader[Any], loader)
 
 
 def is_redirected(loader: Any) -> bool:

@@ -221,6 +221,6 @@ class Batches:
 
     def _receive(self, message: Message) -> None:
         self._job_epochs, self._since_message, self.over = message["data_epochs"], 0, message["over"]
-        for slot, (epoch, position, count, leased) in enumerate(message.get("drawn", [])):
-            self._drawn.append(Draw(epoch, position, leased, self._replica.sync.buffer.samples(slot, count)))
+        for number, (epoch, position, count, leased) in enumerate(message.get("drawn", [])):
+            self._drawn.append(Draw(epoch, position, leased, self._replica.sync.buffer.samples(number, count)))
         self._may_start.extend(message.get("started", []))

@@ -1,8 +1,5 @@
-"""The script's batches while it gossips: each counts once in a data epoch, whoever trains on it."""
+"""Makes the script's loaders yield only the batches that are assigned to this worker."""
 
-from __future__ import annotations
-
-import contextlib
 import copy
 import functools
 import itertools
@@ -14,19 +11,43 @@ from typing import Any
 
 from torch.utils.data import DataLoader, IterableDataset
 
-from .._checks import check_loader, epoch_length, known_length
-from .._compat import force, patch
-from .._compat.wrappers import Unsharded, awaits_prepare, redirected, replace_loader, unshard, unwrap_loader
-from .._types import Unsupported
+from .._checks import check_loader, known_length
+from .._compat import patch
+from .._compat.wrappers import Unsharded, awaits_prepare, redirect, replace_loader, unshard, unwrap_loader
 from .batches import Batches, Draw, Plan
-from .order import Order
+from .order import Endless, Order
 from .signals import shield
-from .stream import FixedLength, Wrapper
 
-_MOST_SKIPPED = 1000  # batches of a stream, before the first one that a member trains on
+_MOST_SKIPPED = 1000  # batches of a stream, before the first one that a worker trains on
 
 
-class _AssignedSampler(Wrapper):
+class _Wrapper:
+    """Has the attributes of the wrapped object, since a script may use them."""
+
+    def __init__(self, wrapped: Any) -> None:
+        self._wrapped = wrapped
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return getattr(self._wrapped, name)
+
+
+class _FixedLength(_Wrapper):
+    """A pass continues where the last one ended. Otherwise the script would only see the beginning of a long stream."""
+
+    def __init__(self, batches: Iterable[Any], length: int) -> None:
+        super().__init__(batches)
+        self._length, self._source = length, Endless(lambda: batches)
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __iter__(self) -> Iterator[Any]:
+        return (next(self._source) for _ in range(self._length))
+
+
+class _AssignedSampler(_Wrapper):
     """Replaces the script's batch sampler. Ends when this epoch has no batches left, or none are free now."""
 
     def __init__(self, assigned: Batches, loader: Any, samples: Callable[[Draw], list[Any]]) -> None:
@@ -56,7 +77,7 @@ def _replace_sampler(assigned: Batches, loader: Any, samples: Callable[[Draw], l
 
 
 class _StreamReader:
-    """A DataLoader without an index. Members train on different batches of it."""
+    """A DataLoader over an iterable dataset. Workers train on different batches of it."""
 
     def __init__(self, assigned: Batches, loader: Any, batches: Callable[[], Iterable[Any]]) -> None:
         """`batches` begins the iteration of `loader`."""
@@ -65,44 +86,39 @@ class _StreamReader:
         shield(loader)
         if self._parts:
             patch(loader, "persistent_workers", False)  # they would keep the first part
-        self._source: Iterator[Any] = iter(())
+        self._source = Endless(self._begin_part, tries=len(self._parts) + 1)
         self._read = 0
 
-    def round(self) -> Iterator[Any]:
+    def available(self) -> Iterator[Any]:
         draw = self._assigned.prepare()
         if not self._assigned.deliver():
             return
         place = draw.epoch * self._assigned.plan.batches + draw.position // self._assigned.plan.batch_size
         if self._read == 0 and place > _MOST_SKIPPED:
             self._read = place  # it joins late, and reading that far could take hours
-        batch = self._next()
-        while not self._parts and self._read <= place:  # reads on to the batch that it has leased
-            batch = self._next()
+        # Without parts of its own, it reads on to the batch that is assigned to it.
+        for _ in range(1 if self._parts else max(1, place + 1 - self._read)):
+            batch = next(self._source)
+            self._read += 1
         yield batch
 
-    def _next(self) -> Any:
-        for _ in range(len(self._parts) + 2):
-            with contextlib.suppress(StopIteration):
-                batch = next(self._source)
-                self._read += 1
-                return batch
-            if self._parts:
-                patch(self._loader, "dataset", self._parts[0]())
-                self._parts.rotate(-1)
-            self._source = iter(self._batches())  # at its end it begins again
-        raise Unsupported("the training set has no batches")
+    def _begin_part(self) -> Iterable[Any]:
+        if self._parts:
+            patch(self._loader, "dataset", self._parts[0]())
+            self._parts.rotate(-1)
+        return self._batches()
 
 
 def _own_parts(loader: Any) -> deque[Callable[[], Any]]:
-    """The parts of a data set that has shards, as Hugging Face's have, in this member's order.
+    """The parts of a dataset that has shards, as Hugging Face's have, in this worker's order.
 
-    Each member begins at another part, and a pod that replaces another at the same one. Empty if there are too few.
+    Each worker begins at a different part, and a replacement pod at the same one. Empty if there are too few.
     """
     data, workers = loader.dataset, max(loader.num_workers, 1)
     count = getattr(data, "num_shards", 1) // workers  # each of the loader's processes reads shards of its own
     if count < 2 or (slot := int(os.environ["GRAPEVINE_POD"].split("-")[-2])) >= count:
         return deque()
-    # 0, 1/2, 1/4, 3/4, 1/8, ... of the data set: far from each other, however many members there are.
+    # 0, 1/2, 1/4, 3/4, 1/8, ... of the dataset: far from each other, however many workers there are.
     digits = (count - 1).bit_length()
     places = (int(f"{number:0{digits}b}"[::-1], 2) * count >> digits for number in range(2**digits))
     first = list(dict.fromkeys(places))[slot]
@@ -128,7 +144,7 @@ def plan_of(loader: Any, batch_size: int, batches: int) -> Plan:
 
 
 def _pick(plan: Plan, positions: list[int], batch: Callable[[int], list[Any]], fewest: int) -> list[Any]:
-    """The samples at these positions of a sampler's batches. Members of one size get whole batches."""
+    """The samples at these positions of a sampler's batches. Workers of equal size get complete batches."""
     size = plan.batch_size
     if positions[0] % size == 0 and positions == list(range(positions[0], positions[0] + size)):
         return batch(positions[0] // size)
@@ -139,20 +155,20 @@ def _pick(plan: Plan, positions: list[int], batch: Callable[[int], list[Any]], f
     return found + batch(0)[:fewest - len(found)] if len(found) < fewest else found
 
 
-def _rounds(assigned: Batches, loader: Any, batches: Callable[[], Iterable[Any]], goes_on: bool) -> Callable[[], Any]:
-    """What `Batches.iterate` needs for the script's own DataLoader, whose own iteration `batches` begins.
+def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Callable[[], Iterable[Any]]:
+    """Prepares the script's own DataLoader, and returns the argument of `Batches.iterate` for it.
 
-    `goes_on`: an epoch continues in the sampler where the last one has ended, and does not begin it again.
+    `continues`: an epoch continues in the sampler where the last one ended, instead of restarting it.
     """
-    inner = unwrap_loader(loader)
+    inner, batches = unwrap_loader(loader), functools.partial(type(loader).__iter__, loader)
     if (found := _indexed(loader)) is None:
-        return _StreamReader(assigned, inner, batches).round
+        return _StreamReader(assigned, inner, batches).available
     plan, length = assigned.plan, known_length(found.batch_sampler)
     count, fewest = plan.samples // plan.batch_size, plan.fewest(getattr(found.batch_sampler, "drop_last", False))
     assigned.set_order(order := Order(found.batch_sampler, length or count))
 
     def batch(epoch: int, number: int) -> list[Any]:
-        if not goes_on:
+        if not continues:
             return order.batch(epoch, number)
         place = epoch * count + number % count
         return order.batch(*divmod(place, length)) if length else order.batch(0, place)  # it has no end
@@ -164,20 +180,18 @@ def _rounds(assigned: Batches, loader: Any, batches: Callable[[], Iterable[Any]]
 
 def lease_in_place(assigned: Batches, loader: Any) -> None:
     """For loops that already have the DataLoader. It may be of any class, and keeps its length."""
-    own = type(loader).__iter__
-    rounds = _rounds(assigned, loader, lambda: own(loader), goes_on=False)
-    patch(loader, "__class__",
-          redirected(loader, lambda: assigned.iterate(rounds) if assigned.training else own(loader)))
+    own, available = type(loader).__iter__, _assign_to(assigned, loader, continues=False)
+    redirect(loader, lambda: assigned.iterate(available) if assigned.training else own(loader), assign=patch)
 
 
 def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
-    """A DataLoader whose samples are shared out among all members."""
+    """A DataLoader whose samples are divided among all workers."""
     check_loader(dataset, batch_size, options)
     shuffle, drop_last = bool(options.get("shuffle")), bool(options.get("drop_last"))
     loader: DataLoader[Any] = DataLoader(dataset, batch_size, **options)
     samples = len(dataset)
     counted = samples - samples % batch_size if drop_last else samples
-    count = counted // batch_size + (counted % batch_size >= 2)  # the operator drops a last batch of one sample
+    count = counted // batch_size + (counted % batch_size >= 2)  # the coordinator drops a last batch of one sample
     rank, size = assigned.ranks
     assigned.set_plan(plan := Plan(counted, batch_size, -(-count // size), samples, shuffle, parts=size, part=rank))
     fewest = min(plan.fewest(drop_last), samples)
@@ -193,45 +207,38 @@ def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any
             return DataLoader.__iter__(loader)
         return assigned.iterate(lambda: (batch for batch in DataLoader.__iter__(loader) if assigned.deliver()))
 
-    force(loader, "__class__", redirected(loader, batches, lambda: count if awaits_prepare(loader) else plan.batches))
-    return loader
+    return redirect(loader, batches, lambda: count if awaits_prepare(loader) else plan.batches)
 
 
-def share(assigned: Batches, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
-    """The script's own batches, counted towards the job's data epochs."""
-    count = epoch_length(batches, length)
-    loader = replace_loader(batches, lambda own: _share_loader(assigned, own, count))
-    return _SharedIterable(assigned, batches, count) if loader is None else loader
+def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Iterable[Any]:
+    """The script's own batches, with `count` in an epoch of all workers together. `assigned` is None outside a job."""
+    def changed_copy(own: DataLoader[Any]) -> DataLoader[Any]:
+        loader, plain = copy.copy(own), _FixedLength(own, count)
+        if assigned is None:
+            return redirect(loader, plain.__iter__, plain.__len__)
+        batch_size = own.batch_size or getattr(own.batch_sampler, "batch_size", None) or 1
+        assigned.set_plan(plan_of(own, batch_size, count), own.generator)
+        available = _assign_to(assigned, loader, continues=True)
+        return redirect(loader, lambda: assigned.iterate(available) if assigned.training else iter(plain),
+                        plain.__len__)
+
+    if (loader := replace_loader(batches, changed_copy)) is not None:
+        return loader
+    return _FixedLength(batches, count) if assigned is None else _SharedIterable(assigned, batches, count)
 
 
-def _share_loader(assigned: Batches, own: DataLoader[Any], count: int) -> DataLoader[Any]:
-    """A copy of the script's DataLoader, with `count` batches in an epoch of all members together."""
-    batch_size = own.batch_size or getattr(own.batch_sampler, "batch_size", None) or 1
-    assigned.set_plan(plan_of(own, batch_size, count), own.generator)
-    loader, begin = copy.copy(own), type(own).__iter__
-    rounds = _rounds(assigned, loader, lambda: begin(loader), goes_on=True)
-    plain = FixedLength(own, count)
-    force(loader, "__class__",
-          redirected(loader, lambda: assigned.iterate(rounds) if assigned.training else iter(plain), lambda: count))
-    return loader
-
-
-class _SharedIterable(Wrapper):
-    """Other batches than those of a DataLoader: each member draws by itself."""
+class _SharedIterable(_FixedLength):
+    """Batches that come from no DataLoader. Each worker draws its own."""
 
     def __init__(self, assigned: Batches, batches: Iterable[Any], count: int) -> None:
-        super().__init__(batches)
-        self._assigned, self._stream = assigned, FixedLength(batches, count)
-        batch_size = getattr(batches, "batch_size", None) or 1
+        super().__init__(batches, count)
+        self._assigned, batch_size = assigned, getattr(batches, "batch_size", None) or 1
         assigned.set_plan(Plan(count * batch_size, batch_size, count), getattr(batches, "generator", None))
 
-    def __len__(self) -> int:
-        return len(self._stream)
-
     def __iter__(self) -> Iterator[Any]:
-        return self._assigned.iterate(self._round) if self._assigned.training else iter(self._stream)
+        return self._assigned.iterate(self._available) if self._assigned.training else super().__iter__()
 
-    def _round(self) -> Iterator[Any]:
+    def _available(self) -> Iterator[Any]:
         self._assigned.prepare()
         if self._assigned.deliver():
-            yield self._stream.draw()
+            yield next(self._source)

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING
 
+TYPE_CHECKING = False  # as in typing, whose import takes longer than all of `import grapevine`
 if TYPE_CHECKING:
     from .._standalone import Standalone
     from .worker import Worker

@@ -16,7 +16,6 @@ from .._compat.torch import batch_norms
 from .._data.batches import Batches
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Message
-from .._types import Error
 from .._weights.replica import Replica
 
 _STATISTICS_BATCHES = 100  # that normalisation statistics are estimated from
@@ -30,7 +29,6 @@ class Ending:
                                  and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL)
         self.handle_sigterm()
         connection.on("end", lambda _: connection.call_when_safe(self._exit))
-        connection.on("again", self._refuse_restart)
 
     def final_average(self) -> None:
         """Ends training. Returns on one worker, which then has the average of all models and is the chief."""
@@ -61,9 +59,6 @@ class Ending:
         with contextlib.suppress(SystemExit):  # the job may be over by then, and this script has yet to save its files
             self._group.wait_for("saved")
         undo_patches()
-
-    def _refuse_restart(self, _: Message) -> None:
-        raise Error("the job resumes from an earlier checkpoint, but this script has already left its training loop")
 
     def leave(self) -> None:
         """Passes the last steps to the sidecar, which exchanges them with another worker before it exits."""

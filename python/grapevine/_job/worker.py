@@ -7,7 +7,7 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader
 
-from .._checks import check_advance, check_first_epoch, check_first_set, check_join, is_scheduler
+from .._checks import check_advance, check_first_epoch, check_first_set, check_join, epoch_length, is_scheduler
 from .._compat import shards, wrappers
 from .._compat import torch as torch_compat
 from .._data.batches import Batches
@@ -17,8 +17,8 @@ from .._sidecar.connection import Connection
 from .._sidecar.process import record_error_for_torchrun
 from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
-from .._weights.cuda_graphs import is_capturing
 from .._weights.replica import Replica
+from .._weights.steps import is_capturing
 from .ending import Ending, Statistics
 from .schedules import Schedules
 from .transfer import StateTransfer
@@ -65,20 +65,18 @@ class Worker:
     def share(self, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
         check_first_set("share", self._training_set is not None)
         wrappers.check()
-        self._training_set = share(self.batches, batches, length)
+        self._training_set = share(self.batches, batches, epoch_length(batches, length))
         return self._training_set
 
     def begin(self, epochs: int) -> None:
         """Tells the job what is trained here, and waits until this worker has the job's weights."""
         group, plan, replica = self.connection.group, self.batches.plan, self.replica
         check_first_epoch(replica.began, self.joined, plan.batch_size > 0)
-        replica.check_optimizers()
         if ranks() != group.ranks:
             raise Unsupported("call torch.distributed.init_process_group() before the first call of grapevine")
         self.connection.check_thread()
         if group.ranks.size > 1:
             self.connection.wait_for_id()  # some ranks may have waited for it already
-        shards.reshard(shards.fsdp_modules(replica.models))
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
         replica.begin(plan.batch_size * plan.parts, self.batches.begin(epochs))

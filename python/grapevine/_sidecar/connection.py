@@ -5,7 +5,7 @@ import threading
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 
-from .._types import Unsupported
+from .._types import Error, Unsupported
 from .group import open_group
 from .protocol import Message
 
@@ -34,6 +34,8 @@ class Connection:
     def _receive(self, message: Message) -> None:
         with self.uninterrupted():
             kind = message["kind"]
+            if kind == "again":
+                raise Error("the job resumes from an earlier checkpoint, but this script has already left its loop")
             if kind == "assigned":
                 self.member, self.job = message["member"], message["job"]
             if kind == "status":

@@ -1,14 +1,12 @@
-"""The processes of one member. Rank 0 leads: it has the worker, and passes each of its messages on to the others.
+"""The ranks of one worker. Rank 0 leads: it starts the sidecar, and forwards each of its messages to the other ranks.
 
 All ranks make the same calls in the same order, and get the same messages at the same point of the script. So each has
-the member's whole state, and none waits for the worker while another one waits in a collective of PyTorch. What depends
-on a clock or a signal is decided by the leader.
+the worker's whole state, and none waits for the sidecar while another one waits in a collective of PyTorch. The leader
+decides everything that depends on a clock or a signal.
 
-The ranks talk over Unix sockets of their own. A process group of PyTorch cannot pass memory, may not exist yet, and
-times out while a member waits for the end of the job.
+The ranks use their own Unix sockets. A process group of PyTorch cannot pass memory, may not exist yet, and times out
+while a worker waits for the end of the job.
 """
-
-from __future__ import annotations
 
 import abc
 import atexit
@@ -21,54 +19,68 @@ import time
 import zlib
 from collections import deque
 from collections.abc import Callable, Sequence
-from typing import TypeVar
+from typing import TypeVar, cast
 
 from .._types import Error, Refused
 from . import protocol
 from .process import Sidecar, last_error
-from .protocol import Memory, Message
-from .ranks import Ranks, ranks_of_one_host
+from .protocol import Memory, Message, close_in_children, readable
+from .ranks import Ranks, ranks_of_one_node
 
 _Value = TypeVar("_Value")
-_PATIENCE = 60.0  # seconds that a rank waits for another one before it says so
-_SAME_CALLS = "all ranks must make the same calls of grapevine, and take the same steps"
+_WARN_SECONDS = 60.0  # that a rank waits for another one before it warns
+_SAME_CALLS = "all ranks must make the same grapevine calls and take the same steps"
 
 
 class Group(abc.ABC):
     """All ranks call each method at the same point, unless it says otherwise."""
 
     def __init__(self, ranks: Ranks, receive: Callable[[Message], None]) -> None:
-        """`receive` is called with each message of the worker, and with "end": see `ask_to_end`."""
+        """`receive` is called with each message of the sidecar, and with "end": see `ask_to_end`."""
         self.ranks = ranks
         self._receive = receive
 
     @abc.abstractmethod
-    def send(self, message: Message, files: Sequence[int] = ()) -> None:
-        """The leader's message goes to the worker once all ranks have come here."""
-
-    @abc.abstractmethod
-    def send_at_once(self, message: Message) -> None:
-        """The leader's message goes to the worker. The other ranks need not call this."""
-
-    @abc.abstractmethod
-    def meet(self, ready: bool = True) -> bool:
-        """Waits for all ranks. Returns whether all are ready."""
-
-    @abc.abstractmethod
-    def agree(self, value: _Value) -> _Value:
-        """The leader's value, which JSON must be able to hold."""
-
-    @abc.abstractmethod
-    def share(self, size: int, beginning: bytes = b"") -> Memory:
-        """Memory that all ranks map, made with the leader's arguments."""
+    def send_at_once(self, message: Message, files: Sequence[int] = ()) -> None:
+        """Sends the leader's message to the sidecar. The other ranks need not call this."""
 
     @abc.abstractmethod
     def ask_to_end(self) -> None:
         """All ranks soon receive "end". Any rank may call this at any time, even in a signal handler."""
 
     @abc.abstractmethod
+    def _gather(self, message: Message) -> list[Message]:
+        """The leader waits for a message of this kind from each other rank, and gets those. The others get none."""
+
+    @abc.abstractmethod
+    def _broadcast(self, message: Message, files: Sequence[int] = ()) -> Message:
+        """Returns the leader's message."""
+
+    @abc.abstractmethod
     def _read(self, seconds: float | None) -> Message | None:
-        """The next message for `receive`. Waits for it so long at most; None: without a limit."""
+        """The next message for `receive`, or None after that time. With None it waits without a limit."""
+
+    def send(self, message: Message, files: Sequence[int] = ()) -> None:
+        """Sends the leader's message to the sidecar once all ranks have come here."""
+        self._gather({"kind": message["kind"]})
+        self.send_at_once(message, files)
+
+    def meet(self, ready: bool = True) -> bool:
+        """A barrier. Returns whether all ranks are ready."""
+        others = self._gather({"kind": "meet", "ready": ready})
+        return self.agree(ready and all(each["ready"] for each in others))
+
+    def agree(self, value: _Value) -> _Value:
+        """Returns the leader's value, which must be JSON-serialisable."""
+        return cast(_Value, self._broadcast({"kind": "agreed", "value": value})["value"])
+
+    def share(self, size: int, beginning: bytes = b"") -> Memory:
+        """Memory that all ranks map, made with the leader's arguments."""
+        if self.ranks.rank > 0:
+            return Memory(self._broadcast({"kind": "agreed"})["file"])
+        memory = Memory.make(size, beginning)
+        self._broadcast({"kind": "agreed"}, [memory.file])
+        return memory
 
     def poll(self) -> None:
         """Receives all messages that have arrived."""
@@ -83,8 +95,7 @@ class Group(abc.ABC):
     def wait_for(self, kind: str) -> Message:
         """Waits for a message of this kind, and returns it after `receive` has handled it."""
         while True:
-            message = self._take(None)
-            if message is not None and message["kind"] == kind:
+            if (message := self._take(None)) is not None and message["kind"] == kind:
                 return message
 
     def wait_briefly_for(self, kind: str, seconds: float) -> None:
@@ -104,11 +115,11 @@ class Group(abc.ABC):
             raise Refused(message["reason"])
         if message["how"] == "failed":
             raise Error(message["reason"])
-        raise SystemExit(0)  # the job is over, or needs this member no more
+        raise SystemExit(0)  # the job is over, or no longer needs this worker
 
 
 def open_group(receive: Callable[[Message], None]) -> Group:
-    ranks = ranks_of_one_host()
+    ranks = ranks_of_one_node()
     return _Leader(ranks, receive) if ranks.rank == 0 else _Follower(ranks, receive)
 
 
@@ -118,48 +129,36 @@ def _address() -> str:
     return f"\0grapevine-{os.getuid()}-{zlib.crc32(pod.encode()):08x}"
 
 
-def _new_socket() -> socket.socket:
-    return _not_for_children(socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET))
-
-
-def _not_for_children(end: socket.socket) -> socket.socket:
-    """A forked process, such as a loader's, would keep it open after this one has died."""
-    os.register_at_fork(after_in_child=end.close)
-    return end
-
-
 def _is_of_this_user(end: socket.socket) -> bool:
-    """Any user of the host can reach an abstract address."""
+    """Any user of the node can reach an abstract address."""
     _, user, _ = struct.unpack("iII", end.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("iII")))
     return bool(user == os.geteuid())
 
 
-def _say_who_is_late(who: str) -> None:
-    print(f"grapevine: {who} is {_PATIENCE:.0f} s late; {_SAME_CALLS}", file=sys.stderr, flush=True)
+def _warn_of_wait(who: str) -> None:
+    print(f"grapevine: waited {_WARN_SECONDS:.0f} s for {who}; {_SAME_CALLS}", file=sys.stderr, flush=True)
 
 
-def _await(end: socket.socket, who: str) -> None:
-    poller = select.poll()
-    poller.register(end, select.POLLIN)
-    if not poller.poll(_PATIENCE * 1000):
-        _say_who_is_late(who)
+def _wait_for_follower(end: socket.socket) -> None:
+    if not readable(end, _WARN_SECONDS):
+        _warn_of_wait("another rank")
 
 
 class _Leader(Group):
     def __init__(self, ranks: Ranks, receive: Callable[[Message], None]) -> None:
         super().__init__(ranks, receive)
-        self._arrived: dict[socket.socket, deque[Message]] = {}  # by follower: where it has come, and this one not yet
+        self._arrived: dict[socket.socket, deque[Message]] = {}  # by follower: its messages that wait for `_gather`
         self._ends = False
         self._sidecar = Sidecar()
         self._poller = select.poll()
         if ranks.size == 1:
             return
         self._poller.register(self._sidecar.fileno(), select.POLLIN)
-        self._listener = _new_socket()
+        self._listener = close_in_children(socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET))
         try:
             self._listener.bind(_address())
         except OSError as error:
-            raise Error("another process of this worker has rank 0 too: a worker runs one script") from error
+            raise Error("another process of this worker also has rank 0; a worker must run only one script") from error
         self._listener.listen(ranks.size)
         self._woken, self._wake = os.pipe()
         self._poller.register(self._woken, select.POLLIN)
@@ -167,21 +166,17 @@ class _Leader(Group):
     def _followers(self) -> dict[socket.socket, deque[Message]]:
         """Accepts them only when they are needed: a script may let rank 0 make its loader first."""
         while len(self._arrived) < self.ranks.size - 1:
-            _await(self._listener, "another rank")
+            _wait_for_follower(self._listener)
             follower, _ = self._listener.accept()
             if not _is_of_this_user(follower):
                 follower.close()
                 continue
-            self._arrived[_not_for_children(follower)] = deque()
+            self._arrived[close_in_children(follower)] = deque()
             self._poller.register(follower, select.POLLIN)
         return self._arrived
 
-    def _hear(self, follower: socket.socket) -> None:
-        try:
-            message = protocol.read(follower)
-        except EOFError:
-            raise Error("another rank of this member was killed or has exited; the pod's log says which") from None
-        assert message is not None
+    def _read_follower(self, follower: socket.socket) -> None:
+        message = protocol.read(follower, lambda: Error("another rank was killed or has exited; see the pod's log"))
         if message["kind"] == "raised":
             raise Error(f"rank {message['rank']} has failed: {message['error']}")
         if message["kind"] == "end":
@@ -189,41 +184,24 @@ class _Leader(Group):
         else:
             self._arrived[follower].append(message)
 
-    def _collect(self, kind: str) -> list[Message]:
-        """Waits until all followers have come to a message of this kind."""
+    def _gather(self, message: Message) -> list[Message]:
         found = []
         for follower, arrived in self._followers().items():
             while not arrived:
-                _await(follower, "another rank")
-                self._hear(follower)
-            found.append(arrived.popleft())
-            if found[-1]["kind"] != kind:
-                raise Error(f"rank 0 is at {kind!r}, and another rank at {found[-1]['kind']!r}; {_SAME_CALLS}")
+                _wait_for_follower(follower)
+                self._read_follower(follower)
+            found.append(other := arrived.popleft())
+            if other["kind"] != message["kind"]:
+                raise Error(f"rank 0 is at {message['kind']!r}, but another rank at {other['kind']!r}; {_SAME_CALLS}")
         return found
 
-    def _tell(self, message: Message, files: Sequence[int] = ()) -> None:
+    def _broadcast(self, message: Message, files: Sequence[int] = ()) -> Message:
         for follower in self._followers():
             protocol.send(follower, message, files)
+        return message
 
-    def send(self, message: Message, files: Sequence[int] = ()) -> None:
-        self._collect(message["kind"])
+    def send_at_once(self, message: Message, files: Sequence[int] = ()) -> None:
         self._sidecar.send(message, files)
-
-    def send_at_once(self, message: Message) -> None:
-        self._sidecar.send(message)
-
-    def meet(self, ready: bool = True) -> bool:
-        others = self._collect("meet")
-        return self.agree(ready and all(each["ready"] for each in others))
-
-    def agree(self, value: _Value) -> _Value:
-        self._tell({"kind": "agreed", "value": value})
-        return value
-
-    def share(self, size: int, beginning: bytes = b"") -> Memory:
-        memory = Memory.make(size, beginning)
-        self._tell({"kind": "agreed"}, [memory.file])
-        return memory
 
     def ask_to_end(self) -> None:
         os.write(self._wake, b".")
@@ -235,67 +213,56 @@ class _Leader(Group):
         ready = dict(self._poller.poll(0 if self._ends else seconds and 1000 * seconds))
         for follower in followers:
             if follower.fileno() in ready:
-                self._hear(follower)
+                self._read_follower(follower)
         if self._woken in ready:
             os.read(self._woken, 1)
             self._ends = True
         message: Message | None = {"kind": "end"} if self._ends else self._sidecar.read(0)
         self._ends = False
         if message is not None:
-            self._tell(message, [message["file"]] if "file" in message else [])
+            self._broadcast(message, [message["file"]] if "file" in message else [])
         elif seconds is not None:
-            self._tell({"kind": "nothing"})
+            self._broadcast({"kind": "nothing"})
         return message
 
 
 class _Follower(Group):
     def __init__(self, ranks: Ranks, receive: Callable[[Message], None]) -> None:
         super().__init__(ranks, receive)
-        self._leader = _new_socket()
-        late = time.monotonic() + _PATIENCE
+        self._leader = close_in_children(socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET))
+        late = time.monotonic() + _WARN_SECONDS
         while self._leader.connect_ex(_address()) != 0:
             time.sleep(0.02)
             if time.monotonic() > late:
                 late = float("inf")
-                _say_who_is_late("rank 0")
+                _warn_of_wait("rank 0")
         if not _is_of_this_user(self._leader):
-            raise Error("a process of another user poses as rank 0")
-        atexit.register(self._tell_error)
+            raise Error("the socket of rank 0 belongs to another user")
+        atexit.register(self._report_error)
 
-    def _tell_error(self) -> None:
+    def _report_error(self) -> None:
         if error := last_error():
             protocol.send(self._leader, {"kind": "raised", "rank": self.ranks.rank, "error": error})
 
-    def _hear(self, agreed: bool) -> Message:
-        try:
-            message = protocol.read(self._leader)
-        except EOFError:
-            raise Error("rank 0 of this member has ended") from None
-        assert message is not None
+    def _read_leader(self, agreed: bool) -> Message:
+        message = protocol.read(self._leader, lambda: Error("rank 0 of this worker has exited"))
         if (message["kind"] == "agreed") != agreed:
-            raise Error(f"rank {self.ranks.rank} is at another point of the script than rank 0; {_SAME_CALLS}")
+            raise Error(f"rank {self.ranks.rank} is at a different point of the script than rank 0; {_SAME_CALLS}")
         return message
 
-    def send(self, message: Message, files: Sequence[int] = ()) -> None:
-        protocol.send(self._leader, {"kind": message["kind"]})
+    def _gather(self, message: Message) -> list[Message]:
+        protocol.send(self._leader, message)
+        return []
 
-    def send_at_once(self, message: Message) -> None:
+    def _broadcast(self, message: Message, files: Sequence[int] = ()) -> Message:
+        return self._read_leader(agreed=True)
+
+    def send_at_once(self, message: Message, files: Sequence[int] = ()) -> None:
         pass
-
-    def meet(self, ready: bool = True) -> bool:
-        protocol.send(self._leader, {"kind": "meet", "ready": ready})
-        return self.agree(ready)
-
-    def agree(self, value: _Value) -> _Value:
-        agreed: _Value = self._hear(agreed=True)["value"]
-        return agreed
-
-    def share(self, size: int, beginning: bytes = b"") -> Memory:
-        return Memory(self._hear(agreed=True)["file"])
 
     def ask_to_end(self) -> None:
         protocol.send(self._leader, {"kind": "end"})
 
     def _read(self, seconds: float | None) -> Message | None:
-        message = self._hear(agreed=False)
+        message = self._read_leader(agreed=False)
         return None if message["kind"] == "nothing" else message

@@ -1,6 +1,4 @@
-"""Finds and starts the worker process, which gossips for this one, and exchanges messages with it."""
-
-from __future__ import annotations
+"""Starts the sidecar, the grapevine-worker process that gossips for this script, and exchanges messages with it."""
 
 import atexit
 import contextlib
@@ -8,7 +6,6 @@ import json
 import mmap
 import os
 import pathlib
-import select
 import shutil
 import socket
 import subprocess
@@ -21,7 +18,7 @@ from .._types import Error
 from . import protocol
 from .protocol import Message
 
-_GOODBYE_SECONDS = 30.0  # more than the limits in worker/assembly/work.cc
+_EXIT_SECONDS = 30.0  # more than the limits in worker/assembly/work.cc
 _MOST_ERROR = 200  # characters
 
 
@@ -47,27 +44,25 @@ def _program() -> str:
     own = pathlib.Path(__file__).parents[1] / "bin" / "grapevine-worker"
     found = os.environ.get("GRAPEVINE_WORKER") or (str(own) if own.exists() else shutil.which("grapevine-worker"))
     if not found:
-        raise Error("there is no program grapevine-worker: install the package from its wheel, or name the program in "
-                    "GRAPEVINE_WORKER")
+        raise Error("cannot find grapevine-worker; install the package from its wheel, or set GRAPEVINE_WORKER")
     return found
 
 
 class Sidecar:
-    """The worker process, and the socket to it."""
+    """The process and the socket to it. Tests replace this class by a fake."""
 
     def __init__(self) -> None:
-        self._log: mmap.mmap | None = None  # the last message of the worker's log, ended by a zero
+        self._log: mmap.mmap | None = None  # the last message of the sidecar's log, ended by a zero
         self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with theirs:
             command = [_program(), "--guest", str(theirs.fileno())]
             try:
                 self._process = subprocess.Popen(command, pass_fds=[theirs.fileno()], stdin=subprocess.DEVNULL)
             except OSError as error:
-                raise Error(f"{command[0]} does not start: {error.strerror}") from error
+                raise Error(f"cannot start {command[0]}: {error.strerror}") from error
         self._own = os.getpid()
         atexit.register(self.close)
-        # A forked process, such as a loader's, would keep the socket open after this one has died.
-        os.register_at_fork(after_in_child=self._socket.close)
+        protocol.close_in_children(self._socket)
 
     def fileno(self) -> int:
         return self._socket.fileno()
@@ -77,22 +72,16 @@ class Sidecar:
 
     def read(self, seconds: float | None) -> Message | None:
         """The next message; None if none comes in that time. Raises if the sidecar has exited."""
-        if seconds:
-            poller = select.poll()
-            poller.register(self._socket, select.POLLIN)
-            poller.poll(1000 * seconds)
-        try:
-            message = protocol.read(self._socket, wait=seconds is None)
-        except EOFError:
-            raise self._death() from None
-        if message is None or message["kind"] != "log":
+        if seconds is not None and not protocol.readable(self._socket, seconds):
+            return None
+        if (message := protocol.read(self._socket, self._exit_error))["kind"] != "log":
             return message
         self._log = mmap.mmap(message["file"], 0)
         os.close(message["file"])
         return None
 
     def close(self) -> None:
-        """Ends the worker in an orderly way. Runs when this process exits."""
+        """Shuts the sidecar down. Runs when this process exits."""
         if os.getpid() != self._own:
             return
         atexit.unregister(self.close)
@@ -101,18 +90,17 @@ class Sidecar:
         with contextlib.suppress(OSError):
             self._socket.shutdown(socket.SHUT_WR)
         try:
-            self._process.wait(_GOODBYE_SECONDS)
+            self._process.wait(_EXIT_SECONDS)
         except subprocess.TimeoutExpired:
             self._process.kill()
             self._process.wait()
         self._socket.close()
 
-    def _death(self) -> Error:
+    def _exit_error(self) -> Error:
         try:
-            status = self._process.wait(_GOODBYE_SECONDS)
+            status = self._process.wait(_EXIT_SECONDS)
         except subprocess.TimeoutExpired:
-            return Error("grapevine-worker does not answer any more")
-        how = f"was killed by signal {-status}" if status < 0 else f"ended with status {status}"
+            return Error("grapevine-worker has closed its socket but does not exit")
+        how = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
         last = self._log[:].split(b"\0")[0].decode(errors="replace") if self._log else ""
-        return Error(f"grapevine-worker {how}; " + (f"the last line of its log: {last}" if last
-                                                    else "its log, above, says more"))
+        return Error(f"grapevine-worker {how}; " + (f"the last line of its log: {last}" if last else "see its log"))

@@ -1,15 +1,14 @@
-"""Messages on a Unix socket: JSON with a "kind", and files with it. worker/script/script_link.h lists the worker's."""
-
-from __future__ import annotations
+"""Messages on a Unix socket: JSON with a "kind", and perhaps a file. worker/script/script_link.h lists them."""
 
 import array
 import contextlib
 import json
 import mmap
 import os
+import select
 import socket
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from .._types import Error
@@ -32,7 +31,7 @@ class Memory:
         self.map = mmap.mmap(file, 0)
 
     @classmethod
-    def make(cls, size: int, beginning: bytes = b"") -> Memory:
+    def make(cls, size: int, beginning: bytes = b"") -> "Memory":
         file = os.memfd_create("grapevine", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
         os.ftruncate(file, size)
         memory = cls(file)
@@ -44,25 +43,35 @@ class Memory:
 
 
 def send(to: socket.socket, message: Message, files: Sequence[int] = ()) -> None:
-    """If the other end is gone, the next `read` tells."""
+    """If the other end is gone, the next `read` raises."""
     data = json.dumps(message).encode()
     if len(data) > _MOST_BYTES:
-        raise Error(f"{message['kind']}: {len(data)} bytes are too many for grapevine-worker")
+        raise Error(f"the message {message['kind']!r} must have at most {_MOST_BYTES} bytes, got {len(data)}")
     rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", files))] if files else []
     with contextlib.suppress(OSError):
         to.sendmsg([data], rights)
 
 
-def read(source: socket.socket, wait: bool = True) -> Message | None:
-    """The next message, with its "file" if it has one. None if there is none yet. EOFError: the other end is gone."""
+def close_in_children(end: socket.socket) -> socket.socket:
+    """A forked process, such as a loader's, would keep the socket open after this one has died."""
+    os.register_at_fork(after_in_child=end.close)
+    return end
+
+
+def readable(source: socket.socket, seconds: float) -> bool:
+    poller = select.poll()
+    poller.register(source, select.POLLIN)
+    return bool(poller.poll(1000 * seconds))
+
+
+def read(source: socket.socket, gone: Callable[[], Error]) -> Message:
+    """Waits for the next message, with its "file" if it has one. Raises `gone()` if the other end is closed."""
     try:
-        data, rights, _, _ = source.recvmsg(_MOST_BYTES, _ONE_FILE, 0 if wait else socket.MSG_DONTWAIT)
-    except BlockingIOError:
-        return None
+        data, rights, _, _ = source.recvmsg(_MOST_BYTES, _ONE_FILE)
     except ConnectionResetError:  # raised once, before the messages that are left
-        return read(source, wait)
+        return read(source, gone)
     if not data:
-        raise EOFError
+        raise gone()
     message: Message = json.loads(data)
     for _, _, file in rights:
         message["file"] = int.from_bytes(file, sys.byteorder)

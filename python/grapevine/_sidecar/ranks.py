@@ -1,6 +1,4 @@
-"""Where this process stands among those that torchrun, or another launcher, has started for one script."""
-
-from __future__ import annotations
+"""The rank of this process among those that torchrun, or another launcher, has started for one script."""
 
 import os
 from typing import NamedTuple
@@ -24,18 +22,18 @@ def ranks() -> Ranks:
     return Ranks(int(rank), size) if rank and size > 1 else Ranks()
 
 
-def ranks_of_one_host() -> Ranks:
-    """For a member of a job."""
+def ranks_of_one_node() -> Ranks:
+    """Like `ranks`, but raises unless they can be one worker of a job."""
     own = ranks()
     size = int(os.environ.get("WORLD_SIZE") or 1)
     if size > own.size and not has_process_group():
-        raise Unsupported(f"WORLD_SIZE is {size}, but neither RANK nor LOCAL_RANK is set: start the script by torchrun")
+        raise Unsupported(f"WORLD_SIZE is {size}, but neither RANK nor LOCAL_RANK is set; use torchrun")
     here = int(os.environ.get("LOCAL_WORLD_SIZE") or own.size)
     if own.size > 1 and (here != own.size or int(os.environ.get("LOCAL_RANK") or own.rank) != own.rank):
-        raise several_hosts(f"the script's {own.size} processes are on several hosts")
+        raise several_hosts(f"the script's {own.size} processes are on several nodes")
     return own
 
 
 def several_hosts(found: str) -> Unsupported:
-    return Unsupported(f"{found}, and a member of a job is on one: make each host a worker of the job, and start its "
-                       "processes there, as by torchrun --standalone")
+    return Unsupported(f"{found}, but a worker must run on one; make each node a worker of the job, and start its "
+                       "ranks with torchrun --standalone")

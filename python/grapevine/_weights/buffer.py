@@ -1,6 +1,4 @@
-"""The tensors that members average, and the memory in which they go back and forth."""
-
-from __future__ import annotations
+"""The tensors that workers average, and the memory that the script shares with its sidecar for them."""
 
 import contextlib
 import time
@@ -40,12 +38,12 @@ class Slot(NamedTuple):
         return found
 
     def tensor(self) -> torch.Tensor:
-        """This process's part. It may change between forward and backward, as with optimisers of several models."""
+        """This rank's part. It may change between forward and backward, as with optimisers of several models."""
         return shards.local(self.full())
 
 
 def slots(models: list[torch.nn.Module], frozen: bool = False) -> Iterator[Slot]:
-    """Trained parameters first, then floating-point buffers: the order of the box. `frozen`: those only instead."""
+    """Trained parameters first, then floating-point buffers: the shared buffer's order. `frozen`: only frozen ones."""
     for trained in (True,) if frozen else (True, False):
         seen: set[int] = set()
         for number, model in enumerate(models):
@@ -56,7 +54,7 @@ def slots(models: list[torch.nn.Module], frozen: bool = False) -> Iterator[Slot]
                         continue
                     if trained and tensor.requires_grad == frozen:
                         continue
-                    # Skips masks and tables, which are the same in all members.
+                    # Skips masks and tables, which are the same in all workers.
                     if not trained and not (is_persistent(module, key) and shards.local(tensor).isfinite().all()):
                         continue
                     seen.add(id(tensor))
@@ -77,35 +75,32 @@ def needs_stage(device: torch.device) -> bool:
 
 
 class SharedBuffer:
-    """As worker/script/script_trainer.h tells. Its methods touch it only while this member's script owns it.
+    """The whole model in float32. Its methods may be called only while the script owns it: see `WeightSync`.
 
-    It holds the whole model. Each process of the member reads the parts that it has. Where several have the same part,
-    the first one writes it.
+    Each rank reads the parts that it has. Where several ranks have the same part, the first one writes it.
     """
 
     def __init__(self, models: list[torch.nn.Module], step_samples: int, with_frozen: bool, group: Group) -> None:
-        """`step_samples`: how many samples the worker chooses for a step."""
+        """`step_samples`: how many samples the sidecar chooses for a step."""
         self._group = group
         self._fsdp = shards.fsdp_modules(models)
         shards.reshard(self._fsdp)
         for name, tensor in model_tensors(models):
             if tensor.dtype not in TYPES:
-                raise Unsupported(f"{name} is of type {tensor.dtype}, which members cannot send each other")
+                raise Unsupported(f"{name} has dtype {tensor.dtype}, which workers cannot exchange")
         own = list(slots(models))
         frozen = list(slots(models, frozen=True))
         self.slots = frozen + own if with_frozen else own
         self._frozen = [] if with_frozen else frozen
-        wholes = [slot.full() for slot in self.slots]
-        shapes = [whole.shape for whole in wholes]
+        self._shapes = shapes = [slot.full().shape for slot in self.slots]
         if not shapes:
             raise Unsupported("the model has no parameter that requires a gradient")
         elements = sum(shape.numel() for shape in shapes)
         layout = zlib.crc32(repr([slot.name for slot in self.slots]).encode() + repr(shapes).encode())
         if group.agree(layout) != layout:
-            raise Unsupported("the ranks of this member have different models, as with pipeline parallelism")
+            raise Unsupported("the ranks of this worker have different models, as with pipeline parallelism")
         self.memory = group.share(4 * (elements + MOST_DRAWS * step_samples))
         self._flat = torch.frombuffer(self.memory.map, dtype=torch.float32, count=elements)
-        self._shapes = shapes
         self._own_shapes = [slot.tensor().shape for slot in self.slots]
         self._stages = self._make_stages()
         on_gpu = any(isinstance(stage, CudaStage) for stage in self._stages)
@@ -119,13 +114,13 @@ class SharedBuffer:
         """One for each device that the model is on."""
         by_device = defaultdict(list)
         for number, (slot, view) in enumerate(zip(self.slots, views(self._flat, self._shapes), strict=True)):
-            whole, own = slot.full(), slot.tensor()
+            full, own = slot.full(), slot.tensor()
             if own.is_meta:
                 raise Unsupported(f"{slot.name} is on the meta device, so it has no values that workers could "
-                                  "average: load it before training begins, and do not offload it")
+                                  "average; load it before training begins, and do not offload it")
             if own.numel():
-                by_device[own.device].append(Part(number, shards.part_of(view, whole),
-                                                  shards.writes(whole, self._group.ranks.rank)))
+                by_device[own.device].append(Part(number, shards.part_of(view, full),
+                                                  shards.writes(full, self._group.ranks.rank)))
         gpus = [device for device in by_device if device.type == "cuda"]
         pinned = bool(gpus) and pin(self._flat, gpus[0], self)
         return [CudaStage(parts, device, pinned) if device in gpus
@@ -133,19 +128,18 @@ class SharedBuffer:
                 for device, parts in by_device.items()]
 
     def describe(self) -> list[tuple[str, list[int], bool]]:
-        return [(slot.name, list(shape), slot.trained)
-                for slot, shape in zip(self.slots, self._shapes, strict=True)]
+        return [(slot.name, list(shape), slot.trained) for slot, shape in zip(self.slots, self._shapes, strict=True)]
 
-    def samples(self, slot: int, count: int) -> list[int]:
-        """The samples for a step. The worker writes them into the box."""
-        first = slot * self._step_samples
+    def samples(self, draw: int, count: int) -> list[int]:
+        """The samples for a step. The sidecar writes them into the buffer."""
+        first = draw * self._step_samples
         return self._order[first:first + count].tolist()
 
     @torch.no_grad()
     def put(self) -> None:
-        """Starts to copy the model's weights into the box. See `ready` and `wait`."""
+        """Starts to copy the model's weights into the buffer. See `ready` and `wait`."""
         self.uses += 1
-        if self._group.ranks.size > 1:  # another rank may still be reading the box
+        if self._group.ranks.size > 1:  # another rank may still be reading the buffer
             for stage in self._stages:
                 stage.wait_until_loaded()
             self._group.meet()
@@ -155,14 +149,14 @@ class SharedBuffer:
                 stage.put(tensors)
 
     def load(self) -> None:
-        """The box has arrived with changes: starts their copy to the GPU. Call it once before `add`, at any time."""
+        """The buffer has arrived with changes: starts their copy to the GPU. Call it once before `add`, at any time."""
         with self._stop():
             for stage in self._stages:
                 stage.load()
 
     @torch.no_grad()
     def take(self) -> None:
-        """Copies the box's weights into the model."""
+        """Copies the buffer's weights into the model."""
         self.uses += 1
         tensors = self._tensors()
         for stage in self._stages:
@@ -171,7 +165,7 @@ class SharedBuffer:
 
     @torch.no_grad()
     def add(self, also: Sequence[torch.Tensor] = ()) -> None:
-        """Adds the changes by other members to the model, and to `also`, which match the model's first tensors."""
+        """Adds the changes by other workers to the model, and to `also`, which match the model's first tensors."""
         self.uses += 1
         with self._stop():
             tensors = self._tensors()
@@ -179,7 +173,7 @@ class SharedBuffer:
                 stage.apply("add_", tensors, also)
 
     def ready(self) -> bool:
-        """Whether `put` has finished writing on all ranks, so that the box can be handed over."""
+        """Whether `put` has finished writing on all ranks, so that the buffer can be handed over."""
         with self._stop():
             done = all([stage.done() for stage in self._stages])
         return self._group.meet(done) if self._may_lag else done
@@ -191,7 +185,7 @@ class SharedBuffer:
                 stage.wait()
 
     def stopped_seconds(self) -> float:
-        """For how long the box has stopped training since the last call. Never blocks: a GPU's part comes a call late.
+        """For how long copies have stopped training since the last call. Never blocks: a GPU's part comes a call late.
 
         Waits for other ranks do not count, nor does the time in which a GPU still computes the step.
         """
@@ -205,7 +199,7 @@ class SharedBuffer:
 
     @contextlib.contextmanager
     def keep_weights(self) -> Iterator[None]:
-        """Undoes what is taken or added within. The copy is in host memory, since a GPU may have no room for it."""
+        """Undoes what is taken or added within. The copy is in host memory, since a GPU may have no space for it."""
         kept = [tensor.to("cpu", copy=True) for tensor in self._tensors()]
         yield
         for tensor, value in zip(self._tensors(), kept, strict=True):
@@ -222,11 +216,9 @@ class SharedBuffer:
         shards.reshard(self._fsdp)
         for slot in self._frozen:
             if slot.full().requires_grad:
-                raise Unsupported(f"{slot.name} was frozen when training began, and is not any more: "
-                                  "call join(..., exchange_frozen=True)")
+                raise Unsupported(f"{slot.name} was unfrozen during training; call join(..., exchange_frozen=True)")
         tensors = [slot.tensor() for slot in self.slots]
         for slot, tensor, own, shape in zip(self.slots, tensors, self._own_shapes, self._shapes, strict=True):
             if tensor.shape != own:
-                raise Unsupported(f"{slot.name} has become {list(slot.full().shape)}; it was {list(shape)} when "
-                                  "training began, and members can only average tensors of one shape")
+                raise Unsupported(f"{slot.name} must keep its shape {list(shape)}, got {list(slot.full().shape)}")
         return tensors

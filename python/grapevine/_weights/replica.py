@@ -13,8 +13,7 @@ from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .cuda_graphs import UnreportedSteps
-from .rates import ScaledRates, rate_factor
+from .steps import ScaledRates, UnreportedSteps, rate_factor
 from .sync import ExchangePlan, WeightSync
 
 _LOSS_SECONDS = 1.0  # between two reports of the loss
@@ -60,14 +59,12 @@ class Replica:
                               "before join() and pass them in a list. To change a learning rate, set it in "
                               "param_groups")
 
-    def check_optimizers(self) -> None:
+    def begin(self, step_samples: int, data: Message) -> None:
+        """Describes the model and the `data` to the job, and waits for the job's weights."""
         if strays := sum(each.requires_grad and id(each) not in self._parameters for optimizer in self.optimizers
                          for group in optimizer.param_groups for each in group["params"]):
             raise Unsupported(f"the optimizer updates {strays} tensors that belong to no model passed to join(), so "
                               "they would not be averaged; pass all models in a list")
-
-    def begin(self, step_samples: int, data: Message) -> None:
-        """Describes the model and the `data` to the job, and waits for the job's weights."""
         connection, group = self._connection, self._connection.group
         self._groups = sum(len(each.param_groups) for each in self.optimizers)
         buffer = SharedBuffer(self.models, step_samples, self._options.exchange_frozen, group)

@@ -3,19 +3,17 @@
 The buffer is in host memory and holds float32. A GPU reads and writes it through a staging buffer in its own memory.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import warnings
 import weakref
-from collections import defaultdict, deque
+from collections import deque
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 import torch
 
-from .._compat.torch import foreach
+from .._compat.torch import apply_pairs
 
 PIECE_ELEMENTS = 16 << 20  # of the small staging buffer: 64 MiB
 _RESERVE = 0.1  # of a GPU's memory stays free beside a full staging buffer, for longer batches and for evaluation
@@ -25,7 +23,7 @@ _Index = tuple[slice, ...]
 
 
 class Part(NamedTuple):
-    """What this process has of one tensor, or a slice of that."""
+    """What this rank has of one tensor, or a slice of that."""
 
     number: int  # of the tensor, in the lists that a stage is given
     host: torch.Tensor  # its place in the shared buffer
@@ -42,21 +40,6 @@ def views(flat: torch.Tensor, shapes: list[torch.Size]) -> list[torch.Tensor]:
     return [part.view(shape) for part, shape in zip(flat[:sum(sizes)].split(sizes), shapes, strict=True)]
 
 
-def _apply(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]]) -> None:
-    """Calls `target.copy_(value)` or `target.add_(value)` for each pair."""
-    together = foreach(operation)  # many times as fast for small tensors
-    if together is None:
-        for target, value in pairs:
-            getattr(target, operation)(value)
-        return
-    # Up to PyTorch 2.10, the CUDA kernel of _foreach_copy_ writes all targets in the type of the first one.
-    by_types = defaultdict(list)
-    for target, value in pairs:
-        by_types[target.dtype, value.dtype].append((target, value))
-    for alike in by_types.values():
-        together([target for target, _ in alike], [value for _, value in alike])
-
-
 class _Piece:
     """Parts that are moved together, each with the memory from which the model's device reads it."""
 
@@ -64,11 +47,11 @@ class _Piece:
         self.pairs = list(zip(parts, staged, strict=True))
 
     def put(self, tensors: Sequence[torch.Tensor]) -> None:
-        _apply("copy_", [(staged, part.of(tensors)) for part, staged in self.pairs if part.written])
+        apply_pairs("copy_", [(staged, part.of(tensors)) for part, staged in self.pairs if part.written])
 
     def apply(self, operation: str, targets: Sequence[Sequence[torch.Tensor]]) -> None:
-        _apply(operation, [(part.of(tensors), staged) for tensors in targets for part, staged in self.pairs
-                           if part.number < len(tensors)])
+        apply_pairs(operation, [(part.of(tensors), staged) for tensors in targets for part, staged in self.pairs
+                                if part.number < len(tensors)])
 
 
 class _StagedPiece(_Piece):
@@ -119,15 +102,15 @@ def _slices(shape: Sequence[int], most: int) -> Iterator[_Index]:
 def _pieces(parts: list[Part], staging: torch.Tensor) -> list[_StagedPiece]:
     """Groups the parts so that each group fits into the staging buffer."""
     groups: list[list[Part]] = []
-    room = 0
+    free = 0
     for part in parts:
         for within in _slices(part.host.shape, len(staging)):
             host = part.host[within]
-            if host.numel() > room:
+            if host.numel() > free:
                 groups.append([])
-                room = len(staging)
+                free = len(staging)
             groups[-1].append(part._replace(host=host, within=within))
-            room -= host.numel()
+            free -= host.numel()
     return [_StagedPiece(group, staging) for group in groups]
 
 
@@ -218,7 +201,7 @@ class CudaStage(BlockingStage):
 
     If the staging buffer holds all tensors, copies to and from the host run on a side stream, and the training stream
     only copies and adds within the GPU. Otherwise the training stream does it all, piece by piece. A large model begins
-    in pieces, since nobody knows before the first steps how much memory they need.
+    in pieces, since the memory that a step needs is only known after the first steps.
     """
 
     _non_blocking = True
@@ -263,7 +246,7 @@ class CudaStage(BlockingStage):
         self._stored = self._copied
 
     def load(self) -> None:
-        _apply("copy_", [(copy, part.host) for part, copy in self._strided])
+        apply_pairs("copy_", [(copy, part.host) for part, copy in self._strided])
         if not self._in_pieces:
             with self._on_side_stream():
                 self._pieces[0].load(non_blocking=True)
@@ -306,7 +289,7 @@ class CudaStage(BlockingStage):
 
     def _finish_put(self) -> None:
         self._stored = None
-        _apply("copy_", [(part.host, copy) for part, copy in self._strided if part.written])
+        apply_pairs("copy_", [(part.host, copy) for part, copy in self._strided if part.written])
 
     def _allocate_if_it_fits(self) -> None:
         free, total = torch.cuda.mem_get_info(self._device)

@@ -1,9 +1,7 @@
-"""The script's state as a safetensors file, for processes that join later and for checkpoints.
+"""The script's state as a safetensors file, for workers that join later and for checkpoints.
 
 Never pickled, since a peer must not be able to run code here.
 """
-
-from __future__ import annotations
 
 import contextlib
 import copy
@@ -79,7 +77,7 @@ def decode(value: Any, tensors: dict[str, torch.Tensor] | None = None) -> Any:
 def write_state(objects: dict[str, Any], plain: dict[str, torch.Tensor], group: Group) -> Memory:
     """`plain` are the model's own tensors, which keep their names: any reader of safetensors finds them.
 
-    The file has whole tensors, so that a member with any number of ranks can read it. Rank 0 decides which ones, and
+    The file has full tensors, so that a worker with any number of ranks can read it. Rank 0 decides which ones, and
     each rank writes its parts.
     """
     found: dict[str, torch.Tensor] = {}
@@ -94,9 +92,9 @@ def write_state(objects: dict[str, Any], plain: dict[str, torch.Tensor], group: 
     text = json.dumps(header).encode()
     text += b" " * (-len(text) % 8)
     memory = group.share(8 + len(text) + end, len(text).to_bytes(8, "little") + text)
-    for name, place in _places(memory.map, *_header(memory.map)):
+    for name, target in _tensors_in(memory.map, *_header(memory.map)):
         if name in tensors and shards.writes(tensors[name], group.ranks.rank):
-            shards.part_of(place, tensors[name]).copy_(shards.local(tensors[name]))
+            shards.part_of(target, tensors[name]).copy_(shards.local(tensors[name]))
     return memory
 
 
@@ -106,7 +104,7 @@ def _header(data: mmap.mmap) -> tuple[int, dict[str, Any]]:
     return end, json.loads(data[8:end])
 
 
-def _places(data: mmap.mmap, first: int, header: dict[str, Any]) -> Iterator[tuple[str, torch.Tensor]]:
+def _tensors_in(data: mmap.mmap, first: int, header: dict[str, Any]) -> Iterator[tuple[str, torch.Tensor]]:
     """The tensors of the file, which share its memory."""
     for name, entry in header.items():
         if name == "__metadata__":
@@ -124,11 +122,11 @@ def read_state(data: mmap.mmap) -> tuple[dict[str, Any], dict[str, torch.Tensor]
     """The objects that `write_state` was given, and all tensors by name, which lie in `data`."""
     try:
         first, header = _header(data)
-        tensors = dict(_places(data, first, header))
+        tensors = dict(_tensors_in(data, first, header))
         tree = json.loads(header["__metadata__"][_TREE])
         return {name: decode(value, tensors) for name, value in tree.items()}, tensors
     except (KeyError, TypeError, ValueError, RuntimeError) as error:
-        raise Error(f"the state of another member, or of a checkpoint, cannot be read: {error!r}") from error
+        raise Error(f"the state of another worker or a checkpoint cannot be read: {error!r}") from error
 
 
 def load_models(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor]) -> None:
@@ -149,9 +147,9 @@ def _is_registered(tensor: torch.Tensor, models: list[torch.nn.Module]) -> bool:
 
 
 def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any]) -> None:
-    """Copies each tensor once, and only the part that this process needs.
+    """Copies each tensor once, and only the part that this rank needs.
 
-    Tensors that the optimiser has are overwritten: a CUDA graph may refer to them, and a GPU may have no room for more.
+    Tensors that the optimiser has are overwritten: a CUDA graph may refer to them, and GPU memory may be full.
     """
     numbers = (number for group in state["param_groups"] for number in group["params"])
     tensors = (each for group in optimizer.param_groups for each in group["params"])

@@ -1,6 +1,4 @@
-"""The model's weights on their way between this script and its worker process."""
-
-from __future__ import annotations
+"""Decides when the shared buffer goes from the script to the sidecar, and when the changes in it are added."""
 
 import enum
 import time
@@ -12,7 +10,7 @@ from .._sidecar.group import Group
 from .._sidecar.protocol import Message
 from .._types import Options
 from .buffer import SharedBuffer
-from .outer import OuterStep
+from .steps import OuterStep
 
 _TIMED_STEPS = 16
 
@@ -26,43 +24,42 @@ class ExchangePlan(NamedTuple):
 
 
 class _At(enum.Enum):
-    """Where the box is. Whoever got it last owns it until it is handed over."""
+    """Where the buffer is. Whoever got it last owns it until it is handed over."""
 
-    WORKER = "the worker has it, or will get it as soon as this script has read a message"
-    HERE = "the script has it, with other members' changes to add"
+    SIDECAR = "the sidecar has it, or will get it as soon as this script has read a message"
+    HERE = "the script has it, with other workers' changes to add"
     ADDED = "the script has it, and has added the changes"
     LEAVING = "the script's weights are in it, but a GPU may still be writing them"
 
 
 class WeightSync:
-    """Hands the box over as often as the sidecar has planned, and adds the changes that come back.
+    """Hands the buffer over as often as the sidecar has planned, and adds the changes that come back.
 
     Exchanges follow each of these hand-overs. If they are short, the script waits for them, so that its next forward
     pass has their change: late changes cost accuracy, as late gradients do. If `every` makes them rare, another
     hand-over fetches what a peer's exchange has changed as soon as that has ended.
     """
 
-    def __init__(self, buffer: SharedBuffer, options: Options, group: Group,
-                 hand_over: Callable[[Message], None]) -> None:
-        """`hand_over` tells the worker that it has the box, with these fields of "post"."""
+    def __init__(self, buffer: SharedBuffer, options: Options, group: Group, post: Callable[[Message], None]) -> None:
+        """`post` tells the sidecar that it has the buffer, with these fields of "post"."""
         self.buffer = buffer
         self.outer = OuterStep.of(options, buffer.slots)
         self.own_every = self.outer.every if self.outer is not None else options.every  # the job may override it
         self._plan = ExchangePlan()
         self._group = group
-        self._hand_over = hand_over
-        self._at = _At.WORKER
+        self._send_post = post
+        self._at = _At.SIDECAR
         self._steps = 0  # since the last planned hand-over
         self._stepped_outer = False  # since then
         self._fetches_left = 0  # until the next one
-        self._mixed = False  # the worker has a change to fetch
-        self._due = False  # the box is leaving for a planned hand-over
+        self._mixed = False  # the sidecar has a change to fetch
+        self._due = False  # the buffer is leaving for a planned hand-over
         self._step_times: deque[float] = deque(maxlen=_TIMED_STEPS)
         self._stepped_at: float | None = None
 
     @property
     def step_seconds(self) -> float:
-        """The mean of recent steps but the longest, which may include an evaluation. 0 before the second step."""
+        """The mean of recent steps except the longest, which may include an evaluation. 0 before the second step."""
         times = self._step_times
         return (sum(times) - max(times)) / (len(times) - 1) if len(times) > 1 else sum(times)
 
@@ -72,41 +69,37 @@ class WeightSync:
             self.outer.set_every(plan.every)
 
     def receive(self, add: bool) -> None:
-        """The worker has handed over the box. `add`: it has changes to add, not the weights themselves."""
+        """The sidecar has handed over the buffer. `add`: it has changes to add, not the weights themselves."""
         self._at = _At.HERE if add else _At.ADDED
         self._mixed = False
         if add:
             self.buffer.load()
         else:
-            self.replace()
+            self.buffer.take()
+            if self.outer is not None:
+                self.outer.restart()
 
     def note_mixed(self) -> None:
-        """An exchange has changed the worker's weights since it handed over the box."""
+        """An exchange has changed the sidecar's weights since it handed over the buffer."""
         self._mixed = True
 
-    def replace(self) -> None:
-        """Takes the weights in the box as they are."""
-        self.buffer.take()
-        if self.outer is not None:
-            self.outer.restart()
-
     def write(self) -> None:
-        """Writes the weights into the box, which the worker then has."""
+        """Writes the weights into the buffer, which the sidecar then has."""
         self.buffer.put()
         self.buffer.wait()
-        self._at = _At.WORKER
+        self._at = _At.SIDECAR
 
     def note_batch(self) -> None:
-        """The script takes a batch. A GPU may have written the box since the last step."""
+        """The script takes a batch. A GPU may have written the buffer since the last step."""
         if self._at is _At.LEAVING and self.buffer.ready():
-            self._leave()
+            self._release()
 
     def note_step(self) -> None:
         """An optimiser has made a step."""
         if self._stepped_at is not None:
             self._step_times.append(time.perf_counter() - self._stepped_at)
         self._steps += 1
-        if self._at in (_At.WORKER, _At.LEAVING) or self._fetches_left > 0:
+        if self._at in (_At.SIDECAR, _At.LEAVING) or self._fetches_left > 0:
             self._group.poll()
         self._add()
         if self.outer is not None and self.outer.note_step():
@@ -121,20 +114,20 @@ class WeightSync:
         self._stepped_at = time.perf_counter() - computing
 
     def return_buffer(self) -> None:
-        """Hands over the box with the weights as they are, if it is here."""
+        """Hands over the buffer with the weights as they are, if it is here."""
         if self._at in (_At.HERE, _At.ADDED):
             self._post(due=False)
         if self._at is _At.LEAVING:
             self.buffer.wait()
-            self._leave()
+            self._release()
 
     def flush(self) -> None:
-        """Hands over the steps made since the last time. Waits for the box if need be."""
+        """Hands over the steps made since the last time. Waits for the buffer if necessary."""
         if self._at is _At.LEAVING:
             self.return_buffer()
         if self._steps == 0:
             return
-        if self._at is _At.WORKER:
+        if self._at is _At.SIDECAR:
             self._group.ask({"kind": "box"})
         self._steps = 0
         self.return_buffer()
@@ -152,13 +145,13 @@ class WeightSync:
         began = time.perf_counter()
         self.buffer.wait()
         computing = time.perf_counter() - began
-        self._leave(waits=True)
+        self._release(waits=True)
         self._group.wait_briefly_for("box", self._plan.wait)
         self._add()
         return computing
 
     def _add(self) -> None:
-        """Adds the other members' changes to the model, if they are here."""
+        """Adds the other workers' changes to the model, if they are here."""
         if self._at is _At.HERE:
             self.buffer.add(self.outer.anchors if self.outer is not None else ())
             self._at = _At.ADDED
@@ -169,7 +162,7 @@ class WeightSync:
         self._at = _At.LEAVING
         self._due = due
 
-    def _leave(self, waits: bool = False) -> None:
-        self._at = _At.WORKER
-        self._hand_over({"due": self._due, "waits": waits, "listens": self._fetches_left > 0,
+    def _release(self, waits: bool = False) -> None:
+        self._at = _At.SIDECAR
+        self._send_post({"due": self._due, "waits": waits, "listens": self._fetches_left > 0,
                          "copy_seconds": self.buffer.stopped_seconds()})
