@@ -11,7 +11,7 @@ import time
 import torch
 
 import grapevine
-from grapevine._weights.buffer import Box
+from grapevine._weights.buffer import SharedBuffer
 from single import Single
 
 PASSES = 4  # whose gradients make a step
@@ -53,24 +53,24 @@ def milliseconds(work):
 
 
 def measure_stop():
-    box = Box([model], 0, False, Single())
+    buffer = SharedBuffer([model], 0, False, Single())
 
     def two_steps_and_a_hand_over():
         """The weights leave during the first step, and a change arrives during the second."""
-        box.put()
+        buffer.put()
         step()
-        box.wait()
-        box.load()
+        buffer.wait()
+        buffer.load()
         step()
-        box.add()
+        buffer.add()
         torch._foreach_mul_([each.data for each in model.parameters()], 0.5)  # the change was the weights themselves
 
     plain = milliseconds(step)
     for way in ("in pieces", "side stream"):
         longer = milliseconds(two_steps_and_a_hand_over) - 2 * plain
-        stop = 1e3 * box.stopped_seconds() / (options.steps + 1)
+        stop = 1e3 * buffer.stopped_seconds() / (options.steps + 1)
         print(json.dumps({"way": way, "step_ms": plain, "stop_ms": stop, "longer_ms": longer}), flush=True)
-        box.enlarge()
+        buffer.enlarge()
 
 
 def train():

@@ -13,7 +13,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 SCRIPTS = ROOT / "tests/python/scripts"
 LARGE_MODEL = ROOT / "tests/bench/gpu_large_model.py"
 FILES = ("tests/bench/gpu_scripts.py", "tests/bench/gpu_large_model.py", "tests/bench/pytorch.py",
-         "tests/bench/pytorch_workload.py", "tests/python/box_test.py", "tests/python/single.py",
+         "tests/bench/pytorch_workload.py", "tests/python/buffer_test.py", "tests/python/single.py",
          *(f"tests/python/scripts/{name}.py"
            for name in ("digits", "cuda_task", "cuda_loop", "cuda_trainer", "cuda_lightning")),
          "python/grapevine", "worker/builtin/dataset/digits_samples.inc")
@@ -58,7 +58,7 @@ class Scripts:
                                     *script, **self.environment, **environment)
 
     def shared_buffer(self) -> None:
-        status, said = self.python(0.1, ROOT / "tests/python/box_test.py")
+        status, said = self.python(0.1, ROOT / "tests/python/buffer_test.py")
         self.bench.note("weights to and from the GPU", f"exit status {status}", "0, none skipped",
                         status == 0 and "skipped" not in said)
         if status != 0:

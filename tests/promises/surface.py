@@ -125,7 +125,7 @@ def names(tree):
 
 def surface(tree, programs):
     package = tree / "python/grapevine"
-    public = ("__init__", "_status", "_errors", "_nesterov")
+    public = ("__init__", "_types")
     parts = {
         "grapevine": command(programs / "grapevine"),
         "grapevine submit": named(re.findall(r'"(--?\w[\w-]*)"', (package / "_cli/submit/arguments.py").read_text())),

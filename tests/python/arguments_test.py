@@ -1,4 +1,4 @@
-"""Tests that a script hears of a wrong argument at the call, also when it runs alone."""
+"""Tests that a script gets an error for a wrong argument at the call, also outside a job."""
 
 import os
 import runpy
@@ -11,9 +11,9 @@ import warnings
 import torch
 
 import grapevine
-from grapevine._job.calls import Gossip
-from grapevine._job.member import Member
-from grapevine._options import Options
+from grapevine._checks import as_result
+from grapevine._job.worker import Worker
+from grapevine._types import Options
 from runs import QUICK, SCRIPTS, RunTest
 
 
@@ -28,40 +28,40 @@ class ArgumentsTest(RunTest):
             call(*arguments, **options)
 
     def test_join(self):
-        self.refuses("found a SGD in place of the model", grapevine.join, self.optimizer, self.model)
-        self.refuses("found a Linear in place of the optimizer", grapevine.join, self.model, self.model)
-        self.refuses("found a list in place of an object", grapevine.join, self.model, self.optimizer, [])
-        self.refuses("every is 0", grapevine.join, self.model, self.optimizer, every=0)
-        self.refuses("lr_scale is 'cubic'", grapevine.join, self.model, self.optimizer, lr_scale="cubic")
-        self.refuses("outer is <class 'grapevine._nesterov.Nesterov'>, and must be made by", grapevine.join, self.model,
+        self.refuses("model must be a torch.nn.Module, got SGD", grapevine.join, self.optimizer, self.model)
+        self.refuses("optimizer must be .*Optimizer, got Linear", grapevine.join, self.model, self.model)
+        self.refuses("must have state_dict.*, got list", grapevine.join, self.model, self.optimizer, [])
+        self.refuses("every must be at least 1, got 0", grapevine.join, self.model, self.optimizer, every=0)
+        self.refuses("lr_scale must be .*, got 'cubic'", grapevine.join, self.model, self.optimizer, lr_scale="cubic")
+        self.refuses("outer must be an instance of grapevine.Nesterov, got <class", grapevine.join, self.model,
                      self.optimizer, outer=grapevine.Nesterov)
         grapevine.join([self.model], [self.optimizer], torch.optim.lr_scheduler.StepLR(self.optimizer, 1))
 
-    def test_calls_that_nobody_can_serve(self):
-        with unittest.mock.patch.object(grapevine, "_job", None):
+    def test_invalid_calls(self):
+        with unittest.mock.patch("grapevine._job._current", None):
             runpy.run_path(str(SCRIPTS / "calls.py"))  # alone
         metrics = self.run_script("calls.py", "--workers", "1")["metrics"]
         self.assertAlmostEqual(metrics["mean"], 5, delta=0.5)  # which the script's BatchNorm is too slow to learn
 
-    def test_a_member_on_several_hosts_is_refused(self):
+    def test_a_worker_on_several_nodes_is_refused(self):
         for variables in ({"RANK": "1", "LOCAL_RANK": "1", "LOCAL_WORLD_SIZE": "2"}, {"RANK": "2", "LOCAL_RANK": "0"}):
             with unittest.mock.patch.dict(os.environ, variables, WORLD_SIZE="4"), \
-                    self.assertRaisesRegex(grapevine.Unsupported, "4 processes are on several hosts.*--standalone"):
-                Gossip()
+                    self.assertRaisesRegex(grapevine.Unsupported, "4 processes are on several nodes.*--standalone"):
+                Worker()
 
     def test_other_ways_to_shard_are_refused(self):
-        with unittest.mock.patch("grapevine._job.member.open_group"):
-            member = Member(print, print)
+        with unittest.mock.patch("grapevine._sidecar.group.Sidecar"), unittest.mock.patch("signal.signal"):
+            worker = Worker()
         with self.assertRaisesRegex(grapevine.Unsupported, "ZeroRedundancyOptimizer shards.*use FSDP2"):
-            member.join([self.model], [type("ZeroRedundancyOptimizer", (), {})()], Options())
+            worker.join([self.model], [type("ZeroRedundancyOptimizer", (), {"param_groups": []})()], [], Options())
         self.model.weight._fsdp_flattened = True  # FSDP1 itself needs a GPU
         with self.assertRaisesRegex(grapevine.Unsupported, r"\(FSDP1\) flattens.*fully_shard"):
-            member.join([self.model], [self.optimizer], Options())
-        with unittest.mock.patch.object(grapevine, "_job", None), self.assertWarnsRegex(UserWarning, "would refuse"):
+            worker.join([self.model], [self.optimizer], [], Options())
+        with unittest.mock.patch("grapevine._job._current", None), self.assertWarnsRegex(UserWarning, "would refuse"):
             grapevine.join(self.model, self.optimizer)
 
     def test_numbers_that_are_not_shown_are_named_once(self):
-        with unittest.mock.patch.object(grapevine, "_job", None):
+        with unittest.mock.patch("grapevine._job._current", None):
             with self.assertWarnsRegex(UserWarning, "shows only the loss, not recall"):
                 grapevine.log(loss=1, recall=0.5)
             with warnings.catch_warnings():
@@ -70,11 +70,11 @@ class ArgumentsTest(RunTest):
 
     def test_nesterov(self):
         for lr in (0, -1, float("nan"), float("inf"), "0.7", None):
-            self.refuses("lr is .*, and must be a number above 0", grapevine.Nesterov, lr=lr)
+            self.refuses("lr must be a number above 0, got ", grapevine.Nesterov, lr=lr)
         for momentum in (1, -0.1, float("nan"), "0.9"):
-            self.refuses("momentum is .*, and must be a number from 0", grapevine.Nesterov, momentum=momentum)
+            self.refuses("momentum must be at least 0 and less than 1, got ", grapevine.Nesterov, momentum=momentum)
 
-    def test_a_script_alone_hears_that_it_never_finished(self):
+    def test_a_standalone_script_is_warned_if_it_never_finishes(self):
         script = ("import grapevine, torch; model = torch.nn.Linear(1, 1)\n"
                   "grapevine.join(model, torch.optim.SGD(model.parameters(), lr=1)); grapevine.loader([1])\n"
                   "for _ in grapevine.epochs(1): {}")
@@ -86,8 +86,11 @@ class ArgumentsTest(RunTest):
                 self.assertIn(said, errors)
                 self.assertEqual("never called" in errors, end == "pass")
 
+    def test_an_accuracy_above_1_and_up_to_100_is_a_percentage(self):
+        self.assertEqual([as_result(each)["accuracy"] for each in (0.9, 1, 50, 100, 101)], [0.9, 1, 0.5, 1, 101])
+
     def test_finish(self):
-        self.refuses("pass the function", grapevine.finish, 0.98)
+        self.refuses("evaluate must be a function, got 0.98", grapevine.finish, 0.98)
 
 
 if __name__ == "__main__":

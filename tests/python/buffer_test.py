@@ -1,4 +1,4 @@
-"""Tests which tensors members average, and how these go through the box."""
+"""Tests which tensors workers average, and how these go through the shared buffer."""
 
 import unittest
 import unittest.mock
@@ -6,27 +6,28 @@ import warnings
 
 import torch
 
-from grapevine import Unsupported, _box, _graphs, _stage
+from grapevine import Unsupported
+from grapevine._weights import buffer, stage, steps
 from single import Single
 
 
 def names(*models, **options):
-    return [place.name for place in _box.places(list(models), **options)]
+    return [slot.name for slot in buffer.slots(list(models), **options)]
 
 
-def box_of(model, **options):
-    return _box.Box([model], 0, options.get("with_frozen", False), Single())
+def buffer_of(model, **options):
+    return buffer.SharedBuffer([model], 0, options.get("with_frozen", False), Single())
 
 
-def weights(box):
-    return box._flat.tolist()
+def weights(shared):
+    return shared._flat.tolist()
 
 
 def flat(tensors):
     return [value for tensor in tensors for value in tensor.flatten().tolist()]
 
 
-class PlacesTest(unittest.TestCase):
+class SlotsTest(unittest.TestCase):
     def test_trained_parameters_come_before_the_statistics(self):
         model = torch.nn.Sequential(torch.nn.BatchNorm1d(2), torch.nn.Linear(2, 1))
         self.assertEqual(names(model), ["0.weight", "0.bias", "1.weight", "1.bias", "0.running_mean", "0.running_var"])
@@ -40,11 +41,11 @@ class PlacesTest(unittest.TestCase):
         model = torch.nn.Sequential(torch.nn.Linear(2, 2), torch.nn.Linear(2, 1))
         model[0].requires_grad_(False)
         self.assertEqual(names(model), ["1.weight", "1.bias"])
-        box = box_of(model)
+        shared = buffer_of(model)
         model[0].requires_grad_(True)
-        with self.assertRaisesRegex(Unsupported, "0.weight was frozen.*exchange_frozen=True"):
-            box.put()
-        self.assertEqual(len(box_of(model, with_frozen=True).places), 4)
+        with self.assertRaisesRegex(Unsupported, "0.weight was unfrozen.*exchange_frozen=True"):
+            shared.put()
+        self.assertEqual(len(buffer_of(model, with_frozen=True).slots), 4)
 
     def test_a_compiled_model_has_the_names_of_the_plain_one(self):
         model = torch.nn.Sequential(torch.nn.Linear(2, 1))
@@ -60,25 +61,25 @@ class PlacesTest(unittest.TestCase):
                          ["0.weight", "0.bias", "1.weight"])
 
 
-class BoxTest(unittest.TestCase):
+class SharedBufferTest(unittest.TestCase):
     def check_exchange(self, model):
         """The script's work and the peers' both count."""
         torch.nn.init.constant_(model.weight, 2)
-        box = box_of(model)
-        box.put()
-        box.wait()
-        self.assertEqual(weights(box), [2, 2])
-        box._flat.copy_(torch.tensor([0.5, -1]))  # the worker's answer: what peers have changed
+        shared = buffer_of(model)
+        shared.put()
+        shared.wait()
+        self.assertEqual(weights(shared), [2, 2])
+        shared._flat.copy_(torch.tensor([0.5, -1]))  # the sidecar's answer: what peers have changed
         torch.nn.init.constant_(model.weight, 3)
-        box.load()
-        box.add()
-        box.put()
-        box.wait()
-        self.assertTrue(box.ready())
+        shared.load()
+        shared.add()
+        shared.put()
+        shared.wait()
+        self.assertTrue(shared.ready())
         self.assertEqual(model.weight.tolist(), [[3.5, 2]])
-        self.assertEqual(weights(box), [3.5, 2])
-        box._flat.copy_(torch.tensor([7, 8]))
-        box.take()
+        self.assertEqual(weights(shared), [3.5, 2])
+        shared._flat.copy_(torch.tensor([7, 8]))
+        shared.take()
         self.assertEqual(model.weight.tolist(), [[7, 8]])
 
     def test_weights_go_back_and_forth(self):
@@ -86,14 +87,14 @@ class BoxTest(unittest.TestCase):
 
     def test_changes_to_the_parameters_are_added_to_the_anchors_too(self):
         model = torch.nn.BatchNorm1d(1)
-        box, anchors = box_of(model), [torch.ones(1), torch.ones(1)]
-        box._flat.copy_(torch.tensor([1, 2, 3, 4]))
-        box.load()
-        box.add(anchors)
+        shared, anchors = buffer_of(model), [torch.ones(1), torch.ones(1)]
+        shared._flat.copy_(torch.tensor([1, 2, 3, 4]))
+        shared.load()
+        shared.add(anchors)
         self.assertEqual(torch.cat(anchors).tolist(), [2, 3])
         self.assertEqual(model.running_var.tolist(), [5])
-        self.assertGreater(box.stopped_seconds(), 0)
-        self.assertEqual(box.stopped_seconds(), 0)
+        self.assertGreater(shared.stopped_seconds(), 0)
+        self.assertEqual(shared.stopped_seconds(), 0)
 
     def test_without_the_fast_functions_too(self):
         with unittest.mock.patch.object(torch, "_foreach_copy_", None), \
@@ -101,30 +102,30 @@ class BoxTest(unittest.TestCase):
             self.check_exchange(torch.nn.Linear(2, 1, bias=False))
 
     def test_by_way_of_a_device(self):
-        with unittest.mock.patch.object(_box, "needs_stage", lambda device: True):
+        with unittest.mock.patch.object(buffer, "needs_stage", lambda device: True):
             self.check_exchange(torch.nn.Linear(2, 1, bias=False))
 
     def check_pieces(self, device):
         """Tensors of several types and layouts, of which some are larger than the staging buffer."""
         for elements in (1, 5, 16, 1000):
-            with self.subTest(elements=elements), unittest.mock.patch.object(_stage, "PIECE_ELEMENTS", elements):
+            with self.subTest(elements=elements), unittest.mock.patch.object(stage, "PIECE_ELEMENTS", elements):
                 model = torch.nn.ParameterList([
                     torch.ones(()), torch.ones(3, 7).bfloat16(), torch.ones(1, 2, 9), torch.ones(4).double(),
                     torch.ones(2, 3, 2, 2).to(memory_format=torch.channels_last)]).to(device)
-                box, anchors = box_of(model), [torch.zeros_like(each) for each in list(model)[:3]]
-                values = torch.arange(len(box._flat), dtype=torch.float32)
-                box._flat.copy_(values)
-                box.take()
-                box.load()
-                box.add(anchors)
-                box.put()
-                box.wait()
-                self.assertEqual(weights(box), (2 * values).tolist())
+                shared, anchors = buffer_of(model), [torch.zeros_like(each) for each in list(model)[:3]]
+                values = torch.arange(len(shared._flat), dtype=torch.float32)
+                shared._flat.copy_(values)
+                shared.take()
+                shared.load()
+                shared.add(anchors)
+                shared.put()
+                shared.wait()
+                self.assertEqual(weights(shared), (2 * values).tolist())
                 self.assertEqual(flat(model), (2 * values).tolist())
                 self.assertEqual(flat(anchors), values[:40].tolist())
 
     def test_in_pieces_by_way_of_a_device(self):
-        with unittest.mock.patch.object(_box, "needs_stage", lambda device: True):
+        with unittest.mock.patch.object(buffer, "needs_stage", lambda device: True):
             self.check_pieces("cpu")
 
     @unittest.skipUnless(torch.cuda.is_available(), "no GPU")
@@ -134,34 +135,34 @@ class BoxTest(unittest.TestCase):
 
     def test_another_type_after_the_start_is_fine_and_another_shape_is_not(self):
         model = torch.nn.Linear(2, 1, bias=False)
-        box = box_of(model)
+        shared = buffer_of(model)
         model.double()
-        box.put()
-        self.assertEqual(weights(box), model.weight.flatten().float().tolist())
+        shared.put()
+        self.assertEqual(weights(shared), model.weight.flatten().float().tolist())
         model.weight = torch.nn.Parameter(torch.ones(1, 3))
-        with self.assertRaisesRegex(Unsupported, r"weight has become \[1, 3\]; it was \[1, 2\]"):
-            box.put()
+        with self.assertRaisesRegex(Unsupported, r"weight must keep its shape \[1, 2\], got \[1, 3\]"):
+            shared.put()
 
     def test_weights_of_16_bits_cause_no_warning(self):
         with warnings.catch_warnings():
             warnings.simplefilter("error")
-            box_of(torch.nn.Linear(2, 1).bfloat16())
+            buffer_of(torch.nn.Linear(2, 1).bfloat16())
 
-    def test_a_model_that_members_cannot_average_is_refused(self):
+    def test_a_model_that_workers_cannot_average_is_refused(self):
         complex_model = torch.nn.Linear(2, 1, dtype=torch.complex64)
         offloaded = torch.nn.Sequential(torch.nn.Linear(2, 1), torch.nn.Linear(1, 1, device="meta"))
         for words, model in {"no parameter": torch.nn.Linear(2, 1).requires_grad_(False),
-                             "weight is of type torch.complex64": complex_model,
+                             "weight has dtype torch.complex64": complex_model,
                              "1.weight is on the meta device": offloaded}.items():
             with self.subTest(words), self.assertRaisesRegex(Unsupported, words):
-                box_of(model)
+                buffer_of(model)
 
 
 class UnreportedStepsTest(unittest.TestCase):
     def train(self, change, uses=lambda batch: 0, step_every=1000):
         """Returns the warnings. Without a CUDA graph there is no error."""
         tensors = [torch.nn.Parameter(torch.ones(100, dtype=torch.bfloat16)) for _ in range(3)]
-        watch = _graphs.UnreportedSteps([torch.optim.SGD(tensors, lr=1)])
+        watch = steps.UnreportedSteps([torch.optim.SGD(tensors, lr=1)])
         with warnings.catch_warnings(record=True) as warned:
             warnings.simplefilter("always")
             for batch in range(1, 500):

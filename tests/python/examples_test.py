@@ -14,10 +14,19 @@ EXAMPLES = ROOT / "examples/pytorch"
 
 
 class Test(RunTest):
+    def load_final_model(self, report, file):
+        """What the script has saved, which must be the job's final checkpoint."""
+        saved, checkpoint = torch.load(self.folder / file), load_file(self.folder / report["final_checkpoint"])
+        self.assertEqual([name for name, tensor in saved.items() if not tensor.equal(checkpoint[name])], [])
+        return saved
+
     def test_the_image_classifier(self):
+        """On two images, and on the unchanged PyTorch: see quick/sitecustomize.py."""
         report = self.run_script("example.py", "--workers", "2", arguments=[EXAMPLES / "cifar10.py"], compiler=True)
-        self.assertEqual(report["total_data_epochs"], 30)
-        self.assertTrue((self.folder / "resnet18.pt").exists())
+        self.assertEqual((report["state"], report["data_epochs"], report["samples"]), ("Succeeded", 30, 60))
+        self.assertIn(report["accuracy"], (0.5, 1))  # of 0.1 by guessing
+        saved = self.load_final_model(report, "resnet18.pt")
+        self.assertEqual(saved["bn1.num_batches_tracked"], 1)  # estimated again, from the only batch
 
     def test_the_transformer(self):
         text = self.folder / "text"
@@ -25,9 +34,7 @@ class Test(RunTest):
         report = self.run_script(EXAMPLES / "characters.py", "--workers", "2", arguments=[text])
         self.assertLess(report["loss"], 1.5)  # of 1.9 by guessing
         self.assertIn("perplexity", report["metrics"])
-        saved = torch.load(self.folder / "characters.pt")
-        checkpoint = load_file(self.folder / report["final_checkpoint"])
-        self.assertEqual([name for name, tensor in saved.items() if not tensor.equal(checkpoint[name])], [])
+        self.load_final_model(report, "characters.pt")
 
     def test_the_diff_in_the_docs_makes_the_example(self):
         page = (ROOT / "docs/pytorch.md").read_text()

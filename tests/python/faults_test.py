@@ -6,13 +6,13 @@ from runs import RunTest
 
 
 class Test(RunTest):
-    def test_a_faulty_script_ends_in_words(self):
+    def test_a_faulty_script_fails_with_the_cause(self):
         for fault, words in {
             "raise": "ValueError: the cat ate the batch",
-            "join twice": "join() was called before",
-            "shape": "weight has become [2, 3]",
-            "other optimizer": "join() did not get this optimizer of the model",
-            "stray": "the optimizer trains 1 tensors that are in no model of join()",
+            "join twice": "join() was already called",
+            "shape": "weight must keep its shape [1, 3], got [2, 3]",
+            "other optimizer": "this optimizer updates the model but was not passed to join()",
+            "stray": "the optimizer updates 1 tensors that belong to no model passed to join()",
             "new group": "a parameter group was added after the first epoch began",
             "memory": "can't allocate memory",
             "no finish": "grapevine.finish()",
@@ -26,7 +26,7 @@ class Test(RunTest):
                     said = (self.folder / "output").read_text()
                     self.assertIn("left: its script has failed: " + words, said)
 
-    def test_a_new_member_finishes_when_the_only_one_dies_before_it_has_saved(self):
+    def test_a_new_worker_finishes_when_the_only_one_dies_before_it_has_saved(self):
         report = self.run_script("faulty.py", "--workers", "1", FAULTS="die before saving")
         self.assertEqual(report["state"], "Succeeded")
         self.assertEqual(self.saved(), ["saved"])

@@ -1,9 +1,7 @@
-"""Tests that all members have the same batches under the same numbers, whatever else their scripts do."""
+"""Tests that all workers have the same batches under the same numbers, whatever else their scripts do."""
 
-import functools
 import itertools
 import random
-import types
 import unittest
 import unittest.mock
 
@@ -19,10 +17,11 @@ from torch.utils.data import (
     WeightedRandomSampler,
 )
 
+from grapevine._checks import epoch_length
+from grapevine._data.batches import Batches, Draw
 from grapevine._data.loader import share
 from grapevine._data.order import Order
-from grapevine._data.plan import Draw
-from grapevine._errors import Unsupported
+from grapevine._types import Unsupported
 
 
 class Dictated(Sampler):
@@ -46,6 +45,24 @@ class Drawing(Sampler):
             yield [int(torch.randint(1000, ())), random.randrange(1000), numpy.random.randint(1000)]
 
 
+class Assigned(Batches):
+    """Has these draws, and may train on each."""
+
+    def __init__(self, draws, epoch=0):
+        super().__init__(unittest.mock.Mock(), unittest.mock.Mock())
+        self.draws = list(draws)
+        self.begin_epoch(epoch)
+
+    def peek(self, wait, want=1):
+        return self.draws[0] if self.draws else None
+
+    def prepare(self):
+        return self.draws.pop(0)
+
+    def deliver(self):
+        return True
+
+
 def shuffled(samples=100, batch_size=10, **options):
     return DataLoader(range(samples), batch_size, shuffle=True, **options).batch_sampler
 
@@ -59,23 +76,23 @@ def epoch(order, number, batches=10):
 
 
 class Test(unittest.TestCase):
-    def members(self, make):
-        """The orders of two members whose own random numbers differ."""
+    def workers(self, make):
+        """The orders of two workers whose own random numbers differ."""
         orders = []
         for own in (1, 2):
             torch.manual_seed(own)
             random.seed(own)
             numpy.random.seed(own)
             order = ordered(make())
-            order.seed = 7  # of the first member
+            order.seed = 7  # of the first worker
             orders.append(order)
         return orders
 
-    def test_members_have_the_same_order(self):
+    def test_workers_have_the_same_order(self):
         weights = torch.arange(100.0)
         for make in (shuffled, Drawing, lambda: BatchSampler(WeightedRandomSampler(weights, 100), 10, False),
                      lambda: shuffled(generator=torch.Generator().manual_seed(torch.initial_seed()))):
-            one, other = self.members(make)
+            one, other = self.workers(make)
             expected = epoch(one, 0)
             torch.rand(3)
             other.batch(0, 7)  # what it has leased first
@@ -140,14 +157,11 @@ class Test(unittest.TestCase):
             def __iter__(self):
                 return itertools.count()
 
-        member = types.SimpleNamespace()
-        loader = share(member, DataLoader(range(10**9), 2, sampler=Counting()), length=3)
-        draws = [Draw(data_epoch, first, True, [first, first + 1]) for data_epoch in range(2) for first in (0, 2, 4)]
-        member.prepares, member.peek, member.trains = bool, lambda **_: draws[0] if draws else None, True
-        member.data_epoch, member.prepare = 1, lambda: draws.pop(0)
+        draws = [Draw(epoch, first, True, [first, first + 1]) for epoch in range(2) for first in (0, 2, 4)]
+        loader = share(Assigned(draws, epoch=1), DataLoader(range(10**9), 2, sampler=Counting()), 3)
         self.assertEqual(sum(loader.batch_sampler, []), list(range(12)))
 
-    def test_members_of_any_size_find_the_same_samples_at_the_same_positions(self):
+    def test_workers_of_any_size_find_the_same_samples_at_the_same_positions(self):
         def samples(positions, batch_size, ranks=1, drop_last=False):
             """What each rank gets."""
             found = []
@@ -155,11 +169,9 @@ class Test(unittest.TestCase):
                 torch.manual_seed(4)
                 data = range(21)
                 sampler = DistributedSampler(data, ranks, rank) if ranks > 1 else RandomSampler(data)
-                draws = [Draw(0, positions[0], True, positions)]
-                member = types.SimpleNamespace(prepares=bool, trains=True, data_epoch=0, prepare=draws.pop,
-                                               peek=lambda draws=draws, **_: draws[0] if draws else None)
+                own = DataLoader(data, batch_size, sampler=sampler, drop_last=drop_last)
                 with unittest.mock.patch("torch.distributed.is_initialized", lambda: True):
-                    loader = share(member, DataLoader(data, batch_size, sampler=sampler, drop_last=drop_last), None)
+                    loader = share(Assigned([Draw(0, positions[0], True, positions)]), own, len(own))
                 found += list(loader.batch_sampler)
             return found
 
@@ -171,17 +183,14 @@ class Test(unittest.TestCase):
         self.assertEqual(samples([20, 21, 22], 4), [[order[20], order[0]]])
         self.assertEqual(samples([8, 9], 4, drop_last=True), [order[8:10] + order[:2]])
 
-    def test_a_member_reads_a_stream_to_its_batches_unless_they_are_far(self):
+    def test_a_worker_reads_a_stream_to_its_batches_unless_they_are_far(self):
         class Numbers(IterableDataset):
             def __iter__(self):
                 return itertools.count()
 
         for first, read in ((5, [5, 8]), (10**9, [0, 3])):
             draws = [Draw(0, batch, True, []) for batch in (first, first + 3)]
-            member = types.SimpleNamespace(prepare=functools.partial(draws.pop, 0), deliver=lambda: True, trains=True,
-                                           peek=lambda wait, draws=draws: draws[0] if draws else None, data_epoch=0,
-                                           end_pass=lambda: None)
-            loader = share(member, DataLoader(Numbers(), batch_size=None), length=10**10)
+            loader = share(Assigned(draws), DataLoader(Numbers(), batch_size=None), 10**10)
             self.assertEqual(list(iter(loader)), read)
 
     def test_a_stream_may_say_that_its_length_is_not_implemented(self):
@@ -193,9 +202,9 @@ class Test(unittest.TestCase):
                 raise NotImplementedError
 
         loader = DataLoader(Numbers(), 2)
-        self.assertEqual(len(share(types.SimpleNamespace(), loader, length=3)), 3)
-        with self.assertRaisesRegex(Unsupported, "say how many are a data epoch"):
-            share(types.SimpleNamespace(), loader, None)
+        self.assertEqual(len(share(Assigned([]), loader, 3)), 3)
+        with self.assertRaisesRegex(Unsupported, "pass the number of batches in an epoch"):
+            epoch_length(loader, None)
 
     def test_batches_are_what_the_sampler_yields(self):
         for batch in ([("a", 1), ("b", 2)], ["x", "y"], [torch.tensor(3)], [True]):

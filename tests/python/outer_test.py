@@ -7,11 +7,11 @@ import unittest.mock
 import torch
 
 import grapevine
-from grapevine._options import Options
-from grapevine._standalone import Alone
-from grapevine._weights import buffer as _box
-from grapevine._weights import state as _state
-from grapevine._weights.outer import OuterStep
+from grapevine._standalone import Standalone
+from grapevine._types import Options
+from grapevine._weights.buffer import slots
+from grapevine._weights.state import read_state, write_state
+from grapevine._weights.steps import OuterStep
 from runs import RunTest
 from single import Single
 
@@ -25,7 +25,7 @@ def network():
 
 
 def outer_of(model, rule=RULE):
-    return OuterStep(rule, EVERY, _box.places([model]))
+    return OuterStep(rule, EVERY, slots([model]))
 
 
 def learn(model, generator, rate=0.1):
@@ -67,7 +67,7 @@ class StepTest(unittest.TestCase):
             self.assert_close(model.parameters(), plain.weights)
         self.assertTrue(model[1].running_mean.equal(statistics))
 
-    def test_the_mean_of_members_steps_as_diloco_whoever_exchanges_when(self):
+    def test_the_mean_of_workers_steps_as_diloco_whoever_exchanges_when(self):
         models = [network() for _ in range(5)]
         outers, plain = [outer_of(model) for model in models], DiLoCo(models[0])
         generators = [torch.Generator().manual_seed(member) for member in range(5)]
@@ -102,7 +102,7 @@ class StepTest(unittest.TestCase):
         for _ in range(EVERY + 2):
             learn(donor, generator)
             outers[0].note_step()
-        objects, _ = _state.read(_state.write({"outer": outers[0].state_dict()}, {}, Single()).map)
+        objects, _ = read_state(write_state({"outer": outers[0].state_dict()}, {}, Single()).map)
         outers[1].load_state_dict(objects["outer"])
         self.assert_close(outers[1].state_dict()["momentum"].values(), outers[0].state_dict()["momentum"].values())
         joiner.load_state_dict(donor.state_dict())
@@ -136,13 +136,13 @@ class StepTest(unittest.TestCase):
         self.assert_close(model.state_dict().values(), sound.values())
 
 
-class AloneTest(unittest.TestCase):
+class StandaloneTest(unittest.TestCase):
     def test_a_script_alone_takes_outer_steps_too(self):
         for every in (None, 10):
             model = torch.nn.Linear(1, 1, bias=False)
             torch.nn.init.zeros_(model.weight)
             optimizer = torch.optim.SGD(model.parameters(), lr=1)
-            job = Alone()
+            job = Standalone()
             job.join([model], [optimizer], [], Options(every, outer=grapevine.Nesterov(lr=0.5, momentum=0.5)))
             job.loader([0], 1)
             steps = every or 50
@@ -157,7 +157,7 @@ class AloneTest(unittest.TestCase):
         model = torch.nn.Linear(1, 1, bias=False)
         torch.nn.init.zeros_(model.weight)
         optimizer = torch.optim.SGD(model.parameters(), lr=1)
-        with unittest.mock.patch.object(grapevine, "_job", Alone()):
+        with unittest.mock.patch("grapevine._job._current", Standalone()):
             grapevine.join(model, optimizer, every=2, outer=grapevine.Nesterov(lr=0.5, momentum=0))
             grapevine.loader([0])
             for _ in grapevine.epochs(1):
@@ -171,7 +171,7 @@ class AloneTest(unittest.TestCase):
 
 
 class JobTest(RunTest):
-    def test_members_that_come_later_take_outer_steps_too(self):
+    def test_workers_that_come_later_take_outer_steps_too(self):
         report = self.run_script("outer.py", "--workers", "3", "--events", "50%:scale=4")
         self.assertEqual(report["state"], "Succeeded")
         # With this momentum each step counts twice in the end.

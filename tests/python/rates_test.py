@@ -1,10 +1,10 @@
-"""Tests how learning rates grow with the number of members."""
+"""Tests how learning rates grow with the number of workers."""
 
 import unittest
 
 import torch
 
-from grapevine._job.rates import ScaledRates, rate_factor
+from grapevine._weights.steps import ScaledRates, rate_factor
 
 
 class RatesTest(unittest.TestCase):

@@ -1,4 +1,4 @@
-"""A member of one process without a worker, for tests of the package's parts."""
+"""The group of one rank without a sidecar, for tests of the package's parts."""
 
 from grapevine._sidecar.protocol import Memory
 from grapevine._sidecar.ranks import Ranks

@@ -12,13 +12,13 @@ import unittest.mock
 
 import torch
 
-import box_test
+import buffer_test
 import pretended_gpu
-from box_test import box_of, flat, weights
+from buffer_test import buffer_of, flat, weights
 from grapevine._sidecar.protocol import Memory
 from grapevine._sidecar.ranks import Ranks
 from grapevine._weights import stage as _stage
-from grapevine._weights.buffer import Box
+from grapevine._weights.buffer import SharedBuffer
 from pretended_gpu import compute
 from single import Single
 
@@ -33,19 +33,19 @@ def network(*devices):
     return torch.nn.ParameterList(torch.ones(ELEMENTS // len(devices), device=device) for device in devices)
 
 
-def exchange(box):
+def exchange(buffer):
     """The sidecar answers with a change of 1, and gets the weights back."""
-    box._flat.fill_(1)
-    box.load()
-    box.add()
-    box.put()
-    while not box.ready():
+    buffer._flat.fill_(1)
+    buffer.load()
+    buffer.add()
+    buffer.put()
+    while not buffer.ready():
         pass
 
 
-def stopped(box):
+def stopped(buffer):
     """In copies of all weights. Asks until the GPU has caught up."""
-    return round(sum(box.stopped_seconds() for _ in range(20)) / COPY, 2)
+    return round(sum(buffer.stopped_seconds() for _ in range(20)) / COPY, 2)
 
 
 def in_pieces():
@@ -63,156 +63,156 @@ class Test(unittest.TestCase):
         self.machine.bytes_per_second = BYTES / COPY
         self.training = torch.cuda.current_stream()
 
-    def host_bytes_of_an_exchange(self, box):
+    def host_bytes_of_an_exchange(self, buffer):
         before = self.training.host_bytes
-        exchange(box)
+        exchange(buffer)
         return self.training.host_bytes - before
 
     def test_tensors_of_several_types_and_layouts(self):
-        box_test.BoxTest().check_pieces("cuda")
+        buffer_test.SharedBufferTest().check_pieces("cuda")
 
     def test_the_training_stream_copies_nothing_to_or_from_the_host(self):
-        box = box_of(network("cuda", "cuda"))
-        self.assertEqual(self.host_bytes_of_an_exchange(box), 0)
-        self.assertEqual(weights(box), ELEMENTS * [2])
+        buffer = buffer_of(network("cuda", "cuda"))
+        self.assertEqual(self.host_bytes_of_an_exchange(buffer), 0)
+        self.assertEqual(weights(buffer), ELEMENTS * [2])
 
     def test_the_script_never_waits_for_the_gpu(self):
-        whole = box_of(network("cuda"))
+        whole = buffer_of(network("cuda"))
         with in_pieces():
-            cut = box_of(network("cuda"))
+            cut = buffer_of(network("cuda"))
         self.machine.waits.clear()
-        for box in (whole, cut):
+        for buffer in (whole, cut):
             compute(STEP)
-            exchange(box)
-            box.stopped_seconds()
+            exchange(buffer)
+            buffer.stopped_seconds()
         self.assertEqual(self.machine.waits, {})
 
     def test_the_weights_are_those_at_the_time_of_put(self):
         model = network("cuda")
-        box = box_of(model)
+        buffer = buffer_of(model)
         model[0].data.fill_(2)
-        box.put()
+        buffer.put()
         model[0].data.fill_(3)
         self.training.synchronize()
-        self.assertFalse(box.ready())
-        box.wait()
-        self.assertEqual(weights(box), ELEMENTS * [2])
+        self.assertFalse(buffer.ready())
+        buffer.wait()
+        self.assertEqual(weights(buffer), ELEMENTS * [2])
 
     def test_a_load_that_is_never_added_leaves_no_trace(self):
         model = network("cuda")
-        box = box_of(model)
-        box.load()
-        box.put()
+        buffer = buffer_of(model)
+        buffer.load()
+        buffer.put()
         self.training.synchronize()
-        box.wait()
-        self.assertEqual(weights(box), ELEMENTS * [1])
-        box.load()
-        box._stages[0].wait_until_loaded()
-        box._flat.fill_(7)
-        box.take()
+        buffer.wait()
+        self.assertEqual(weights(buffer), ELEMENTS * [1])
+        buffer.load()
+        buffer._stages[0].wait_until_loaded()
+        buffer._flat.fill_(7)
+        buffer.take()
         self.assertEqual(flat(model), ELEMENTS * [7])
 
     def test_a_load_during_the_step_stops_nothing(self):
-        box = box_of(network("cuda"))
+        buffer = buffer_of(network("cuda"))
         compute(STEP)
-        exchange(box)
-        self.assertEqual(stopped(box), 0)
+        exchange(buffer)
+        self.assertEqual(stopped(buffer), 0)
 
     def test_the_wait_for_an_unfinished_load_counts(self):
-        box = box_of(network("cuda"))
+        buffer = buffer_of(network("cuda"))
         compute(COPY / 4)
-        exchange(box)
-        self.assertEqual(stopped(box), 0.75)
+        exchange(buffer)
+        self.assertEqual(stopped(buffer), 0.75)
 
     def test_wait_counts_the_copy_but_not_the_step(self):
-        box = box_of(network("cuda"))
+        buffer = buffer_of(network("cuda"))
         for after_put, expected in ((0, 1), (COPY / 4, 0.75), (STEP, 0)):
             compute(STEP)
-            box.put()
+            buffer.put()
             compute(after_put)
-            box.wait()
-            self.assertEqual(stopped(box), expected)
+            buffer.wait()
+            self.assertEqual(stopped(buffer), expected)
         self.assertEqual(self.machine.waits["spinning"], 0)
 
     def test_copies_in_pieces_count_once(self):
         with in_pieces():
-            box = box_of(network("cuda"))
+            buffer = buffer_of(network("cuda"))
         compute(STEP)
-        box.load()
-        box.add()
-        box.put()
-        box.wait()
-        self.assertEqual(stopped(box), 2)
+        buffer.load()
+        buffer.add()
+        buffer.put()
+        buffer.wait()
+        self.assertEqual(stopped(buffer), 2)
 
     def test_a_large_model_leaves_the_memory_to_the_first_steps(self):
         model = network("cuda")
         with in_pieces():
-            box = box_of(model)
-        self.assertEqual(self.host_bytes_of_an_exchange(box), 2 * BYTES)
+            buffer = buffer_of(model)
+        self.assertEqual(self.host_bytes_of_an_exchange(buffer), 2 * BYTES)
         self.assertEqual(self.machine.peak[0], 1.1 * BYTES)
-        box.enlarge()
-        exchange(box)
-        self.assertEqual(self.host_bytes_of_an_exchange(box), 0)
-        self.assertEqual(weights(box), ELEMENTS * [4])
+        buffer.enlarge()
+        exchange(buffer)
+        self.assertEqual(self.host_bytes_of_an_exchange(buffer), 0)
+        self.assertEqual(weights(buffer), ELEMENTS * [4])
 
     def test_it_stays_in_pieces_if_the_steps_need_the_memory(self):
         self.machine.capacity = 5 * BYTES
         with in_pieces():
-            box = box_of(network("cuda"))
+            buffer = buffer_of(network("cuda"))
         torch.empty(3 * ELEMENTS, device="cuda")  # activations, which are freed again
-        box.enlarge()
-        exchange(box)
-        self.assertEqual(self.host_bytes_of_an_exchange(box), 2 * BYTES)
+        buffer.enlarge()
+        exchange(buffer)
+        self.assertEqual(self.host_bytes_of_an_exchange(buffer), 2 * BYTES)
 
     def test_it_stays_in_pieces_if_the_allocation_fails(self):
         self.machine.capacity = 2 * BYTES
         with in_pieces():
-            box = box_of(network("cuda"))
-        box.enlarge()
+            buffer = buffer_of(network("cuda"))
+        buffer.enlarge()
         with unittest.mock.patch.object(torch.cuda, "mem_get_info", return_value=(100 * BYTES, 100 * BYTES)):
-            exchange(box)
-        self.assertEqual(self.host_bytes_of_an_exchange(box), 2 * BYTES)
-        self.assertEqual(weights(box), ELEMENTS * [3])
+            exchange(buffer)
+        self.assertEqual(self.host_bytes_of_an_exchange(buffer), 2 * BYTES)
+        self.assertEqual(weights(buffer), ELEMENTS * [3])
 
     def test_a_model_on_two_gpus_and_the_cpu(self):
         model = network("cuda:1", "cpu", "cuda:0", "cuda:1")
-        box, anchors = box_of(model), [torch.zeros_like(each) for each in model]
-        box._flat.copy_(torch.arange(ELEMENTS))
-        box.load()
-        box.add(anchors)
-        box.put()
-        box.wait()
+        buffer, anchors = buffer_of(model), [torch.zeros_like(each) for each in model]
+        buffer._flat.copy_(torch.arange(ELEMENTS))
+        buffer.load()
+        buffer.add(anchors)
+        buffer.put()
+        buffer.wait()
         self.assertEqual(flat(anchors), list(range(ELEMENTS)))
-        self.assertEqual(weights(box), list(range(1, ELEMENTS + 1)))
+        self.assertEqual(weights(buffer), list(range(1, ELEMENTS + 1)))
 
     def test_memory_is_pinned_for_the_gpu_of_the_model_while_it_is_needed(self):
-        box = box_of(network("cuda:1"))
+        buffer = buffer_of(network("cuda:1"))
         self.assertEqual(list(self.machine.pinned.values()), [(BYTES, 1)])
-        del box
+        del buffer
         self.assertEqual(self.machine.pinned, {})
 
     def test_memory_that_cannot_be_pinned_is_only_slower(self):
         self.machine.can_pin = False
         with self.assertWarnsRegex(UserWarning, r"cannot be pinned \(out of memory\)"):
-            box = box_of(network("cuda"))
-        exchange(box)
-        self.assertEqual(weights(box), ELEMENTS * [2])
+            buffer = buffer_of(network("cuda"))
+        exchange(buffer)
+        self.assertEqual(weights(buffer), ELEMENTS * [2])
 
     def test_a_rank_writes_only_when_the_others_have_read_and_they_do_not_spin(self):
         for elements in (ELEMENTS, ELEMENTS // 10):
             with self.subTest(elements=elements), unittest.mock.patch.object(_stage, "PIECE_ELEMENTS", elements):
                 models, groups = [network("cuda:0"), network("cuda:1")], [Single(), Single()]
                 groups[0].ranks, groups[1].ranks = Ranks(0, 2), Ranks(1, 2)
-                first = Box(models[:1], 0, False, groups[0])
+                first = SharedBuffer(models[:1], 0, False, groups[0])
                 groups[1].share = lambda _, file=first.memory.file: Memory(file)
-                second = Box(models[1:], 0, False, groups[1])
+                second = SharedBuffer(models[1:], 0, False, groups[1])
                 first._flat.fill_(1)
                 self.machine.waits.clear()
-                for box in (second, first):
+                for buffer in (second, first):
                     compute(STEP)
-                    box.load()
-                    box.add()
-                    box.put()
+                    buffer.load()
+                    buffer.add()
+                    buffer.put()
                 first.wait()
                 self.assertEqual(list(self.machine.waits), ["sleeping"])
                 self.assertEqual(flat(models[1]), ELEMENTS * [2])

@@ -2,21 +2,21 @@
 
 import unittest
 
-from grapevine._options import Options
-from grapevine._weights.sync import ExchangePlan, Weights
+from grapevine._types import Options
+from grapevine._weights.sync import ExchangePlan, WeightSync
 
 
 class Surroundings:
     """The shared buffer and the group of one worker. `calls` lists what was done with them."""
 
-    places = ()
+    slots = ()
 
     def __init__(self):
         self.calls = []
         self.written = True  # the GPU has copied the weights to the host
         self.answers = True  # the sidecar hands the buffer back as soon as the script looks
         self._away = False
-        self.weights = Weights(self, Options(), self, self._hand_over)
+        self.weights = WeightSync(self, Options(), self, self._hand_over)
         self.weights.receive(add=False)
 
     def _hand_over(self, message):
@@ -63,7 +63,7 @@ class Surroundings:
         return self.after(self.weights.note_step)
 
 
-class WeightsTest(unittest.TestCase):
+class WeightSyncTest(unittest.TestCase):
     def setUp(self):
         self.worker = Surroundings()
         self.weights = self.worker.weights
@@ -108,7 +108,7 @@ class WeightsTest(unittest.TestCase):
         self.worker.answers = False
         self.worker.step()
         self.worker.step()
-        self.assertEqual(self.worker.after(self.weights.bring_in), ["ask for box", "add", "put", "fetch"])
+        self.assertEqual(self.worker.after(self.weights.flush), ["ask for box", "add", "put", "fetch"])
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
-"""Halves the time that a script takes to start: a stand-in for PyTorch's compiler, which its optimizers import.
+"""Saves each script two seconds at its start: a stub for PyTorch's compiler, which its optimizers import.
 
-Python imports this file first where its folder is in PYTHONPATH.
+Python imports this file first where its folder is in PYTHONPATH. Runs with `compiler=True` use the unchanged PyTorch:
+those of the frameworks, of several ranks, and of the image classifier in examples_test.py.
 """
 
 import sys

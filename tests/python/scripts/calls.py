@@ -1,4 +1,4 @@
-"""A user's script that makes calls which nobody can serve, and hears why not: in a job the same as alone."""
+"""A user's script that makes invalid calls. They raise the same errors in a job and outside one."""
 
 import collections
 import concurrent.futures
@@ -48,21 +48,21 @@ def shown():
 
 
 data = torch.utils.data.TensorDataset(torch.randn(512, 2) + 5)
-refuse("a sampler of your own has no say", grapevine.loader, data, sampler=torch.utils.data.SequentialSampler(data))
-refuse("the data set has no length", grapevine.loader, Endless())
-refuse("batch_size is 0", grapevine.loader, data, batch_size=0)
+refuse("does not take a sampler", grapevine.loader, data, sampler=torch.utils.data.SequentialSampler(data))
+refuse("dataset must be map-style", grapevine.loader, Endless())
+refuse("batch_size must be at least 1, got 0", grapevine.loader, data, batch_size=0)
 refuse("the batches have no length", grapevine.share, torch.utils.data.DataLoader(Endless()))
 refuse("call grapevine.join", next, grapevine.epochs(1))
 model = torch.nn.Sequential(torch.nn.BatchNorm1d(2, momentum=1e-4), torch.nn.Linear(2, 1))
 optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
 grapevine.join(model, optimizer, every=EVERY)
-refuse("join() was called before", grapevine.join, model, optimizer)
-refuse("with grapevine.loader()", next, grapevine.epochs(1))
-refuse("there are none", grapevine.advance, torch.optim.lr_scheduler.StepLR(optimizer, 1))
-refuse("there was none", grapevine.finish)
+refuse("join() was already called", grapevine.join, model, optimizer)
+refuse("for the training set before", next, grapevine.epochs(1))
+refuse("before advance()", grapevine.advance, torch.optim.lr_scheduler.StepLR(optimizer, 1))
+refuse("must come after a loop", grapevine.finish)
 batches = grapevine.share(torch.utils.data.DataLoader(data, batch_size=8, shuffle=True))
 assert len(batches) == 512 / 8
-refuse("there is a training set already", grapevine.loader, data)
+refuse("already has a training set", grapevine.loader, data)
 refuse("ReduceLROnPlateau does not count", grapevine.advance, torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer))
 
 in_job = not grapevine.status().alone
@@ -81,7 +81,7 @@ for _ in grapevine.epochs(2):
         grapevine.log(loss=Loss())
         steps += 1
         time.sleep(0.01 * in_job)  # exchanges are cheap beside such steps: without `every` there would be many
-refuse("epochs() was called before", next, grapevine.epochs(1))
+refuse("epochs() was already called", next, grapevine.epochs(1))
 assert steps == 2 * 512 / 8, steps
 if in_job:
     assert 1 <= Loss.reads <= time.monotonic() - began + 1, Loss.reads
@@ -92,4 +92,4 @@ if in_job:
         assert time.monotonic() - began < PATIENCE
         time.sleep(0.1)
 grapevine.finish(lambda: {"mean": model[0].running_mean.mean()})
-refuse("finish() was called before", grapevine.finish)
+refuse("finish() was already called", grapevine.finish)

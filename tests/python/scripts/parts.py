@@ -13,7 +13,7 @@ import grapevine
 from grapevine._compat import shards
 from grapevine._sidecar import group as _group
 from grapevine._weights import buffer, state
-from grapevine._weights.outer import OuterStep
+from grapevine._weights.steps import OuterStep
 
 torch.distributed.init_process_group("gloo")
 line = init_device_mesh("cpu", (4,))

@@ -1,0 +1,46 @@
+"""Tests the structure of the Python package, by reading its sources."""
+
+import ast
+import importlib.util
+import pathlib
+import unittest
+
+PACKAGE = pathlib.Path(__file__).parents[2] / "python/grapevine"
+# Each imports only from those before it. The package's __init__ imports on demand, and all may import it.
+LAYERS = ["_types", "_compat", "_sidecar", "_checks", "_weights", "_data", "_standalone", "_job", "_trainers",
+          "lightning", "transformers", "_cli", "__main__"]
+SOURCES = {path.relative_to(PACKAGE): ast.parse(path.read_text()) for path in PACKAGE.rglob("*.py")}
+
+
+def imported(path, tree):
+    """The layers that a module imports, also in functions and for type checkers."""
+    package = ".".join(["grapevine", *path.parts[:-1]])
+    names = []
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            names += [each.name for each in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            module = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
+            names += [f"{module}.{each.name}" for each in node.names]
+    return {name.split(".")[1] for name in names if name.startswith("grapevine.")} & set(LAYERS)
+
+
+class LayersTest(unittest.TestCase):
+    def test_the_top_folder_has_only_the_layers(self):
+        entries = [each.name.removesuffix(".py") for each in PACKAGE.iterdir() if each.name != "__pycache__"]
+        self.assertCountEqual(entries, [*LAYERS, "__init__", "py.typed"])
+        self.assertLessEqual(len(entries), 16)
+
+    def test_imports_go_downward(self):
+        upward = [f"{path} imports {other}" for path, tree in SOURCES.items()
+                  if (own := path.parts[0].removesuffix(".py")) != "__init__"
+                  for other in imported(path, tree) if LAYERS.index(other) > LAYERS.index(own)]
+        self.assertEqual(upward, [])
+
+    def test_no_class_has_more_than_200_lines(self):
+        self.assertEqual([f"{path}: {node.name}" for path, tree in SOURCES.items() for node in ast.walk(tree)
+                          if isinstance(node, ast.ClassDef) and node.end_lineno - node.lineno >= 200], [])
+
+
+if __name__ == "__main__":
+    unittest.main()
