@@ -90,6 +90,13 @@ def module(*paths):
     return {"type": "object", "properties": found}
 
 
+def exported(package):
+    """What the package's `__all__` names."""
+    schema = module(package / "__init__.py", package / "_types.py")
+    public = ast.literal_eval(re.search(r"^__all__ = (\[.*?\])", (package / "__init__.py").read_text(), re.M | re.S)[1])
+    return {**schema, "properties": {name: schema["properties"][name] for name in public}}
+
+
 def messages(text):
     """Of a .proto file: each field with its type and number."""
     found, path = {}, []
@@ -125,12 +132,11 @@ def names(tree):
 
 def surface(tree, programs):
     package = tree / "python/grapevine"
-    public = ("__init__", "_types")
     parts = {
         "grapevine": command(programs / "grapevine"),
         "grapevine submit": named(re.findall(r'"(--?\w[\w-]*)"', (package / "_cli/submit/arguments.py").read_text())),
         "grapevine-worker": command(programs / "grapevine-worker"),
-        "import grapevine": module(*(package / f"{name}.py" for name in public)),
+        "import grapevine": exported(package),
         "import grapevine.lightning": module(package / "lightning.py"),
         "import grapevine.transformers": module(package / "transformers.py"),
         "messages of operator and workers": messages((tree / "api/topology.proto").read_text()),
