@@ -52,7 +52,7 @@ images() {
   require_known_system
   local version revision time image names=(grapevine grapevine-worker)
   [[ ${1:-} != cuda ]] || names=(grapevine-worker-cuda)
-  version=$(sed -n 's/^project(grapevine VERSION \([^ ]*\).*/\1/p' CMakeLists.txt)
+  version=$(project_version)
   revision=$(git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null) || revision=unknown
   time=$(git log -1 --format=%ct 2>/dev/null) || time=0
   mkdir -p build/images
