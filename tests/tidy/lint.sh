@@ -21,12 +21,13 @@ lint_texts() {
   require_known_system
   mapfile -t missing < <(missing_packages clang-format-16 shellcheck)
   ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
-  tools frameworks
-  say "checking the format, the scripts and the Python"
+  tools frameworks lint
+  say "checking the format, the scripts, the workflows and the Python code"
   mapfile -t sources < <(find api base cli operator worker tests -name '*.cc' -o -name '*.cu' -o -name '*.h')
   clang-format-16 --dry-run -Werror "${sources[@]}"
   shellcheck --severity=warning --external-sources --check-sourced --source-path=SCRIPTDIR \
     dev .ci/run tests/cluster/cluster.sh
+  "$kubernetes/actionlint" .github/workflows/*.yml
   "$python/bin/ruff" check --cache-dir build/ruff examples images python tests
   "$python/bin/mypy" --cache-dir "$HOME/.cache/grapevine/mypy" # reading PyTorch takes minutes
 }

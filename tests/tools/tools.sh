@@ -18,10 +18,11 @@ packaging_packages=(hatchling==1.33.0 auditwheel==6.8.2 patchelf==0.19.3.0)
 # to install them would start services.
 groups_of_tests=(control-plane chart monitoring python)
 groups_of_quick_tests=(chart pytorch)
-groups_of_tools=("${groups_of_tests[@]}" node)
+groups_of_tools=("${groups_of_tests[@]}" lint node)
 declare -A groups=(
   [control-plane]='etcd kube-apiserver kube-controller-manager kube-scheduler kubectl'
   [chart]='helm helm-unittest'
+  [lint]=actionlint
   [node]='kubelet kube-proxy kube-router coredns prometheus containerd containerd-shim-runc-v2 ctr runc
     loopback ptp host-local portmap busybox'
 )
@@ -138,7 +139,7 @@ from_archive() {
   local archive=$tools_archives/kubernetes-1.34.4-linux-amd64.tar.zst
   [[ $(uname -m) == x86_64 ]] || return
   case $1 in
-    kube-router | prometheus) return 1 ;; # in none
+    actionlint | kube-router | prometheus) return 1 ;; # in no archive
     helm-unittest)
       archive=$tools_archives/helm-unittest-1.1.2-linux-amd64.zst
       [[ -e $archive ]] && require_package zstd && zstd -dcq "$archive" >"$staging/bin/$1" &&
@@ -158,6 +159,7 @@ build_tool() {
   [[ ! -v ready_made ]] || return
   local module=$1 package version=v1.34.4 stamp='' tags=''
   case $1 in
+    actionlint) package=github.com/rhysd/actionlint/cmd/actionlint ;;
     helm) package=helm.sh/helm/v3/cmd/helm ;;
     helm-unittest) package=github.com/helm-unittest/helm-unittest/cmd/helm-unittest ;;
     coredns) package=github.com/coredns/coredns ;;
@@ -190,7 +192,7 @@ find_go() {
     return
   fi
   [[ $(uname -m) == x86_64 ]] || {
-    say "building Kubernetes and its tools needs Go 1.26"
+    say "building this tool needs Go 1.26 or newer"
     return 1
   }
   fetch_wheels "$staging/go" <<'HASHES' || return
