@@ -45,6 +45,11 @@ class SmallWheelTest(Installed):
         self.assertLess(wheel.stat().st_size, 300e3)
         self.assertIn("\nRequires: kubernetes\n", self.run_there("python", "-m", "pip", "show", "grapevine-train"))
 
+    def test_its_description_has_no_relative_link(self):
+        [metadata] = self.folder.glob("venv/lib/*/site-packages/grapevine_train-*.dist-info/METADATA")
+        self.assertIn("\n# Grapevine\n", metadata.read_text())
+        self.assertNotRegex(metadata.read_text(), r"\]\((?!https://)")
+
     def test_submit_is_its_only_command(self):
         self.assertIn("--template", self.run_there("grapevine", "submit", "--help"))
         self.assertIn("grapevine submit", self.run_there("grapevine", "--help"))
