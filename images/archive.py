@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Reads what `docker save` and buildah write: an archive of one image.
+"""Reads the archive of one image, as `docker save` and buildah write it.
 
 usage: images/archive.py ARCHIVE FILE     prints a file of the image
 """
@@ -27,7 +27,7 @@ class Archive:
         return file
 
     def layers(self) -> Iterator[tarfile.TarFile]:
-        """Each layer as an open tar file; may be compressed."""
+        """Yields each layer as an open tar file, whether it is compressed or not."""
         for name in self._layers:
             with tarfile.open(fileobj=self._file(name)) as layer:
                 yield layer

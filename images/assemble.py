@@ -1,20 +1,20 @@
 #!/usr/bin/env python3
-"""Assembles the root of an image: one program, what it needs to run, and a list of it in SPDX.
+"""Assembles the root file system of an image: one program, its dependencies, and a bill of materials in SPDX.
 
 usage: images/assemble.py PROGRAM FOLDER
 
-Runs in the build stage of a Dockerfile, on Debian, after `./dev build` of the one preset. What goes in:
+Runs in the build stage of a Dockerfile, on Debian, after `./dev build` of exactly one preset. The image contains:
 
   usr/bin/PROGRAM                     stripped
-  lib64 or lib, usr/lib/*-linux-gnu   the dynamic loader and the libraries that ldd names, and those
-                                      that cuDNN loads later; nothing else is: libc itself looks up
+  lib64 or lib, usr/lib/*-linux-gnu   the dynamic loader and the libraries that ldd lists, and those
+                                      that cuDNN loads at run time; libc needs no plugin to look up
                                       users and hosts
-  etc/passwd, group, nsswitch.conf    one user, without rights; hosts from /etc/hosts and DNS
+  etc/passwd, group, nsswitch.conf    one unprivileged user; hosts from /etc/hosts and DNS
   etc/ssl/certs/ca-certificates.crt   and usr/lib/ssl/cert.pem, where OpenSSL looks for it
-  usr/share/doc, common-licenses      of each package that is in the image or compiled in
+  usr/share/doc, common-licenses      the licence of each package that is in the image or compiled in
   usr/share/sbom/PROGRAM.spdx.json    those packages, and each of their files with its hashes
 
-SOURCE_DATE_EPOCH is the time that the list says it was made at.
+SOURCE_DATE_EPOCH is the creation time in the bill of materials.
 """
 
 import datetime
@@ -33,8 +33,8 @@ from typing import Any
 SOURCE = Path(__file__).resolve().parent.parent
 ONEDNN = Path.home() / ".cache/grapevine/onednn"
 CUDA = Path.home() / ".cache/grapevine/cuda-13.0"  # many wheels, merged
-UPLOT = SOURCE / "operator/web/uplot"  # others' work that is kept in the source
-LIBRARIES = f"usr/lib/{platform.machine()}-linux-gnu"  # where the loader looks by itself
+UPLOT = SOURCE / "operator/web/uplot"  # vendored
+LIBRARIES = f"usr/lib/{platform.machine()}-linux-gnu"  # on the loader's default search path
 CERTIFICATES = "etc/ssl/certs/ca-certificates.crt"
 
 ETC = {
@@ -50,11 +50,11 @@ def output_of(*command: str | Path) -> str:
 
 def place(source: str | Path, target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copyfile(source, target)  # what a link leads to, not the link
+    shutil.copyfile(source, target)  # follows symbolic links
 
 
 def libraries_of(program: Path) -> dict[str, Path]:
-    """What the loader maps for the program: {name: path here}."""
+    """The program's shared libraries: {name: path on this machine}."""
     found = {}
     for line in output_of("ldd", program).splitlines():
         words = line.split()
@@ -67,7 +67,7 @@ def libraries_of(program: Path) -> dict[str, Path]:
 
 
 def place_libraries(program: Path, root: Path) -> dict[str, Path]:
-    """Copies them; returns {path in the image: path here}."""
+    """Copies the program's libraries; returns {path in the image: path on this machine}."""
     placed = {}
     libraries = libraries_of(program)
     if "libcudnn.so.9" in libraries:
@@ -83,7 +83,7 @@ def place_libraries(program: Path, root: Path) -> dict[str, Path]:
 
 
 def headers_of(program: str, build: Path) -> set[Path]:
-    """The files of others that were compiled into the program."""
+    """The third-party files that were compiled into the program."""
     needed = set(output_of("ninja", "-C", build, "--quiet", "-t", "inputs", program).split())
     headers = {path for path in map(Path, needed) if path.is_relative_to(UPLOT)}
     output = ""
@@ -96,7 +96,7 @@ def headers_of(program: str, build: Path) -> set[Path]:
 
 
 def owners_of(paths: set[Path]) -> dict[Path, str]:
-    """{path: name of the package that it is from}."""
+    """{path: name of the package that owns it}."""
     onednn = {path for path in paths if path.is_relative_to(ONEDNN)}
     cuda = {path for path in paths if path.is_relative_to(CUDA)}
     uplot = {path for path in paths if path.is_relative_to(UPLOT)}
@@ -107,7 +107,7 @@ def owners_of(paths: set[Path]) -> dict[Path, str]:
 
 
 def wheels_of_cuda() -> dict[str, str]:
-    """{path below CUDA: name of the wheel that brought it}."""
+    """{path below CUDA: name of the wheel that contains it}."""
     found = {}
     for record in CUDA.glob("share/doc/*/RECORD"):
         for line in record.read_text().splitlines():
@@ -118,7 +118,7 @@ def wheels_of_cuda() -> dict[str, str]:
 
 def packages_of(paths: set[Path]) -> dict[Path, str]:
     """{path: name of the Debian package that owns it}."""
-    spellings = {}  # a package may still have in /lib what is found in /usr/lib
+    spellings = {}  # dpkg may list a file of /usr/lib under /lib
     for path in paths:
         real = os.path.realpath(path)
         spellings[real] = spellings[real.removeprefix("/usr")] = path
@@ -162,7 +162,7 @@ def package_entry(name: str, version: str, supplier: str, licence: str, locator:
 def match_of(pattern: str, text: str) -> re.Match[str]:
     match = re.search(pattern, text)
     if match is None:
-        sys.exit(f"nothing like {pattern}")
+        sys.exit(f"no match for {pattern}")
     return match
 
 
@@ -183,7 +183,7 @@ def debian_entry(name: str) -> dict[str, Any]:
 
 def onednn_entry() -> dict[str, Any]:
     version = match_of(r'PACKAGE_VERSION "(.*?)"',
-                        (ONEDNN / "lib/cmake/dnnl/dnnl-config-version.cmake").read_text())[1]
+                       (ONEDNN / "lib/cmake/dnnl/dnnl-config-version.cmake").read_text())[1]
     homepage = "https://github.com/oneapi-src/oneDNN"
     source = ONEDNN / "share/doc/onednn/source"  # exists only if `dev` built it
     if source.exists():
@@ -213,7 +213,7 @@ def uplot_entry() -> dict[str, Any]:
 
 
 def wheel_entry(name: str) -> dict[str, Any]:
-    """Of a wheel of CUDA."""
+    """The entry for one of CUDA's wheels."""
     fields = dict(line.split(": ", 1) for line in
                   (CUDA / "share/doc" / name / "METADATA").read_text().split("\n\n")[0].splitlines()
                   if re.match(r"[\w-]+: ", line))
@@ -234,7 +234,7 @@ def entry_of(name: str) -> dict[str, Any]:
 
 
 def place_licences(packages: Iterable[str], doc: Path, common: Path) -> None:
-    """Into a folder for each package, and into `common` those that many packages refer to."""
+    """Copies each package's licence into its folder below `doc`, and the shared licence texts into `common`."""
     place(SOURCE / "LICENSE", doc / "grapevine/copyright")
     for name in packages:
         if name == "onednn":
@@ -273,13 +273,13 @@ def file_entry(root: Path, path: str) -> dict[str, Any]:
 
 
 def verification_code(files: list[dict[str, Any]]) -> str:
-    """Of SPDX: the hash of the files' hashes."""
+    """SPDX's package verification code: the hash of the files' hashes."""
     hashes = sorted(file["checksums"][0]["checksumValue"] for file in files)
     return hashlib.sha1("".join(hashes).encode()).hexdigest()
 
 
 def document(program: str, root: Path, owners: dict[str, str], compiled_in: set[str]) -> dict[str, Any]:
-    """`owners` is {path in the image: package}; `compiled_in` the packages with the headers."""
+    """`owners` is {path in the image: package}; `compiled_in` names the packages whose headers were used."""
     version = match_of(r"project\(grapevine VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_text())[1]
     files = [file_entry(root, path) for path in [f"usr/bin/{program}", *sorted(owners)]]
     own = package_entry(program, version, "Organization: Grapevine", "Apache-2.0",

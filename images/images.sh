@@ -6,19 +6,19 @@
 wheel() {
   [[ $* == '' || $* == small ]] || die "usage: ./dev wheel [small]"
   (($# > 0)) || dependencies programs
-  environment "$packaging" "${packaging_packages[@]}" || die "nothing to build a wheel with"
+  environment "$packaging" "${packaging_packages[@]}" || die "the tools that build wheels could not be installed"
   local PATH=$packaging/bin:$PATH built=build/wheel
   (($# > 0)) || rm -rf $built
   rm -rf $built/small
   GRAPEVINE_SMALL_WHEEL=1 python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir $built/small . ||
-    die "no small wheel"
+    die "the small wheel could not be built"
   say "built $(ls $built/small/*.whl)"
   (($# == 0)) || return 0
-  say "building the two programs for the wheel; this takes some minutes where they are not compiled yet"
-  compile "$(preset_of_programs)" grapevine grapevine-worker && # pip would not show how far that is
+  say "building the two programs for the wheel; this takes a few minutes unless they are already compiled"
+  compile "$(preset_of_programs)" grapevine grapevine-worker && # pip would hide the progress
     python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir $built/local . &&
-    python -B images/wheel.py $built/local/*.whl $built/local/whole &&
-    mv $built/local/whole/*.whl $built || die "no wheel"
+    python -B images/wheel.py $built/local/*.whl $built/local/portable &&
+    mv $built/local/portable/*.whl $built || die "the wheel could not be built"
   say "built $(ls $built/*.whl)"
 }
 
@@ -28,8 +28,8 @@ wheel_is_current() {
     -newer "${built[0]}" -type f) ]]
 }
 
-# programs FOLDER: puts the programs and oneDNN there. The build of a wheel calls it, also by `pip install`.
-# It installs nothing on the machine.
+# programs FOLDER: copies the programs and oneDNN there. Every wheel build calls it, including `pip install`, so it
+# installs no system packages.
 programs() {
   local missing=() preset component
   ! command -v dpkg-query >/dev/null || mapfile -t missing < <(missing_packages "${program_packages[@]}")
@@ -46,8 +46,8 @@ programs() {
 
 # --- images -------------------------------------------------------------------------------------
 
-# Docker builds where its daemon runs; elsewhere buildah does, which needs root but neither a daemon nor a
-# registry: the base that the Dockerfiles name is then made here, from the distribution's packages.
+# Uses Docker if its daemon is running, and otherwise buildah. That needs root, but no daemon and no registry: the base
+# image is then built here from Debian's packages.
 images() {
   require_known_system
   local version revision time image names=(grapevine grapevine-worker)
@@ -61,14 +61,14 @@ images() {
   [[ $with == docker ]] || needed+=(buildah mmdebstrap debian-archive-keyring)
   mapfile -t missing < <(missing_packages "${needed[@]}")
   ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
-  [[ $with == docker ]] || ready_buildah
+  [[ $with == docker ]] || prepare_buildah
   for image in "${names[@]}"; do
     say "building the image $image:$version with $with"
-    "${with}_image" "$image" || die "$image: no image"
+    "${with}_image" "$image" || die "the image $image could not be built"
     python3 images/archive.py "build/images/$image.tar" "usr/share/sbom/${image%-cuda}.spdx.json" \
       >"build/images/$image.spdx.json"
   done
-  [[ $with == docker ]] || tidy_buildah
+  [[ $with == docker ]] || prune_buildah
   say "checking the images"
   as_root python3 tests/images/images_test.py build/images "${names[@]}"
 }
@@ -106,14 +106,14 @@ buildah_image() {
     mv -f "build/images/$1.tar.new" "build/images/$1.tar"
 }
 
-# buildah with a store of its own beside the other caches: base, layers and images.
+# Runs buildah with a separate image store, beside the other caches.
 in_store() {
   as_root buildah --root "$HOME/.cache/grapevine/containers" --runroot "/run/grapevine$HOME" \
     --storage-driver "$driver" "$@"
 }
 
 # Sets onednn_volume, ccache, driver and base.
-ready_buildah() {
+prepare_buildah() {
   if [[ $(uname -m) == x86_64 ]]; then
     [[ -e $onednn/lib/libdnnl.so ]] || install_onednn
     onednn_volume=$onednn:/root/.cache/grapevine/onednn:ro
@@ -124,7 +124,7 @@ ready_buildah() {
   ccache=${CCACHE_DIR:-$HOME/.cache/ccache}
   mkdir -p "$ccache" "$HOME/.cache/grapevine"
   exec 9>"$HOME/.cache/grapevine/containers.lock"
-  flock 9 || die "no lock on the store of images"
+  flock 9 || die "the image store could not be locked"
   driver=overlay
   in_store info &>/dev/null || driver=vfs # slower, but works on every file system
   in_store rm --all >/dev/null # containers of interrupted builds
@@ -135,17 +135,17 @@ ready_buildah() {
 # The base is rebuilt monthly, to include security updates. It has all packages for building, so only this machine's
 # apt needs to know the mirrors and proxies.
 make_base() {
-  say "making an image of Debian 12 to build on"
+  say "building the Debian 12 base image"
   local container mount mirrors options=()
   mapfile -t mirrors < <(debian_mirrors)
   mapfile -t options < <(apt-config dump Acquire::http::Proxy Acquire::https::Proxy |
     sed -nE 's/^Acquire::https?::Proxy\S* "[^"]+";$/--aptopt=&/p')
   ((${#mirrors[@]} > 0)) || options+=(--keyring=/usr/share/keyrings/debian-archive-keyring.gpg)
   in_store rmi --all --force &>/dev/null || true
-  container=$(in_store from scratch) && mount=$(in_store mount "$container") || die "no base image"
+  container=$(in_store from scratch) && mount=$(in_store mount "$container") || die "the base image could not be built"
   as_root mmdebstrap --quiet --variant=minbase --include="$(IFS=,; printf '%s' "${program_packages[*]}")" \
     --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
-    "${options[@]}" bookworm "$mount" "${mirrors[@]}" >&2 || die "no base image"
+    "${options[@]}" bookworm "$mount" "${mirrors[@]}" >&2 || die "the base image could not be built"
   in_store umount "$container" >/dev/null
   in_store commit --quiet --rm "$container" "$base" >/dev/null
 }
@@ -157,7 +157,7 @@ debian_mirrors() {
 }
 
 # Keeps only the base, the last images and their layers.
-tidy_buildah() {
+prune_buildah() {
   in_store rmi --prune >/dev/null
   ((EUID == 0)) || as_root chown -R --from=0 "$(id -u):$(id -g)" "$ccache" build/images
   ! command -v podman >/dev/null || for image in "${names[@]}"; do

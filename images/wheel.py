@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Makes a wheel that was built on this machine one for other machines too.
+"""Turns a wheel that was built on this machine into a manylinux wheel.
 
 usage: images/wheel.py WHEEL FOLDER
 
-Runs where `./dev wheel` built the programs. The oldest system that the result installs on follows from that machine's
-libraries: with those of Debian 12 it is one with glibc 2.34. What the result has beside WHEEL:
+Runs on the machine where `./dev wheel` built the programs. Its libraries determine the oldest supported system: a wheel
+from Debian 12 needs glibc 2.34. The result has the files of WHEEL, and:
 
-  grapevine_train.libs    the libraries that the programs need, by auditwheel
-  *.dist-info/licenses    of each package that is in the wheel or compiled in
+  grapevine_train.libs    the libraries that the programs need, added by auditwheel
+  *.dist-info/licenses    the licence of each package that is bundled or compiled in
 """
 
 import os
@@ -25,7 +25,7 @@ from elftools.elf.elffile import ELFFile
 
 import assemble
 
-# What each Linux has, by the rules for such wheels.
+# The libraries that a manylinux wheel may expect on the system.
 FROM_SYSTEM = re.compile(r"(/|ld-linux|lib(c|m|dl|rt|pthread|resolv|stdc\+\+|gcc_s|z)\.so)")
 # g++ 12 refers to std::condition_variable::wait by a version that only its own libstdc++ has. The older version is
 # in every libstdc++ and does the same.
@@ -56,7 +56,7 @@ def symbols_with(elf: Any, record: Any) -> set[str]:
 
 
 def relax(source: pathlib.Path, target: pathlib.Path) -> None:
-    """Writes a copy of the program or library that needs OLD in place of NEW, if ONLY is all it needs NEW for."""
+    """If the file needs the version NEW for no other symbol than ONLY, writes a copy that needs OLD instead."""
     with open(source, "rb") as file:
         elf = ELFFile(file)
         needed = versions_needed(elf)
@@ -66,7 +66,7 @@ def relax(source: pathlib.Path, target: pathlib.Path) -> None:
         _, old = needed[OLD]
         file.seek(0)
         content = bytearray(file.read())
-    # Its hash and name; the number by which the symbol table refers to it stays.
+    # Replaces the version's hash and name, and keeps the index by which the symbol table refers to it.
     struct.pack_into("<I", content, at, old["vna_hash"])
     struct.pack_into("<I", content, at + 8, old["vna_name"])
     target.write_bytes(content)

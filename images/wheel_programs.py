@@ -1,7 +1,7 @@
 """Builds the programs for a wheel, which has them in grapevine/bin and oneDNN in grapevine/lib.
 
-Outside Linux, or with GRAPEVINE_SMALL_WHEEL set, the result is the small wheel: it has no programs, fits any machine,
-and depends on what `grapevine submit` needs.
+Outside Linux, or with GRAPEVINE_SMALL_WHEEL set, the result is the small wheel: it has no programs, installs on any
+platform, and has the dependencies of `grapevine submit`.
 """
 
 import os

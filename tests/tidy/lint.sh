@@ -61,5 +61,5 @@ lint_sources() {
   ((${#sources[@]} > 0)) || return 0
   printf '%s\0' "${sources[@]}" | xargs -0 -n 1 -P "$(nproc)" bash -c '
     clang-tidy-16 -p build/tidy --quiet --line-filter="$1" "$2" 2> >(grep -v "warnings generated" >&2)
-  ' clang-tidy "${1:-}" || die "clang-tidy found something"
+  ' clang-tidy "${1:-}" || die "clang-tidy reported findings"
 }

@@ -12,7 +12,7 @@ oldest_packages=(torch==2.4.1 numpy==1.26.4 setuptools==75.8.0)
 packaging=$HOME/.cache/grapevine/packaging
 packaging_packages=(hatchling==1.33.0 auditwheel==6.8.2 patchelf==0.19.3.0)
 
-# Programs of Kubernetes for tests, all in one folder. Each is taken from where envtest has it if that is of the
+# Programs for tests and lint, all in one folder. Each is taken from where envtest has it if that is of the
 # same minor version, else from an archive in GRAPEVINE_TOOL_ARCHIVES, else it is built (ten minutes on two cores for
 # the control plane, as much for all others). What the distribution has is unpacked from its packages:
 # to install them would start services.
@@ -34,7 +34,7 @@ tools() {
   (($# > 0)) || set -- "${groups_of_tools[@]}"
   for group in "$@"; do
     [[ " ${groups_of_tools[*]} pytorch frameworks oldest " == *" $group "* ]] ||
-      die "no group '$group' of tools; there are ${groups_of_tools[*]} pytorch frameworks oldest"
+      die "the group must be one of ${groups_of_tools[*]} pytorch frameworks oldest, got '$group'"
     if [[ ! -v groups[$group] ]]; then
       "${group}_tools" || return
       continue
@@ -50,7 +50,7 @@ tools() {
 ready_made_tools() {
   local group ready_made=yes
   for group in "${groups_of_tests[@]}"; do
-    (tools "$group") || say "$group: something is missing: ./dev tools gets it, and may build for ten minutes"
+    (tools "$group") || say "some tools of the group $group are missing; ./dev tools $group builds them, in up to ten minutes"
   done
 }
 
@@ -78,9 +78,9 @@ fetch_tools() (
   for program in "$@"; do
     if provide "$program"; then
       mv -fT "$staging/bin/$program" "$kubernetes/$program"
-      say "$program is in $kubernetes now"
+      say "installed $program into $kubernetes"
     else
-      [[ -v ready_made ]] || die "no $program for the tests"
+      [[ -v ready_made ]] || die "$program could not be installed"
       status=1
     fi
   done
@@ -219,7 +219,7 @@ fetch_prometheus() (
   trap 'rm -rf "$staging"' EXIT
   unpacked=$staging
   mkdir "$staging/bin"
-  unpack_program prometheus prometheus && unpack_program promtool prometheus || die "no Prometheus for the tests"
+  unpack_program prometheus prometheus && unpack_program promtool prometheus || die "Prometheus could not be installed"
   rm -rf "$prometheus"
   mv "$staging/bin" "$prometheus"
 )
@@ -229,27 +229,28 @@ fetch_grafana_types() (
   mkdir -p "$(dirname "$grafana_types")" || die "cannot write to $(dirname "$grafana_types")"
   staging=$(mktemp -d "$grafana_types.XXXXXX")
   trap 'rm -rf "$staging"' EXIT
-  fetch_wheels "$staging/wheels" <<'HASHES' || die "no Grafana types for the tests"
+  fetch_wheels "$staging/wheels" <<'HASHES' || die "Grafana's types could not be installed"
 grafana-foundation-sdk==1769699379!11.6.0 --hash=sha256:92d7a8144eba0fa802e728fb70e63d74b056fb1195ff116d812ad7a4ccfa5eca
 HASHES
   mv "$staging/wheels" "$grafana_types"
 )
 
 pytorch_tools() {
-  environment "$packaging" "${packaging_packages[@]}" || die "nothing to build a wheel with"
-  environment "$python" "${pytorch_packages[@]}" || die "no PyTorch for the tests"
+  environment "$packaging" "${packaging_packages[@]}" || die "the tools that build wheels could not be installed"
+  environment "$python" "${pytorch_packages[@]}" || die "PyTorch could not be installed"
 }
 
 frameworks_tools() {
   pytorch_tools
-  environment "$python" "${python_packages[@]}" || die "no frameworks for the tests"
-  require_package iproute2 || say "no tc: tests of slow links are left out"
+  environment "$python" "${python_packages[@]}" || die "the frameworks could not be installed"
+  require_package iproute2 || say "tc could not be installed; the tests of slow links will be skipped"
 }
 
 python_tools() {
   frameworks_tools
-  upon=$python environment "$python-earlier" "${earlier_packages[@]}" || die "no earlier frameworks for the tests"
-  command -v chromium >/dev/null || (install_chromium) || say "no Chromium: tests of the page are left out"
+  upon=$python environment "$python-earlier" "${earlier_packages[@]}" ||
+    die "the earlier frameworks could not be installed"
+  command -v chromium >/dev/null || (install_chromium) || say "Chromium is missing; the tests of the web UI will be skipped"
 }
 
 # Ubuntu has it as a snap only.
@@ -262,7 +263,7 @@ install_chromium() {
 oldest_tools() {
   local interpreter=python3.12
   $interpreter --version &>/dev/null || interpreter=/usr/bin/python3
-  environment "$python-oldest" "${oldest_packages[@]}" || die "no old PyTorch for the tests"
+  environment "$python-oldest" "${oldest_packages[@]}" || die "PyTorch 2.4 could not be installed"
 }
 
 # environment FOLDER PACKAGE...: a virtual environment with these packages from PyPI. Its file `packages` is
