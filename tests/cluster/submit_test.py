@@ -95,7 +95,7 @@ class SubmitTest(JobTest):
             limit.cancel()
         return process.returncode, "".join(lines)
 
-    def test_a_folder_trains_and_the_terminal_shows_its_prints_and_its_end(self):
+    def test_a_folder_trains_and_the_terminal_shows_its_logs_and_its_end(self):
         for name, text in {"train.py": TRAIN, "data.py": DATA, ".env": "TOKEN=1",
                            "requirements.txt": "torch>=2\nnot-in-the-image\n"}.items():
             (self.folder / name).write_text(text)
@@ -104,10 +104,10 @@ class SubmitTest(JobTest):
         self.assertEqual(status, 0)
         self.assertEqual(sorted(re.findall(r"\[(.*)\] the first line", shown)), ["0-0", "1-0"])
         self.assertEqual(shown.count("] the last line"), 1)
-        self.assertEqual(shown.count("lacks of requirements.txt: not-in-the-image;"), 1)
-        self.assertLess(shown.index("lacks of requirements.txt"), shown.index("the first line"))
-        self.assertIn("left out (may hold secrets): .env", shown)
-        self.assertRegex(shown, r"joined: \d member")
+        self.assertEqual(shown.count("are missing in the image: not-in-the-image;"), 1)
+        self.assertLess(shown.index("are missing in the image"), shown.index("the first line"))
+        self.assertIn("left out (may contain secrets): .env", shown)
+        self.assertRegex(shown, r"joined: \d worker")
         self.assertNotIn(" info ", shown)
         model = re.search(r"the model is in \S+, which is (\S+) on the PersistentVolumeClaim models", shown)
         self.assertTrue((self.models / model[1]).is_file())
@@ -123,5 +123,5 @@ class SubmitTest(JobTest):
         status, shown = self.submit("--template", "small", "--env", "PYTHONPATH=", "--set",
                                     "failurePolicy.maxRestarts=1", "--", "python", "train.py")
         self.assertEqual(status, 1)
-        self.assertEqual(len(re.findall(r"(?m)^grapevine: the image's Python, \S+ lacks the package", shown)), 1)
+        self.assertEqual(len(re.findall(r"(?m)^grapevine: the image's Python, \S+ cannot import", shown)), 1)
         self.assertIn("-0-1 ended with exit status 2", shown)

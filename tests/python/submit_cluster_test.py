@@ -16,7 +16,7 @@ import tempfile
 import time
 import unittest
 
-from grapevine._cli.submit.creation import ROOM
+from grapevine._cli.submit.creation import MAX_ARCHIVE_BYTES
 from submitting import PATIENCE, SubmitTest, kubeconfig
 
 PROGRAMS = pathlib.Path(os.environ["GRAPEVINE_KUBERNETES"])
@@ -111,12 +111,12 @@ class ClusterTest(SubmitTest):
             "type": kind, "status": "True", "reason": reason, "message": message,
             "lastTransitionTime": "2026-01-01T00:00:00Z"}])
 
-    def test_detach_makes_a_job_that_owns_its_folder(self):
+    def test_detach_creates_a_job_that_owns_its_folder(self):
         self.add_template("gpu", "models", self.namespace)
         (self.folder / ".env").write_text("TOKEN=1")
         submitted = self.assert_ends(
-            self.start(f"--template gpu --workers 4 --detach {SCRIPT}"), 0, "left out (may hold secrets): .env",
-            "kept in /shared/checkpoints, which is checkpoints on the PersistentVolumeClaim models")
+            self.start(f"--template gpu --workers 4 --detach {SCRIPT}"), 0, "left out (may contain secrets): .env",
+            "saved in /shared/checkpoints, which is checkpoints on the PersistentVolumeClaim models")
         [job], [config_map] = self.all("tj"), self.all("configmaps")
         name = job["metadata"]["name"]
         self.assertEqual(submitted.printed, f"{name}\n")
@@ -128,11 +128,11 @@ class ClusterTest(SubmitTest):
         archive = io.BytesIO(base64.b64decode(config_map["binaryData"]["folder.tar.gz"]))
         self.assertEqual(tarfile.open(fileobj=archive).getnames(), ["train.py"])
 
-    def test_a_folder_fits_up_to_the_limit_and_beyond_it_nothing_is_made(self):
-        (self.folder / "noise").write_bytes(random.Random(1).randbytes(ROOM))
+    def test_a_folder_fits_up_to_the_limit_and_beyond_it_nothing_is_created(self):
+        (self.folder / "noise").write_bytes(random.Random(1).randbytes(MAX_ARCHIVE_BYTES))
         self.assert_ends(self.start(f"--image torch --detach {SCRIPT}"), 2, "in an image", "on a volume")
         self.assertEqual(self.all("tj"), [])
-        (self.folder / "noise").write_bytes(random.Random(1).randbytes(ROOM - 1500))
+        (self.folder / "noise").write_bytes(random.Random(1).randbytes(MAX_ARCHIVE_BYTES - 1500))
         self.assert_ends(self.start(f"--image torch --detach {SCRIPT}"), 0, "the model will be lost")
 
     def test_a_template_is_found_in_the_operators_namespace_unless_the_jobs_has_one(self):
@@ -140,7 +140,7 @@ class ClusterTest(SubmitTest):
         self.add("Pod", "operator", metadata={"namespace": operators, "labels": {"grapevine.dev/leader": "true"}},
                  spec={"containers": [{"name": "operator", "image": "grapevine"}]})
         self.add_template("gpu", "of-all", operators)
-        self.assert_ends(self.start(f"--template cpu {SCRIPT}"), 2, "no PodTemplate cpu", "there are: gpu")
+        self.assert_ends(self.start(f"--template cpu {SCRIPT}"), 2, "no PodTemplate cpu", "available: gpu")
         self.assertEqual(self.all("tj"), [])
         self.assert_ends(self.start(f"--template gpu --detach {SCRIPT}"), 0, "PersistentVolumeClaim of-all")
         self.add_template("gpu", "own", self.namespace)
@@ -149,16 +149,16 @@ class ClusterTest(SubmitTest):
     def test_a_user_with_few_rights_is_told_what_is_not_known_or_shown(self):
         self.allow_ann("create,get,list", "trainingjobs,configmaps")
         submitted = self.start(f"--context ann --name few --template gpu {SCRIPT}")
-        for words in ("you may not read PodTemplates", "--set checkpoint.path=", "you may not list pods",
-                      "you may not list communicationgraphs"):
+        for words in ("not allowed to read PodTemplates", "--set checkpoint.path=", "not allowed to list pods",
+                      "not allowed to list communicationgraphs"):
             submitted.await_words(words)
         self.set_condition("few", "Succeeded", "Completed", "done")
         self.assert_ends(submitted, 0)
 
     def test_the_job_is_deleted_if_its_folder_is_refused(self):
         self.allow_ann("create,get,delete", "trainingjobs")
-        self.assert_ends(self.start(f"--context ann --image torch {SCRIPT}"), 1, "the ConfigMap was not made",
-                         "ask for the role edit", "deleted again")
+        self.assert_ends(self.start(f"--context ann --image torch {SCRIPT}"), 1, "the ConfigMap was not created",
+                         "ask for the role edit", "was deleted, because")
         self.assertEqual(self.all("tj"), [])
 
     def test_refusals_name_their_cause_and_leave_other_jobs_alone(self):
@@ -196,20 +196,20 @@ class ClusterTest(SubmitTest):
         self.set_condition("long", "Waiting", "PodsMissing", "no node has room")
         submitted.await_words("Waiting: no node has room")
         submitted.process.send_signal(signal.SIGINT)
-        way_back = f"--attach long --context admin --namespace {self.namespace}"
-        self.assert_ends(submitted, 130, f"grapevine submit {way_back}\n")
+        attach = f"--attach long --context admin --namespace {self.namespace}"
+        self.assert_ends(submitted, 130, f"grapevine submit {attach}\n")
 
-        submitted = self.start(way_back)
+        submitted = self.start(attach)
         owner = {"apiVersion": "grapevine.dev/v1alpha1", "kind": "TrainingJob", "name": "long",
                  "uid": self.all("tj")[0]["metadata"]["uid"]}
         self.add("CommunicationGraph", "long", owner["apiVersion"], {"ownerReferences": [owner]})
-        for member, words in ((1, "long-1-0 joined: 1 member"), (2, "long-2-0 joined; long-1-0 left: 1 member")):
+        for member, words in ((1, "long-1-0 joined: 1 worker"), (2, "long-2-0 joined; long-1-0 left: 1 worker")):
             self.set_status("cgraph", "long", epoch=member, edges=[], spectralGap="1",
                             members=[{"id": member, "pod": f"long-{member}-0", "address": "a:1", "side": "active"}])
             submitted.await_words(words)
         self.set_condition("long", "Running", "Training", "1 member", workers={"members": 1}, progress={
             "samples": 9, "percent": 41, "dataEpoch": 3, "samplesPerSecond": "1200.4", "remainingSeconds": 75})
-        submitted.await_words("41 %, data epoch 3, 1 member, 1200 samples/s, 0:01:15 left")
+        submitted.await_words("41 %, epoch 3, 1 worker, 1200 samples/s, 0:01:15 left")
         self.set_condition("long", "Succeeded", "Completed", "done",
                            result={"accuracy": "0.98", "metrics": {"f1": "0.5"}, "checkpoint": "/m/1.safetensors"})
         self.assert_ends(submitted, 0, "result: accuracy 0.98, f1 0.5", "the model is in /m/1.safetensors")

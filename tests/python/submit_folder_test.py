@@ -139,8 +139,8 @@ class FolderTest(unittest.TestCase):
         packed = pack(self.folder, MIB)
         for script in ("./src/a.py", "link/a.py", "/app/train.py"):
             check_script(self.folder, packed, script)
-        for script, reason in {"ignored.py": "git ignores it", "keyed.py": "holds a key", "typo.py": "there is no",
-                               "../up.py": "is outside"}.items():
+        for script, reason in {"ignored.py": "git ignores it", "keyed.py": "contains a key",
+                               "typo.py": "there is no", "../up.py": "is outside"}.items():
             with self.assertRaisesRegex(Problem, reason):
                 check_script(self.folder, packed, script)
 

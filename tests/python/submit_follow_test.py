@@ -8,8 +8,8 @@ import threading
 import unittest
 import urllib.parse
 
-from grapevine._cli.submit.follow import MOST_READERS
-from grapevine._cli.submit.prints import Position
+from grapevine._cli.submit.follow import MAX_READERS
+from grapevine._cli.submit.logs import Position
 from submitting import PATIENCE, SubmitTest, kubeconfig
 
 
@@ -131,12 +131,12 @@ class FollowTest(SubmitTest):
         submitted = self.start("--attach job")
         submitted.await_words("step 6")
         self.away = True
-        submitted.await_words("this command keeps trying")
+        submitted.await_words("retrying")
         self.pod("0-0", *texts, exitCode=0)
         self.logs["job-0-0"][-1] = self.logs["job-0-0"][-1].rstrip()  # the script's last line has no newline
         self.succeed()
         self.away = False
-        self.assert_ends(submitted, 0, "the cluster answers again")
+        self.assert_ends(submitted, 0, "reconnected to the cluster")
         self.assertEqual(submitted.printed, "".join(f"[0-0] {text}\n" for text in texts))
 
     def test_a_replaced_pod_is_followed_and_what_all_pods_lack_is_said_once(self):
@@ -148,45 +148,46 @@ class FollowTest(SubmitTest):
         self.pod("0-1", lack, "second", exitCode=0)
         self.pod("1-0", exitCode=128, reason="StartError", message="no python")
         self.succeed()
-        self.assert_ends(submitted, 0, "job-0-0 was killed, because it used more memory", "job-1-0 did not start")
+        self.assert_ends(submitted, 0, "job-0-0 was killed, because it exceeded its memory", "job-1-0 did not start")
         self.assertEqual(sorted(submitted.printed.splitlines()), ["[0-0] dying", "[0-0] first", "[0-1] second"])
         self.assertEqual(submitted.said.count("the image lacks numpy"), 1)
 
-    def test_the_workers_log_is_shown_only_where_it_warns(self):
+    def test_the_sidecars_log_is_shown_only_where_it_warns(self):
         warning = "2026-01-01T00:00:00.000Z warn  no answer job=team/job member=1"
         self.pod("0-0", "2026-01-01T00:00:00.000Z info  training job=team/job member=1", warning, exitCode=0)
         self.succeed()
         self.assertEqual(self.assert_ends(self.start("--attach job"), 0).printed, f"[0-0] {warning}\n")
 
     def test_a_large_job_shows_some_pods_and_the_one_with_the_result(self):
-        names = [f"{slot}-0" for slot in range(MOST_READERS + 4)]
+        names = [f"{slot}-0" for slot in range(MAX_READERS + 4)]
         for name in names:
             self.pod(name, "hello")
         submitted = self.start("--attach job")
-        submitted.await_words(f"only the prints of {MOST_READERS} pods")
+        submitted.await_words(f"only the logs of {MAX_READERS} pods")
         for name in names:
             self.pod(name, "hello", exitCode=0)
         self.succeed(pod=f"job-{names[-1]}")
         shown = self.assert_ends(submitted, 0).printed.splitlines()
-        self.assertCountEqual(shown, [f"[{name}] hello" for name in (*names[:MOST_READERS], names[-1])])
+        self.assertCountEqual(shown, [f"[{name}] hello" for name in (*names[:MAX_READERS], names[-1])])
 
     def test_logs_that_are_refused_do_not_keep_the_end_from_being_shown(self):
         self.pod("0-0", "hello", exitCode=0)
         self.succeed()
-        for code, words in {403: "you may not get pods/log", 500: "what job-0-0 prints cannot be read"}.items():
+        for code, words in {403: "not allowed to get pods/log", 500: "the log of job-0-0 cannot be read"}.items():
             self.refusals["log"] = code
             self.assert_ends(self.start("--attach job"), 0, words, "Succeeded")
 
-    def test_a_login_that_expires_ends_with_the_way_back(self):
+    def test_a_login_that_expires_ends_with_the_command_to_attach(self):
         submitted = self.start("--attach job")
         submitted.await_words("following the job")
         self.refusals["trainingjobs"] = 401
         self.assert_ends(submitted, 1, "log in again", "grapevine submit --attach job")
 
-    def test_a_job_whose_creation_got_no_answer_is_deleted(self):
+    def test_a_job_whose_creation_got_no_response_is_deleted(self):
         self.unanswered = "TrainingJob"
         self.hang_up.set()
-        self.assert_ends(self.start("--image torch --name job -- python train.py"), 1, "no answer", "deleted again")
+        self.assert_ends(self.start("--image torch --name job -- python train.py"), 1, "no response",
+                         "was deleted, because")
         self.assertEqual([each["preconditions"] for each in self.deleted], [{"uid": "1"}])
 
     def test_a_signal_between_job_and_folder_deletes_the_job(self):
@@ -196,7 +197,7 @@ class FollowTest(SubmitTest):
             submitted = self.start("--image torch --name job -- python train.py")
             self.assertTrue(self.asked.wait(PATIENCE))
             submitted.process.send_signal(ending)
-            self.assert_ends(submitted, 130, "deleted again")
+            self.assert_ends(submitted, 130, "was deleted, because")
             self.assertEqual(len(self.deleted), count)
 
 

@@ -101,16 +101,18 @@ class JobTest(unittest.TestCase):
 
     def test_jobs_that_cannot_work_are_refused_with_the_remedy(self):
         for arguments, words in ((["--", "python", "a.py"], "pass --template"),
-                                 ([str(EXAMPLES / "digits.yaml"), "--", "python"], "leave out one of them"),
-                                 (["nothing.yaml"], "No such file"), ([self.file("kind: Pod")], "has 0 TrainingJobs"),
+                                 ([str(EXAMPLES / "digits.yaml"), "--", "python"], "remove one of them"),
+                                 (["nothing.yaml"], "No such file"),
+                                 ([self.file("kind: Pod")], "one TrainingJob, got 0"),
                                  ([self.file("a: [")], "job.yaml: while parsing")):
             with self.subTest(arguments), self.assertRaisesRegex(Problem, words):
                 described(*arguments)
 
     def test_wrong_command_lines_end_with_status_2(self):
-        for line, words in {"": "nothing to submit", "python train.py": "comes after --", "train.py": "comes after --",
-                            "--workers 0 -- x": "1 to 10000", "--env A -- x": "NAME=VALUE", "--name A -- x": "lower",
-                            "--attach a --workers 2": "takes only", "--events=1 -- x": "unknown arguments"}.items():
+        for line, words in {"": "nothing to submit", "python train.py": "come after --", "train.py": "come after --",
+                            "--workers 0 -- x": "--workers: must be an integer from 1 to 10000, got '0'",
+                            "--env A -- x": "--env: must be NAME=VALUE, got 'A'", "--name A -- x": "lower-case",
+                            "--attach a --workers 2": "only with", "--events=1 -- x": "unknown arguments"}.items():
             with contextlib.redirect_stderr(io.StringIO()) as said, self.assertRaises(SystemExit) as ended:
                 parse(line.split())
             self.assertEqual(ended.exception.code, 2)
@@ -133,7 +135,7 @@ class StorageTest(unittest.TestCase):
                                (pod(data=(CLAIM, {}), models=({"nfs": {}}, {})), "/models/checkpoints"),
                                (pod(checkpoints=(CLAIM, {})), "/checkpoints")):
             spec = {}
-            self.assertIn(f"will be kept in {path}, ", storage.arrange(spec, template))
+            self.assertIn(f"will be saved in {path}, ", storage.arrange(spec, template))
             self.assertEqual(spec, {"checkpoint": {"path": path}})
 
     def test_without_such_a_volume_the_model_is_said_to_be_lost(self):

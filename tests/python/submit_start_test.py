@@ -44,23 +44,23 @@ class StartTest(unittest.TestCase):
                                    "more.txt": "linux-only; sys_platform == 'linux'\n-r requirements.txt\n"},
                                   "echo", "runs")
         self.assertEqual(status, 0)
-        self.assertRegex(said, r"requirements.txt: some-package<1 \(it has 1.5\), absent, linux-only; .*\nruns\n$")
+        self.assertRegex(said, r"in the image: some-package<1 \(1.5 is installed\), absent, linux-only; .*\nruns\n$")
 
     def test_a_python_without_any_library_compares_only_names(self):
         _, said = self.start({"requirements.txt": "some-package<1\nabsent\nmac-only; sys_platform == 'darwin'\n"},
                              "true", python=(sys.executable, "-S"))
-        self.assertIn("requirements.txt: absent; ", said)
+        self.assertIn("requirements.txt are missing in the image: absent; ", said)
 
     def test_an_image_without_grapevine_ends_a_python_command_and_warns_of_others(self):
         (self.top / "image/grapevine").rmdir()
         for command, expected in (((sys.executable, "-c", "pass"), 2), (("true",), 0)):
             status, said = self.start({}, *command, python=(sys.executable, "-S"))
             self.assertEqual(status, expected)
-            self.assertIn("lacks the package grapevine", said)
+            self.assertIn("cannot import grapevine", said)
 
     def test_a_command_that_the_image_lacks_is_named(self):
-        self.assertEqual(self.start({}, "no-such-program"),
-                         (2, f"{start.MARK}no-such-program does not start in the image: No such file or directory\n"))
+        self.assertEqual(self.start({}, "absent"),
+                         (2, f"{start.PREFIX}absent cannot be started in the image: No such file or directory\n"))
 
     def test_requirements_are_found_however_the_file_is_written(self):
         wanted = ["torch", "numpy>=1,<3", "a.b_c[x,y] ~= 1.0", "d; python_version > '3'", "e @ file:///e.zip#egg=e"]
@@ -85,8 +85,8 @@ class StartTest(unittest.TestCase):
             file = self.top / "requirements.txt"
             file.write_text("".join(random.Random(seed).choices(words, k=12)))
             with self.subTest(seed=seed):
-                list(map(start.lack, start.requirements(str(file), set())))
-        start.lack("a; os_name ~= 'x'")
+                list(map(start.unmet, start.requirements(str(file), set())))
+        start.unmet("a; os_name ~= 'x'")
 
 
 if __name__ == "__main__":

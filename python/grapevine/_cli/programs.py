@@ -1,12 +1,13 @@
-"""The programs that come with the package. The small wheel has none, so it has only `grapevine submit`."""
+"""The entry points of the wheel. The small wheel has no programs, so its only command is `grapevine submit`."""
 
 import os
 import pathlib
 import sys
 from typing import NoReturn
 
-FOLDER = pathlib.Path(__file__).parents[1] / "bin"  # an installed package only
-_BAD_INPUT = 2
+from .submit.terminal import BAD_INPUT
+
+FOLDER = pathlib.Path(__file__).parents[1] / "bin"  # exists only in an installed package
 
 
 def _run(name: str) -> NoReturn:
@@ -18,10 +19,10 @@ def _run(name: str) -> NoReturn:
         print(name, importlib.metadata.version("grapevine-train"))
         sys.exit()
     asks_for_help = sys.argv[1:] in (["-h"], ["--help"])
-    print("This is Grapevine's small wheel, which has one command: grapevine submit --help\n"
-          "The others need the wheel with the programs, on Linux: install it with pip's --force-reinstall.",
+    print("This is Grapevine's small wheel, whose only command is grapevine submit.\n"
+          "For the other commands, install the Linux wheel with pip install --force-reinstall.",
           file=sys.stdout if asks_for_help else sys.stderr)
-    sys.exit(0 if asks_for_help else _BAD_INPUT)
+    sys.exit(0 if asks_for_help else BAD_INPUT)
 
 
 def grapevine() -> NoReturn:

@@ -1,79 +1,86 @@
-"""The command line."""
+"""Parses the command line of `grapevine submit`."""
 
 import argparse
 import re
 import shlex
 from collections.abc import Sequence
 
-_MOST_WORKERS = 10000  # as in the TrainingJob's schema
+_MAX_WORKERS = 10000  # as in the TrainingJob's schema
+_DESCRIPTION = """\
+Create a TrainingJob in a Kubernetes cluster, and show its logs and progress until it ends.
+Ctrl-C leaves the job running. A COMMAND runs in each worker, in a copy of the current folder.
+The copy omits files that git ignores or that look like secrets, and must compress to under 1 MiB.
+
+  grapevine submit --template gpu-small --workers 4 -- python train.py"""
+_EPILOG = """\
+exit status: 0 if the job succeeded or --detach created it, 1 if it failed or the cluster is not
+accessible, 2 if the input is invalid, 130 if the job was stopped or Ctrl-C was pressed"""
 
 
 def _workers(text: str) -> int:
-    if not text.isdecimal() or not 1 <= int(text) <= _MOST_WORKERS:
-        raise argparse.ArgumentTypeError(f"found {text}, allowed is a number from 1 to {_MOST_WORKERS}")
+    if not text.isdecimal() or not 1 <= int(text) <= _MAX_WORKERS:
+        raise argparse.ArgumentTypeError(f"must be an integer from 1 to {_MAX_WORKERS}, got {text!r}")
     return int(text)
 
 
 def _variable(text: str) -> tuple[str, str]:
     name, equals, value = text.partition("=")
     if not name or not equals:
-        raise argparse.ArgumentTypeError(f"found {text}, allowed is NAME=VALUE")
+        raise argparse.ArgumentTypeError(f"must be NAME=VALUE, got {text!r}")
     return name, value
 
 
 def _job_name(text: str) -> str:
     if not re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,48}[a-z0-9])?", text):
-        raise argparse.ArgumentTypeError(f"found {text}, allowed are up to 50 lower-case letters, digits and inner "
-                                         "dashes")
+        raise argparse.ArgumentTypeError(f"must be 1 to 50 lower-case letters, digits or inner dashes, got {text!r}")
     return text
 
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="grapevine submit", usage="%(prog)s [OPTIONS] [JOB] [-- COMMAND ARGS...]", allow_abbrev=False,
-        description="Train a job on the cluster of the current kubeconfig, and follow it.",
-        epilog="-- COMMAND ARGS...  packs the current folder, and runs this command there as each worker:\n"
-               "  grapevine submit --template gpu-small --workers 4 -- python train.py",
-        formatter_class=argparse.RawDescriptionHelpFormatter)
+        description=_DESCRIPTION, epilog=_EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add("file", nargs="?", metavar="JOB", help="the job, a YAML file; not needed for a script")
-    add("--template", metavar="NAME", help="the PodTemplate with the workers' image, GPUs and volumes")
-    add("--image", help="the workers' image, instead of the template's")
+    add("file", nargs="?", metavar="JOB", help="a YAML file with one TrainingJob; optional if there is a COMMAND")
+    add("--template", metavar="NAME",
+        help="the PodTemplate with the workers' image, GPUs and volumes, in the job's or the operator's namespace")
+    add("--image", help="the workers' image, with Python, PyTorch and Grapevine's wheel; overrides the template's")
     add("--workers", type=_workers, metavar="N",
-        help="number of workers; widens the job's minimum and maximum to include it")
+        help="the number of workers; extends minReplicas and maxReplicas to include it; default: that of JOB, or 1")
     add("--env", type=_variable, action="append", default=[], metavar="NAME=VALUE",
-        help="set a variable for the workers; can be repeated")
+        help="set an environment variable in the workers, visible to all who can read the job; can be repeated")
     add("--set", action="append", default=[], metavar="FIELD=VALUE",
-        help="set a field of the job's spec: checkpoint.everySeconds=60; can be repeated")
-    add("--name", type=_job_name, help="the job's name; default: the script's, with a random suffix")
-    add("--detach", action="store_true", help="make the job, print its name, and do not follow it")
-    add("--attach", type=_job_name, metavar="NAME", help="follow a job that exists")
-    add("-n", "--namespace", help="the job's namespace; default: that of the context")
-    add("--context", help="the kubeconfig's context; default: its current one")
-    add("--kubeconfig", metavar="FILE", help="default: $KUBECONFIG, ~/.kube/config, the pod's service account")
+        help="set a field of the job's spec, such as checkpoint.everySeconds=60; can be repeated")
+    add("--name", type=_job_name, help="the job's name; default: that in JOB, or the script's with a random suffix")
+    add("--detach", action="store_true", help="create the job, print its name, and exit")
+    add("--attach", type=_job_name, metavar="NAME", help="follow an existing job, from the start of its logs")
+    add("-n", "--namespace", help="the job's namespace; default: that in JOB, or that of the context")
+    add("--context", help="the kubeconfig context to use; default: the current context")
+    add("--kubeconfig", metavar="FILE",
+        help="the kubeconfig to use; default: $KUBECONFIG, then ~/.kube/config, then the pod's service account")
     return parser
 
 
 def parse(arguments: Sequence[str]) -> argparse.Namespace:
-    """The options, and as `command` what follows `--`. Exits with status 2 if they are wrong."""
+    """Returns the options, with everything after `--` in `command`. Exits with status 2 if they are invalid."""
     dashes = arguments.index("--") if "--" in arguments else len(arguments)
     parser = _parser()
     options, unknown = parser.parse_known_args(arguments[:dashes])
     options.command = list(arguments[dashes + 1:])
     if any(word.endswith(".py") for word in [options.file or "", *unknown]):
-        parser.error("a script's command comes after --, as in: grapevine submit --template NAME -- python train.py")
+        parser.error("the command must come after --, as in: grapevine submit --template NAME -- python train.py")
     if unknown:
         parser.error(f"unknown arguments: {shlex.join(unknown)}; --help lists the options")
     describes_job = any(getattr(options, name) for name in
                         ("file", "command", "template", "image", "workers", "env", "set", "name", "detach"))
     if options.attach and describes_job:
-        parser.error("--attach follows a job as it is, and takes only --namespace, --context and --kubeconfig")
+        parser.error("--attach can be combined only with --namespace, --context and --kubeconfig")
     if not (options.attach or options.file or options.command):
-        parser.error("nothing to submit: name a job file, or a script's command after --")
+        parser.error("nothing to submit: pass a job file, or a command after --")
     return options
 
 
 def cluster_options(options: argparse.Namespace, namespace: str) -> str:
-    """The options by which a later command, also of kubectl, finds the same namespace."""
+    """The options that select the same cluster and namespace in a later `submit` or kubectl command."""
     given = {"--kubeconfig": options.kubeconfig, "--context": options.context, "--namespace": namespace}
     return " ".join(f"{option} {shlex.quote(value)}" for option, value in given.items() if value)

@@ -1,13 +1,14 @@
-"""The API server that a kubeconfig names.
+"""A client for the Kubernetes API server of a kubeconfig.
 
-The official client reads the kubeconfig, and does TLS, proxies and logins. Requests go through its connections as plain
-JSON: its generated calls cannot resume a log at a time, and differ between its versions.
+The official client reads the kubeconfig, and handles TLS, proxies and authentication. Requests use its connections
+directly, since its generated calls cannot resume a log from a timestamp, and differ between its versions.
 """
 
 import json
 import os
 import pathlib
 import threading
+import time
 import urllib.parse
 from collections.abc import Iterator
 from typing import Any
@@ -20,14 +21,16 @@ from .job import API_VERSION, Object, at
 from .terminal import Problem
 
 _CONNECT_SECONDS = 10
-_ANSWER_SECONDS = 40  # admission webhooks may take 30
-SILENT_SECONDS = 70  # a stream that is silent for so long is opened anew: a laptop may have slept
+_RESPONSE_SECONDS = 40  # admission webhooks may take 30
+_IDLE_SECONDS = 70  # a stream is reopened after this long without data, since a laptop may have slept
+_WATCH_SECONDS = _IDLE_SECONDS - 10  # the server ends a watch before the client times out
+_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 1, 10  # between two watches
 _CONNECTIONS = 32
 _OWN_NAMESPACE = pathlib.Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
 class ApiError(Exception):
-    """A request has failed. `code` is the HTTP status, or 0 if no answer came."""
+    """A failed request. `code` is the HTTP status, or 0 if there was no response."""
 
     def __init__(self, code: int, message: str, details: Object | None = None) -> None:
         super().__init__(message)
@@ -36,7 +39,7 @@ class ApiError(Exception):
 
 
 def _read(file: str) -> Any:
-    with open(file, "rb") as stream:  # an error in a text would quote its line, which may hold a token
+    with open(file, "rb") as stream:  # in text mode, a YAML error would quote its line, which may hold a token
         return yaml.safe_load(stream)
 
 
@@ -50,7 +53,7 @@ def _load_files(configuration: Any, files: list[str], context: str | None) -> st
             contexts.setdefault(each["name"], each["context"])
     if context not in contexts:
         raise Problem(f"{os.pathsep.join(files)} has no {f'context {context}' if context else 'current context'}; "
-                      f"pass --context with one of its contexts: {', '.join(contexts) or 'it has none'}")
+                      f"pass --context with one of its contexts: {', '.join(contexts) or '(none)'}")
     config.load_kube_config(os.pathsep.join(contents), context, client_configuration=configuration)
     return str(contexts[context].get("namespace") or "default")
 
@@ -60,7 +63,7 @@ def _load(configuration: Any, kubeconfig: str | None, context: str | None) -> st
     named = kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
     files = [file for file in map(os.path.expanduser, named.split(os.pathsep)) if os.path.exists(file)]
     if not files and (kubeconfig or context or "KUBERNETES_SERVICE_HOST" not in os.environ):
-        raise Problem(f"there is no kubeconfig at {named}: name one with --kubeconfig or KUBECONFIG")
+        raise Problem(f"there is no kubeconfig at {named}; pass --kubeconfig or set KUBECONFIG")
     try:
         if files:
             return _load_files(configuration, files, context)
@@ -73,7 +76,7 @@ def _load(configuration: Any, kubeconfig: str | None, context: str | None) -> st
 
 
 class Cluster:
-    """Threads may share it."""
+    """Thread-safe."""
 
     def __init__(self, kubeconfig: str | None, context: str | None, namespace: str | None) -> None:
         self._configuration = client.Configuration()
@@ -100,28 +103,58 @@ class Cluster:
         self._call("DELETE", path, {}, {"preconditions": {"uid": uid}, "propagationPolicy": "Background"})
 
     def lines(self, path: str, **query: str) -> Iterator[bytes]:
-        """The lines of a stream as they come, each with its newline. Only the last one may lack it."""
-        response = self._open("GET", path, query, None, SILENT_SECONDS)
+        """Yields the lines of a stream as they arrive. Each ends with a newline, except possibly the last."""
+        response = self._open("GET", path, query, None, _IDLE_SECONDS)
         pending = b""
         try:
             for chunk in response.stream(2**16):
-                *whole, pending = (pending + chunk).split(b"\n")
-                yield from (line + b"\n" for line in whole)
+                *complete, pending = (pending + chunk).split(b"\n")
+                yield from (line + b"\n" for line in complete)
         except (urllib3.exceptions.HTTPError, OSError) as error:
-            raise self._no_answer(error) from None
+            raise self._no_response(error) from None
         finally:
             response.close()
             response.release_conn()
         if pending:
             yield pending
 
-    def _call(self, method: str, path: str, query: dict[str, str], body: Object | None = None) -> Object:
-        response = self._open(method, path, query, body, _ANSWER_SECONDS)
+    def watch(self, plural: str, selector: dict[str, str]) -> Iterator[list[Object] | ApiError]:
+        """Yields all selected objects whenever one changes, or the error if they cannot be listed. Never ends."""
+        pause = _PAUSE_SECONDS
+        while True:
+            try:
+                yield from self._watch_once(self.path(plural), selector)
+                pause = _PAUSE_SECONDS
+            except ApiError as error:
+                yield error
+                pause = min(2 * pause, _MAX_PAUSE_SECONDS)
+            time.sleep(pause)
+
+    def _watch_once(self, path: str, selector: dict[str, str]) -> Iterator[list[Object]]:
+        listing = self.get(path, **selector)
+        objects = {each["metadata"]["uid"]: each for each in listing["items"]}
+        yield list(objects.values())
         try:
-            answer: Object = json.loads(response.data)
+            for line in self.lines(path, watch="true", resourceVersion=listing["metadata"]["resourceVersion"],
+                                   timeoutSeconds=str(_WATCH_SECONDS), **selector):
+                event = json.loads(line)
+                if event["type"] == "ERROR":
+                    return
+                objects[event["object"]["metadata"]["uid"]] = event["object"]
+                if event["type"] == "DELETED":
+                    yield list(objects.values())  # its last state may be new
+                    del objects[event["object"]["metadata"]["uid"]]
+                yield list(objects.values())
+        except (ApiError, ValueError):
+            return  # the next list catches up, or reports the error
+
+    def _call(self, method: str, path: str, query: dict[str, str], body: Object | None = None) -> Object:
+        response = self._open(method, path, query, body, _RESPONSE_SECONDS)
+        try:
+            result: Object = json.loads(response.data)
         except (urllib3.exceptions.HTTPError, OSError, ValueError) as error:
-            raise self._no_answer(error) from None
-        return answer
+            raise self._no_response(error) from None
+        return result
 
     def _open(self, method: str, path: str, query: dict[str, str], body: Object | None, seconds: int) -> Any:
         with self._login:
@@ -137,10 +170,10 @@ class Cluster:
                 return response
             text = response.data.decode(errors="replace")
         except (urllib3.exceptions.HTTPError, OSError) as error:
-            raise self._no_answer(error) from None
-        # The client goes on without a login if its plugin fails.
+            raise self._no_response(error) from None
+        # If its credential plugin fails, the client sends the request anonymously.
         if response.status == 401 or response.status == 403 and "system:anonymous" in text:
-            raise ApiError(401, f"{self._configuration.host} does not accept the kubeconfig's user; log in again")
+            raise ApiError(401, f"{self._configuration.host} rejected the kubeconfig's credentials; log in again")
         try:
             status = json.loads(text)
         except ValueError:
@@ -148,5 +181,5 @@ class Cluster:
         raise ApiError(response.status, at(status, "message") or f"HTTP status {response.status}: {text.strip()[:200]}",
                        at(status, "details"))
 
-    def _no_answer(self, error: Exception) -> ApiError:
-        return ApiError(0, f"no answer from {self._configuration.host}: {error.__cause__ or error}")
+    def _no_response(self, error: Exception) -> ApiError:
+        return ApiError(0, f"no response from {self._configuration.host}: {error.__cause__ or error}")

@@ -10,64 +10,60 @@ from .job import API_VERSION, START, Object
 from .terminal import BAD_INPUT, FAILED, Problem, say
 
 _START_TEXT = pathlib.Path(start.__file__).read_text(encoding="utf-8")
-ROOM = 2**20 - len(_START_TEXT.encode())  # the bytes that a ConfigMap has left for the archive
+MAX_ARCHIVE_BYTES = 2**20 - len(_START_TEXT.encode())  # a ConfigMap holds 1 MiB
 
 
 def _refusal(cluster: Cluster, error: ApiError, kind: str) -> Problem:
-    message = f"the {kind} was not made: {error}"
+    message = f"the {kind} was not created: {error}"
     if error.code == 404 and error.details.get("kind") == "namespaces":
         message = f"there is no namespace {cluster.namespace}; pass another one with --namespace"
     elif error.code == 404:
-        message = "this cluster has no TrainingJobs: install Grapevine's chart, or pass another --context"
+        message = "this cluster has no TrainingJob resource; install Grapevine's chart, or pass another --context"
     elif error.code == 409:
-        message += "; pass another --name, follow that job with --attach, or delete it"
+        message += "; pass another --name, follow the existing job with --attach, or delete it"
     elif error.code == 403 and "cannot create" in str(error):
         message += f"; ask for the role edit in namespace {cluster.namespace}, or pass another --namespace"
     elif 'unknown field "spec.workers.templateFrom"' in str(error):
-        message = "this cluster's Grapevine is too old for --template: upgrade it, or pass only --image"
+        message = "Grapevine in this cluster is too old for --template; upgrade it, or pass --image instead"
     return Problem(message, BAD_INPUT if error.code in (400, 404, 409, 422) else FAILED)
 
 
-def _create(cluster: Cluster, plural: str, body: Object) -> Object:
+def create(cluster: Cluster, body: Object) -> Object:
+    """Creates a TrainingJob or a ConfigMap, and returns it as the API server stored it."""
     try:
-        return cluster.create(plural, body)
+        return cluster.create(f"{body['kind'].lower()}s", body)
     except ApiError as error:
         raise _refusal(cluster, error, body["kind"]) from error
 
 
-def _withdraw(cluster: Cluster, name: str, config_map: str) -> None:
-    """Deletes the job if it is the one that waits for this ConfigMap. A request without an answer may have made it."""
+def _roll_back(cluster: Cluster, name: str, config_map: str) -> None:
+    """Deletes the job if it refers to this ConfigMap. Even a request without a response may have created it."""
     path = cluster.path("trainingjobs", name)
     try:
         job = cluster.get(path)
         if config_map in json.dumps(job["spec"]):
             cluster.delete(path, job["metadata"]["uid"])
-            say(f"the job {name} was deleted again, because it has no folder")
+            say(f"the job {name} was deleted, because its folder could not be uploaded")
     except ApiError as error:
         if error.code != 404:
-            say(f"the job {name} may be left without its folder ({error}); if it is, delete it: "
+            say(f"the job {name} may exist without its folder ({error}); if so, delete it: "
                 f"kubectl delete tj {name} --namespace {cluster.namespace}")
-
-
-def create(cluster: Cluster, job: Object) -> Object:
-    """Returns the job as the API server has it."""
-    return _create(cluster, "trainingjobs", job)
 
 
 def create_with_folder(cluster: Cluster, job: Object, config_map: str, archive: bytes) -> Object:
     """The job comes first, since the ConfigMap names its owner by UID. Pods wait until their ConfigMap exists."""
     name = job["metadata"]["name"]
-    made = None
+    created = None
     try:
-        made = create(cluster, job)
-        owner = {"apiVersion": API_VERSION, "kind": "TrainingJob", "name": name, "uid": made["metadata"]["uid"]}
-        _create(cluster, "configmaps", {
+        created = create(cluster, job)
+        owner = {"apiVersion": API_VERSION, "kind": "TrainingJob", "name": name, "uid": created["metadata"]["uid"]}
+        create(cluster, {
             "apiVersion": "v1", "kind": "ConfigMap", "immutable": True,
             "metadata": {"name": config_map, "labels": {"grapevine.dev/job-name": name}, "ownerReferences": [owner]},
             "data": {START: _START_TEXT}, "binaryData": {start.ARCHIVE: base64.b64encode(archive).decode()}})
     except BaseException as error:  # Ctrl-C too
         refused = isinstance(error.__cause__, ApiError) and 400 <= error.__cause__.code < 500
-        if made or not refused:
-            _withdraw(cluster, name, config_map)
+        if created or not refused:
+            _roll_back(cluster, name, config_map)
         raise
-    return made
+    return created

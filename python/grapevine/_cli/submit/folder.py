@@ -1,4 +1,4 @@
-"""Packs a folder into a tar.gz, without what git ignores and without secrets."""
+"""Packs a folder into a tar.gz, without secrets and files that git ignores."""
 
 import collections
 import dataclasses
@@ -24,38 +24,38 @@ _SECRET_CONTENT = re.compile(
     rb"|client-key-data\"?: *\"?[A-Za-z0-9+/]{40}"  # a kubeconfig
     rb"|\b(hf_[A-Za-z0-9]{34}|gh[pousr]_[A-Za-z0-9]{36}|github_pat_\w{82}"  # Hugging Face, GitHub
     rb"|A[KS]IA[A-Z0-9]{16})\b")  # AWS
-_RUN = re.compile(r"checkpoints/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-_LARGEST_FILE = 64 * 2**20  # a larger one is not read: it would hardly fit
+_RUN_FOLDER = re.compile(r"checkpoints/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+_MAX_FILE_BYTES = 64 * 2**20  # a larger file is not read, since it is unlikely to fit
 
 
 @dataclasses.dataclass(frozen=True)
 class Packed:
     archive: bytes
     names: list[str]  # files and links
-    left_out: dict[str, str]  # path: reason; without what git ignores
+    left_out: dict[str, str]  # path: reason; does not list files that git ignores
 
 
 def _git(folder: pathlib.Path, *arguments: str) -> subprocess.CompletedProcess[bytes]:
-    # In a hook of git, these would name another repository.
+    # Inside a git hook, these variables would select another repository.
     environment = {name: value for name, value in os.environ.items()
                    if name not in ("GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE")}
     try:
         return subprocess.run(["git", *arguments], cwd=folder, env={**environment, "LC_ALL": "C"}, capture_output=True)
     except FileNotFoundError:
-        raise Problem("packing the folder needs git, which reads .gitignore: install git") from None
+        raise Problem("packing the folder needs git to apply .gitignore; install git") from None
 
 
 def _follows_repository(folder: pathlib.Path) -> bool:
     """Whether the folder is a repository, or in one that does not ignore all of it."""
     below = _git(folder, "rev-parse", "--show-prefix")
-    if below.returncode != 0 and b"not a git repository" not in below.stderr:  # its rules must not be passed over
+    if below.returncode != 0 and b"not a git repository" not in below.stderr:  # its ignore rules must still apply
         raise Problem(f"git cannot read the repository of {folder}: {below.stderr.decode(errors='replace').strip()}")
     return below.returncode == 0 and (
         not below.stdout.strip() or _git(folder, "check-ignore", "--quiet", str(folder)).returncode != 0)
 
 
 def _not_ignored(folder: pathlib.Path) -> Iterator[str]:
-    """The files and links that git tracks or would add, also those of repositories inside the folder."""
+    """The files and links that git tracks or would add, including those of nested repositories."""
     listing = ("ls-files", "-z", "--cached", "--others", "--exclude-standard")
     if _follows_repository(folder):
         listed = _git(folder, *listing)
@@ -74,20 +74,20 @@ def _not_ignored(folder: pathlib.Path) -> Iterator[str]:
             yield from (f"{name}/{inner}" for inner in _not_ignored(path))
 
 
-def _why_not_by_name(name: str) -> str | None:
+def _exclusion_by_name(name: str) -> str | None:
     if name == ".git":
-        return "git's history"
-    return "may hold secrets" if any(fnmatch.fnmatchcase(name.lower(), each) for each in _SECRET_NAMES) else None
+        return "git history"
+    return "may contain secrets" if any(fnmatch.fnmatchcase(name.lower(), each) for each in _SECRET_NAMES) else None
 
 
-def _why_not(folder: pathlib.Path, name: str) -> str | None:
-    """Why the file or folder is left out, whatever it holds."""
+def _exclusion(folder: pathlib.Path, name: str) -> str | None:
+    """Returns why the file or folder is left out regardless of its content, or None."""
     path = folder / name
-    if _RUN.fullmatch(name):
+    if _RUN_FOLDER.fullmatch(name):
         return "written by grapevine run"
     if os.path.exists(path / "pyvenv.cfg") or os.path.exists(path / "conda-meta"):
         return "a Python environment"
-    return _why_not_by_name(path.name)
+    return _exclusion_by_name(path.name)
 
 
 def _choose(folder: pathlib.Path, left_out: dict[str, str]) -> Iterator[str]:
@@ -99,7 +99,7 @@ def _choose(folder: pathlib.Path, left_out: dict[str, str]) -> Iterator[str]:
         for depth in range(1, len(parts) + 1):
             path = "/".join(parts[:depth])
             if path not in reasons:
-                reasons[path] = _why_not(folder, path)
+                reasons[path] = _exclusion(folder, path)
             if reason := reasons[path]:
                 left_out[path] = reason
                 break
@@ -109,17 +109,17 @@ def _choose(folder: pathlib.Path, left_out: dict[str, str]) -> Iterator[str]:
             yield name
 
 
-def _too_large(folder: pathlib.Path, files: list[str], most_bytes: int) -> Problem:
+def _too_large(folder: pathlib.Path, files: list[str], max_bytes: int) -> Problem:
     sizes: collections.Counter[str] = collections.Counter()
     for name in files:
         top, slash, _ = name.partition("/")
         sizes[top + slash] += (folder / name).stat().st_size
     largest = ", ".join(f"{name} ({size(count)})" for name, count in sizes.most_common(5))
     return Problem(
-        f"{folder} is too large: packed, it must fit into the {size(most_bytes)} that a ConfigMap has room for. "
-        f"The largest parts: {largest}.\n"
-        "  Add what the job does not need to .gitignore (and git rm --cached it), and keep data on a volume.\n"
-        "  Or bring the code another way, and submit from an empty folder:\n"
+        f"{folder} is too large: it must compress to at most {size(max_bytes)} to fit into a ConfigMap. "
+        f"Its largest entries are {largest}.\n"
+        "  Add files that the job does not need to .gitignore (and git rm --cached them), and keep data on a volume.\n"
+        "  Or provide the code in another way, and submit from an empty folder:\n"
         "    in an image:  grapevine submit --template NAME --image IMAGE -- python /app/train.py\n"
         "    on a volume:  grapevine submit --template NAME -- python /VOLUME/train.py")
 
@@ -135,11 +135,11 @@ def _link(folder: pathlib.Path, name: str, packed: set[str]) -> tarfile.TarInfo 
     return entry
 
 
-def pack(folder: pathlib.Path, most_bytes: int) -> Packed:
-    """Raises a Problem if the archive would have more than `most_bytes`."""
+def pack(folder: pathlib.Path, max_bytes: int) -> Packed:
+    """Raises a Problem if the archive would have more than `max_bytes`."""
     folder = folder.resolve()
-    # These are named even if git ignores them, since a script may rely on them.
-    left_out = {name: reason for name in os.listdir(folder) if (reason := _why_not_by_name(name))}
+    # These are reported even if git ignores them, since a script may rely on them.
+    left_out = {name: reason for name in os.listdir(folder) if (reason := _exclusion_by_name(name))}
     chosen = list(_choose(folder, left_out))
     links = {name for name in chosen if (folder / name).is_symlink()}
     files = [name for name in chosen if name not in links]
@@ -148,15 +148,15 @@ def pack(folder: pathlib.Path, most_bytes: int) -> Packed:
     with gzip.GzipFile(fileobj=buffer, mode="wb") as zipped, tarfile.open(fileobj=zipped, mode="w") as archive:
         for name in files:
             status = (folder / name).stat()
-            if status.st_size > _LARGEST_FILE or buffer.tell() > most_bytes:
-                raise _too_large(folder, files, most_bytes)
+            if status.st_size > _MAX_FILE_BYTES or buffer.tell() > max_bytes:
+                raise _too_large(folder, files, max_bytes)
             try:
                 content = (folder / name).read_bytes()
             except OSError as error:
-                raise Problem(f"{name} cannot be read: {error.strerror}; correct that, or add it to "
+                raise Problem(f"{name} cannot be read: {error.strerror}; fix that, or add it to "
                               ".gitignore") from None
             if _SECRET_CONTENT.search(content):
-                left_out[name] = "holds a key or a token"
+                left_out[name] = "contains a key or a token"
                 continue
             entry = tarfile.TarInfo(name)
             entry.size, entry.mtime = len(content), int(status.st_mtime)
@@ -169,14 +169,14 @@ def pack(folder: pathlib.Path, most_bytes: int) -> Packed:
                 archive.addfile(link)
                 names.append(name)
             else:
-                left_out[name] = "a link to something that is not packed"
-    if buffer.tell() > most_bytes:
-        raise _too_large(folder, files, most_bytes)
+                left_out[name] = "links to a file that is not packed"
+    if buffer.tell() > max_bytes:
+        raise _too_large(folder, files, max_bytes)
     return Packed(buffer.getvalue(), names, dict(sorted(left_out.items())))
 
 
 def check_script(folder: pathlib.Path, packed: Packed, script: str) -> None:
-    """Raises a Problem if the pods would not find the script. An absolute path is one of the image or a volume."""
+    """Raises a Problem if the pods would not find the script. An absolute path refers to the image or a volume."""
     if os.path.isabs(script):
         return
     name = os.path.normpath(script)
@@ -189,5 +189,5 @@ def check_script(folder: pathlib.Path, packed: Packed, script: str) -> None:
     if not (folder / name).exists():
         raise Problem(f"there is no {script} in {folder}; a script in the image or on a volume needs an absolute path")
     if name.startswith("../"):
-        raise Problem(f"{script} is outside {folder}, which is all that is packed; submit from a folder above")
-    raise Problem(f"{script} is not packed, because git ignores it; git check-ignore -v {script} names the rule")
+        raise Problem(f"{script} is outside the packed folder {folder}; submit from a folder that contains it")
+    raise Problem(f"{script} is not packed, because git ignores it; git check-ignore -v {script} shows the rule")

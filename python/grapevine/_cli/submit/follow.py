@@ -1,4 +1,4 @@
-"""Shows a job's prints and progress until it is over."""
+"""Shows a job's logs and progress until it ends."""
 
 import contextlib
 import functools
@@ -11,16 +11,15 @@ from collections.abc import Callable
 from . import progress, start, storage
 from .cluster import ApiError, Cluster
 from .job import Object, at
-from .prints import Reader, worker_state
+from .logs import LogReader, worker_state
 from .terminal import FAILED, Problem, say
-from .watch import watch
 
-MOST_READERS = 16  # each is a connection to the API server
-_LAST_PRINTS_SECONDS = 15  # the operator deletes pods that still run 10 seconds after their job's end
-_MOST_WAITING = 1000  # beyond it, a slow terminal holds up the readers
+MAX_READERS = 16  # each is a connection to the API server
+_LAST_LOGS_SECONDS = 15  # the operator deletes pods that still run 10 seconds after their job's end
+_MAX_QUEUED = 1000  # beyond this, a slow terminal blocks the readers
 _TICK_SECONDS = 0.1
-# Grapevine's worker logs beside the script. Its routine lines would bury the script's; its warnings are shown.
-_ROUTINE = re.compile(r"\d{4}-[\d:.T-]+Z info  .* job=[\w/-]+( member=\d+)?")
+# The sidecar writes to the same log as the script. Its info lines are hidden, and its warnings are shown.
+_SIDECAR_INFO = re.compile(r"\d{4}-[\d:.T-]+Z info  .* job=[\w/-]+( member=\d+)?")
 
 
 def _has_ended(pod: Object) -> bool:
@@ -31,42 +30,42 @@ def _failure(pod: Object) -> str | None:
     ended = worker_state(pod).get("terminated") or {}
     name = pod["metadata"]["name"]
     if ended.get("reason") in ("StartError", "ContainerCannotRun"):
-        return f"{name} did not start; the image must have the command and Python: {ended.get('message', '')}"
+        return f"{name} did not start; the image must contain Python and the command: {ended.get('message', '')}"
     if ended.get("reason") == "OOMKilled":
-        return f"{name} was killed, because it used more memory than its limit"
+        return f"{name} was killed, because it exceeded its memory limit"
     if at(pod, "status", "phase") == "Failed" and (reason := at(pod, "status", "reason")):
-        return f"{name} was ended ({reason}): {at(pod, 'status', 'message') or ''}"
+        return f"{name} was terminated ({reason}): {at(pod, 'status', 'message') or ''}"
     return f"{name} ended with exit status {ended['exitCode']}" if ended.get("exitCode") else None
 
 
 class Follower:
-    """Other threads only read from the cluster, and queue what the thread of `follow` is to do with it."""
+    """Background threads read from the cluster and queue tasks. The thread that calls `follow` runs these tasks."""
 
     def __init__(self, cluster: Cluster, job: Object) -> None:
         self._cluster, self._job = cluster, job
         self._name, self._uid = job["metadata"]["name"], job["metadata"]["uid"]
         self._own_pods = {"labelSelector": f"grapevine.dev/job-uid={self._uid}"}
-        self._tasks: queue.Queue[Callable[[], None]] = queue.Queue(_MOST_WAITING)
+        self._tasks: queue.Queue[Callable[[], None]] = queue.Queue(_MAX_QUEUED)
         self._progress = progress.Progress()
         self._pods: list[Object] = []
-        self._readers: dict[str, Reader] = {}  # by the pod's UID
-        self._passed_over: set[str] = set()  # UIDs of pods for which no reader was free
-        self._said: set[str] = set()
+        self._readers: dict[str, LogReader] = {}  # by the pod's UID
+        self._skipped: set[str] = set()  # UIDs of pods for which no reader was free
+        self._reported: set[str] = set()
         self._connected = True
 
     def follow(self) -> int:
         """Returns the job's exit status."""
         named = {"fieldSelector": f"metadata.name={self._name}"}
-        for plural, selector, take in (("trainingjobs", named, self._take_jobs),
-                                       ("communicationgraphs", named, self._take_graphs),
-                                       ("pods", self._own_pods, self._take_pods)):
-            threading.Thread(target=self._watch, args=(plural, selector, take), daemon=True).start()
+        for plural, selector, callback in (("trainingjobs", named, self._on_jobs),
+                                           ("communicationgraphs", named, self._on_graphs),
+                                           ("pods", self._own_pods, self._on_pods)):
+            threading.Thread(target=self._watch, args=(plural, selector, callback), daemon=True).start()
         began = time.monotonic()
         while not progress.is_over(self._job):
             for line in self._progress.of_job(self._job, time.monotonic() - began):
                 say(line)
             self._do_task()
-        self._show_last_prints()
+        self._show_last_logs()
         for line in progress.outcome(self._job, self._pods):
             say(line)
         return progress.exit_status(self._job)
@@ -82,59 +81,59 @@ class Follower:
         task()
         return True
 
-    def _watch(self, plural: str, selector: dict[str, str], take: Callable[[list[Object]], None]) -> None:
-        for news in watch(self._cluster, plural, selector):
-            if isinstance(news, ApiError):
-                self._later(self._take_error, plural, news)
+    def _watch(self, plural: str, selector: dict[str, str], callback: Callable[[list[Object]], None]) -> None:
+        for update in self._cluster.watch(plural, selector):
+            if isinstance(update, ApiError):
+                self._later(self._on_error, plural, update)
             else:
-                self._later(take, news)
+                self._later(callback, update)
 
-    def _show_last_prints(self) -> None:
-        # The watch of the pods may be behind that of the job.
+    def _show_last_logs(self) -> None:
+        # The watch of the pods may lag behind that of the job.
         with contextlib.suppress(ApiError):
-            self._take_pods(self._cluster.get(self._cluster.path("pods"), **self._own_pods)["items"])
+            self._on_pods(self._cluster.get(self._cluster.path("pods"), **self._own_pods)["items"])
         idle = 0.0  # the time for showing a long log does not count
         while any(reader.is_alive() for reader in self._readers.values()) or not self._tasks.empty():
             idle += 0 if self._do_task() else _TICK_SECONDS
-            if idle > _LAST_PRINTS_SECONDS:
-                say("some pods' last prints may be missing; kubectl logs has them")
+            if idle > _LAST_LOGS_SECONDS:
+                say("the last log lines of some pods may be missing; use kubectl logs to see them")
                 return
 
     def _say_once(self, message: str) -> None:
-        if message not in self._said:
-            self._said.add(message)
+        if message not in self._reported:
+            self._reported.add(message)
             say(message)
 
-    def _take_error(self, plural: str, error: ApiError) -> None:
+    def _on_error(self, plural: str, error: ApiError) -> None:
         if plural != "trainingjobs":
             if error.code == 403:
-                lost = "what the pods print" if plural == "pods" else "who joins and leaves"
-                self._say_once(f"{lost} is not shown, because you may not list {plural}")
+                hidden = "logs" if plural == "pods" else "workers that join and leave"
+                self._say_once(f"{hidden} are not shown, because you are not allowed to list {plural}")
         elif error.code in (401, 403, 404):
             raise error
         elif self._connected:
             self._connected = False
-            say(f"{error}; the job goes on, and this command keeps trying")
+            say(f"{error}; the job is not affected, retrying")
 
-    def _take_jobs(self, jobs: list[Object]) -> None:
+    def _on_jobs(self, jobs: list[Object]) -> None:
         if progress.is_over(self._job):
-            return  # it may delete itself now
+            return  # its TTL may expire now
         if not self._connected:
             self._connected = True
-            say("the cluster answers again")
+            say("reconnected to the cluster")
         if not jobs or jobs[0]["metadata"]["uid"] != self._uid:
             raise Problem(f"the job {self._name} was deleted", FAILED)
         self._job = jobs[0]
         self._start_readers()
 
-    def _take_graphs(self, graphs: list[Object]) -> None:
+    def _on_graphs(self, graphs: list[Object]) -> None:
         for graph in graphs:
             owners = [owner["uid"] for owner in at(graph, "metadata", "ownerReferences") or []]
             if self._uid in owners and not progress.is_over(self._job):
                 for line in self._progress.of_graph(graph):
                     say(line)
 
-    def _take_pods(self, pods: list[Object]) -> None:
+    def _on_pods(self, pods: list[Object]) -> None:
         for pod in pods:  # worker groups have volumes of their own
             if warning := storage.warning_for(self._job["spec"], pod["spec"]):
                 self._say_once(warning)
@@ -150,24 +149,24 @@ class Follower:
     def _start_readers(self) -> None:
         for pod in sorted(self._pods, key=_has_ended):
             name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
-            # The pod that gives the result prints the script's last lines.
-            gives_result = name == at(self._job, "status", "result", "pod")
+            # The pod that reports the result prints the script's last lines.
+            has_result = name == at(self._job, "status", "result", "pod")
             started = worker_state(pod).keys() & {"running", "terminated"}
-            if not started or uid in self._readers or uid in self._passed_over and not gives_result:
+            if not started or uid in self._readers or uid in self._skipped and not has_result:
                 continue
-            if not gives_result and sum(each.is_alive() for each in self._readers.values()) >= MOST_READERS:
-                self._passed_over.add(uid)
-                self._say_once(f"only the prints of {MOST_READERS} pods are shown; kubectl logs has the others")
+            if not has_result and sum(each.is_alive() for each in self._readers.values()) >= MAX_READERS:
+                self._skipped.add(uid)
+                self._say_once(f"only the logs of {MAX_READERS} pods are shown; use kubectl logs for the others")
                 continue
-            reader = Reader(self._cluster, pod, functools.partial(self._later, self._show, name),
-                            functools.partial(self._later, self._say_once))
+            reader = LogReader(self._cluster, pod, functools.partial(self._later, self._show, name),
+                               functools.partial(self._later, self._say_once))
             if _has_ended(pod):
                 reader.ended.set()
             self._readers[uid] = reader
             reader.start()
 
     def _show(self, pod: str, line: str) -> None:
-        if line.startswith(start.MARK):
-            self._say_once(line.removeprefix(start.MARK))
-        elif not _ROUTINE.fullmatch(line):
+        if line.startswith(start.PREFIX):
+            self._say_once(line.removeprefix(start.PREFIX))
+        elif not _SIDECAR_INFO.fullmatch(line):
             print(f"[{pod.removeprefix(self._name + '-')}] {line}", flush=True)

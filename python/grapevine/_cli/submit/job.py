@@ -1,4 +1,4 @@
-"""Makes the TrainingJob that a command line describes."""
+"""Builds the TrainingJob that a command line describes."""
 
 import argparse
 import json
@@ -12,13 +12,13 @@ import yaml
 from . import start
 from .terminal import Problem
 
-Object = dict[str, Any]  # of Kubernetes, or a part of one
+Object = dict[str, Any]  # a Kubernetes object, or a part of one
 
 API_VERSION = "grapevine.dev/v1alpha1"
 WORKING_FOLDER = "/grapevine/work"
 START = "start.py"  # in the ConfigMap
 _PACKED_FOLDER = "/grapevine/packed"
-_LONGEST_STEM = 40
+_MAX_STEM = 40
 
 
 def at(value: Any, *path: str) -> Any:
@@ -34,7 +34,7 @@ def section(parent: Object, *path: str) -> Object:
         if parent.get(key) is None:
             parent[key] = {}
         if not isinstance(parent[key], dict):
-            raise Problem(f"the job's field {key}: found {json.dumps(parent[key])}, allowed is a mapping")
+            raise Problem(f"the job's field {key} must be a mapping, got {json.dumps(parent[key])}")
         parent = parent[key]
     return parent
 
@@ -43,12 +43,12 @@ def entries(parent: Object, key: str) -> list[Object]:
     """The list of mappings in this field; empty if there is none."""
     found = parent.get(key) or []
     if not isinstance(found, list) or not all(isinstance(each, dict) for each in found):
-        raise Problem(f"the job's field {key}: found {json.dumps(found)}, allowed is a list of mappings")
+        raise Problem(f"the job's field {key} must be a list of mappings, got {json.dumps(found)}")
     return found
 
 
 def random_suffix() -> str:
-    return "".join(secrets.choice("bcdfghjklmnpqrstvwxz2456789") for _ in range(5))  # as Kubernetes makes them
+    return "".join(secrets.choice("bcdfghjklmnpqrstvwxz2456789") for _ in range(5))  # as in Kubernetes
 
 
 def script_of(command: list[str]) -> str | None:
@@ -62,7 +62,7 @@ def script_of(command: list[str]) -> str | None:
 
 
 def _documents(text: str | bytes, source: str) -> list[Any]:
-    """Reads YAML as a cluster needs it: a number with a fraction becomes a string, and so does a date."""
+    """Parses YAML. Fractional numbers and dates become strings, as the TrainingJob's schema requires."""
     try:
         as_json = json.dumps(list(yaml.safe_load_all(text)), default=str)
     except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
@@ -81,8 +81,8 @@ def _read(file: str) -> Object:
                for each in (entries(document, "items") if at(document, "kind") == "List" else [document])]
     jobs = [each for each in objects if at(each, "kind") == "TrainingJob"]
     if len(jobs) != 1:
-        raise Problem(f"{file} has {len(jobs)} TrainingJobs, and must have exactly one")
-    # The output of `kubectl get -o yaml` has more, which belongs to the earlier job.
+        raise Problem(f"{file} must contain exactly one TrainingJob, got {len(jobs)}")
+    # The other metadata in the output of `kubectl get -o yaml` belongs to the earlier job.
     metadata = {key: value for key, value in section(jobs[0], "metadata").items()
                 if key in ("name", "namespace", "labels", "annotations")}
     if metadata.get("annotations"):
@@ -96,7 +96,7 @@ def set_field(spec: Object, assignment: str) -> None:
     *parents, key = keys = path.split(".")
     values = _documents(text, f"--set {assignment}") or [None]
     if not equals or not all(keys) or len(values) > 1:
-        raise Problem(f"--set {assignment}: this is not of the form checkpoint.everySeconds=60")
+        raise Problem(f"--set must be FIELD=VALUE, such as checkpoint.everySeconds=60, got {assignment!r}")
     section(spec, *parents)[key] = values[0]
 
 
@@ -118,7 +118,7 @@ def _worker(pod: Object) -> Object:
 
 
 def _put(parent: Object, key: str, *added: Object) -> None:
-    """Adds entries to a list, in place of those with the same names."""
+    """Adds entries to a list, replacing those with the same names."""
     by_name = {each["name"]: each for each in added}
     parent[key] = [*(each for each in entries(parent, key) if each.get("name") not in by_name), *by_name.values()]
 
@@ -128,13 +128,13 @@ def _literal(text: str) -> str:
 
 
 def describe(options: argparse.Namespace) -> Object:
-    """The job, still without the command after `--`."""
+    """Returns the job without the command after `--`, which `run_in_folder` adds."""
     job = _read(options.file) if options.file else {
         "apiVersion": API_VERSION, "kind": "TrainingJob", "metadata": {}, "spec": {}}
     spec = section(job, "spec")
     metadata = section(job, "metadata")
     stem = pathlib.PurePath(options.file or script_of(options.command) or options.command[0]).stem
-    stem = re.sub(r"[^a-z0-9]", "-", stem.lower())[:_LONGEST_STEM].strip("-") or "job"
+    stem = re.sub(r"[^a-z0-9]", "-", stem.lower())[:_MAX_STEM].strip("-") or "job"
     metadata["name"] = options.name or metadata.get("name") or f"{stem}-{random_suffix()}"
     if options.workers:
         _set_workers(section(spec, "workers"), options.workers)
@@ -149,8 +149,7 @@ def describe(options: argparse.Namespace) -> Object:
         for pod in _pods(spec):
             _put(_worker(pod), "env", *({"name": name, "value": _literal(value)} for name, value in options.env))
     if options.command and spec.get("training"):
-        raise Problem("spec.training trains a built-in model, but the command after -- runs a script; leave out one "
-                      "of them")
+        raise Problem("spec.training (a built-in model) cannot be combined with a command after --; remove one of them")
     if options.command and not at(spec, "workers", "templateFrom") and not _worker(_pods(spec)[0]).get("image"):
         raise Problem("the workers have no image: pass --template NAME (kubectl get podtemplates lists them), or an "
                       "--image with PyTorch and Grapevine's wheel")
@@ -158,7 +157,7 @@ def describe(options: argparse.Namespace) -> Object:
 
 
 def run_in_folder(job: Object, command: list[str], config_map: str) -> None:
-    """Lets all workers unpack the folder from this ConfigMap, and run the command in it."""
+    """Makes all workers unpack the folder from this ConfigMap, and run the command in it."""
     python = command[0] if start.is_python(command[0]) else "python3"
     for pod in _pods(job["spec"]):
         worker = _worker(pod)

@@ -1,4 +1,4 @@
-"""The process of `grapevine submit`: its libraries, signals and exit status."""
+"""The entry point of `grapevine submit`: checks its dependencies, handles signals and returns the exit status."""
 
 import importlib.util
 import io
@@ -13,12 +13,12 @@ from .terminal import STOPPED, Problem, say
 
 def main(arguments: Sequence[str]) -> int:
     options = parse(arguments)
-    # A closed terminal and a kill are handled like Ctrl-C, so that no job is left without its folder.
-    for ending in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(ending) == signal.SIG_DFL:
-            signal.signal(ending, signal.default_int_handler)
+    # SIGTERM and SIGHUP are handled like Ctrl-C, so that no job is left without its folder.
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) == signal.SIG_DFL:
+            signal.signal(number, signal.default_int_handler)
     if isinstance(sys.stdout, io.TextIOWrapper):
-        sys.stdout.reconfigure(errors="replace")  # pods may print what the terminal's encoding lacks
+        sys.stdout.reconfigure(errors="replace")  # logs may have characters that the terminal's encoding lacks
     try:
         if importlib.util.find_spec("kubernetes") is None:
             raise Problem(f"submit needs the Kubernetes client: {sys.executable} -m pip install kubernetes")
@@ -30,6 +30,6 @@ def main(arguments: Sequence[str]) -> int:
         status = problem.exit_status
     except (KeyboardInterrupt, BrokenPipeError):
         status = STOPPED
-    # All is flushed. If the reader of a pipe has gone, Python would still try again at its exit, and complain.
+    # All output is flushed. After a broken pipe, Python would flush again at exit and print an error.
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     return status

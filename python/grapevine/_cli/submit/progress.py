@@ -1,4 +1,4 @@
-"""Puts a job's status and its CommunicationGraph into words."""
+"""Formats a job's status and its CommunicationGraph for the terminal."""
 
 import datetime
 from collections.abc import Iterator
@@ -8,7 +8,7 @@ from .job import Object, at
 from .terminal import BAD_INPUT, FAILED, STOPPED, SUCCEEDED, counted, listed
 
 _EVERY_SECONDS = 5  # between two lines of progress, as in `grapevine run`
-_OPERATOR_SECONDS = 10  # an operator answers sooner
+_OPERATOR_SECONDS = 10  # a running operator writes a status within this time
 _STATES = ("Suspended", "Degraded", "Running", "Waiting")
 _WARNINGS = ("CheckpointFailing", "WorkerWarning", "ModelsApart")
 
@@ -31,7 +31,7 @@ def exit_status(job: Object) -> int:
 
 
 def outcome(job: Object, pods: list[Object]) -> Iterator[str]:
-    """The last lines about a job that is over."""
+    """Yields the final lines about a job that has ended."""
     end = _true(job, "Succeeded", "Failed")[0]
     yield f"{end['type']} ({end['reason']}): {end['message']}"
     result = at(job, "status", "result") or {}
@@ -48,15 +48,15 @@ def outcome(job: Object, pods: list[Object]) -> Iterator[str]:
     elif place := storage.place_of(storage.mounts_of([writers[0]["spec"]]), file):
         yield f"the model is in {file}, which is {place}"
     else:
-        yield f"the model is lost: {file} was on no volume that outlasts the pods"
+        yield f"the model is lost: {file} was not on a persistent volume"
 
 
-def _figures(job: Object) -> str:
+def _summary(job: Object) -> str:
     progress = at(job, "status", "progress") or {}
     if not progress.get("samples"):
         return ""
-    parts = [f"{progress.get('percent', 0)} %", f"data epoch {progress.get('dataEpoch', 0)}",
-             counted(at(job, "status", "workers", "members") or 0, "member")]
+    parts = [f"{progress.get('percent', 0)} %", f"epoch {progress.get('dataEpoch', 0)}",
+             counted(at(job, "status", "workers", "members") or 0, "worker")]
     if rate := float(progress.get("samplesPerSecond") or 0):
         parts.append(f"{rate:.0f} samples/s")
     if left := progress.get("remainingSeconds"):
@@ -65,24 +65,24 @@ def _figures(job: Object) -> str:
 
 
 class Progress:
-    """Tells what has changed since it was last asked. Times are in seconds since following began."""
+    """Yields lines for what has changed since the last call. Times are in seconds since following began."""
 
     def __init__(self) -> None:
         self._conditions: list[str] = []
-        self._figures = ""
-        self._figures_due = 0.0
+        self._summary = ""
+        self._summary_due = 0.0
         self._members: dict[int, str] = {}
 
     def of_job(self, job: Object, now: float) -> Iterator[str]:
         conditions = [f"{each['type']}: {each['message']}" for each in _true(job, *_STATES)[:1]]
         conditions += [f"warning: {each['message']}" for each in _true(job, *_WARNINGS)]
         if not at(job, "status", "conditions") and now >= _OPERATOR_SECONDS:
-            conditions.append("no operator has seen the job yet; ask whether one runs, and watches this namespace")
+            conditions.append("the job has no status yet; check that an operator is running and watches this namespace")
         yield from (each for each in conditions if each not in self._conditions)
         self._conditions = conditions
-        if now >= self._figures_due and (figures := _figures(job)) and figures != self._figures:
-            self._figures, self._figures_due = figures, now + _EVERY_SECONDS
-            yield figures
+        if now >= self._summary_due and (summary := _summary(job)) and summary != self._summary:
+            self._summary, self._summary_due = summary, now + _EVERY_SECONDS
+            yield summary
 
     def of_graph(self, graph: Object) -> Iterator[str]:
         status = graph.get("status") or {}
@@ -92,6 +92,6 @@ class Progress:
         changes = {"joined": [pod for member, pod in members.items() if member not in self._members],
                    "left": [pod for member, pod in self._members.items() if member not in members]}
         self._members = members
-        if news := [f"{listed(pods)} {verb}" for verb, pods in changes.items() if pods]:
+        if events := [f"{listed(pods)} {verb}" for verb, pods in changes.items() if pods]:
             gap = float(status["spectralGap"])
-            yield f"{'; '.join(news)}: {counted(len(members), 'member')}, spectral gap {gap:.2g}"
+            yield f"{'; '.join(events)}: {counted(len(members), 'worker')}, spectral gap {gap:.2g}"

@@ -1,8 +1,9 @@
-"""Runs in each pod: unpacks the folder, says what the image lacks, and becomes the job's command.
+"""Runs in each pod: unpacks the folder, reports missing packages, and executes the job's command.
 
 usage: python start.py COMMAND [ARGUMENT...]
 
-This file travels beside the archive. The image's Python may be old and bare, so it needs only the standard library.
+This file is uploaded with the archive. The image's Python may be old and have no packages, not even Grapevine, so the
+file needs only the standard library.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from collections.abc import Iterator
 from typing import Any
 
 ARCHIVE = "folder.tar.gz"
-MARK = "grapevine submit: "  # begins a line that all pods print alike, and that the terminal shows once
+PREFIX = "grapevine submit: "  # marks a line that is the same in all pods; the terminal shows it once
 _BAD_INPUT = 2
 _NAME = re.compile(r"([A-Za-z0-9][\w.-]*)\s*($|[\[(<>=!~;@])")
 
@@ -29,11 +30,11 @@ def is_python(program: str) -> bool:
 
 
 def _say(message: str) -> None:
-    print(MARK + message, file=sys.stderr, flush=True)
+    print(PREFIX + message, file=sys.stderr, flush=True)
 
 
 def requirements(path: str, read: set[str]) -> Iterator[str]:
-    """The requirements that name a package, in a file of pip's and those that it includes, unless already `read`."""
+    """Yields the named requirements of a pip file and of the files it includes. Skips the files in `read`."""
     if not os.path.isfile(path) or os.path.realpath(path) in read:
         return
     read.add(os.path.realpath(path))
@@ -51,8 +52,8 @@ def requirements(path: str, read: set[str]) -> Iterator[str]:
 
 
 def _parsed(line: str) -> Any:
-    """The requirement as `packaging` reads it; None if the image lacks that library, or the line is wrong."""
-    for module in ("packaging.requirements", "pip._vendor.packaging.requirements"):
+    """Parses the requirement with `packaging`; returns None if the image lacks that library, or the line is invalid."""
+    for module in ("packaging.requirements", "pip._vendor.packaging.requirements"):  # pip's copy is optional too
         try:
             return importlib.import_module(module).Requirement(line)
         except ImportError:
@@ -62,7 +63,7 @@ def _parsed(line: str) -> Any:
     return None
 
 
-def lack(line: str) -> str | None:
+def unmet(line: str) -> str | None:
     """Describes the requirement if this Python does not meet it."""
     name = re.split(r"[^\w.-]", line)[0]
     requirement = _parsed(line)
@@ -78,7 +79,7 @@ def lack(line: str) -> str | None:
         return name
     except (ValueError, KeyError):  # a marker or a version that cannot be compared
         return None
-    return f"{name}{requirement.specifier} (it has {version})"
+    return f"{name}{requirement.specifier} ({version} is installed)"
 
 
 def main() -> None:
@@ -86,11 +87,11 @@ def main() -> None:
     with tarfile.open(os.path.join(os.path.dirname(__file__), ARCHIVE)) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall()
-    if lacking := [each for each in map(lack, requirements("requirements.txt", set())) if each]:
-        _say(f"the image lacks of requirements.txt: {', '.join(lacking)}; nothing is installed, so if the script needs "
-             "that, pass an --image that has it")
+    if missing := [each for each in map(unmet, requirements("requirements.txt", set())) if each]:
+        _say(f"these packages from requirements.txt are missing in the image: {', '.join(missing)}; submit does not "
+             "install packages, so if the script needs them, pass an --image that has them")
     if importlib.util.find_spec("grapevine") is None and not os.path.isdir("grapevine"):
-        _say(f"the image's Python, {sys.executable}, lacks the package grapevine; pass an --image in which "
+        _say(f"the image's Python, {sys.executable}, cannot import grapevine; pass an --image in which "
              "Grapevine's wheel is installed")
         if is_python(command[0]):  # another command may start another Python
             sys.exit(_BAD_INPUT)
@@ -99,7 +100,7 @@ def main() -> None:
     try:
         os.execvp(command[0], command)
     except OSError as error:
-        _say(f"{command[0]} does not start in the image: {error.strerror}")
+        _say(f"{command[0]} cannot be started in the image: {error.strerror}")
         sys.exit(_BAD_INPUT)
 
 

@@ -1,4 +1,4 @@
-"""Where a job's model is kept: the volume below `checkpoint.path`."""
+"""Chooses `checkpoint.path`, and finds the volume on which the job's model is saved."""
 
 import posixpath
 import re
@@ -6,28 +6,28 @@ from collections.abc import Sequence
 
 from .job import Object, at, entries, section
 
-_END_WITH_POD = {"emptyDir", "ephemeral", "configMap", "secret", "projected", "downwardAPI", "image"}
-_SHARED = {"persistentVolumeClaim", "nfs"}  # only these are chosen unasked
+_EPHEMERAL = {"emptyDir", "ephemeral", "configMap", "secret", "projected", "downwardAPI", "image"}
+_SHARED = {"persistentVolumeClaim", "nfs"}  # only these are chosen by default
 _FOR_MODELS = re.compile(r"checkpoint|ckpt|model|output|result")
-_ON_NO_VOLUME = "warning: the model will be lost, because {} is on no writable volume that outlasts the pods"
+_NOT_PERSISTENT = "warning: the model will be lost, because {} is not on a writable, persistent volume"
 
 Mounts = dict[str, tuple[Object, Object]]  # path: the worker's mount there, and its volume
 
 
 def mounts_of(pods: Sequence[Object]) -> Mounts:
-    """Each pod spec is laid over those before it, as the operator does with a template."""
+    """Later pod specs override earlier ones, in the same way as a job overrides its PodTemplate."""
     volumes = {volume.get("name"): volume for pod in pods for volume in entries(pod, "volumes")}
     return {posixpath.normpath(str(mount.get("mountPath"))): (mount, volumes.get(mount.get("name"), {}))
             for pod in pods for worker in entries(pod, "containers")[:1] for mount in entries(worker, "volumeMounts")}
 
 
-def _keeps(mount: Object, volume: Object) -> bool:
+def _persists(mount: Object, volume: Object) -> bool:
     read_only = mount.get("readOnly") or any(at(source, "readOnly") for source in volume.values())
-    return not read_only and bool(volume.keys() - _END_WITH_POD - {"name"})
+    return not read_only and bool(volume.keys() - _EPHEMERAL - {"name"})
 
 
 def _default_path(mounts: Mounts) -> str | None:
-    usable = [path for path, (mount, volume) in mounts.items() if _keeps(mount, volume) and volume.keys() & _SHARED]
+    usable = [path for path, (mount, volume) in mounts.items() if _persists(mount, volume) and volume.keys() & _SHARED]
     if not usable:
         return None
     path = next((path for path in usable if _FOR_MODELS.search(f"{path} {mounts[path][0].get('name')}")), usable[0])
@@ -35,10 +35,10 @@ def _default_path(mounts: Mounts) -> str | None:
 
 
 def place_of(mounts: Mounts, path: str) -> str | None:
-    """Names the volume that keeps this path of the worker; None if what is written there is lost."""
+    """Describes the volume that stores this path of the worker; returns None if it is not writable and persistent."""
     path = posixpath.normpath(path)
     above = [each for each in mounts if f"{path}/".startswith(f"{each.rstrip('/')}/")]
-    if not above or not _keeps(*mounts[top := max(above, key=len)]):
+    if not above or not _persists(*mounts[top := max(above, key=len)]):
         return None
     mount, volume = mounts[top]
     inner = posixpath.normpath(posixpath.join(mount.get("subPath") or mount.get("subPathExpr") or "",
@@ -49,7 +49,7 @@ def place_of(mounts: Mounts, path: str) -> str | None:
 
 
 def arrange(spec: Object, template: Object) -> str:
-    """Sets checkpoint.path if the job has none but has a volume for it. Returns what becomes of the model."""
+    """Sets checkpoint.path if it is unset and there is a suitable volume. Returns a message about the model's place."""
     mounts = mounts_of([template, at(spec, "workers", "template", "spec") or {}])
     path = at(spec, "checkpoint", "path") or _default_path(mounts)
     if not path:
@@ -57,23 +57,23 @@ def arrange(spec: Object, template: Object) -> str:
                 "it, pass a --template that has one")
     section(spec, "checkpoint")["path"] = path
     if place := place_of(mounts, str(path)):
-        return f"the model will be kept in {path}, which is {place}"
-    return _ON_NO_VOLUME.format(path)
+        return f"the model will be saved in {path}, which is {place}"
+    return _NOT_PERSISTENT.format(path)
 
 
-def outlook_without_template(spec: Object, why: str) -> str:
-    """What can be said about the model if the template's volumes are unknown."""
+def message_without_template(spec: Object, why: str) -> str:
+    """The message about the model's place if the template cannot be read."""
     if path := at(spec, "checkpoint", "path"):
-        return f"the model will be kept in {path} if the template has a volume there; that is unknown, because {why}"
-    return (f"warning: the model will be lost, because the template's volumes are unknown: {why}; to keep it, name a "
-            "folder on one of them with --set checkpoint.path=FOLDER")
+        return f"the model will be saved in {path} if the template has a volume there; that is unknown, because {why}"
+    return (f"warning: the model will be lost, because the template's volumes are unknown: {why}; to keep it, pass "
+            "--set checkpoint.path=FOLDER with a folder on one of them")
 
 
 def warning_for(spec: Object, pod: Object) -> str | None:
-    """Judges by a pod of the job, which shows the template's volumes also to a user who may not read the template."""
+    """Checks the volumes of one of the job's pods. This works even if the user cannot read the template."""
     mounts = mounts_of([pod])
     if path := at(spec, "checkpoint", "path"):
-        return None if place_of(mounts, path) else _ON_NO_VOLUME.format(path)
+        return None if place_of(mounts, path) else _NOT_PERSISTENT.format(path)
     if path := _default_path(mounts):
-        return f"warning: the pods have a volume, but the model is only kept in a job with --set checkpoint.path={path}"
+        return f"warning: the pods have a volume, but the model is saved only with --set checkpoint.path={path}"
     return None

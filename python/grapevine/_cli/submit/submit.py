@@ -1,4 +1,4 @@
-"""The steps of `grapevine submit`, in their order."""
+"""The steps of `grapevine submit`: build the job, create it, and follow it."""
 
 import argparse
 import pathlib
@@ -13,7 +13,7 @@ from .terminal import FAILED, STOPPED, SUCCEEDED, Problem, counted, listed, say,
 
 def _pack(command: list[str]) -> bytes:
     here = pathlib.Path.cwd()
-    packed = folder.pack(here, creation.ROOM)
+    packed = folder.pack(here, creation.MAX_ARCHIVE_BYTES)
     if script := job.script_of(command):
         folder.check_script(here, packed, script)
     say(f"packed {counted(len(packed.names), 'file')} of {here}: {size(len(packed.archive))}")
@@ -27,18 +27,17 @@ def _arrange_storage(cluster: Cluster, spec: Object) -> str:
     try:
         return storage.arrange(spec, template.pod_spec(cluster, name) if name else {})
     except template.Unreadable as why:
-        return storage.outlook_without_template(spec, str(why))
+        return storage.message_without_template(spec, str(why))
 
 
-def _make(options: argparse.Namespace) -> tuple[Cluster, Object]:
+def _create(options: argparse.Namespace) -> tuple[Cluster, Object]:
     wanted = job.describe(options)
     metadata = wanted["metadata"]
     if options.namespace and metadata.get("namespace") not in (None, options.namespace):
-        raise Problem(f"{options.file} names the namespace {metadata['namespace']}, but --namespace names "
-                      f"{options.namespace}; leave out one of them")
+        raise Problem(f"--namespace must be {metadata['namespace']}, as in {options.file}, got {options.namespace}")
     cluster = Cluster(options.kubeconfig, options.context, options.namespace or metadata.get("namespace"))
     archive = _pack(options.command) if options.command else None
-    config_map = f"{metadata['name']}-folder-{job.random_suffix()}"  # that of a deleted job may still exist
+    config_map = f"{metadata['name']}-folder-{job.random_suffix()}"  # a deleted job's ConfigMap may still exist
     if options.command:
         job.run_in_folder(wanted, options.command, config_map)
     say(_arrange_storage(cluster, wanted["spec"]))
@@ -53,31 +52,30 @@ def _find(options: argparse.Namespace) -> tuple[Cluster, Object]:
         return cluster, cluster.get(cluster.path("trainingjobs", options.attach))
     except ApiError as error:
         if error.code == 404:
-            raise Problem(f"there is no job {options.attach} in namespace {cluster.namespace}; kubectl get tj lists "
-                          "the jobs") from None
+            raise Problem(f"there is no job {options.attach} in namespace {cluster.namespace}") from None
         raise
 
 
 def submit(options: argparse.Namespace) -> int:
     """Returns the exit status, or raises a Problem."""
     try:
-        cluster, made = _find(options) if options.attach else _make(options)
+        cluster, created = _find(options) if options.attach else _create(options)
     except ApiError as error:
         raise Problem(str(error), FAILED) from None
-    name, where = made["metadata"]["name"], cluster_options(options, cluster.namespace)
-    way_back = (f"the job {name} goes on\n"
-                f"  to follow it:  grapevine submit --attach {name} {where}\n"
-                f"  to end it:     kubectl annotate tj {name} grapevine.dev/stop-requested=true {where}\n"
-                f"  to delete it:  kubectl delete tj {name} {where}")
+    name, where = created["metadata"]["name"], cluster_options(options, cluster.namespace)
+    hints = (f"the job {name} keeps running\n"
+             f"  to follow it:  grapevine submit --attach {name} {where}\n"
+             f"  to stop it:    kubectl annotate tj {name} grapevine.dev/stop-requested=true {where}\n"
+             f"  to delete it:  kubectl delete tj {name} {where}")
     if options.detach:
         print(name, flush=True)
-        say(way_back)
+        say(hints)
         return SUCCEEDED
     try:
         say(f"following the job {name} in namespace {cluster.namespace}; Ctrl-C leaves it running")
-        return Follower(cluster, made).follow()
+        return Follower(cluster, created).follow()
     except (KeyboardInterrupt, BrokenPipeError):
-        say(way_back)
+        say(hints)
         return STOPPED
     except ApiError as error:
-        raise Problem(f"{error}; {way_back}", FAILED) from None
+        raise Problem(f"{error}; {hints}", FAILED) from None

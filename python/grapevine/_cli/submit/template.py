@@ -1,4 +1,4 @@
-"""Looks up a PodTemplate where the operator does: in the job's namespace, then in the operator's."""
+"""Looks up a PodTemplate in the same way as the operator: in the job's namespace, then in the operator's."""
 
 import contextlib
 
@@ -6,11 +6,11 @@ from .cluster import ApiError, Cluster
 from .job import Object, at
 from .terminal import Problem, listed
 
-_USUAL_NAMESPACE = "grapevine-system"
+_DEFAULT_NAMESPACE = "grapevine-system"
 
 
 class Unreadable(Exception):
-    """This user cannot read the template, but the operator may. The message says why."""
+    """This user cannot read the template, but the operator might. The message gives the reason."""
 
 
 def _operators_namespace(cluster: Cluster) -> str | None:
@@ -27,7 +27,7 @@ def _read(cluster: Cluster, name: str, namespace: str) -> Object | None:
         return at(cluster.get(cluster.path("podtemplates", name, namespace)), "template", "spec") or {}
     except ApiError as error:
         if error.code == 403:
-            raise Unreadable(f"you may not read PodTemplates in namespace {namespace}") from None
+            raise Unreadable(f"you are not allowed to read PodTemplates in namespace {namespace}") from None
         if error.code != 404:
             raise
     return None
@@ -38,10 +38,10 @@ def pod_spec(cluster: Cluster, name: str) -> Object:
     if (found := _read(cluster, name, cluster.namespace)) is not None:
         return found
     operators = _operators_namespace(cluster)
-    if (found := _read(cluster, name, operators or _USUAL_NAMESPACE)) is not None:
+    if (found := _read(cluster, name, operators or _DEFAULT_NAMESPACE)) is not None:
         return found
     if operators is None:
-        raise Unreadable(f"it is neither in namespace {cluster.namespace} nor in {_USUAL_NAMESPACE}")
+        raise Unreadable(f"it is neither in namespace {cluster.namespace} nor in {_DEFAULT_NAMESPACE}")
     namespaces = list(dict.fromkeys([cluster.namespace, operators]))
     others = set()
     for namespace in namespaces:
@@ -49,4 +49,4 @@ def pod_spec(cluster: Cluster, name: str) -> Object:
             others |= {each["metadata"]["name"]
                        for each in cluster.get(cluster.path("podtemplates", namespace=namespace))["items"]}
     raise Problem(f"there is no PodTemplate {name} in namespace {' or '.join(namespaces)}; "
-                  + (f"there are: {listed(sorted(others))}" if others else "ask for one, or pass only --image"))
+                  + (f"available: {listed(sorted(others))}" if others else "create one, or pass --image instead"))

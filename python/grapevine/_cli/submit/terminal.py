@@ -1,14 +1,14 @@
-"""What `grapevine submit` tells its user, and its exit statuses, which are those of `grapevine run`."""
+"""Messages and exit statuses of `grapevine submit`. The statuses are the same as those of `grapevine run`."""
 
 import sys
 from collections.abc import Sequence
 
 SUCCEEDED, FAILED, BAD_INPUT, STOPPED = 0, 1, 2, 130
-_MOST_NAMED = 10
+_MAX_LISTED = 10
 
 
 class Problem(Exception):
-    """Ends the command. The message names the cause and the remedy."""
+    """An error that ends the command. The message gives the cause and how to fix it."""
 
     def __init__(self, message: str, exit_status: int = BAD_INPUT) -> None:
         super().__init__(message)
@@ -16,13 +16,13 @@ class Problem(Exception):
 
 
 def say(message: str) -> None:
-    """Writes to standard error: standard output has only what the pods print."""
+    """Writes to standard error: standard output is reserved for the pods' logs."""
     print(f"grapevine: {message}", file=sys.stderr, flush=True)
 
 
 def listed(names: Sequence[str]) -> str:
-    more = len(names) - _MOST_NAMED
-    return ", ".join(names[:_MOST_NAMED]) + (f" and {more} more" if more > 0 else "")
+    more = len(names) - _MAX_LISTED
+    return ", ".join(names[:_MAX_LISTED]) + (f" and {more} more" if more > 0 else "")
 
 
 def counted(count: int, noun: str) -> str:

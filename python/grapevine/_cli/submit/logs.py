@@ -1,4 +1,4 @@
-"""Reads what a pod prints: each line once, however often the stream breaks."""
+"""Reads a pod's log, and delivers each line exactly once even if the stream is interrupted."""
 
 import collections
 import datetime
@@ -10,13 +10,13 @@ from .cluster import ApiError, Cluster
 from .job import Object, at
 
 _STAMP = re.compile(rb"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:\d\d) ")
-_OVERLAP_SECONDS = 1  # lines of standard output and standard error are not quite in the order of their times
+_OVERLAP_SECONDS = 1  # lines of standard output and standard error are not strictly ordered by timestamp
 _PAUSE_SECONDS = 1
 _LAST_ATTEMPTS = 3  # after the pod has ended
 
 
 class Position:
-    """How far a log has been read. A log can only be resumed at a whole second, so some lines come again."""
+    """How far a log has been read. A log can only be resumed at a whole second, so some lines are sent again."""
 
     def __init__(self) -> None:
         self._seen: dict[int, collections.Counter[int]] = {}  # second: hashes of its lines; only the latest seconds
@@ -29,12 +29,12 @@ class Position:
         return {"sinceTime": since.strftime("%Y-%m-%dT%H:%M:%SZ")}
 
     def new_lines(self, lines: Iterable[bytes]) -> Iterator[str]:
-        """Takes the answer to such a request, and yields the lines that are new, without their times."""
+        """Takes the response to such a request, and yields the new lines without their timestamps."""
         again = sum(self._seen.values(), collections.Counter[int]())
         for line in lines:
             stamp = _STAMP.match(line)
             if not stamp:
-                continue  # the kubelet's own remark, such as that the container is gone
+                continue  # a message from the kubelet, such as that the container is gone
             if again[hash(line)] > 0:
                 again[hash(line)] -= 1
                 continue
@@ -58,14 +58,13 @@ def worker_state(pod: Object) -> Object:
     return next((each.get("state") or {} for each in statuses if each["name"] == worker_name(pod)), {})
 
 
-class Reader(threading.Thread):
-    """Passes each line of a pod's worker to `show`, and to `complain` why it cannot."""
+class LogReader(threading.Thread):
+    """Passes each log line of a pod's worker to `show`, and the reason to `warn` if it cannot read the log."""
 
-    def __init__(self, cluster: Cluster, pod: Object, show: Callable[[str], None],
-                 complain: Callable[[str], None]) -> None:
+    def __init__(self, cluster: Cluster, pod: Object, show: Callable[[str], None], warn: Callable[[str], None]) -> None:
         super().__init__(daemon=True)
-        self.ended = threading.Event()  # set it when the worker prints no more
-        self._cluster, self._show, self._complain = cluster, show, complain
+        self.ended = threading.Event()  # the caller sets it when the worker has ended
+        self._cluster, self._show, self._warn = cluster, show, warn
         self._pod, self._container = pod["metadata"]["name"], worker_name(pod)
 
     def run(self) -> None:
@@ -86,11 +85,11 @@ class Reader(threading.Thread):
                 if error.code == 404:
                     return
                 if error.code == 403:
-                    self._complain("what the pods print is not shown, because you may not get pods/log")
+                    self._warn("logs are not shown, because you are not allowed to get pods/log")
                     return
                 if error.code != 0 or attempts == 0:
-                    self._complain(f"what {self._pod} prints cannot be read at present: "
-                                   + re.sub(r"\?[^\s\"]*", "", str(error)))  # without the query, which changes
+                    self._warn(f"the log of {self._pod} cannot be read at the moment: "
+                               + re.sub(r"\?[^\s\"]*", "", str(error)))  # without the query, which changes
                 if attempts == 0:
                     return
             (threading.Event() if is_last else self.ended).wait(_PAUSE_SECONDS)
