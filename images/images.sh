@@ -99,8 +99,9 @@ buildah_image() {
     [[ -e $cuda/share/doc ]] || install_cuda || return
     arguments+=(--volume "$cuda:/root/.cache/grapevine/cuda-13.0:ro")
   fi
+  # buildah reuses the Dockerfile's cached LABEL step even if REVISION has changed, so --label sets it again.
   in_store bud "${arguments[@]}" --target build --tag "localhost/$1-build" . &&
-    in_store bud "${arguments[@]}" --tag "$name" . || return
+    in_store bud "${arguments[@]}" --label "org.opencontainers.image.revision=$revision" --tag "$name" . || return
   rm -f "build/images/$1.tar.new"
   in_store push --quiet "$name" "docker-archive:build/images/$1.tar.new:$name" &&
     mv -f "build/images/$1.tar.new" "build/images/$1.tar"

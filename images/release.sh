@@ -18,7 +18,7 @@ release() {
   release_images build/dist.partial "$@"
   (cd build/dist.partial && sums=$(sha256sum -- *) && printf '%s\n' "$sums" >SHA256SUMS)
   say "checking the release"
-  python3 -B tests/images/dist_test.py build/dist.partial "$version" "$kubernetes/helm"
+  python3 -B tests/images/dist_test.py build/dist.partial "$version" "$commit" "$kubernetes/helm"
   require_clean_tree "$commit"
   mv build/dist.partial build/dist
   say "built Grapevine $version from commit $commit into build/dist; nothing was published"

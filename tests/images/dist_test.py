@@ -1,6 +1,6 @@
 """Tests the files of a release the way a user takes them: verifies, installs and renders them.
 
-usage: tests/images/dist_test.py FOLDER VERSION HELM
+usage: tests/images/dist_test.py FOLDER VERSION COMMIT HELM
 
 `./dev release` runs it.
 """
@@ -13,12 +13,17 @@ import sys
 import tempfile
 import unittest
 
-FOLDER, VERSION, HELM = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2], sys.argv[3]
+FOLDER = pathlib.Path(sys.argv[1]).resolve()
+VERSION, COMMIT, HELM = sys.argv[2:]
 
 
 def output_of(*command, cwd=FOLDER):
     return subprocess.run(command, cwd=cwd, env={"PATH": "/usr/bin:/bin"}, check=True, stdout=subprocess.PIPE,
                           text=True).stdout
+
+
+def json_in(archive, name):
+    return json.loads(output_of("tar", "-xOf", archive, name))
 
 
 class DistTest(unittest.TestCase):
@@ -44,12 +49,17 @@ class DistTest(unittest.TestCase):
         self.assertEqual(output_of(commands / "grapevine", "--version"), f"grapevine {VERSION}\n")
         self.assertIn("--template", output_of(commands / "grapevine", "submit", "--help"))
 
+    def test_the_images_name_the_commit(self):
+        for file in FOLDER.glob("*.image.tar"):
+            config = json_in(file, json_in(file, "manifest.json")[0]["Config"])
+            self.assertEqual(config["config"]["Labels"]["org.opencontainers.image.revision"], COMMIT)
+
     def test_the_chart_uses_the_images_of_the_release(self):
         manifests = output_of(HELM, "template", "test", f"grapevine-{VERSION}.tgz", "--kube-version", "1.34.0")
         self.assertIn("name: trainingjobs.grapevine.dev", manifests)
         used = set(re.findall(r"[\"= ](grapevine(?:-worker)?:\d[\w.-]*)", manifests))
         self.assertEqual(used, {f"grapevine:{VERSION}", f"grapevine-worker:{VERSION}"})
-        images = [json.loads(output_of("tar", "-xOf", file, "manifest.json"))[0] for file in FOLDER.glob("*.image.tar")]
+        images = [json_in(file, "manifest.json")[0] for file in FOLDER.glob("*.image.tar")]
         tags = {tag.rpartition("/")[2] for image in images for tag in image["RepoTags"]}
         self.assertEqual(tags - {f"grapevine-worker-cuda:{VERSION}"}, used)
 
