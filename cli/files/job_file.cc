@@ -38,7 +38,7 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
     return absl::InvalidArgumentError(fmt::format("cannot read {}: {}", path, error.message()));
   }
   std::ifstream file(path);
-  // Reads one byte too many if the file is too large, so that the parser reports it.
+  // One more byte shows whether the file is too large.
   std::string text(api::kMaxYamlBytes + 1, '\0');
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (!file.is_open() || file.bad()) {
@@ -46,6 +46,10 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
         fmt::format("cannot read {}: {}", path, std::strerror(errno)));
   }
   text.resize(static_cast<size_t>(file.gcount()));
+  if (text.size() > api::kMaxYamlBytes) {
+    return absl::InvalidArgumentError(
+        fmt::format("{} is too large: more than {} bytes", path, api::kMaxYamlBytes));
+  }
   return text;
 }
 

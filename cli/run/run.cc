@@ -162,8 +162,9 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
       asked = true;
       session.RequestStop(now);
     }
-    for (const ButtonPress& press : local.TakeButtonPresses())
+    for (const ButtonPress& press : local.TakeButtonPresses()) {
       session.OnKey(press.key, now, press.pod);
+    }
     const api::TrainingJobStatus status = StatusOf(local.Job());
     session.Tick(now, local.Stats(), status);  // if `status` is the last, the stats have the result
     const output::Message progress =
