@@ -1,14 +1,26 @@
 #!/usr/bin/env python3
-"""Tests that README.md and docs/ say what is so."""
+"""Tests that the manual agrees with the sources, that its links work, and that it uses the glossary's terms."""
 
 import pathlib
 import re
 import unittest
 
 import api_reference
+import environment_reference
+import generate
+import python_reference
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *sorted((ROOT / "docs").glob("*.md"))]
+HAND_WRITTEN = [page for page in PAGES if page.name not in (*generate.FROM_SOURCES, "cli.md")]
+PRODUCT = "api", "base", "charts", "cli", "images", "operator", "python", "worker"
+
+# Patterns of terms that the manual does not use, and what it says instead.
+RETIRED = {
+    r"data epochs?": "epoch", r"rosters?": "membership", r"hub": "coordinator", r"guests?": "script",
+    r"thin links?": "slow link", r"allowed (is|are)": "must be", r"speakers?": "chief", r"torn": "interrupted",
+    r"donors?|joiners?": "worker", r"first machine": "head", r"the page": "web UI",
+}
 
 # Who names reasons of conditions and events. Those left out name only what is Kubernetes' own.
 SOURCES = ["api/meeting.h", "operator/assembly/job_engine.cc", "operator/coordinator/*.cc",
@@ -21,7 +33,19 @@ def reasons_in_sources():
     files = [file for pattern in SOURCES for file in ROOT.glob(pattern) if file.name not in OTHERS]
     named = {word for file in files for word in re.findall(r'"((?:[A-Z][a-z]+)+)"', file.read_text())}
     types = re.findall(r'constexpr char k\w+\[\] = "(\w+)"', (ROOT / "api/training_job.h").read_text())
-    return named.union(types) - {"True", "False"}
+    return named.union(types) - {"True", "False", "Auto"}
+
+
+def variables_in_sources():
+    """Names of variables are in quotes, unlike those of macros and of CMake's options."""
+    files = [file for folder in PRODUCT for file in (ROOT / folder).rglob("*")
+             if file.suffix in (".cc", ".cu", ".h", ".py", ".yaml")]
+    return {name for file in files for name in re.findall(r"""["'](GRAPEVINE_\w+)["']""", file.read_text())}
+
+
+def prose(page):
+    """A page on one line, without code, where released names may appear, and without the targets of links."""
+    return " ".join(re.sub(r"```.*?```|`[^`]*`|\]\([^)]*\)", "", page.read_text(), flags=re.S).split())
 
 
 def anchors(page):
@@ -31,9 +55,31 @@ def anchors(page):
 class DocsTest(unittest.TestCase):
     maxDiff = None
 
-    def test_the_api_reference_is_what_the_schemas_say(self):
-        self.assertEqual((ROOT / "docs/api-reference.md").read_text(), api_reference.reference(),
-                         "to renew it: python3 tests/docs/api_reference.py >docs/api-reference.md")
+    def test_generated_pages_are_current(self):
+        for name, reference in generate.FROM_SOURCES.items():
+            with self.subTest(page=name):
+                self.assertEqual((ROOT / "docs" / name).read_text(), reference(), generate.OUT_OF_DATE)
+
+    def test_each_variable_is_described_and_none_is_made_up(self):
+        self.assertEqual(set(environment_reference.VARIABLES), variables_in_sources())
+
+    def test_the_guide_names_everything_that_the_package_exports(self):
+        guide = (ROOT / "docs/pytorch.md").read_text()
+        names = set(python_reference.public_names()) - {"Status"}  # described with status()
+        self.assertEqual({name for name in names if not re.search(rf"`(grapevine\.)?{name}\b", guide)}, set())
+
+    def test_no_retired_term_is_used(self):
+        for page in set(PAGES) - {ROOT / "docs/glossary.md"}:
+            text = prose(page)
+            for retired, term in RETIRED.items():
+                with self.subTest(page=page.name, use=term):
+                    self.assertEqual([found[0] for found in re.finditer(rf"(?<![\w-])({retired})\b", text, re.I)], [])
+
+    def test_lines_outside_tables_have_at_most_120_columns(self):
+        for page in HAND_WRITTEN:
+            with self.subTest(page=page.name):
+                lines = [line for line in page.read_text().splitlines() if not line.startswith("|")]
+                self.assertEqual([line for line in lines if len(line) > 120], [])
 
     def test_each_reason_is_explained_and_none_is_made_up(self):
         page = (ROOT / "docs/troubleshooting.md").read_text()
@@ -49,7 +95,7 @@ class DocsTest(unittest.TestCase):
                     self.assertTrue(not anchor or anchor in anchors(target), "has no such heading")
 
     def test_files_that_are_named_exist(self):
-        folders = "|".join(re.findall(r"\]\((\w+)\)", PAGES[0].read_text()))  # users have others beside them
+        folders = "|".join(re.findall(r"\[\w+/\]\((\w+)\)", (ROOT / "CONTRIBUTING.md").read_text()))
         self.assertIn("operator", folders)
         for page in PAGES:
             for path in re.findall(rf"(?<![\w./-])(?:{folders})/[\w./-]*\w", page.read_text()):
