@@ -1,4 +1,4 @@
-# CIFAR-10 in its binary form: data_batch_1.bin to data_batch_5.bin and test_batch.bin in one folder.
+# dataset.path needs the binary version of CIFAR-10: data_batch_1.bin to data_batch_5.bin, and test_batch.bin.
 apiVersion: grapevine.dev/v1alpha1
 kind: TrainingJob
 metadata: {name: cifar10-resnet20}

@@ -1,4 +1,4 @@
-# A small one to watch: 8x8 images of handwritten digits, which come with Grapevine.
+# A small job that needs no files: Grapevine includes these 8x8 images of handwritten digits.
 apiVersion: grapevine.dev/v1alpha1
 kind: TrainingJob
 metadata: {name: digits}

@@ -1,4 +1,4 @@
-# ImageNet as folders of JPEG files: train/CLASS/ and val/CLASS/. For workers with a GPU each.
+# dataset.path needs ImageNet's JPEG files in train/CLASS/ and val/CLASS/. Each worker needs a GPU.
 apiVersion: grapevine.dev/v1alpha1
 kind: TrainingJob
 metadata: {name: imagenet-resnet50}

@@ -1,4 +1,4 @@
-# MNIST as it is distributed: the four IDX files, gzipped or not, in one folder.
+# dataset.path needs MNIST's four IDX files, gzipped or not.
 apiVersion: grapevine.dev/v1alpha1
 kind: TrainingJob
 metadata: {name: mnist-lenet5}

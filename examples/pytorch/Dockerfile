@@ -1,4 +1,4 @@
-# An image for the pods of cifar10.yaml and fsdp.yaml. Build it in the checkout, with Grapevine's wheel:
+# An image for the pods of cifar10.yaml and fsdp.yaml. Build it from the repository's root:
 #   ./dev wheel && docker build --build-context wheel=build/wheel --tag cifar10 examples/pytorch
 FROM python:3.12-slim
 COPY --from=wheel *.whl /tmp/

@@ -1,4 +1,4 @@
-"""Trains a small transformer to write like a text, character by character, alone or by gossip.
+"""Trains a small transformer as a character-level language model, alone or by gossip.
 
 usage: characters.py [FILE]  FILE is any text of some 10,000 characters or more; this project's licence is the default
 """
@@ -79,7 +79,7 @@ for epoch in grapevine.epochs(EPOCHS):
         scaler.scale(loss).backward()
         scaler.step(optimizer)
         scaler.update()
-        grapevine.advance(scheduler)  # for every batch that anyone has trained on
+        grapevine.advance(scheduler)  # like scheduler.step(): it follows the batches of all workers
         grapevine.log(loss=loss)
 
 grapevine.finish(evaluate)

@@ -1,6 +1,6 @@
 """Trains a ResNet-18 on CIFAR-10, alone or by gossip: see docs/pytorch.md.
 
-usage: cifar10.py [FOLDER]  FOLDER has CIFAR-10's files, or gets them; data is the default
+usage: cifar10.py [FOLDER]  CIFAR-10 is downloaded into FOLDER unless it is there; the default is ./data
 """
 
 import fcntl

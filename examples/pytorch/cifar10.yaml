@@ -1,4 +1,4 @@
-# A job that runs a script of your own: no `training`, and a template with an image and a command.
+# A job that runs your own script has no `training`. Its template has the image and the command.
 apiVersion: grapevine.dev/v1alpha1
 kind: TrainingJob
 metadata:

@@ -3,9 +3,9 @@
 usage: finetune.py --model MODEL --text FILE [OPTION...]    in an environment with transformers, accelerate and peft
 
 MODEL is a name on the model hub, such as distilbert/distilgpt2, or a folder. The options are those of
-transformers.TrainingArguments. The adapter is saved into --output_dir, in the form that from_pretrained opens.
+transformers.TrainingArguments. The adapter is saved into --output_dir, where from_pretrained can load it.
 
-This script knows nothing of Grapevine, which trains it by gossip as it is:
+The script does not import Grapevine, and runs unchanged on several workers:
 
     grapevine run --workers 4 -- python -m grapevine finetune.py --model MODEL --text FILE
 """

@@ -1,4 +1,4 @@
-"""Trains a transformer that is sharded by FSDP2 to write like a text, by torchrun alone or as members of a job.
+"""Trains a small language model that is sharded with FSDP2, under plain torchrun or as one worker of a job.
 
     grapevine run --workers 2 -- torchrun --standalone --nproc-per-node 2 fsdp.py [FILE]
 
@@ -69,7 +69,7 @@ for epoch in grapevine.epochs(EPOCHS):
         scheduler.step()
         grapevine.log(loss=loss)
 
-grapevine.finish(evaluate)  # returns on all ranks of one member
+grapevine.finish(evaluate)  # returns on all ranks of one worker
 weights = get_model_state_dict(model, options=StateDictOptions(full_state_dict=True, cpu_offload=True))
 if torch.distributed.get_rank() == 0:
     torch.save(weights, "fsdp.pt")

@@ -1,5 +1,5 @@
-# One job on two kinds of nodes: two pods with 8 GPUs each, and four with 2. Each pod is one member, and shards the
-# model among its GPUs. The image is that of the Dockerfile in this folder, built with --tag fsdp.
+# One job on two kinds of nodes: two pods with 8 GPUs each, and four with 2. Each pod is one worker, and shards the
+# model over its GPUs. Build the image from the Dockerfile in this folder, with --tag fsdp.
 apiVersion: grapevine.dev/v1alpha1
 kind: TrainingJob
 metadata:
