@@ -83,7 +83,8 @@ void Worker::Build(const proto::Assign& assign) {
   }
   SetJob(nullptr);
   if (!introduction_) return BuildParts(assign, nullptr);
-  options_.script->Send(script::AssignedMessage(assign.member(), assign.job_uid()));
+  options_.script->Send(
+      {{"kind", "assigned"}, {"member", assign.member()}, {"job", assign.job_uid()}});
   introduction_->Await([this, assign](auto script) { BuildParts(assign, std::move(script)); });
 }
 

@@ -22,7 +22,7 @@ namespace grapevine::script {
 //   kind       from     fields                                        answer
 //   ---------  -------  --------------------------------------------  -----------------------------
 //   log        sidecar  memory: the last line of its log, always
-//   assigned   sidecar  member, job, max_draws, max_message_bytes
+//   assigned   sidecar  member, job
 //   model      script   memory: see ScriptModel; the buffer           box, once it is a member
 //   box        sidecar  hands back the buffer: add, members, plan;    post, at a later step
 //                       memory: a state

@@ -74,14 +74,6 @@ std::span<int32_t> ScriptModel::order() const {
   return {reinterpret_cast<int32_t*>(rest.data()), rest.size() / sizeof(int32_t)};
 }
 
-json AssignedMessage(uint64_t member, const std::string& job_uid) {
-  return {{"kind", "assigned"},
-          {"member", member},
-          {"job", job_uid},
-          {"max_draws", kMostDraws},
-          {"max_message_bytes", ScriptLink::kMostBytes}};
-}
-
 absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message& message) {
   if (message.files.size() != 2 || !message.files[0] || !message.files[1]) {
     return Wrong("the message has no shared memory");

@@ -5,7 +5,6 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <string>
 
 #include "absl/status/statusor.h"
 #include "worker/script/mapped_file.h"
@@ -41,10 +40,6 @@ struct ScriptModel {
 
 // The number of steps whose samples fit into ScriptModel::order().
 inline constexpr int64_t kMostDraws = 16;
-
-// The message of kind "assigned". It carries the limits that the script must keep to, so that the
-// Python package needs no copies of them.
-nlohmann::json AssignedMessage(uint64_t member, const std::string& job_uid);
 
 // Reads the message of kind "model". InvalidArgument names what is wrong with it.
 absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message& message);

@@ -33,12 +33,6 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> Read(const json& text, size_t
 
 constexpr size_t kBufferBytes = 9 * sizeof(float) + kMostDraws * 4 * sizeof(int32_t);
 
-TEST(AssignedMessage, CarriesTheLimitsThatTheScriptNeeds) {
-  EXPECT_EQ(AssignedMessage(7, "uid"),
-            json::parse(R"({"kind": "assigned", "member": 7, "job": "uid",
-      "max_draws": 16, "max_message_bytes": 65536})"));
-}
-
 TEST(ScriptModel, PutsTrainedTensorsFirst) {
   const auto model = Read(Sound(), kBufferBytes);
   ASSERT_TRUE(model.ok()) << model.status();
