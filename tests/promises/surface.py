@@ -83,7 +83,7 @@ def module(*paths):
     for node in [node for path in paths for node in ast.parse(path.read_text()).body]:
         if isinstance(node, ast.FunctionDef) and not node.name.startswith("_"):
             found[node.name] = call(node)
-        elif isinstance(node, ast.ClassDef):
+        elif isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
             fields = [each.target.id for each in node.body if isinstance(each, ast.AnnAssign)]
             made = [call(each, method=True) for each in node.body if getattr(each, "name", "") == "__init__"]
             found[node.name] = made[0] if made else named(fields)
