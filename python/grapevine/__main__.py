@@ -1,41 +1,17 @@
-"""`python -m grapevine train.py ARGS` runs a script whose Trainers take part in the job, without a changed line.
+"""`python -m grapevine train.py ARGS` or `-m MODULE ARGS` runs an unchanged script whose Trainer joins the job."""
 
-`python -m grapevine -m MODULE ARGS` does so with a module.
-"""
-
-import importlib.abc
-import importlib.machinery
-import importlib.util
 import os
 import runpy
 import sys
-import types
-from collections.abc import Sequence
 
-_TRAINER = "transformers.trainer"
+from ._compat.imports import after_import
+from ._job import can_join
 
 
-class _Watch(importlib.abc.MetaPathFinder):
-    """Notices when the script imports Hugging Face's Trainer, since that import takes seconds."""
+def _add_callback() -> None:
+    from . import transformers
 
-    def find_spec(self, name: str, path: Sequence[str] | None,
-                  target: types.ModuleType | None = None) -> importlib.machinery.ModuleSpec | None:
-        if name != _TRAINER:
-            return None
-        sys.meta_path.remove(self)
-        spec = importlib.util.find_spec(name)
-        if spec is None or spec.loader is None:
-            return spec
-        execute = spec.loader.exec_module
-
-        def exec_module(module: types.ModuleType) -> None:
-            execute(module)
-            import grapevine.transformers
-
-            grapevine.transformers.automatic = True
-
-        spec.loader.exec_module = exec_module  # type: ignore[method-assign]
-        return spec
+    transformers.automatic = True
 
 
 def main() -> None:
@@ -43,8 +19,8 @@ def main() -> None:
     as_module = arguments[:1] == ["-m"]
     if len(arguments) <= as_module:
         sys.exit("usage: python -m grapevine SCRIPT [ARGUMENT...]\n       python -m grapevine -m MODULE [ARGUMENT...]")
-    if os.environ.get("GRAPEVINE_HUB"):  # a job has started this process
-        sys.meta_path.insert(0, _Watch())
+    if can_join():
+        after_import("transformers.trainer", _add_callback)  # importing it here would take seconds
     sys.argv = arguments[as_module:]
     if as_module:
         sys.path[0] = os.getcwd()

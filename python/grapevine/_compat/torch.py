@@ -1,13 +1,14 @@
 """The private names of PyTorch's modules and kernels."""
 
+import functools
 import sys
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import torch
 
-from . import Library
+from . import Library, patch
 
 TORCH = Library("torch", "2.4", "2.15")
 _NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
@@ -60,3 +61,16 @@ def apply_pairs(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]]) 
         by_types[target.dtype, value.dtype].append((target, value))
     for alike in by_types.values():
         together([target for target, _ in alike], [value for _, value in alike])
+
+
+def intercept_scheduler_steps(handle: Callable[[Any], bool]) -> None:
+    """Makes `step()` of every scheduler call `handle` first, and do nothing else if that returns True."""
+    def intercepted(step: Callable[..., None]) -> Callable[..., None]:
+        return functools.wraps(step)(lambda scheduler, *args, **kwargs: (
+            None if not (args or kwargs) and handle(scheduler) else step(scheduler, *args, **kwargs)))
+
+    kinds = [torch.optim.lr_scheduler.LRScheduler]
+    for kind in kinds:
+        kinds += (each for each in kind.__subclasses__() if each not in kinds)
+        if "step" in vars(kind):
+            patch(kind, "step", intercepted(kind.step))

@@ -137,12 +137,17 @@ class StateTransfer:
                 self._undo_last_step(self._loaded)
             self._went_back, self._loaded = False, None
             batches.begin_epoch(last := max(draw.epoch, due))
-            for scheduler in self.carry:
-                if is_scheduler(scheduler) and scheduler.last_epoch == due:
-                    follow(scheduler, last)  # through the epochs that passed without this worker
+            self._skip_epochs(due, last)
             self._before = [_snapshot(each) if is_scheduler(each) and each.last_epoch == last else None
                             for each in self.carry]
             yield last
+        self._skip_epochs(last + 1, batches.done_by_job() // batches.plan.batches)
+
+    def _skip_epochs(self, first: int, end: int) -> None:
+        """Steps the schedulers that count epochs through those that passed without this worker."""
+        for scheduler in self.carry:
+            if is_scheduler(scheduler) and scheduler.last_epoch == first:
+                follow(scheduler, end)
 
     def _undo_last_step(self, before: list[Any]) -> None:
         """For schedulers that the donor had already stepped for the next epoch."""

@@ -20,7 +20,7 @@ from .._types import Options, Status, Unsupported
 from .._weights.replica import Replica
 from .._weights.steps import is_capturing
 from .ending import Ending, Statistics
-from .schedules import Schedules
+from .schedules import BatchSchedules
 from .transfer import StateTransfer
 
 
@@ -35,7 +35,7 @@ class Worker:
         self.ending = Ending(self.connection, self.replica, self.batches)
         self._training_set: Iterable[Any] | None = None
         self._statistics = Statistics([])
-        self._schedules: Schedules | None = None
+        self._schedules: BatchSchedules | None = None
         shield_forks()
         atexit.register(record_error_for_torchrun)
 
@@ -88,8 +88,9 @@ class Worker:
         # Not 0 if the script resumes from a checkpoint of its own.
         first = {id(each): each.last_epoch for each in self.transfer.carry if is_scheduler(each)}
         self.begin(count)
-        self._schedules = Schedules(self.batches, self.replica.optimizers, first)
+        self._schedules = BatchSchedules(self.batches, self.replica.optimizers, first)
         yield from self.transfer.epochs(count)
+        self._schedules.follow()  # through the last batches of other workers
 
     def _on_load(self) -> None:
         if self._schedules is not None:

@@ -1,9 +1,4 @@
-"""Lightning asks each installed package for callbacks when a Trainer is made.
-
-Imports nothing heavy, since most Trainers are in no job.
-"""
-
-from __future__ import annotations
+"""Lightning asks each installed package for callbacks. This imports nothing heavy, as most Trainers are in no job."""
 
 from typing import Any
 

@@ -1,0 +1,28 @@
+"""Runs code right after the script has imported a module."""
+
+import importlib.util
+import sys
+import types
+from collections.abc import Callable
+from typing import Any
+
+from . import force
+
+
+def after_import(module: str, action: Callable[[], None]) -> None:
+    def find_spec(name: str, *_: Any) -> Any:
+        if name != module:
+            return None
+        sys.meta_path.remove(finder)
+        if (spec := importlib.util.find_spec(name)) is not None and spec.loader is not None:
+            execute = spec.loader.exec_module
+
+            def exec_module(imported: types.ModuleType) -> None:
+                execute(imported)
+                action()
+
+            force(spec.loader, "exec_module", exec_module)
+        return spec
+
+    finder = types.SimpleNamespace(find_spec=find_spec)
+    sys.meta_path.insert(0, finder)

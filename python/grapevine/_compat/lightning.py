@@ -1,0 +1,160 @@
+"""Lightning's private names and patches: the counters of its loops, and what only rank 0 does."""
+
+import csv
+import math
+import pathlib
+import sys
+import warnings
+from typing import TYPE_CHECKING, Any
+
+import torch
+from lightning_utilities.core.rank_zero import rank_zero_only
+
+from . import Library, patch, subclass
+
+if TYPE_CHECKING or "pytorch_lightning" not in sys.modules or "lightning.pytorch" in sys.modules:
+    import lightning.pytorch as pl
+else:  # the same library under its older name
+    import pytorch_lightning as pl
+
+__all__ = ["pl"]
+
+LIGHTNING = Library("lightning", "2.6", "2.6")._replace(package=pl.__name__)
+_NAMES = [f"{owner}.{name}" for owner, names in {
+    ":Trainer": "_logger_connector",
+    "callbacks:ModelCheckpoint": "_every_n_train_steps",
+    "loggers:CSVLogger": "_version", "loggers:TensorBoardLogger": "_version",
+    "loggers.csv_logs:ExperimentWriter": "metrics",
+    "loops:_FitLoop": "_combined_loader _data_fetcher _can_stop_early epoch_progress max_batches on_iteration_done",
+    "loops:_TrainingEpochLoop": "_batches_that_stepped _should_check_val_fx batch_progress val_loop total_batch_idx",
+    "loops.fetchers:_DataFetcher": "length done",
+    "loops.optimization:_AutomaticOptimization": "optim_progress",
+    "loops.optimization:_ManualOptimization": "optim_step_progress",
+    "loops.progress:_BatchProgress": "is_last_batch total current",
+    "trainer.connectors.callback_connector:_CallbackConnector": "_attach_model_logging_functions",
+    "trainer.connectors.logger_connector:_LoggerConnector": "_callback_metrics"}.items() for name in names.split()]
+
+
+def check() -> None:
+    LIGHTNING.check(_NAMES)
+
+
+class EarlyCallback(pl.Callback):
+    """Lightning sets each callback's `log` at the start of a run, before any hook and before it opens the loggers."""
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        super().__setattr__(name, value)
+        if name == "log":
+            self.on_run_start(value.__self__.trainer)
+
+    def on_run_start(self, trainer: Any) -> None:
+        """Called then."""
+
+
+class FitLoop:
+    """The loops of a Trainer that has begun to fit."""
+
+    def __init__(self, trainer: Any) -> None:
+        self._trainer, self._fit, self._batches = trainer, trainer.fit_loop, trainer.fit_loop.epoch_loop
+        self._iterates = False
+
+    def loaders(self) -> list[Any]:
+        return list(self._fit._combined_loader.flattened)
+
+    def checkpoint_intervals(self) -> list[int]:
+        return [each._every_n_train_steps for each in self._trainer.checkpoint_callbacks
+                if isinstance(each, pl.callbacks.ModelCheckpoint)]
+
+    def restart(self, batches: int) -> None:
+        """Lightning has already begun to iterate, perhaps in the middle of a checkpoint's epoch."""
+        self._fit._combined_loader.reset()
+        if self._fit.max_batches == math.inf:
+            self._fit._combined_loader.limits = batches
+        for loop in (self._fit, self._batches, self._batches.val_loop):
+            loop.on_iteration_done()
+
+    def begin_epoch(self, epoch: int, batches_before: int) -> None:
+        progress = self._fit.epoch_progress
+        for tracker, value in ((progress.total, epoch), (progress.current, epoch),
+                               (self._batches.batch_progress.total, batches_before)):
+            vars(tracker).update(dict.fromkeys(vars(tracker), value))
+        progress.increment_ready()
+        if not self._iterates:
+            self._iterates = True
+            iter(self._fit._data_fetcher)
+
+    def begin_batch(self, last: bool) -> None:
+        # The batches of a lost worker come on top of an epoch's, so Lightning must not count them.
+        self._fit._data_fetcher.length, self._fit._data_fetcher.done = None, False
+        self._batches.batch_progress.is_last_batch = last
+
+    def set_position(self, epoch: int, batches: int, last: bool) -> None:
+        _move(self._fit.epoch_progress, epoch - self._trainer.current_epoch)
+        _move(self._batches.batch_progress, batches - self._batches.batch_progress.current.ready)
+        self._batches.batch_progress.is_last_batch = last
+
+    def set_global_step(self, step: int) -> None:
+        automatic = self._trainer.lightning_module.automatic_optimization
+        _move(self._batches.automatic_optimization.optim_progress.optimizer.step if automatic
+              else self._batches.manual_optimization.optim_step_progress, step - self._trainer.global_step)
+
+    def set_logger_step(self, step: int) -> None:
+        self._batches._batches_that_stepped = max(step, 0)
+
+    def stops_early(self) -> bool:
+        return bool(self._trainer.should_stop and self._fit._can_stop_early)
+
+    def validate_if_due(self) -> None:
+        if self._batches._should_check_val_fx(self._fit._data_fetcher):
+            self._trainer.validating = True
+            self._batches.val_loop.run()
+            self._trainer.training = True
+
+
+def _move(progress: Any, by: int) -> None:
+    for tracker in (progress.total, progress.current):
+        vars(tracker).update({name: value + by for name, value in vars(tracker).items()})
+
+
+def set_rank(trainer: Any, rank: int) -> None:
+    """Loggers, checkpoints and progress bars write only where this is 0."""
+    def setup_environment(strategy: Any) -> None:
+        kind.setup_environment(strategy)  # which sets the rank if there are several devices
+        rank_zero_only.rank = rank  # type: ignore[attr-defined]
+
+    rank_zero_only.rank = rank  # type: ignore[attr-defined]
+    kind = type(trainer.strategy)
+    patch(trainer.strategy, "__class__", subclass(kind, is_global_zero=rank == 0, setup_environment=setup_environment))
+
+
+class _Metrics(dict[str, torch.Tensor]):
+    def __missing__(self, name: str) -> torch.Tensor:
+        return torch.tensor(math.nan)  # a hook asks for a metric that the chief has not published yet
+
+
+def enable_monitors(trainer: Any, monitors: list[Any], enabled: bool) -> None:
+    """These callbacks would fail on a worker that does not validate."""
+    connector = trainer._logger_connector
+    connector._callback_metrics = (dict if enabled else _Metrics)(connector._callback_metrics)
+    for each in monitors:
+        for hook in (name for name in dir(type(each)) if name.startswith("on_")):
+            if enabled:
+                vars(each).pop(hook, None)
+            else:
+                patch(each, hook, lambda *_, **__: None)
+
+
+def set_version(logger: Any, version: Any) -> None:
+    if hasattr(logger, "_version"):  # it names the logger's folder
+        logger._version = version
+
+
+def reopen(logger: Any) -> None:
+    """Keeps the rows that an earlier chief has written: CSVLogger deletes its file on opening, and warns of that."""
+    file = pathlib.Path(logger.log_dir or "", "metrics.csv")
+    rows = list(csv.DictReader(file.read_text().splitlines())) if logger.log_dir and file.exists() else []
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")
+        experiment: Any = getattr(logger, "experiment", None)
+    if rows and not file.exists():
+        experiment.metrics = rows

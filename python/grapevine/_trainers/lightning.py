@@ -1,0 +1,268 @@
+"""One call of `fit` of Lightning's Trainer in a job."""
+
+import json
+import math
+import sys
+import types
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import torch
+
+from .._checks import is_scheduler, known_length
+from .._compat import lightning as compat
+from .._compat.lightning import pl
+from .._compat.shards import fsdp1
+from .._data.loader import lease_in_place
+from .._sidecar.protocol import MOST_CHIEF_STATE
+from .._sidecar.ranks import ranks, several_hosts
+from .._types import Options, Unsupported
+from .._weights.state import decode, encode
+from .chief import Chief
+from .loop import Loop, Steps, connect, last_multiple
+
+_NEVER = sys.maxsize  # as an interval
+
+
+def check_trainer(trainer: Any) -> None:
+    compat.check()
+    if trainer.num_nodes > 1:
+        raise several_hosts(f"the Trainer has {trainer.num_nodes} nodes")
+    if trainer.world_size != ranks().size:
+        raise Unsupported(f"the Trainer has {trainer.world_size} devices, but WORLD_SIZE is {ranks().size}; use the "
+                          "strategy ddp instead of ddp_spawn or ddp_fork")
+    if isinstance(trainer.strategy, pl.strategies.FSDPStrategy):
+        raise fsdp1()
+    if any(isinstance(each, pl.callbacks.GradientAccumulationScheduler) for each in trainer.callbacks):
+        raise Unsupported("GradientAccumulationScheduler is not supported, since the number of batches in a step must "
+                          "not change; set the Trainer's accumulate_grad_batches instead")
+
+
+def _steps_of(trainer: Any, automatic: bool) -> Steps:
+    """With manual optimisation each batch is one step, however many optimiser steps it has."""
+    accumulated = trainer.accumulate_grad_batches if automatic else 1
+    most = -(-max(trainer.max_steps, 0) // (1 if automatic else len(trainer.optimizers)))  # 0: no limit
+    if trainer.num_training_batches == math.inf and not most:
+        raise Unsupported("the training set has no length; set the Trainer's limit_train_batches or max_steps")
+    batches = most * accumulated if trainer.num_training_batches == math.inf else int(trainer.num_training_batches)
+    limits = [end for end in (most, (trainer.max_epochs or 0) * Steps(batches, accumulated, 0).per_epoch) if end > 0]
+    if not limits:
+        raise Unsupported("the job would never end; set the Trainer's max_epochs or max_steps")
+    return Steps(batches, accumulated, min(limits))
+
+
+class Fit(pl.Callback):
+    """The first callback while the Trainer fits. It sets the Trainer's counters to the job's step."""
+
+    def __init__(self, trainer: Any, module: Any, options: Options, evaluate: Callable[[], Any] | None) -> None:
+        self._trainer, self._module, self._evaluate, self._fit = trainer, module, evaluate, compat.FitLoop(trainer)
+        self._automatic, self._val_batches = module.automatic_optimization, trainer.val_check_batch
+        start = trainer.global_step if self._automatic else trainer.fit_loop.epoch_loop.total_batch_idx + 1
+        self._own = self._logged = self._validated = start  # this worker's steps; the numbers for the next logs
+        self._optimizer_steps = self._global_step = trainer.global_step  # this worker's; as it was last set
+        self._last = self._ended = self._finished = False  # of the batch, the epoch and the job
+        self._loader = loader = self._longest_loader()
+        if trainer.world_size > 1:  # Lightning's own handler would end the ranks at different steps
+            connect().ending.handle_sigterm()
+        configs = trainer.lr_scheduler_configs
+        self._loop = loop = Loop([module], list(trainer.optimizers), [each.scheduler for each in configs], loader,
+                                 loader.batch_size or 1, _steps_of(trainer, self._automatic), start, options)
+        for config in configs:
+            if self._automatic and not config.reduce_on_plateau:
+                self._add_schedule(config)
+        self._fit.restart(loop.steps.batches)
+        loop.begin_epoch()
+        self._chief = _Chief(loop, trainer)
+        self._chief.update()
+
+    def _longest_loader(self) -> Any:
+        """The loader whose batches make an epoch. Shorter ones start again at their end."""
+        loader = max(self._fit.loaders(), key=lambda each: known_length(each) or math.inf)
+        if not isinstance(loader, torch.utils.data.DataLoader):
+            raise Unsupported(f"the training set must be a torch.utils.data.DataLoader, got {type(loader).__name__}")
+        return loader
+
+    def _add_schedule(self, config: Any) -> None:
+        loop, scheduler, accumulated = self._loop, config.scheduler, self._loop.steps.accumulated
+        every = (loop.steps.per_epoch * config.frequency if config.interval == "epoch"
+                 else math.lcm(accumulated, config.frequency) // accumulated)
+        config.frequency = _NEVER
+        counter = types.SimpleNamespace(last_epoch=loop.step // every)  # for a scheduler that is not PyTorch's
+
+        def step() -> None:
+            self._module.lr_scheduler_step(scheduler, None)
+            counter.last_epoch += 1
+
+        loop.schedules.add(scheduler if is_scheduler(scheduler) else counter, lambda: loop.step // every, step)
+
+    def on_train_epoch_start(self, *_: Any, **__: Any) -> None:
+        loop = self._loop
+        if self._finished:
+            raise StopIteration  # the job has ended before the Trainer's last epoch
+        self._chief.publish()
+        if (loader := self._longest_loader()) is not self._loader:  # reload_dataloaders_every_n_epochs
+            self._loader = loader
+            lease_in_place(loop.worker.batches, loader)
+        loop.begin_epoch()
+        self._ended, self._logged = False, max(self._chief.step, loop.epoch_start)
+        self._set_step(self._logged, self._logged)
+        self._fit.begin_epoch(loop.epoch, loop.epoch * loop.steps.batches)
+        self._chief.update()
+
+    def on_train_batch_start(self, *_: Any, **__: Any) -> None:
+        self._chief.publish()
+        self._request_validation(False)
+        self._fit.set_logger_step(self._logged - 1)  # callbacks that log before a step see the number of the last one
+        # An epoch's last batch has to end in an optimiser step, even with gradient accumulation.
+        self._last = (self._loop.steps.accumulated > 1 or not self._automatic) and self._loop.ends_epoch()
+        self._fit.begin_batch(self._last)
+
+    def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, *_: Any, **__: Any) -> None:
+        if isinstance(outputs, dict) and isinstance(outputs.get("loss"), torch.Tensor):
+            self._loop.worker.log(outputs["loss"] * self._loop.steps.accumulated)
+        if (made := trainer.global_step - self._global_step) or not self._automatic:  # else gradients accumulate
+            self._optimizer_steps += made
+            self._own += 1
+            self._end_step(self._last or self._loop.ends_epoch())
+
+    def _end_step(self, last: bool) -> None:
+        """Moves the Trainer to its next step. That is in an earlier epoch if the chief has to make up for one."""
+        loop, chief, trainer, steps = self._loop, self._chief, self._trainer, self._loop.steps
+        loop.advance(1, last)
+        if loop.over:
+            self.on_train_end()
+        before, saves = chief.step, self._fit.checkpoint_intervals()
+        intervals = [steps.per_epoch, steps.per_epoch * (trainer.check_val_every_n_epoch or 1)]
+        stops = [last_multiple(loop.step, every) for every in intervals + (saves if self._automatic else [])]
+        step = chief.advance([] if last else [*stops, self._last_validation(loop.step)])
+        epoch = min(loop.epoch, (step - 1) // steps.per_epoch) if chief.due(step) else loop.epoch
+        self._ended = last or loop.over or step == (epoch + 1) * steps.per_epoch
+        self._fit.set_position(epoch, self._position(step, epoch), self._ended)
+        self._request_validation(due := chief.due(self._last_validation(step)))
+        self._validated = self._last_validation(step) if due else step
+        self._logged = last_multiple(step, trainer.log_every_n_steps, before) or step
+        self._set_step(step, self._logged, saves)
+
+    def _position(self, step: int, epoch: int) -> int:
+        steps = self._loop.steps
+        return min(max(step - epoch * steps.per_epoch, 0) * steps.accumulated, steps.batches)
+
+    def _last_validation(self, step: int) -> int:
+        """The last step, up to `step`, at which `val_check_interval` was over."""
+        steps, every = self._loop.steps, self._val_batches
+        if not isinstance(every, int):
+            return 0
+        batches = steps.batches_for(step)
+        if self._trainer.check_val_every_n_epoch is None:  # the interval runs across epochs
+            return steps.made_by(last_multiple(batches, every) + steps.accumulated - 1)
+        first = max(batches - every, 0) // steps.batches * steps.batches  # of the last epoch that has a validation
+        return steps.made_by(first + last_multiple(min(batches - first, steps.batches), every) + steps.accumulated - 1)
+
+    def _request_validation(self, due: bool) -> None:
+        if isinstance(self._val_batches, int):
+            self._trainer.val_check_batch = 1 if due else _NEVER
+
+    def _set_step(self, step: int, logged: int, saves: Iterable[int] = ()) -> None:
+        """`saves`: intervals of `global_step`, which stops at a multiple that it would pass."""
+        step = step * self._optimizer_steps // self._own if self._own else step
+        for every in saves:
+            step = last_multiple(step, every, self._global_step) or step
+        self._global_step = step
+        self._fit.set_global_step(step)
+        self._fit.set_logger_step(logged - 1)
+
+    def on_validation_start(self, *_: Any, **__: Any) -> None:
+        self._set_step(self._validated, self._validated)
+        self._chief.changed = True
+
+    def on_save_checkpoint(self, *_: Any, **__: Any) -> None:
+        self._chief.changed = True
+
+    def on_train_epoch_end(self, *_: Any, **__: Any) -> None:
+        trainer, chief = self._trainer, self._chief
+        if not self._ended and not self._fit.stops_early():  # other workers have made the remaining steps
+            self._end_step(last=True)
+            self._fit.validate_if_due()
+        self._set_step(chief.step, chief.step + 1)
+        if (bar := trainer.progress_bar_callback) is not None:  # it only knows where the last batch began
+            position = self._position(chief.step, trainer.current_epoch)
+            bar.on_train_batch_end(trainer, self._module, None, None, position - 1)
+        chief.changed = True
+
+    def on_train_end(self, *_: Any, **__: Any) -> None:
+        """Returns on one worker, with the final average."""
+        if not self._finished:
+            self._loop.worker.ending.final_average()
+            self._finished = True
+            self._chief.update()
+
+    def on_fit_end(self, *_: Any, **__: Any) -> None:
+        """After Lightning's teardown, so that `evaluate` may call the Trainer, and all callbacks have set weights."""
+        trainer, module, device = self._trainer, self._module, self._module.device
+        trainer.callbacks = [each for each in trainer.callbacks if each is not self]
+        moves = self._evaluate is not None and device != trainer.strategy.root_device  # the teardown moved it
+        if moves:
+            module.to(trainer.strategy.root_device)
+        self._loop.worker.ending.submit(self._evaluate or (lambda: _result(trainer.callback_metrics)))
+        if moves:
+            module.to(device)
+
+    def on_exception(self, *_: Any, **__: Any) -> None:
+        if self._trainer.received_sigterm:  # Lightning then exits as if training were complete
+            self._loop.worker.leave()
+
+
+class _Chief(Chief):
+    def __init__(self, loop: Loop, trainer: Any) -> None:
+        super().__init__(loop)
+        self._trainer, self._limit = trainer, trainer.limit_val_batches
+        self._monitors = [*trainer.early_stopping_callbacks, *trainer.checkpoint_callbacks]
+        self._plateaus = [(each, each.frequency) for each in trainer.lr_scheduler_configs if each.reduce_on_plateau]
+
+    def state(self) -> dict[str, Any]:
+        state = {**super().state(), "versions": [each.version for each in self._trainer.loggers],
+                 "metrics": {name: float(value) for name, value in self._trainer.callback_metrics.items()},
+                 "plateaus": [encode(config.scheduler.state_dict()) for config, _ in self._plateaus],
+                 "monitors": [encode(each.state_dict()) for each in self._monitors]}
+        return state if len(json.dumps(state)) <= MOST_CHIEF_STATE else {**state, "monitors": []}
+
+    def load_state(self, state: dict[str, Any]) -> None:
+        for logger, version in zip(self._trainer.loggers, state["versions"], strict=True):
+            compat.set_version(logger, version)
+        self._trainer.callback_metrics.update({name: torch.tensor(value) for name, value in state["metrics"].items()})
+        for (config, _), own in zip(self._plateaus, state["plateaus"], strict=True):
+            (scheduler := config.scheduler).load_state_dict(decode(own))
+            for group, rate in zip(scheduler.optimizer.param_groups, scheduler.get_last_lr(), strict=True):
+                group["lr"] = rate
+        for each, own in zip(self._monitors, state["monitors"], strict=False):
+            if "dirpath" in own:
+                each.dirpath = own["dirpath"]
+            each.load_state_dict(decode(own))
+
+    def set_role(self, active: bool) -> None:
+        trainer, module, starts = self._trainer, self._trainer.lightning_module, self.active is None
+        compat.set_rank(trainer, ranks().rank + (not active))
+        compat.enable_monitors(trainer, self._monitors, active)
+        trainer.limit_val_batches = self._limit if active else 0
+        for config, frequency in self._plateaus:
+            config.frequency = frequency if active else _NEVER
+        if trainer.is_global_zero and not (starts and self._connection.member == 1):  # its loggers are open
+            for logger in trainer.loggers:
+                compat.reopen(logger)
+                if module.hparams:
+                    logger.log_hyperparams(module.hparams_initial)
+        if (bar := trainer.progress_bar_callback) is not None:
+            bar.enable() if trainer.is_global_zero else bar.disable()
+            if active and not starts:
+                bar.on_train_start(trainer, module)
+                bar.on_train_epoch_start(trainer, module)
+
+
+def _result(metrics: dict[str, torch.Tensor]) -> dict[str, float]:
+    """Renames the first metric with "val" and "acc" in its name to "accuracy", and likewise "loss"."""
+    found = {name: float(value) for name, value in metrics.items()}
+    for name, part in (("loss", "loss"), ("accuracy", "acc")):
+        validated = [each for each in found if "val" in each.lower() and part in each.lower()]
+        if name not in found and validated:
+            found[name] = found.pop(validated[0])
+    return found

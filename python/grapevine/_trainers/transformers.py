@@ -1,0 +1,197 @@
+"""One call of `train` of Hugging Face's Trainer in a job."""
+
+import contextlib
+import json
+import pathlib
+import time
+from collections.abc import Callable
+from typing import Any
+
+from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
+from transformers.trainer_callback import DefaultFlowCallback, ExportableState
+
+from .._checks import is_scheduler, known_length
+from .._compat.transformers import STATE_FILE, remove_unfinished_checkpoints
+from .._compat.wrappers import unwrap
+from .._types import Options
+from .chief import Chief
+from .loop import Loop, Steps, last_multiple
+
+
+class ChiefControl(TrainerControl):
+    """Ignores any callback's request to evaluate or save unless it is `enabled`."""
+
+    enabled = False
+
+    def __setattr__(self, name: str, value: bool) -> None:
+        super().__setattr__(name, value and (self.enabled or name not in ("should_evaluate", "should_save")))
+
+
+ChiefControl.__name__ = TrainerControl.__name__  # by which the Trainer finds its state in checkpoints
+
+
+class Training(TrainerCallback):
+    """The first callback while the Trainer trains. It sets the Trainer's state to the job's step."""
+
+    def __init__(self, handler: Any, args: TrainingArguments, state: TrainerState, control: ChiefControl,
+                 objects: dict[str, Any], options: Options, evaluate: Callable[[], Any] | None) -> None:
+        """`objects`: the keyword arguments that the Trainer passes to each callback."""
+        self._handler, self._args, self._state, self._control, self._evaluate = handler, args, state, control, evaluate
+        self._folder, self._began = pathlib.Path(args.output_dir or "."), time.time()
+        self._own = self._own_in_epoch = self._own_logged = 0  # steps of this worker
+        self._start = self._logged = state.global_step
+        self._finished = False  # this worker has the final average
+        loader, scheduler = objects["train_dataloader"], unwrap(objects["lr_scheduler"])
+        accumulated = args.gradient_accumulation_steps
+        steps = Steps(known_length(loader) or state.max_steps * accumulated, accumulated, state.max_steps)
+        self._loop = loop = Loop([objects["model"]], [unwrap(objects["optimizer"])], [scheduler], loader,
+                                 args.train_batch_size, steps, state.global_step, options)
+        if is_scheduler(scheduler):
+            loop.schedules.add(scheduler, lambda: loop.step)
+        loop.begin_epoch()
+        state.global_step, state.epoch = loop.step, loop.step / steps.per_epoch
+        self._chief = _Chief(loop, handler, args, state, control, objects)
+        self._chief.update()
+
+    def on_epoch_begin(self, *_: Any, **__: Any) -> None:
+        self._own_in_epoch = 0
+        self._chief.publish()
+        self._loop.begin_epoch()
+
+    def on_step_begin(self, *_: Any, **__: Any) -> None:
+        self._chief.publish()
+
+    def on_step_end(self, *_: Any, **__: Any) -> None:
+        self._own += 1
+        self._own_in_epoch += 1
+        self._control.should_epoch_stop = ends = self._loop.ends_epoch()
+        self._loop.advance(1, ends)
+        self._show(self._stops(self._loop.step))
+
+    def on_epoch_end(self, *_: Any, **__: Any) -> None:
+        control, loop = self._control, self._loop
+        if self._finished:
+            return
+        if self._own_in_epoch == 0:  # the Trainer takes that for the end of the data
+            control.should_training_stop = False
+        if control.should_training_stop and not loop.over:  # a callback stops early
+            self._finish()
+        elif not loop.ends_epoch():  # after a checkpoint, the Trainer expects fewer steps in its first epoch
+            control.enabled = False
+        else:
+            loop.advance(0, ends_epoch=True)
+            if loop.over or self._state.global_step < loop.step:
+                self._show([])
+
+    def _stops(self, step: int) -> list[int]:
+        """The last steps, up to `step`, at which the Trainer would have saved, evaluated and logged."""
+        args, state, per_epoch = self._args, self._state, self._loop.steps.per_epoch
+        return [last_multiple(step, per_epoch if strategy == "epoch" else int(every) if strategy == "steps" else 0)
+                for strategy, every in ((args.save_strategy, state.save_steps), (args.eval_strategy, state.eval_steps),
+                                        (args.logging_strategy, state.logging_steps))]
+
+    def _show(self, stops: list[int]) -> None:
+        """Moves the Trainer to its next step, and lets it request all that is due."""
+        state, control, chief, loop, flow = self._state, self._control, self._chief, self._loop, DefaultFlowCallback()
+        if loop.over and not self._finished:
+            self._finish()
+        step = chief.advance(stops)
+        control.enabled, state.epoch = chief.due(step), step / loop.steps.per_epoch
+        for each in filter(chief.due, [*self._stops(step), step]):
+            state.global_step = each
+            flow.on_step_end(self._args, state, control)
+        state.global_step = step
+        if step <= loop.epoch_start and chief.due(last_multiple(step, loop.steps.per_epoch)):
+            flow.on_epoch_end(self._args, state, control)  # of an earlier epoch
+
+    def on_log(self, *_: Any, **kwargs: Any) -> None:
+        """Corrects the mean loss: the Trainer divides the sum of its own losses by the steps of all workers."""
+        state, logs = self._state, kwargs.get("logs") or {}
+        for name, steps, own in (("loss", state.global_step - self._logged, self._own - self._own_logged),
+                                 ("train_loss", state.global_step - self._start, self._own)):
+            if name in logs and own > 0:
+                state.log_history[-1][name] = logs[name] = logs[name] * steps / own
+        if "loss" in logs:
+            self._logged, self._own_logged = state.global_step, self._own
+            self._loop.worker.log(float(logs["loss"]))
+
+    def on_evaluate(self, *_: Any, **__: Any) -> None:
+        self._chief.evaluations += 1
+        self._chief.changed = True
+
+    def on_save(self, *_: Any, **__: Any) -> None:
+        self._chief.saved, self._chief.changed = str(self._folder / f"checkpoint-{self._state.global_step}"), True
+        self._chief.publish()  # at once, since older checkpoints may have been deleted
+
+    def _finish(self) -> None:
+        """Returns on one worker, with the final average."""
+        loop, group = self._loop, self._loop.worker.connection.group
+        loop.worker.ending.final_average()
+        self._chief.update()
+        self._finished = self._control.enabled = self._control.should_training_stop = True
+        if loop.interrupted:  # the user may want to resume
+            self._control.should_save = self._args.save_strategy != "no"
+        if group.ranks.rank == 0:  # no other worker trains any more, so their writers were lost
+            remove_unfinished_checkpoints(self._folder, self._began)
+        group.meet()  # before any rank begins the next checkpoint
+
+    def on_train_end(self, *_: Any, **__: Any) -> None:
+        worker, state, loads_best = self._loop.worker, self._state, self._args.load_best_model_at_end
+        self._handler.callbacks = [each for each in self._handler.callbacks if each is not self]
+        if not self._finished:  # its last evaluation has stopped the Trainer, which may have loaded the best model
+            with worker.replica.sync.buffer.keep_weights() if loads_best else contextlib.nullcontext():
+                self._finish()
+        elif self._loop.interrupted:  # resuming needs the last model, not the best one so far
+            worker.ending.restore_average()
+        worker.ending.submit(
+            self._evaluate or (lambda: _metrics(state.log_history, state.best_global_step if loads_best else None)))
+
+
+class _Chief(Chief):
+    def __init__(self, loop: Loop, handler: Any, args: TrainingArguments, state: TrainerState, control: ChiefControl,
+                 objects: dict[str, Any]) -> None:
+        super().__init__(loop)
+        self._handler, self._args, self._state, self._control, self._objects = handler, args, state, control, objects
+        self._stateful: list[Any] = [each for each in handler.callbacks if isinstance(each, ExportableState)]
+        self.evaluations = 0
+        self.saved: str | None = None  # the last checkpoint
+
+    def state(self) -> dict[str, Any]:
+        own = self._state
+        return {**super().state(), "evaluations": self.evaluations, "found": _metrics(own.log_history),
+                "saved": self.saved, "best": [own.best_metric, own.best_global_step, own.best_model_checkpoint],
+                "callbacks": {type(each).__name__: each.state()["attributes"] for each in self._stateful}}
+
+    def load_state(self, state: dict[str, Any]) -> None:
+        self._state.best_metric, self._state.best_global_step, self._state.best_model_checkpoint = state["best"]
+        for each in self._stateful:
+            for name, value in state["callbacks"].get(type(each).__name__, {}).items():
+                setattr(each, name, value)
+        # The scheduler that a new worker has copied has already seen the earlier evaluations.
+        is_new = self.active is not None and state["evaluations"] > self.evaluations
+        self.saved, self.evaluations = state["saved"], max(state["evaluations"], self.evaluations)
+        metric = "eval_" + (self._args.metric_for_best_model or "loss").removeprefix("eval_")
+        if is_new and metric in state["found"] and not is_scheduler(plateau := unwrap(self._objects["lr_scheduler"])):
+            plateau.step(state["found"][metric])
+
+    def set_role(self, active: bool) -> None:
+        state, self._control.enabled = self._state, active
+        # Trackers and progress bars look at these.
+        state.is_world_process_zero = state.is_local_process_zero = active and self._connection.group.ranks.rank == 0
+        if active and self.saved is not None:
+            with contextlib.suppress(OSError, ValueError, KeyError):
+                history = json.loads(pathlib.Path(self.saved, STATE_FILE).read_text())["log_history"]
+                last = history[-1]["step"] if history else 0
+                state.log_history = history + [entry for entry in state.log_history if entry["step"] > last]
+        for each in self._handler.callbacks if active and self.active is not None else ():
+            if type(each).__module__.startswith("transformers."):  # progress bars and trackers have not begun here
+                each.on_train_begin(self._args, state, self._control, **self._objects)
+
+
+def _metrics(history: list[dict[str, Any]], step: int | None = None) -> dict[str, float]:
+    """Of the last evaluation, or of that at `step`; without its timings."""
+    for entry in reversed(history):
+        if step in (None, entry["step"]) and any(name.startswith("eval_") for name in entry):
+            return {name: float(value) for name, value in entry.items()
+                    if name.startswith("eval_") and not name.endswith(("_runtime", "_per_second"))}
+    return {}
