@@ -1,7 +1,10 @@
 """The private names of PyTorch's modules and kernels."""
 
+import contextlib
 import functools
+import pathlib
 import sys
+import time
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -74,3 +77,17 @@ def intercept_scheduler_steps(handle: Callable[[Any], bool]) -> None:
         kinds += (each for each in kind.__subclasses__() if each not in kinds)
         if "step" in vars(kind):
             patch(kind, "step", intercepted(kind.step))
+
+
+def wait_for_gloo() -> None:
+    """For `atexit`: gloo aborts the process if it frees the tensors of the last collective while Python shuts down.
+
+    The pod would fail after its script has ended, and another worker would repeat that end. `destroy_process_group`
+    does not wait for gloo's threads, so this waits until none of them is runnable, for at most 5 seconds.
+    """
+    for _ in range(500):
+        time.sleep(0.01)
+        with contextlib.suppress(OSError):  # a thread has ended
+            threads = [each.read_bytes() for each in pathlib.Path("/proc/self/task").glob("*/stat")]
+            if not any(b"(pt_gloo_runloop) R" in each for each in threads):
+                return

@@ -56,8 +56,10 @@ class Ending:
         self._replica.sync.write()
         self._submitted = True
         self._group.send({"kind": "finalized", **result})
-        with contextlib.suppress(SystemExit):  # the job may be over by then, and this script has yet to save its files
+        try:
             self._group.wait_for("saved")
+        except SystemExit as stop:  # with a status of 0, the job might take the rest of the script for done
+            raise SystemExit(stop.code or "grapevine: the job removed this worker before it had finished") from None
         undo_patches()
 
     def leave(self) -> None:

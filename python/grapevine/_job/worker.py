@@ -38,6 +38,7 @@ class Worker:
         self._schedules: BatchSchedules | None = None
         shield_forks()
         atexit.register(record_error_for_torchrun)
+        atexit.register(torch_compat.wait_for_gloo)
 
     @property
     def joined(self) -> bool:
