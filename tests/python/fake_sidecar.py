@@ -1,0 +1,110 @@
+"""A sidecar that plays a list of messages, for exact tests of a worker in the test's own process."""
+
+import collections
+import contextlib
+import json
+import mmap
+import os
+import signal
+import struct
+import tempfile
+import unittest
+from unittest import mock
+
+from grapevine import _job
+from grapevine._compat import undo_patches
+from grapevine._sidecar.protocol import MOST_DRAWS
+
+STOPPED = {"kind": "stopped", "how": "over", "reason": "the job needs no new members"}
+_PLAN = {"members": 3, "plan": {"every": 10**6, "fetches": 0, "wait": 0, "lr_scale": "none"}}
+
+
+def batches(*done, chief=True, state=None):
+    """One batch for each number: that which follows when all workers together have done so many.
+
+    A loop asks for a batch at the end of its previous step, so it sees that number there. `state`: an earlier chief's.
+    """
+    said = {} if state is None else {"said": json.dumps(state)}
+    return [{"kind": "next", "done": each, "over": False, "speaks": chief, **said} for each in done]
+
+
+def end(done, chief=True, finalizes=True):
+    """The job ends after so many batches."""
+    last = [{"kind": "finalize", "speaks": chief, "inherited_turn": -1}, {"kind": "saved"}] if finalizes else [STOPPED]
+    return [{"kind": "next", "done": done, "over": True, "speaks": chief}, *last]
+
+
+class FakeSidecar:
+    """Plays its next message whenever the script waits for the job. Nobody else changes the weights."""
+
+    def __init__(self, messages, member):
+        self.unplayed = collections.deque(messages)
+        self.published = []  # the states that the script has sent as the chief
+        self.model = self.result = None  # what it has sent at the start and at the end
+        self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid"}])
+        self._job = {"done": 0, "over": False, "speaks": False}
+        self._buffer = None
+
+    def send(self, message, files=()):
+        kind = message["kind"]
+        if kind == "model":
+            self.model, self._buffer = json.loads(mmap.mmap(files[0], 0)[:]), mmap.mmap(files[1], 0)
+        if kind in ("model", "post"):
+            self._answers.append({"kind": "box", "add": False, **_PLAN})
+        elif kind == "say":
+            self.published.append(json.loads(message["text"]))
+        elif kind == "finalized":
+            self.result = {name: value for name, value in message.items() if name != "kind"}
+        elif kind == "next" and message.get("skip"):
+            while not self.unplayed[0]["over"]:
+                self.unplayed.popleft()
+        elif kind == "next" and not message["wait"]:
+            self._job["done"] += message["done"]
+            self._answers.append(self._next())
+
+    def read(self, seconds):
+        if self._answers:
+            return self._answers.popleft()
+        if seconds is not None:
+            return None
+        message = self.unplayed.popleft()
+        if message["kind"] != "next":
+            return message
+        self._job = dict(message)
+        return self._next() if message["over"] else self._next(drawn=[self._draw()], started=[True])
+
+    def _next(self, **more):
+        epochs = self._job["done"] * self.model["batch_size"] / self.model["samples"]
+        return {**self._job, "kind": "next", "data_epochs": epochs, "inherited_turn": -1, **_PLAN, **more}
+
+    def _draw(self):
+        size = self.model["batch_size"]
+        epoch, first = divmod(self._job["done"] * size, self.model["samples"])
+        samples_at = len(self._buffer) - 4 * MOST_DRAWS * size
+        struct.pack_into(f"{size}i", self._buffer, samples_at, *range(first, first + size))
+        return [epoch, first, size, True]
+
+
+class SidecarTest(unittest.TestCase):
+    """Each test has a folder of its own to work in."""
+
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(folder.name)
+
+    @contextlib.contextmanager
+    def job(self, *messages, member=1):
+        """Makes this process a worker whose sidecar plays these lists. All of them must be played."""
+        sidecar = FakeSidecar([each for some in messages for each in some], member)
+        with contextlib.ExitStack() as stack:
+            stack.callback(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
+            stack.callback(undo_patches)
+            stack.enter_context(mock.patch.dict(os.environ, GRAPEVINE_HUB="fake", GRAPEVINE_POD="train-0-0"))
+            stack.enter_context(mock.patch.object(_job, "_current", None))
+            stack.enter_context(mock.patch("grapevine._sidecar.group.Sidecar", lambda: sidecar))
+            self.clock = stack.enter_context(mock.patch("grapevine._trainers.chief.time")).monotonic
+            self.clock.return_value = 0
+            yield sidecar
+        self.assertEqual(list(sidecar.unplayed), [])

@@ -1,0 +1,217 @@
+"""Tests the steps, validations and checkpoints of Lightning's Trainer exactly, against a fake sidecar."""
+
+import contextlib
+import csv
+import inspect
+import io
+import logging
+import pathlib
+import re
+import unittest
+import warnings
+from unittest import mock
+
+import lightning
+import torch
+from lightning.pytorch import callbacks, loggers
+from lightning_utilities.core.rank_zero import rank_zero_only
+
+import grapevine.lightning
+from fake_sidecar import SidecarTest, batches, end
+from grapevine._compat import lightning as compat
+
+logging.getLogger("lightning.pytorch").setLevel(logging.ERROR)
+
+
+class Module(lightning.LightningModule):
+    def __init__(self, schedule=None, losses=(), lost=None):
+        """`losses`: of this worker's validations. `lost`: the step whose validation ends the worker."""
+        super().__init__()
+        self.weight = torch.nn.Parameter(torch.zeros(1))
+        self.schedule, self.losses, self.lost = schedule, iter(losses), lost
+        self.trained, self.validated = [], []
+
+    def training_step(self, batch, _):
+        self.trained.append(self.current_epoch)
+        self.log("train_loss", 1.0)
+        return self.weight.sum()
+
+    def validation_step(self, batch, _):
+        if self.global_step == self.lost:
+            raise InterruptedError
+        self.validated.append((self.current_epoch, self.global_step))
+        self.log_dict({"val_loss": float(next(self.losses, 9)), "val_acc": 0.5})
+
+    def configure_optimizers(self):
+        optimizer = torch.optim.SGD(self.parameters(), lr=1)
+        if self.schedule == "plateau":
+            scheduler = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer, patience=0, factor=0.5)
+            return {"optimizer": optimizer, "lr_scheduler": {"scheduler": scheduler, "monitor": "val_loss"}}
+        scheduler = torch.optim.lr_scheduler.StepLR(optimizer, 1000)
+        return {"optimizer": optimizer, "lr_scheduler": {"scheduler": scheduler, "interval": self.schedule or "step"}}
+
+
+def kept():
+    """The epochs and steps of the checkpoints."""
+    return sorted(tuple(map(int, re.findall(r"\d+", path.name))) for path in pathlib.Path("kept").glob("*"))
+
+
+def logged(name):
+    with open("lightning_logs/version_0/metrics.csv") as file:
+        return [int(row["step"]) + 1 for row in csv.DictReader(file) if row[name]]
+
+
+class Test(SidecarTest):
+    def fit(self, module=None, others=(), every=None, resume=None, **options):
+        """By default 2 epochs of 20 steps. `every`: steps between checkpoints; by default each validation has one."""
+        rank_zero_only.rank = 0  # as in a new process
+        self.module = module or Module()
+        self.kept = callbacks.ModelCheckpoint("kept", "{epoch}-{step}", monitor=None if every else "val_loss",
+                                              save_top_k=-1, every_n_train_steps=every)
+        self.trainer = lightning.Trainer(**{
+            "max_epochs": 2, "accelerator": "cpu", "logger": loggers.CSVLogger("."), "num_sanity_val_steps": 0,
+            "enable_model_summary": False, "callbacks": [self.kept, *others, grapevine.lightning.GossipCallback()],
+            **options})
+        with contextlib.redirect_stdout(io.StringIO()), warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            self.trainer.fit(self.module, torch.utils.data.DataLoader(range(20)), torch.utils.data.DataLoader([0]),
+                             ckpt_path=resume)
+        return self.module
+
+    def scheduled(self):
+        return self.trainer.lr_scheduler_configs[0].scheduler.last_epoch
+
+    def test_the_chief_validates_saves_and_logs_at_each_multiple(self):
+        with self.job(batches(0, 4, 7, 12, 17, 23, 26, 31, 36), end(40)) as sidecar:
+            module = self.fit(val_check_interval=5, log_every_n_steps=10)
+        steps = [5, 10, 15, 20, 25, 30, 35, 40]
+        self.assertEqual((module.validated, kept()), 2 * ([((step - 1) // 20, step) for step in steps],))
+        self.assertEqual((logged("val_loss"), logged("train_loss")), (steps, [10, 20, 30, 40]))
+        self.assertEqual((self.trainer.global_step, self.trainer.current_epoch, self.scheduled()), (40, 2, 40))
+        self.assertEqual(sidecar.result, {"loss": 9, "accuracy": 0.5, "metrics": {"train_loss": 1}})
+
+    def test_a_multiple_that_passes_before_the_chief_begins_its_epoch_is_not_skipped(self):
+        with self.job(batches(0, 11, 33, 34), end(40)):
+            self.assertEqual(self.fit(val_check_interval=0.5).validated, [(0, 10), (0, 20), (1, 30), (1, 40)])
+
+    def test_the_chief_makes_up_for_an_epoch_that_has_passed_without_it(self):
+        with self.job(batches(0, 43, 44, 45), end(60)):
+            module = self.fit(Module("epoch"), max_epochs=3)
+        self.assertEqual((module.validated, kept()), 2 * ([(0, 20), (1, 40), (2, 60)],))
+        self.assertEqual((module.trained, self.scheduled()), ([0, 2, 2, 2], 3))
+
+    def test_an_interval_may_run_across_epochs(self):
+        with self.job(batches(0, 16, 22, 31), end(40)):
+            module = self.fit(val_check_interval=15, check_val_every_n_epoch=None)
+        self.assertEqual(module.validated, [(0, 15), (1, 30)])
+
+    def test_validations_and_checkpoints_have_their_own_intervals(self):
+        with self.job(batches(0, 13, 14, 22, 25, 31), end(40)):
+            module = self.fit(val_check_interval=10, every=12)
+        self.assertEqual(module.validated, [(0, 10), (0, 20), (1, 30), (1, 40)])
+        self.assertEqual(kept(), [(0, 12), (1, 24), (1, 36)])
+
+    def test_other_workers_write_nothing_and_exit_at_the_end(self):
+        with self.job(batches(0, 7, 23, chief=False), end(40, chief=False, finalizes=False), member=2):
+            self.assertRaises(SystemExit, self.fit, val_check_interval=5, log_every_n_steps=1)
+        self.assertEqual((self.module.validated, list(pathlib.Path().iterdir())), ([], []))
+
+    def test_a_successor_continues_the_logs_and_the_best_model_of_a_lost_chief(self):
+        with self.job(batches(0, 6, 11, 16)) as lost:
+            self.assertRaises(InterruptedError, self.fit, Module(losses=[3, 1], lost=15), val_check_interval=5)
+        self.assertEqual(list(lost.published[-1]), ["epochs", "versions", "metrics", "plateaus", "monitors"])
+        with self.job(batches(1, 16, chief=False, state=lost.published[-1]), batches(18, 22), end(40), member=2):
+            self.fit(val_check_interval=5)
+        self.assertEqual((logged("val_loss"), [step for _, step in kept()]), 2 * ([5, 10, 15, 20, 40],))
+        self.assertEqual(pathlib.Path(self.kept.best_model_path).name, "epoch=0-step=10.ckpt")
+
+    def test_a_successor_makes_up_for_the_end_of_an_epoch_and_continues_the_plateau(self):
+        with self.job(batches(0, 20, 40)) as lost:
+            self.assertRaises(InterruptedError, self.fit, Module("plateau", [1], lost=40), max_epochs=3)
+        with self.job(batches(21, 43, chief=False, state=lost.published[-1]), batches(45, 47), end(60), member=2):
+            module = self.fit(Module("plateau", [2, 3]), max_epochs=3)
+        self.assertEqual((module.validated, kept()), ([(1, 40), (2, 60)], [(0, 20), (1, 40), (2, 60)]))
+        self.assertEqual((module.trained, self.trainer.optimizers[0].param_groups[0]["lr"]), ([1, 2, 2, 2], 0.25))
+
+    def test_a_job_resumes_from_a_checkpoint_of_the_trainer(self):
+        options = {"max_epochs": 4, "accumulate_grad_batches": 2}
+        self.fit(Module("epoch"), max_steps=14, every=14, **options)
+        with self.job(batches(28, 29, 40, 41, 60, 61), end(80)) as sidecar:
+            module = self.fit(Module("epoch"), resume="kept/epoch=1-step=14.ckpt", **options)
+        self.assertEqual((sidecar.model["batches_before"], module.trained), (28, [1, 1, 2, 2, 3, 3]))
+        self.assertEqual(module.validated, [(1, 20), (2, 30), (3, 40)])
+        self.assertEqual((self.trainer.global_step, self.trainer.current_epoch, self.scheduled()), (40, 4, 4))
+
+    def test_early_stopping_ends_the_job(self):
+        with self.job(batches(0, 20, 40, 60), end(100)) as sidecar:
+            module = self.fit(Module(losses=[1, 2]), [callbacks.EarlyStopping("val_loss", patience=1)], max_epochs=5)
+        self.assertEqual((module.validated, self.trainer.global_step), ([(0, 20), (1, 40)], 40))
+        self.assertEqual(sidecar.result["loss"], 2)
+
+    def test_a_job_that_is_stopped_returns_at_the_step_that_it_has_reached(self):
+        with self.job(batches(0, 3), end(8)):
+            self.fit()
+        self.assertEqual((self.trainer.global_step, self.scheduled()), (8, 8))
+
+    def test_global_step_counts_the_steps_of_all_optimizers_with_manual_optimization(self):
+        class Manual(Module):
+            automatic_optimization = False
+
+            def training_step(self, batch, _):
+                for optimizer in self.optimizers():
+                    optimizer.step()
+
+            def configure_optimizers(self):
+                return [torch.optim.SGD(self.parameters()) for _ in range(2)]
+
+        with self.job(batches(0, 16, 22, 31), end(40)):
+            module = self.fit(Manual(), every=30)
+        self.assertEqual((module.validated, kept()), ([(0, 40), (1, 80)], [(0, 30), (1, 60)]))
+
+    def test_a_scheduler_that_is_not_pytorchs_follows_the_job(self):
+        class Scheduler:
+            def __init__(self, optimizer):
+                self.optimizer, self.steps = optimizer, 0
+
+            def state_dict(self):
+                return {}
+
+            def load_state_dict(self, state):
+                pass
+
+        class Own(Module):
+            def configure_optimizers(self):
+                optimizer = torch.optim.SGD(self.parameters())
+                return [optimizer], [{"scheduler": Scheduler(optimizer), "interval": "step", "frequency": 4}]
+
+            def lr_scheduler_step(self, scheduler, metric):
+                scheduler.steps += 1
+
+        with self.job(batches(0, 16), end(40)):
+            self.fit(Own())
+        self.assertEqual(self.trainer.lr_scheduler_configs[0].scheduler.steps, 10)
+
+    def test_nothing_is_patched_outside_a_job(self):
+        def check():
+            self.assertIs(type(self.trainer.strategy), lightning.pytorch.strategies.SingleDeviceStrategy)
+            self.assertEqual([name for name in vars(self.kept) if name.startswith("on_")], [])
+
+        self.assertEqual(len(self.fit().trained), 40)
+        check()
+        with self.job(batches(0, chief=False), end(40, chief=False), member=2):
+            self.fit()
+            check()
+
+    def test_a_missing_name_is_reported_with_the_versions(self):
+        with self.job(), mock.patch.object(lightning.pytorch.loops, "_TrainingEpochLoop", object):
+            self.assertRaisesRegex(grapevine.Unsupported, f"{lightning.__version__} has no .*_batches_that_stepped.*"
+                                   r"tested version \(2.6", self.fit)
+
+    def test_every_private_name_in_use_is_checked(self):
+        used = set(re.findall(r"(?<!\bself)\.(_[a-z]\w+)", inspect.getsource(compat)))
+        self.assertIn("_batches_that_stepped", used)
+        self.assertEqual(used - {name.rpartition(".")[2] for name in compat._NAMES}, {"_replace"})  # of a tuple
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,89 @@
+"""Tests that the schedulers of a hand-written loop follow the job, against a fake sidecar."""
+
+import unittest
+
+import torch
+from torch.optim import lr_scheduler
+
+import grapevine
+from fake_sidecar import SidecarTest, batches, end
+from grapevine._job.schedules import Schedules
+
+
+class Test(SidecarTest):
+    def setUp(self):
+        super().setUp()
+        self.model = torch.nn.Linear(1, 1)
+        self.optimizer = torch.optim.SGD(self.model.parameters())
+
+    def train(self, scheduler, step=None, every=1, joined=True):
+        """4 epochs of 20 batches. Returns the scheduler's steps after each call, and at the end. `every` 0: epoch."""
+        loader = grapevine.loader(range(20))
+        grapevine.join(self.model, self.optimizer, *[scheduler] * joined)
+        step, seen, own = step or (lambda each: each.step()), [], 0
+        for _ in grapevine.epochs(4):
+            for _ in loader:
+                self.optimizer.step()
+                if every and (own := own + 1) % every == 0:
+                    step(scheduler)
+                    seen.append(scheduler.last_epoch)
+            if not every:
+                seen.append(scheduler.last_epoch)
+                step(scheduler)
+        grapevine.finish()
+        return [*seen, scheduler.last_epoch]
+
+    def test_a_scheduler_counts_the_batches_of_all_workers_up_to_the_last(self):
+        with self.job(batches(0, 0, 9, 25, 38), end(80)):
+            scheduler = lr_scheduler.OneCycleLR(self.optimizer, 1, total_steps=80)
+            self.assertEqual(self.train(scheduler), [1, 2, 10, 26, 39, 80])
+
+    def test_so_does_one_that_join_did_not_get_and_that_has_others_inside(self):
+        inner = [lr_scheduler.ConstantLR(self.optimizer, 1), lr_scheduler.ExponentialLR(self.optimizer, 0.5)]
+        with self.job(batches(0, 9), end(80)):
+            scheduler = lr_scheduler.SequentialLR(self.optimizer, inner, milestones=[50])
+            self.assertEqual((self.train(scheduler, joined=False), inner[1].last_epoch), ([1, 10, 80], 30))
+
+    def test_advance_does_the_same(self):
+        with self.job(batches(0, 9), end(80)):
+            self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1), grapevine.advance), [1, 10, 80])
+
+    def test_accumulated_batches_are_one_step(self):
+        with self.job(batches(0, 3, 9, 25, 38), end(80)):
+            self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1), every=2), [2, 13, 40])
+
+    def test_a_scheduler_is_not_stepped_past_its_limit(self):
+        with self.job(batches(0), end(80)):
+            self.assertEqual(self.train(lr_scheduler.OneCycleLR(self.optimizer, 1, total_steps=79)), [1, 79])
+
+    def test_a_scheduler_counts_the_epochs_that_pass_without_this_worker(self):
+        with self.job(batches(0, 45), end(80)):
+            self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1), every=0), [0, 2, 4])
+
+    def test_a_job_that_is_stopped_leaves_the_scheduler_where_it_is(self):
+        with self.job(batches(0, 9), end(15)):
+            self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1)), [1, 10, 15])
+
+    def test_schedulers_are_as_before_after_the_job(self):
+        step = lr_scheduler.LRScheduler.step
+        with self.job(batches(0), end(80)):
+            self.train(lr_scheduler.StepLR(self.optimizer, 1))
+            self.assertIs(lr_scheduler.LRScheduler.step, step)
+
+    def test_a_scheduler_that_stops_counting_does_not_hang(self):
+        class Warmup(lr_scheduler.ExponentialLR):
+            def step(self, *_):
+                if self.last_epoch < 3:
+                    super().step()
+
+        with self.job():
+            scheduler, schedules = Warmup(self.optimizer, 1), Schedules()
+            schedules.add(scheduler, lambda: 5)
+            scheduler.step()  # a framework's own call
+            self.assertEqual(scheduler.last_epoch, 0)
+            schedules.follow()
+            self.assertEqual(scheduler.last_epoch, 3)
+
+
+if __name__ == "__main__":
+    unittest.main()
