@@ -1,4 +1,4 @@
-"""Tests that a member may be several processes, as torchrun starts them."""
+"""Tests that a worker may be several processes, as torchrun starts them."""
 
 import json
 import os
@@ -27,8 +27,7 @@ class Test(RunTest):
         self.assertGreater(report["accuracy"], 0.93)
         (saved,) = map(json.loads, self.saved())
         self.assertTrue(saved["own_schedule"])
-        # Members hear of each other's batches once a second, and these jobs take little longer.
-        self.assertTrue(0 < saved["scheduled"] <= 1, saved)
+        self.assertEqual(saved["scheduled"], 1)
         checkpoint, model = load_file(self.folder / report["final_checkpoint"]), torch.load(self.folder / "model.pt")
         self.assertEqual([name for name, tensor in model.items() if not tensor.equal(checkpoint[name])], [])
         self.assertEqual(len({own for each in self.began() for own in each["own"]}), 1)
@@ -51,13 +50,13 @@ class Test(RunTest):
         (file,) = (self.folder / "trained").iterdir()
         self.assertGreater(len(file.read_text().splitlines()), 1.9 * SAMPLES)
 
-    def test_members_have_batches_of_their_own(self):
+    def test_workers_have_batches_of_their_own(self):
         report = self.run_sizes(["plain:1:8", "plain:1:48", "plain:1:128"], EPOCHS="20", LOADERS="1")
         self.assertEqual(report["samples"], 20 * SAMPLES)
         self.assertEqual(self.trained(20), 20 * SAMPLES * [1])
         self.check_model(report)
 
-    def test_a_member_of_another_size_goes_on_from_a_checkpoint(self):
+    def test_a_worker_of_another_size_goes_on_from_a_checkpoint(self):
         first = self.run_sizes(["fsdp:2:16"], EPOCHS="2")
         (self.folder / "saved").unlink()
         report = self.run_sizes(["fsdp:3:6"], "--resume", first["uid"], EPOCHS="4")
@@ -76,12 +75,16 @@ class Test(RunTest):
                 self.assertEqual(self.trained(8), 8 * SAMPLES * [1])
                 self.check_model(report)
 
-    def test_a_member_whose_rank_dies_is_replaced(self):
+    def test_a_worker_whose_rank_dies_is_replaced(self):
         report = self.run_sizes(["fsdp:2:16", "plain:1:16"], EPOCHS="8", FAULT="kill", MEMBERS="3")
         self.assertEqual(report["members"]["joined"], 3)
         self.assertGreater(self.began()[-1]["steps"], 0)
         self.trained(8)
         self.check_model(report)
+
+    def test_ranks_that_exit_right_after_a_collective_run_the_end_of_their_script_once(self):
+        self.run_sizes(["ddp:2:2"], script="last_collective.py")
+        self.assertEqual(sorted(self.saved()), ["0", "1"])
 
     def test_the_job_names_the_error_of_any_rank(self):
         report = self.run_sizes(["ddp:2:16"], "--set", "failurePolicy.maxRestarts=0", status=1, EPOCHS="8",
@@ -94,7 +97,7 @@ class Test(RunTest):
         self.assertEqual(self.trained(3), 3 * SAMPLES * [1])
         self.assertEqual(output.count("accuracy 0."), 1)
 
-    def test_each_way_to_shard_fits_the_box_and_the_state(self):
+    def test_each_way_to_shard_fits_the_buffer_and_the_state(self):
         self.torchrun(4, SCRIPTS / "parts.py", GRAPEVINE_WORKER="true", GRAPEVINE_POD=str(self.folder))
 
     def test_the_example(self):

@@ -20,11 +20,8 @@ class Test(RunTest):
         report = self.run_script("prepared.py", "--workers", "2", compiler=True, **environment)
         self.assertAlmostEqual(report["metrics"]["at one"], 3, delta=0.1)
         self.assertEqual(self.seen(), dict.fromkeys(range(600), 3))
-        for line in self.saved():
-            batches, steps, total = map(int, line.split())
-            self.assertLess(batches, 300)  # of 360: both have trained
-            self.assertGreater(steps, batches / 2 * 1.2)  # it counts the other member's steps too
-            self.assertLessEqual(steps, total)
+        batches, steps, totals = zip(*(map(int, line.split()) for line in self.saved()), strict=True)
+        self.assertEqual((sum(batches), steps, totals), (360, (180, 180), (180, 180)))
 
     def test_accelerate_prepares_what_has_joined(self):
         self.check_prepared(LOOP="accelerate", JOIN="before")
@@ -58,36 +55,25 @@ class Test(RunTest):
         said = subprocess.run([sys.executable, "-c", script], env=environment, stdout=subprocess.PIPE, text=True)
         self.assertEqual(said.stdout.strip(), "['meta', 'meta']")
 
-    def test_schedules_count_the_batches_of_all_members(self):
-        self.run_script("schedules.py", "--workers", "3")
-        for line in self.saved():
-            batches, *steps, by_tenth, by_epoch = map(int, line.split())
-            self.assertLess(batches, 450)
-            for each in steps:
-                self.assertGreater(each, 550)
-                self.assertLessEqual(each, 800)
-            self.assertAlmostEqual(by_tenth, max(steps) / 10, delta=20)
-            self.assertEqual(by_epoch, 4)
-
-    def test_members_share_out_the_batches_of_any_sampler(self):
+    def test_workers_share_out_the_batches_of_any_sampler(self):
         self.run_script("sampled.py", "--workers", "2", KIND="groups", EPOCHS="2")
         self.assertEqual(self.seen(), dict.fromkeys(range(1000), 2))
 
     def check_stream(self, shards):
-        """How many samples the members have read of 1,000."""
+        """How many samples the workers have read of 1,000."""
         self.run_script("sampled.py", "--workers", "2", KIND=str(shards), EPOCHS="1")
-        self.assertGreater(len(self.seen()), 700)  # some may come twice: no member goes back in a stream
+        self.assertGreater(len(self.seen()), 700)  # some may come twice: no worker goes back in a stream
         return sum(map(int, self.saved()))
 
-    def test_members_train_on_different_batches_of_a_stream(self):
+    def test_workers_train_on_different_batches_of_a_stream(self):
         self.assertGreater(self.check_stream(shards=1), 1200)
 
-    def test_each_member_reads_shards_of_its_own(self):
+    def test_each_worker_reads_shards_of_its_own(self):
         self.assertEqual(self.check_stream(shards=20), 1000)
         first = [file.read_text().split()[0] for file in (self.folder / "trained").iterdir()]
         self.assertEqual(set(first), {"0", "500"})
 
-    def test_another_member_gets_the_turn_of_a_lost_one(self):
+    def test_another_worker_gets_the_turn_of_a_lost_one(self):
         self.run_script("turns.py", "--workers", "3")
         turns = [member for member, _ in itertools.groupby(self.saved())]
         self.assertEqual(len(turns), 2)  # one after the other

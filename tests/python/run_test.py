@@ -1,4 +1,4 @@
-"""Tests that a script trains: by two members, and without a job."""
+"""Tests that a script trains: by two workers, and without a job."""
 
 import os
 import subprocess
@@ -9,7 +9,7 @@ from runs import SCRIPTS, RunTest
 
 
 class Test(RunTest):
-    def test_two_members_train_a_script_to_its_end(self):
+    def test_two_workers_train_a_script_to_its_end(self):
         report = self.run_script("digits.py", "--workers", "2", EPOCHS="8", LOADERS="2")
         self.assertEqual(report["state"], "Succeeded")
         self.assertGreater(report["accuracy"], 0.9)
@@ -20,15 +20,13 @@ class Test(RunTest):
         self.assertLess(report["metrics"]["error"], 0.1)
         turns, steps, seeds = zip(*(map(int, line.split()) for line in self.saved()), strict=True)
         self.assertEqual(sum(turns), 4)
-        self.assertGreater(max(steps), 300)  # more than it can have made by itself
+        self.assertEqual(steps, (400, 400))
         self.assertEqual(len(set(seeds)), 2)  # or both would train on the same batches
 
     def test_unusual_scripts_train_as_well(self):
         report = self.run_script("unusual.py", "--workers", "3")
         self.assertAlmostEqual(report["metrics"]["mean"], 2, delta=0.1)
-        (steps,) = map(int, self.saved())
-        self.assertGreater(steps, 300)  # the others may make the last batches
-        self.assertLessEqual(steps, 600)
+        self.assertEqual(self.saved(), ["600"])
 
     def test_all_steps_reach_the_final_model(self):
         metrics = self.run_script("tuning.py", "--workers", "2")["metrics"]

@@ -1,8 +1,15 @@
-"""A user's script with Hugging Face's Trainer, which knows nothing of gossip. ARGS are for TrainingArguments."""
+"""A user's script with Hugging Face's Trainer. ARGS are for TrainingArguments.
+
+KILL_AT: the step in whose evaluation the chief is killed. CALLBACK: it passes a GossipCallback; otherwise it knows
+nothing of Grapevine.
+"""
 
 import json
 import os
+import pathlib
+import signal
 import sys
+import time
 
 import others
 import torch
@@ -19,7 +26,16 @@ samples = [{"input_ids": x, "labels": y} for x, y in zip(tokens, labels, strict=
 
 
 def metrics(found):
+    if str(trainer.state.global_step) == os.environ.get("KILL_AT") and not pathlib.Path("killed").exists():
+        pathlib.Path("killed").touch()
+        os.kill(os.getpid(), signal.SIGKILL)
     return {"accuracy": float((found.predictions.argmax(1) == found.label_ids).mean())}
+
+
+class Pace(transformers.TrainerCallback):
+    def on_step_begin(self, args, state, control, **_):
+        saved = [int(file.parent.name.split("-")[1]) for file in pathlib.Path("out").glob("*/trainer_state.json")]
+        others.wait_for_chief(state.global_step, max(saved, default=0), args.save_steps)
 
 
 (options,) = transformers.HfArgumentParser(transformers.TrainingArguments).parse_args_into_dataclasses(
@@ -27,13 +43,18 @@ def metrics(found):
      "--per_device_train_batch_size", os.environ.get("BATCH", "10"), *sys.argv[1:]])
 trainer = transformers.Trainer(model, options, train_dataset=samples[:500], eval_dataset=samples[500:],
                                compute_metrics=metrics)
-if "PATIENCE" in os.environ:
-    trainer.add_callback(transformers.EarlyStoppingCallback(int(os.environ["PATIENCE"])))
-trained = trainer.train(resume_from_checkpoint=os.environ.get("RESUME"))
+if "KILL_AT" in os.environ:
+    trainer.add_callback(Pace)
+if "CALLBACK" in os.environ:
+    import grapevine.transformers
+
+    trainer.add_callback(grapevine.transformers.GossipCallback())
+while os.environ.get("KIND") == "plain" and not any(others.TRAINED.iterdir()):
+    time.sleep(0.1)  # the worker with several ranks is to be the chief
+trainer.train()
 trainer.save_model("final")
 state = trainer.state
 with open(os.environ["SAVED"] if trainer.is_world_process_zero() else os.devnull, "a") as saved:
     print(json.dumps({"step": state.global_step, "scheduled": trainer.lr_scheduler.last_epoch,
-                      "last": state.max_steps, "best": state.best_model_checkpoint, "history": list(state.log_history),
-                      "loss": trained.metrics["train_loss"],
+                      "best": state.best_model_checkpoint, "history": list(state.log_history),
                       "evaluated": trainer.evaluate()["eval_loss"]}), file=saved)

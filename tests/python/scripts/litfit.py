@@ -1,7 +1,8 @@
-"""A user's script with Lightning, which knows nothing of gossip.
+"""A user's script with Lightning.
 
-The argument is JSON: options of the Trainer, and those that are taken from them here. `lost`: after so many validations
-of the job, the process that makes the next one gets `signal`.
+The argument is JSON: options of the Trainer, and three of this script. `lost`: after so many validations of the job,
+the process that makes the next one gets `signal`. `callback`: it compiles its model and passes a GossipCallback;
+otherwise it knows nothing of Grapevine.
 """
 
 import json
@@ -17,8 +18,7 @@ import torch.distributed.fsdp
 from lightning.pytorch import callbacks, loggers
 
 options = json.loads(sys.argv[1])
-schedule, monitor, every, resume, lost, number = map(options.pop, (
-    "schedule", "monitor", "every", "resume", "lost", "signal"), 6 * [None])
+lost, number, callback = (options.pop(name, None) for name in ("lost", "signal", "callback"))
 if options.get("strategy") == "fsdp2":
     options["strategy"] = lightning.pytorch.strategies.ModelParallelStrategy(2, 1, save_distributed_checkpoint=False)
 VALIDATED, LOST = pathlib.Path("validated"), pathlib.Path("lost")
@@ -41,7 +41,10 @@ class Module(lightning.LightningModule):
 
     def training_step(self, batch, batch_idx):
         others.wait_for(int(os.environ.get("MEMBERS", "1")))
-        time.sleep(0.02)  # the others learn in some tenths of a second who is lost
+        if lost is not None:
+            time.sleep(0.02)  # with faster steps, a worker reports many at once
+            last = VALIDATED.read_text().split()[-2:] if VALIDATED.exists() else []
+            others.wait_for_chief(self.global_step, int(last[0]) if last else 0, every=25)
         numbers = dict.fromkeys(self.all_gather(batch[2]).flatten().tolist())  # a rank may repeat another's batch
         if self.global_rank == 0:
             with (others.TRAINED / str(os.getpid())).open("a") as file:
@@ -66,25 +69,24 @@ class Module(lightning.LightningModule):
 
     def configure_optimizers(self):
         optimizer = torch.optim.SGD(self.parameters(), lr=0.1)
-        if schedule == "plateau":
-            scheduler = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer, patience=0, threshold=10, min_lr=1e-3)
-            return {"optimizer": optimizer, "lr_scheduler": {"scheduler": scheduler, "monitor": "val_loss"}}
-        if schedule is None:
-            return optimizer
-        steps = self.trainer.estimated_stepping_batches if schedule == "step" else self.trainer.max_epochs
-        scheduler = torch.optim.lr_scheduler.LinearLR(optimizer, 1, 0.01, int(steps))
-        return {"optimizer": optimizer, "lr_scheduler": {"scheduler": scheduler, "interval": schedule}}
+        scheduler = torch.optim.lr_scheduler.LinearLR(optimizer, 1, 0.01, int(self.trainer.estimated_stepping_batches))
+        return {"optimizer": optimizer, "lr_scheduler": {"scheduler": scheduler, "interval": "step"}}
 
 
 module = Module()
-kept = callbacks.ModelCheckpoint("kept", "{epoch}-{step}", monitor=monitor, save_top_k=-1, save_last=True,
-                                 every_n_train_steps=every)
+kept = callbacks.ModelCheckpoint("kept", "{epoch}-{step}", monitor="val_loss", save_top_k=-1, save_last=True)
+own = []
+if callback:
+    import grapevine.lightning
+
+    module.network = torch.compile(module.network, backend="aot_eager")  # needs no C++ compiler
+    own = [grapevine.lightning.GossipCallback(lambda: {"own": module.loss((x[500:], y[500:])).item()}, every=20,
+                                              outer=grapevine.Nesterov())]
 trainer = lightning.Trainer(accelerator="cpu", logger=loggers.CSVLogger("."), enable_progress_bar=False,
-                            enable_model_summary=False, callbacks=kept, **options)
+                            enable_model_summary=False, callbacks=[kept, *own], **options)
 trainer.fit(module, torch.utils.data.DataLoader(torch.utils.data.TensorDataset(x[:500], y[:500], torch.arange(500)),
                                                 batch_size=10, shuffle=True),
-            torch.utils.data.DataLoader(torch.utils.data.TensorDataset(x[500:], y[500:]), batch_size=50),
-            ckpt_path=resume)
+            torch.utils.data.DataLoader(torch.utils.data.TensorDataset(x[500:], y[500:]), batch_size=50))
 with open(os.environ["SAVED"] if trainer.global_rank == 0 else os.devnull, "a") as saved:
     print(json.dumps({"step": trainer.global_step, "epoch": trainer.current_epoch, "best": kept.best_model_path,
                       "rate": trainer.optimizers[0].param_groups[0]["lr"],

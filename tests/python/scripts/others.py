@@ -1,4 +1,4 @@
-"""Keeps a member from training alone to the end, however long the others need to start."""
+"""Keeps a short job from passing by a worker that is slow to start, to evaluate or to take over."""
 
 import os
 import pathlib
@@ -14,3 +14,11 @@ def wait_for(members):
     (TRAINED / str(os.getpid())).touch()
     if len(list(TRAINED.iterdir())) < members:
         time.sleep(0.1)
+
+
+def wait_for_chief(step, evaluated, every):
+    """To be called in each step: steps get slower the longer an evaluation is overdue.
+
+    So an interval outlasts an evaluation and a change of the chief, as in a real job, however busy the machine is.
+    """
+    time.sleep(min(0.03 * max(step - evaluated - every, 0), 0.6))

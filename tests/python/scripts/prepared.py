@@ -56,7 +56,7 @@ seen = []
 for _ in grapevine.epochs(EPOCHS):
     for x, numbers in loader:
         others.wait_for(int(os.environ.get("MEMBERS", "2")))
-        time.sleep(0.01)  # the job tells of the other's batches once a second
+        time.sleep(0.01)  # so that both workers make steps
         batches += 1
         loss = (model(x) - 3 * x[:, :1]).square().mean()
         if os.environ["LOOP"] == "accelerate":

@@ -3,6 +3,7 @@
 import os
 
 import numpy
+import others
 import torch
 
 import grapevine
@@ -39,6 +40,7 @@ judge = torch.nn.functional.binary_cross_entropy_with_logits
 seen = []
 for _ in grapevine.epochs(EPOCHS):
     for (real,) in loader:
+        others.wait_for(3)
         fake = generator(torch.randn(len(real), 2))
         optimizers[1].zero_grad()
         right, wrong = critic(real), critic(fake.detach())
