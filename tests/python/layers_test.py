@@ -3,6 +3,7 @@
 import ast
 import importlib.util
 import pathlib
+import re
 import unittest
 
 PACKAGE = pathlib.Path(__file__).parents[2] / "python/grapevine"
@@ -40,6 +41,13 @@ class LayersTest(unittest.TestCase):
     def test_no_class_has_more_than_200_lines(self):
         self.assertEqual([f"{path}: {node.name}" for path, tree in SOURCES.items() for node in ast.walk(tree)
                           if isinstance(node, ast.ClassDef) and node.end_lineno - node.lineno >= 200], [])
+
+    def test_limits_are_those_of_the_programs(self):
+        protocol = (PACKAGE / "_sidecar/protocol.py").read_text()
+        limits = re.findall(r"^\w+ = (.+?)  # .*; (k\w+) in (\S+)$", protocol, re.M)
+        self.assertEqual(len(limits), protocol.count("MOST_", 0, protocol.index("class ")))
+        for value, name, source in limits:
+            self.assertIn(f" {name} = {value};", (PACKAGE.parents[1] / source).read_text())
 
 
 if __name__ == "__main__":

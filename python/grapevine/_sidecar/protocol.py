@@ -15,10 +15,10 @@ from .._types import Error
 
 Message = dict[str, Any]
 
-MOST_DRAWS = 16  # batches whose samples fit into the shared buffer; as in worker/script/script_model.h
-MOST_METRICS = 50  # of a job's result; as in operator/coordinator/job_ending.cc
-MOST_CHIEF_STATE = 16 << 10  # characters; as in operator/coordinator/job.cc
-_MOST_BYTES = 64 << 10  # of one message; as in worker/script/script_link.h
+MOST_DRAWS = 16  # batches whose samples fit into the shared buffer; kMostDraws in worker/script/script_model.h
+MOST_METRICS = 50  # of a job's result; kMostMetrics in operator/coordinator/job_ending.cc
+MOST_CHIEF_STATE = 16 << 10  # characters; kMostSaid in operator/coordinator/job.cc
+_MOST_BYTES = 64 << 10  # of one message; kMostBytes in worker/script/script_link.h
 _ONE_FILE = socket.CMSG_LEN(array.array("i").itemsize)
 
 
