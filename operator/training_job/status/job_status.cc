@@ -186,7 +186,7 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   api::SetCondition(decision.status.conditions,
                     {.type = api::kWaiting,
                      .status = waiting ? "True" : "False",
-                     .reason = !waiting    ? "NoProblem"
+                     .reason = !waiting    ? "NothingHinders"
                                : gives_way ? kGivingWay
                                            : "PodsMissing",
                      .message = waiting ? problems : "",

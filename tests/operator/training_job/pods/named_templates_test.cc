@@ -44,6 +44,7 @@ TEST_F(NamedTemplatesTest, AJobWaitsForAMissingOneAndNeverFails) {
   Settle(TemplateReader::kTemplatesWait);
   EXPECT_EQ(WorkerOf("job-0-0")["image"], "a");
   EXPECT_EQ(ConditionOf("job", api::kWaiting).status, "False");
+  EXPECT_EQ(ConditionOf("job", api::kWaiting).reason, "NothingHinders");
 }
 
 TEST_F(NamedTemplatesTest, TheJobsNamespaceComesBeforeTheOperators) {
