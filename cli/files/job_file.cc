@@ -81,16 +81,11 @@ void SetWorkers(json& spec, int replicas) {
   }
 }
 
-// The Python file that `command` runs, or else its program. After `-c CODE` or `-m MODULE`, files
-// are only arguments, unless the module is grapevine itself.
+// The first Python file in `command`, or else its program.
 std::filesystem::path ScriptOrProgram(const std::vector<std::string>& command) {
-  std::string_view previous;
-  for (const std::string& word : command) {
-    if (previous == "-c" || (previous == "-m" && word != "grapevine")) break;
-    if (word.ends_with(".py") && !word.starts_with('-')) return word;
-    previous = word;
-  }
-  return command.front();
+  const auto script =
+      std::ranges::find_if(command, [](const std::string& each) { return each.ends_with(".py"); });
+  return script == command.end() ? command.front() : *script;
 }
 
 // The job for a command without a job file.

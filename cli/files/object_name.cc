@@ -7,8 +7,7 @@ namespace grapevine::files {
 std::string ToObjectName(std::string_view text, size_t max_length, std::string_view fallback) {
   std::string name;
   for (const char c : text) {
-    const bool continues_character = (static_cast<unsigned char>(c) & 0xC0) == 0x80;
-    if (continues_character || name.size() == max_length) continue;
+    if (name.size() == max_length) break;
     name += absl::ascii_isalnum(c) ? absl::ascii_tolower(c) : '-';
   }
   const size_t first = name.find_first_not_of('-');

@@ -245,7 +245,7 @@ TEST_F(JobFileTest, AgreesWithSubmitOnOverridesAndNames) {
     const auto file =
         LoadJobFile({.command = each["command"].get<std::vector<std::string>>()}, kWorker);
     ASSERT_TRUE(file.ok()) << each << file.status();
-    EXPECT_EQ(each["name"], file->job.metadata.name) << each;
+    EXPECT_EQ(each.value("name_in_run", each["name"]), file->job.metadata.name) << each;
   }
   for (const json& each : cases["overrides"]) {
     SCOPED_TRACE(each.dump());
