@@ -4,7 +4,7 @@ project(grapevine VERSION 0.4.0 LANGUAGES C CXX)
 option(GRAPEVINE_TESTS "Build the tests and the benchmarks" ON)
 option(GRAPEVINE_JOINED "Compile a dozen sources of a folder as one: less than half the time for all of them" OFF)
 option(GRAPEVINE_GRPC "Build what links gRPC; off under ThreadSanitizer, which cannot see into it" ON)
-option(GRAPEVINE_CUDA "Build what trains on NVIDIA's cards" OFF)
+option(GRAPEVINE_CUDA "Build what trains on NVIDIA GPUs" OFF)
 set(GRAPEVINE_SANITIZE "" CACHE STRING "Value for -fsanitize, for example address,undefined")
 
 include(cmake/dependencies.cmake)

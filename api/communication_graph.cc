@@ -26,7 +26,7 @@ uint64_t Count(const json& value) {
       value.is_number_unsigned() || (value.is_number_integer() && value.get<int64_t>() >= 0);
   if (!whole || value.get<uint64_t>() > kMostCounted) {
     throw json::other_error::create(
-        501, fmt::format("found {}, allowed is 0 to {}", Found(value), kMostCounted), nullptr);
+        501, fmt::format("must be from 0 to {}, got {}", kMostCounted, Found(value)), nullptr);
   }
   return value.get<uint64_t>();
 }

@@ -243,7 +243,7 @@ bool Job::OnBroken(MemberId id, const Sink* sink, Time now) {
 
 absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, Time now) {
   Registrant* registrant = registrants_.Find(id);
-  if (registrant == nullptr) return absl::NotFoundError("no such member");
+  if (registrant == nullptr) return absl::NotFoundError("no such worker");
   registrant->rules.last_report = now;
   switch (message.kind_case()) {
     case WorkerMessage::kBuilt:

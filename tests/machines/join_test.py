@@ -147,7 +147,7 @@ class JoinTest(LabTest):
         self.assertIn("does not contain the job's data set", lacking.said())
         self.join(second, "--dataset-path", mnist).ends_with(0)
         run.ends_with(0)
-        self.assertIn("nothing is saved", run.said())
+        self.assertIn("no checkpoint is written", run.said())
         self.assertGreater(self.first.report()["accuracy"], 0.9)
 
     def test_machines_behind_routers_train_while_one_is_cut_off_and_one_is_killed(self):

@@ -71,7 +71,7 @@ def mistyped(value, place):
             name = f"{place}.{field.removesuffix('_val')}"
             if not conforms(found, hint):
                 shown = type(found).__name__ if is_class(found) or isinstance(found, list) else repr(found)
-                yield f"{name}: found {shown}, allowed is {hint}"
+                yield f"{name} must be {hint}, got {shown}"
             yield from mistyped(found, name)
 
 
