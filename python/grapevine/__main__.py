@@ -1,11 +1,21 @@
-"""`python -m grapevine train.py ARGS` or `-m MODULE ARGS` runs an unchanged script whose Trainer joins the job."""
+"""The entry points by which an unchanged script's Trainer joins the job. They import nothing heavy outside a job."""
 
 import os
 import runpy
 import sys
+from typing import Any
 
 from ._compat.imports import after_import
 from ._job import can_join
+
+
+def lightning_callbacks() -> list[Any]:
+    """Lightning calls this for every Trainer, if the package is installed."""
+    if not can_join():
+        return []
+    from .lightning import GossipCallback
+
+    return [GossipCallback()]
 
 
 def _add_callback() -> None:
@@ -15,6 +25,7 @@ def _add_callback() -> None:
 
 
 def main() -> None:
+    """`python -m grapevine` runs a script or a module, and adds a callback to Hugging Face's Trainer."""
     arguments = sys.argv[1:]
     as_module = arguments[:1] == ["-m"]
     if len(arguments) <= as_module:

@@ -1,11 +1,20 @@
 """A script with several ranks that exits right after a collective, while gloo's threads get no processor time."""
 
+import atexit
 import os
 import pathlib
 
 import torch
 
 import grapevine
+
+
+@atexit.register  # so it runs after Grapevine's
+def abort_if_gloo_is_busy():
+    """Gloo itself aborts only if its thread gets to run during the shutdown."""
+    if any("(pt_gloo_runloop) R" in each.read_text() for each in pathlib.Path("/proc/self/task").glob("*/stat")):
+        os.abort()
+
 
 torch.distributed.init_process_group("gloo")
 model = torch.nn.parallel.DistributedDataParallel(torch.nn.Linear(1, 1))
@@ -25,4 +34,4 @@ for thread in pathlib.Path("/proc/self/task").iterdir():
     os.sched_setaffinity(int(thread.name), [cores[torch.distributed.get_rank() % len(cores)]])
     if (thread / "comm").read_text() == "pt_gloo_runloop\n":
         os.sched_setscheduler(int(thread.name), os.SCHED_IDLE, os.sched_param(0))
-torch.distributed.all_gather([torch.empty(1), torch.empty(1)], torch.ones(1))
+torch.distributed.all_gather_into_tensor(torch.empty(2), torch.ones(1))

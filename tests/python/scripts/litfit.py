@@ -68,7 +68,8 @@ class Module(lightning.LightningModule):
             print(self.trainer.current_epoch, self.trainer.global_step, os.getpid(), file=file)
 
     def configure_optimizers(self):
-        optimizer = torch.optim.SGD(self.parameters(), lr=0.1)
+        # FSDP steps an optimizer that has no state before it saves it, and a worker may leave in any step.
+        optimizer = torch.optim.SGD(self.parameters(), lr=0.1, momentum=0.1)
         scheduler = torch.optim.lr_scheduler.LinearLR(optimizer, 1, 0.01, int(self.trainer.estimated_stepping_batches))
         return {"optimizer": optimizer, "lr_scheduler": {"scheduler": scheduler, "interval": "step"}}
 
