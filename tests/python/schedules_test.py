@@ -56,6 +56,18 @@ class Test(SidecarTest):
         with self.job(batches(0), end(80)):
             self.assertEqual(self.train(lr_scheduler.OneCycleLR(self.optimizer, 1, total_steps=79)), [1, 79])
 
+    def test_only_one_cycle_has_a_limit(self):
+        for total_steps in (None, 5):
+            with self.subTest(total_steps), self.job(batches(0, 9), end(80)):
+                scheduler = lr_scheduler.StepLR(self.optimizer, 1)
+                scheduler.total_steps = total_steps
+                self.assertEqual(self.train(scheduler), [1, 10, 80])
+
+    def test_a_scheduler_that_the_script_has_stopped_stepping_stays_where_it_is(self):
+        with self.job(batches(0, 1, 2, 3, 4, 5), end(80)):
+            warmup = lr_scheduler.StepLR(self.optimizer, 1)
+            self.assertEqual(self.train(warmup, lambda each: each.last_epoch < 3 and each.step())[-1], 3)
+
     def test_a_scheduler_counts_the_epochs_that_pass_without_this_worker(self):
         with self.job(batches(0, 45), end(80)):
             self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1), every=0), [0, 2, 4])

@@ -4,6 +4,8 @@ import warnings
 from collections.abc import Callable
 from typing import Any
 
+from torch.optim.lr_scheduler import OneCycleLR
+
 from .._checks import is_scheduler
 from .._compat.torch import intercept_scheduler_steps
 from .._compat.wrappers import unwrap
@@ -12,9 +14,11 @@ from .._data.batches import Batches
 
 def follow(scheduler: Any, due: int, step: Callable[[], Any] | None = None) -> None:
     """Calls `step`, by default the scheduler's own, until the scheduler has made `due` steps."""
+    if isinstance(scheduler, OneCycleLR):
+        due = min(due, scheduler.total_steps)  # it raises beyond them
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # the optimiser may only have stepped in other workers
-        while (made := scheduler.last_epoch) < min(due, getattr(scheduler, "total_steps", due)):  # OneCycleLR's limit
+        while (made := scheduler.last_epoch) < due:
             (step or scheduler.step)()
             if scheduler.last_epoch == made:
                 return  # it does not count all its steps, so it makes one for each call
@@ -54,6 +58,7 @@ class BatchSchedules(Schedules):
         self._batches, self._optimizers, self._first = batches, optimizers, first
         self._done = self._own = 0  # batches of all workers, and of this one
         self._calls: dict[int, int] = {}
+        self._idle_after: dict[int, int] = {}  # the own batches by which the script's next call is expected
         self._asked = False
 
     def advance(self, scheduler: Any) -> None:
@@ -62,6 +67,12 @@ class BatchSchedules(Schedules):
             scheduler.step()  # accelerate's wrapper knows whether the optimiser has stepped
         finally:
             self._asked = False
+
+    def finish(self) -> None:
+        """Follows the last batches of other workers, except with schedulers that the script has stopped stepping."""
+        for key, (scheduler, _, _) in self._added.items():
+            if self._batches.taken <= self._idle_after[key]:
+                self.follow(scheduler)
 
     def go_back(self) -> None:
         """The job resumes from a checkpoint."""
@@ -76,6 +87,7 @@ class BatchSchedules(Schedules):
         # With gradient accumulation there is one call for several batches. accelerate makes one for each rank.
         self._calls[key] = self._calls.get(key, 0) + 1
         calls = min(self._calls[key], taken * self._batches.ranks.size)
+        self._idle_after[key] = taken + -(-taken // calls)
         self.add(scheduler, lambda: first + self._count() * calls // taken)
         self.follow(scheduler)
         return True

@@ -91,7 +91,7 @@ class Worker:
         self.begin(count)
         self._schedules = BatchSchedules(self.batches, self.replica.optimizers, first)
         yield from self.transfer.epochs(count)
-        self._schedules.follow()  # through the last batches of other workers
+        self._schedules.finish()
 
     def _on_load(self) -> None:
         if self._schedules is not None:
