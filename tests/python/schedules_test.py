@@ -82,6 +82,12 @@ class Test(SidecarTest):
             self.train(lr_scheduler.StepLR(self.optimizer, 1))
             self.assertIs(lr_scheduler.LRScheduler.step, step)
 
+    def test_the_script_may_train_the_model_with_any_optimizer_after_the_job(self):
+        with self.job(batches(0), end(80)):
+            self.train(lr_scheduler.StepLR(self.optimizer, 1))
+            torch.optim.SGD(self.model.parameters()).step()
+            self.assertFalse(self.optimizer._optimizer_step_pre_hooks or self.optimizer._optimizer_step_post_hooks)
+
     def test_a_scheduler_that_stops_counting_does_not_hang(self):
         class Warmup(lr_scheduler.ExponentialLR):
             def step(self, *_):

@@ -8,7 +8,7 @@ import torch
 from torch.utils.data import DataLoader
 
 from .._checks import check_advance, check_first_epoch, check_first_set, check_join, epoch_length, is_scheduler
-from .._compat import shards, wrappers
+from .._compat import shards, until_job_ends, wrappers
 from .._compat import torch as torch_compat
 from .._data.batches import Batches
 from .._data.loader import make_loader, share
@@ -53,7 +53,7 @@ class Worker:
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
         for optimizer in optimizers:
-            optimizer.register_step_post_hook(lambda *_: None if is_capturing() else self.stepped())
+            until_job_ends(optimizer.register_step_post_hook(lambda *_: None if is_capturing() else self.stepped()))
 
     def loader(self, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
         check_first_set("loader", self._training_set is not None)

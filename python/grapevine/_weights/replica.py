@@ -8,7 +8,7 @@ from typing import Any
 import torch
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
-from .._compat import shards
+from .._compat import shards, until_job_ends
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
@@ -48,7 +48,7 @@ class Replica:
         self.models, self.optimizers, self._options = models, optimizers, options
         self._parameters = {id(each) for model in models for each in model.parameters()}
         self._unreported = UnreportedSteps(optimizers)
-        register_optimizer_step_post_hook(self._reject_other_optimizer)
+        until_job_ends(register_optimizer_step_post_hook(self._reject_other_optimizer))
         for optimizer in optimizers:
             ScaledRates(optimizer, lambda: rate_factor(self._lr_scale or options.lr_scale, self._connection.workers))
 

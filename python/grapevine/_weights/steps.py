@@ -7,7 +7,7 @@ from typing import Any
 
 import torch
 
-from .._compat import shards
+from .._compat import shards, until_job_ends
 from .._types import Nesterov, Options, Unsupported
 from .buffer import Slot
 
@@ -27,8 +27,7 @@ class ScaledRates:
     def __init__(self, optimizer: torch.optim.Optimizer, factor: Callable[[], float]) -> None:
         self._optimizer, self._factor = optimizer, factor
         self._rates: list[Any] = []
-        optimizer.register_step_pre_hook(self._scale)
-        optimizer.register_step_post_hook(self._restore)
+        until_job_ends(optimizer.register_step_pre_hook(self._scale), optimizer.register_step_post_hook(self._restore))
 
     def _scale(self, *_: object) -> None:
         self._restore()  # after a step that has raised an error
