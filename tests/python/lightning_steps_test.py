@@ -100,6 +100,10 @@ class Test(SidecarTest):
         self.assertEqual((module.validated, kept()), 2 * ([(0, 20), (1, 40), (2, 60)],))
         self.assertEqual((module.trained, self.scheduled()), ([0, 2, 2, 2], 3))
 
+    def test_the_chief_makes_up_for_a_validation_that_is_not_due_in_every_epoch(self):
+        with self.job(batches(0, 45, 65), end(80)):
+            self.assertEqual(self.fit(max_epochs=4, check_val_every_n_epoch=2).validated, [(1, 40), (3, 80)])
+
     def test_an_interval_may_run_across_epochs(self):
         with self.job(batches(0, 16, 22, 31), end(40)):
             module = self.fit(val_check_interval=15, check_val_every_n_epoch=None)

@@ -61,6 +61,9 @@ class FitLoop:
     def loaders(self) -> list[Any]:
         return list(self._fit._combined_loader.flattened)
 
+    def batches_done(self) -> int:
+        return int(self._batches.total_batch_idx) + 1
+
     def checkpoint_intervals(self) -> list[int]:
         return [each._every_n_train_steps for each in self._trainer.checkpoint_callbacks
                 if isinstance(each, pl.callbacks.ModelCheckpoint)]

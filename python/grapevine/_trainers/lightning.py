@@ -57,7 +57,7 @@ class Fit(pl.Callback):
     def __init__(self, trainer: Any, module: Any, options: Options, evaluate: Callable[[], Any] | None) -> None:
         self._trainer, self._module, self._evaluate, self._fit = trainer, module, evaluate, compat.FitLoop(trainer)
         self._automatic, self._val_batches = module.automatic_optimization, trainer.val_check_batch
-        start = trainer.global_step if self._automatic else trainer.fit_loop.epoch_loop.total_batch_idx + 1
+        start = trainer.global_step if self._automatic else self._fit.batches_done()
         self._own = self._logged = self._validated = start  # this worker's steps; the numbers for the next logs
         self._optimizer_steps = self._global_step = trainer.global_step  # this worker's; as it was last set
         self._last = self._ended = self._finished = False  # of the batch, the epoch and the job
@@ -134,7 +134,7 @@ class Fit(pl.Callback):
         before, saves = chief.step, self._fit.checkpoint_intervals()
         intervals = [steps.per_epoch, steps.per_epoch * (trainer.check_val_every_n_epoch or 1)]
         stops = [last_multiple(loop.step, every) for every in intervals + (saves if self._automatic else [])]
-        step = chief.advance([] if last else [*stops, self._last_validation(loop.step)])
+        step = chief.advance([stops[1]] if last else [*stops, self._last_validation(loop.step)])
         epoch = min(loop.epoch, (step - 1) // steps.per_epoch) if chief.due(step) else loop.epoch
         self._ended = last or loop.over or step == (epoch + 1) * steps.per_epoch
         self._fit.set_position(epoch, self._position(step, epoch), self._ended)
