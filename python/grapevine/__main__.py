@@ -1,27 +1,22 @@
 """The entry points by which an unchanged script's Trainer joins the job. They import nothing heavy outside a job."""
 
+import importlib
 import os
 import runpy
 import sys
 from typing import Any
 
+from . import _job
 from ._compat.imports import after_import
-from ._job import can_join
 
 
 def lightning_callbacks() -> list[Any]:
     """Lightning calls this for every Trainer, if the package is installed."""
-    if not can_join():
+    if not _job.can_join():
         return []
     from .lightning import GossipCallback
 
     return [GossipCallback()]
-
-
-def _add_callback() -> None:
-    from . import transformers
-
-    transformers.automatic = True
 
 
 def main() -> None:
@@ -30,8 +25,9 @@ def main() -> None:
     as_module = arguments[:1] == ["-m"]
     if len(arguments) <= as_module:
         sys.exit("usage: python -m grapevine SCRIPT [ARGUMENT...]\n       python -m grapevine -m MODULE [ARGUMENT...]")
-    if can_join():
-        after_import("transformers.trainer", _add_callback)  # importing it here would take seconds
+    if _job.can_join():
+        _job.automatic = True
+        after_import("transformers.trainer", lambda: importlib.import_module("grapevine.transformers"))  # which is slow
     sys.argv = arguments[as_module:]
     if as_module:
         sys.path[0] = os.getcwd()

@@ -5,14 +5,12 @@ from typing import Any, Literal
 
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 
+from . import _job
 from ._compat.transformers import install
-from ._job import can_join
 from ._trainers.transformers import ChiefControl, Training
 from ._types import Nesterov, Options, Unsupported
 
 __all__ = ["GossipCallback"]
-
-automatic = False  # every Trainer gets a GossipCallback
 
 
 class SpeakersControl(ChiefControl):
@@ -38,7 +36,7 @@ class GossipCallback(TrainerCallback):
 
     def on_train_begin(self, args: TrainingArguments, state: TrainerState, control: TrainerControl,
                        **kwargs: Any) -> TrainerControl:
-        if can_join():
+        if _job.can_join():
             control = ChiefControl(**vars(control))
             training = Training(self.handler, args, state, control, kwargs, self._options, self._evaluate)
             self.handler.callbacks = [training, *self.handler.callbacks]
@@ -51,10 +49,10 @@ def _put_first(handler: Any) -> None:
         raise Unsupported("train() was called again after an error, but a worker can join a job only once; if "
                           "auto_find_batch_size did that, set per_device_train_batch_size instead")
     found = (each for each in handler.callbacks if isinstance(each, GossipCallback))
-    if (own := next(found, GossipCallback() if automatic else None)) is not None:
+    if (own := next(found, GossipCallback() if _job.automatic else None)) is not None:
         own.handler = handler
         handler.callbacks = [own, *(each for each in handler.callbacks if each is not own)]
 
 
-if can_join():
+if _job.can_join():
     install(_put_first)

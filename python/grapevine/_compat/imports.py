@@ -9,7 +9,7 @@ from typing import Any
 from . import force
 
 
-def after_import(module: str, action: Callable[[], None]) -> None:
+def after_import(module: str, action: Callable[[], object]) -> None:
     def find_spec(name: str, *_: Any) -> Any:
         if name != module:
             return None

@@ -9,6 +9,7 @@ if TYPE_CHECKING:
     from .._standalone import Standalone
     from .worker import Worker
 
+automatic = False  # `python -m grapevine` runs the script, so every Trainer gets a callback
 _current: Standalone | Worker | None = None
 
 
