@@ -48,13 +48,17 @@ class CheckTest(unittest.TestCase):
                 join(worker())
             join(Standalone())
 
+    def test_an_older_version_warns(self):
+        with mock.patch.object(torch, "__version__", "2.3.1"), self.assertWarnsRegex(UserWarning, "2.3.1 is installed"):
+            TORCH.check([])
+
     def test_modules_and_attributes_of_instances_are_checked(self):
         TORCH.check(["utils.data:DataLoader._dataset_kind", ":zeros"])
         for name in ("utils.data:DataLoader._renamed", "utils._gone:DataLoader", "utils.data:_Gone.dataset"):
             with self.subTest(name), self.assertRaisesRegex(Unsupported, name.replace(":", ".")):
                 TORCH.check([name])
 
-    def test_only_a_newer_minor_version_warns_and_only_once(self):
+    def test_a_newer_minor_version_warns_once(self):
         library = TORCH._replace(oldest="2.4", newest="2.9")
         for version, count in (("2.4.1", 0), ("2.9.7+cpu", 0), ("2.10.0a0", 1), ("3.0", 0)):
             with mock.patch.object(torch, "__version__", version), warnings.catch_warnings(record=True) as warned:

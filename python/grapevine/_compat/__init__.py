@@ -28,13 +28,13 @@ class Library(NamedTuple):
     newest: str
 
     def check(self, names: Iterable[str]) -> None:
-        """Raises if a name is missing, and warns once of a newer version. Names are like "nn:Module._buffers"."""
+        """Raises if a name is missing, and warns once of an untested version. Names are like "nn:Module._buffers"."""
         installed, library = importlib.import_module(self.package).__version__, self.package.partition(".")[0]
         tested = self.oldest if self.oldest == self.newest else f"{self.oldest} to {self.newest}"
         if missing := [name.replace(":", ".").lstrip(".") for name in names if not self._has(name)]:
             raise Unsupported(f"{self.package} {installed} has no {', '.join(missing)}, which grapevine needs; install "
                               f"a tested version ({tested}) or upgrade grapevine")
-        if _minor(installed) > _minor(self.newest) and library not in _warned:
+        if not _minor(self.oldest) <= _minor(installed) <= _minor(self.newest) and library not in _warned:
             _warned.add(library)
             warnings.warn(f"grapevine is tested with {library} {tested}, but {installed} is installed", stacklevel=2)
 

@@ -10,15 +10,15 @@ from .torch import TORCH
 
 _NAMES = ("distributed.tensor:DTensor._local_tensor", "distributed.tensor:DTensor._spec",
           "distributed.tensor._utils:compute_local_shape_and_global_offset")
-_FSDP_NAMES = ("distributed.fsdp:FSDPModule._get_fsdp_state",)
 
 
 def check(models: list[torch.nn.Module]) -> None:
     """Only for sharded models: importing DTensor takes a second, and the oldest versions of PyTorch lack it."""
     if any(type(each).__name__ == "DTensor" for model in models for each in model.parameters()):
-        TORCH.check(_NAMES)
-    if any(kind.__name__ == "FSDPModule" for model in models for each in model.modules() for kind in type(each).mro()):
-        TORCH.check(_FSDP_NAMES)
+        TORCH._replace(oldest="2.5").check(_NAMES)
+    kinds = {kind for model in models for each in model.modules() for kind in type(each).mro()}
+    for kind in (each for each in kinds if each.__name__ == "FSDPModule"):  # its module differs between versions
+        TORCH.check([f"{kind.__module__.removeprefix('torch.')}:FSDPModule._get_fsdp_state"])
 
 
 def is_sharded(tensor: torch.Tensor) -> bool:

@@ -83,11 +83,11 @@ def wait_for_gloo() -> None:
     """For `atexit`: gloo aborts the process if it frees the tensors of the last collective while Python shuts down.
 
     The pod would fail after its script has ended, and another worker would repeat that end. `destroy_process_group`
-    does not wait for gloo's threads, so this waits until none of them is runnable, for at most 5 seconds.
+    does not wait for gloo's threads, which have no name in older versions, so this waits until no other thread is
+    runnable, for at most 5 seconds.
     """
     for _ in range(500):
         time.sleep(0.01)
         with contextlib.suppress(OSError):  # a thread has ended
-            threads = [each.read_bytes() for each in pathlib.Path("/proc/self/task").glob("*/stat")]
-            if not any(b"(pt_gloo_runloop) R" in each for each in threads):
+            if sum(b") R " in each.read_bytes() for each in pathlib.Path("/proc/self/task").glob("*/stat")) <= 1:
                 return
