@@ -64,11 +64,12 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
         optimizer: Its optimizer, or a list of all optimizers.
         carry: Other objects with `state_dict` and `load_state_dict`, such as a scheduler. Workers that join later and
             checkpoints get their state.
-        every: Optimizer steps between two exchanges. By default, exchanges are as frequent as 15 % of the time allows.
-            The job's spec can override it.
+        every: Optimizer steps between two exchanges. By default as few as possible, while exchanges take at most 15 %
+            of the time. The job's spec can override it.
         lr_scale: How the learning rate grows with the number of workers. The job's spec can override it.
         exchange_frozen: Whether to average frozen parameters too. Set it if you unfreeze them later.
-        outer: An outer optimizer for rare exchanges. It steps once in `every` steps, by default 50, before an exchange.
+        outer: An outer optimizer for rare exchanges. It makes one step after `every` optimizer steps (50 by default),
+            which an exchange follows.
     """
     from ._compat.wrappers import unwrap
     from ._types import Options

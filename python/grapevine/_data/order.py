@@ -105,7 +105,7 @@ class _Epoch:
 
 class Order:
     def __init__(self, sampler: Iterable[Any], length: int) -> None:
-        """`length`: batches in a epoch. The sampler may have more, or no end."""
+        """`length`: batches in an epoch. The sampler may have more, or no end."""
         self.seed = seed_of(sampler)  # workers that join later get the first one's
         self.offset = 0  # of this rank's seed, where a script gives its ranks different batches that way
         self._sampler, self._length = sampler, length
