@@ -30,7 +30,7 @@ endfunction()
 # Each *_test.py is a test of its own: with the package from the source, and the programs just built. Those that
 # keep several cores busy are named here. Some run again with earlier frameworks, or the oldest PyTorch
 # (`./dev tools oldest`).
-foreach(name churn cuda effective_workers ending examples finetune group learning lightning loops
+foreach(name churn cuda effective_workers ending ending_trainer examples finetune group learning lightning loops
     run thin_links trainer trainer_ranks wheel)
   set(processors_${name}_test 2)
 endforeach()

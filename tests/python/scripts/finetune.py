@@ -51,7 +51,9 @@ if "CALLBACK" in os.environ:
     trainer.add_callback(grapevine.transformers.GossipCallback())
 while os.environ.get("KIND") == "plain" and not any(others.TRAINED.iterdir()):
     time.sleep(0.1)  # the worker with several ranks is to be the chief
-trainer.train()
+if "PATIENCE" in os.environ:
+    trainer.add_callback(transformers.EarlyStoppingCallback(int(os.environ["PATIENCE"])))
+trainer.train(resume_from_checkpoint=os.environ.get("RESUME"))
 trainer.save_model("final")
 state = trainer.state
 with open(os.environ["SAVED"] if trainer.is_world_process_zero() else os.devnull, "a") as saved:
