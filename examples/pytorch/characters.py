@@ -41,6 +41,8 @@ class Transformer(torch.nn.Module):
         self.layers = torch.nn.TransformerEncoder(layer, 2, enable_nested_tensor=False)
         self.out = torch.nn.Linear(WIDTH, len(alphabet), bias=False)
         self.out.weight = self.characters.weight
+        for embedding in (self.characters, self.positions):
+            torch.nn.init.normal_(embedding.weight, std=0.02)  # the default of 1 is too large for an output layer
 
     def forward(self, x):
         mask = torch.nn.Transformer.generate_square_subsequent_mask(x.shape[1], device=x.device)
