@@ -269,7 +269,7 @@ TEST_F(TopologyClientTest, ALayoutThatIsNotTheJobsIsRefused) {
   other.parts.layout_hash = 2;
   other.client.Start();
   EXPECT_TRUE(other.parts.WaitFor(
-      "refused: the model's tensors have other names or shapes than the job's"));
+      "refused: the model's tensors differ from the job's in names or shapes"));
   EXPECT_EQ(worker_.member(), 1u);
 }
 
