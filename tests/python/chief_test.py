@@ -5,8 +5,9 @@ import unittest
 import torch
 
 from fake_sidecar import STOPPED, SidecarTest, batches, end
-from grapevine._trainers.chief import Chief
-from grapevine._trainers.loop import Loop, Steps, last_multiple
+from grapevine._job.chief import Chief
+from grapevine._job.clock import Steps, last_multiple
+from grapevine._trainers.loop import Loop
 from grapevine._types import Options
 
 
@@ -18,7 +19,7 @@ class Test(SidecarTest):
         loader = torch.utils.data.DataLoader(range(steps.batches))
         loop = Loop([model], [optimizer], [], loader, 1, steps, start, Options())
         loop.begin_epoch()
-        chief = Chief(loop)
+        chief = Chief(loop.worker.connection, loop)
         chief.update()
         seen, acted = [], {every: [] for every in intervals}
         while not loop.over:

@@ -104,7 +104,7 @@ class SidecarTest(unittest.TestCase):
             stack.enter_context(mock.patch.dict(os.environ, GRAPEVINE_HUB="fake", GRAPEVINE_POD="train-0-0"))
             stack.enter_context(mock.patch.object(_job, "_current", None))
             stack.enter_context(mock.patch("grapevine._sidecar.group.Sidecar", lambda: sidecar))
-            self.clock = stack.enter_context(mock.patch("grapevine._trainers.chief.time")).monotonic
+            self.clock = stack.enter_context(mock.patch("grapevine._job.chief.time")).monotonic
             self.clock.return_value = 0
             yield sidecar
         self.assertEqual(list(sidecar.unplayed), [])

@@ -14,12 +14,13 @@ from .._compat import lightning as compat
 from .._compat.lightning import pl
 from .._compat.shards import fsdp1
 from .._data.loader import lease_in_place
+from .._job.chief import Chief
+from .._job.clock import Steps, last_multiple
 from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._sidecar.ranks import ranks, several_hosts
 from .._types import Options, Unsupported
 from .._weights.state import decode, encode
-from .chief import Chief
-from .loop import Loop, Steps, connect, last_multiple
+from .loop import Loop, connect
 
 _NEVER = sys.maxsize  # as an interval
 
@@ -214,7 +215,7 @@ class Fit(pl.Callback):
 
 class _Chief(Chief):
     def __init__(self, loop: Loop, trainer: Any) -> None:
-        super().__init__(loop)
+        super().__init__(loop.worker.connection, loop)
         self._trainer, self._limit = trainer, trainer.limit_val_batches
         self._monitors = [*trainer.early_stopping_callbacks, *trainer.checkpoint_callbacks]
         self._plateaus = [(each, each.frequency) for each in trainer.lr_scheduler_configs if each.reduce_on_plateau]

@@ -1,39 +1,14 @@
-"""A training loop whose clock is the job's step. It knows nothing of the framework that runs the loop."""
+"""Joins a framework's training loop to the job. It knows nothing of the framework."""
 
 import os
-from typing import Any, NamedTuple
+from typing import Any
 
 from .._data.loader import lease_in_place, plan_of
 from .._job import current
+from .._job.clock import Clock, Steps
 from .._job.schedules import Schedules
 from .._job.worker import Worker
 from .._types import Options
-
-
-class Steps(NamedTuple):
-    """How a loop turns batches into optimiser steps."""
-
-    batches: int  # in an epoch
-    accumulated: int  # batches for a step; fewer at the end of an epoch
-    total: int  # steps
-
-    @property
-    def per_epoch(self) -> int:
-        return -(-self.batches // self.accumulated)
-
-    def made_by(self, batches: int) -> int:
-        epochs, rest = divmod(batches, self.batches)
-        return epochs * self.per_epoch + rest // self.accumulated
-
-    def batches_for(self, steps: int) -> int:
-        epochs, rest = divmod(steps, self.per_epoch)
-        return epochs * self.batches + rest * self.accumulated
-
-
-def last_multiple(step: int, every: int, after: int = 0) -> int:
-    """The last multiple of `every` that is above `after` and at most `step`; 0 if there is none."""
-    last = step // every * every if every > 0 else 0
-    return last if last > after else 0
 
 
 def connect() -> Worker:
@@ -46,12 +21,12 @@ def connect() -> Worker:
     return worker
 
 
-class Loop:
+class Loop(Clock):
     def __init__(self, models: list[Any], optimizers: list[Any], carry: list[Any], loader: Any, batch_size: int,
                  steps: Steps, start: int, options: Options) -> None:
         """Joins the job at the step `start`. From now on `loader` yields only this worker's batches."""
         self.worker = worker = connect()
-        self._batches, self.steps, self.step = worker.batches, steps, start
+        super().__init__(worker.batches, steps, start)
         self.schedules = Schedules()
         total = steps.batches_for(steps.total)
         worker.batches.set_plan(plan_of(loader, batch_size, steps.batches)._replace(
@@ -60,46 +35,6 @@ class Loop:
         worker.join(models, optimizers, carry, options)
         worker.begin(-(-total // steps.batches))
 
-    @property
-    def over(self) -> bool:
-        """Whether the job has no more batches: all are done, or a user has `interrupted` it."""
-        return self._batches.over
-
-    @property
-    def interrupted(self) -> bool:
-        return self.over and self.steps.made_by(self._batches.done_by_job()) < self.steps.total
-
-    @property
-    def epoch(self) -> int:
-        """The epoch that this worker is in, or that in which the job has ended."""
-        return max(self._batches.done_by_job() - 1, 0) // self.steps.batches if self.over else self._batches.epoch
-
-    @property
-    def epoch_start(self) -> int:
-        return self.epoch * self.steps.per_epoch
-
-    def begin_epoch(self) -> None:
-        """Moves to the epoch that the job is in."""
-        draw = self._batches.peek(wait=True)
-        self._batches.begin_epoch(max(self._batches.epoch, draw.epoch if draw is not None else 0))
-        self.advance(0)
-
-    def ends_epoch(self) -> bool:
-        """Whether this worker has no more batches in its epoch. Waits until that is known."""
-        if self._batches.has_prepared():
-            return self.over
-        draw = self._batches.peek(wait=True)
-        return self.over or draw is None or draw.epoch > self._batches.epoch
-
     def advance(self, own: int, ends_epoch: bool = False) -> None:
-        """Updates `step` and the schedulers after `own` steps of this worker.
-
-        `step` is an estimate until the job is over, and never decreases. It reaches the end of the epoch only with
-        `ends_epoch`, since a loop that sees its last step stops.
-        """
-        step = self.steps.made_by(self._batches.done_by_job())
-        if not self.over:
-            end = min(self.epoch_start + self.steps.per_epoch, self.steps.total)
-            step = end if ends_epoch else min(max(step, self.epoch_start, self.step + own), end - 1)
-        self.step = max(self.step, step)
+        super().advance(own, ends_epoch)
         self.schedules.follow()

@@ -13,9 +13,10 @@ from transformers.trainer_callback import DefaultFlowCallback, ExportableState
 from .._checks import is_scheduler, known_length
 from .._compat.transformers import STATE_FILE, remove_unfinished_checkpoints
 from .._compat.wrappers import unwrap
+from .._job.chief import Chief
+from .._job.clock import Steps, last_multiple
 from .._types import Options
-from .chief import Chief
-from .loop import Loop, Steps, last_multiple
+from .loop import Loop
 
 
 class ChiefControl(TrainerControl):
@@ -150,7 +151,7 @@ class Training(TrainerCallback):
 class _Chief(Chief):
     def __init__(self, loop: Loop, handler: Any, args: TrainingArguments, state: TrainerState, control: ChiefControl,
                  objects: dict[str, Any]) -> None:
-        super().__init__(loop)
+        super().__init__(loop.worker.connection, loop)
         self._handler, self._args, self._state, self._control, self._objects = handler, args, state, control, objects
         self._stateful: list[Any] = [each for each in handler.callbacks if isinstance(each, ExportableState)]
         self.evaluations = 0

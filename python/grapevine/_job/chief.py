@@ -5,7 +5,8 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from .loop import Loop
+from .._sidecar.connection import Connection
+from .clock import Clock
 
 _START_SECONDS = 5.0  # within which workers that were started together are ready
 
@@ -17,13 +18,13 @@ class Chief:
     that step, so it makes up for what a lost chief had not finished. Frameworks override the last three methods.
     """
 
-    def __init__(self, loop: Loop) -> None:
-        self._loop, self._connection = loop, loop.worker.connection
+    def __init__(self, connection: Connection, clock: Clock) -> None:
+        self._connection, self._clock = connection, clock
         self.active: bool | None = None  # None before the first `update`
         self.changed = False  # the state is to be published
-        self.step = loop.step  # the step number that the script sees
-        self._before = self._done = loop.step  # up to which all is done: before `step`, and with it
-        self._published = loop.step  # the same, as far as all workers know
+        self.step = clock.step  # the step number that the script sees
+        self._before = self._done = clock.step  # up to which all is done: before `step`, and with it
+        self._published = clock.step  # the same, as far as all workers know
         self._text = ""  # of the state that was loaded last
         self._wait_until = time.monotonic() + _START_SECONDS
 
@@ -33,12 +34,12 @@ class Chief:
         if not self.active and connection.chief_state != self._text:
             self._text = connection.chief_state
             state = json.loads(self._text)
-            per_epoch = self._loop.steps.per_epoch  # release 0.3 sends no "epochs"
-            self._published = round(state["epochs"] * per_epoch) if "epochs" in state else self._loop.step
+            per_epoch = self._clock.steps.per_epoch  # release 0.3 sends no "epochs"
+            self._published = round(state["epochs"] * per_epoch) if "epochs" in state else self._clock.step
             self.load_state(state)
         active = connection.is_chief
         # The coordinator names worker 1 as soon as that is ready, and it may have opened the job's logs already.
-        if active and not (self.active or connection.member == 1 or self._text or self._loop.over):
+        if active and not (self.active or connection.member == 1 or self._text or self._clock.over):
             active = connection.group.agree(time.monotonic() >= self._wait_until)
         if active != self.active:
             self.set_role(active)
@@ -52,13 +53,13 @@ class Chief:
             self._connection.publish(json.dumps(self.state()))
 
     def advance(self, stops: Iterable[int] = ()) -> int:
-        """Moves `step` to the job's step, and returns it. Call it after `Loop.advance`.
+        """Moves `step` to the job's step, and returns it. Call it after `Clock.advance`.
 
         `stops`: for each interval of the script, the last step at which it was due. If the job has passed some since
         the previous call, `step` is the earliest of them, so that each gets a step with its own number.
         """
         self.update()
-        now, over = self._loop.step, self._loop.over
+        now, over = self._clock.step, self._clock.over
         self._before = min(self._done, now - 1) if over else self._done  # no earlier chief had the final model
         self.step = min((each for each in stops if each > self._before and not over), default=now)
         self._done = max(self._before, self.step)
@@ -69,7 +70,7 @@ class Chief:
         return bool(self.active) and self._before < step <= self.step
 
     def state(self) -> dict[str, Any]:
-        return {"epochs": self._done / self._loop.steps.per_epoch}  # workers of other sizes count other steps
+        return {"epochs": self._done / self._clock.steps.per_epoch}  # workers of other sizes count other steps
 
     def load_state(self, state: dict[str, Any]) -> None:
         """Called on all other workers."""
