@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
     from ._types import Error, Nesterov, Refused, Status, Unsupported
 
-__all__ = ["Error", "Nesterov", "Refused", "Status", "Unsupported", "advance", "epochs", "finish", "join", "leave",
-           "loader", "log", "share", "status", "stepped", "turn"]
+__all__ = ["Error", "Nesterov", "Refused", "Status", "Unsupported", "advance", "due", "epochs", "finish", "join",
+           "leave", "loader", "log", "share", "status", "stepped", "steps", "turn"]
 __version__ = "0.4.0"
 
 _not_shown: set[str] = set()  # names that log() has warned of
@@ -51,11 +51,23 @@ def _list(one_or_more: Any) -> list[Any]:
     return list(one_or_more) if isinstance(one_or_more, (list, tuple)) else [one_or_more]
 
 
+def _integer(name: str, value: Any, least: int | None = None) -> int:
+    import operator
+
+    try:
+        number = operator.index(value)
+    except TypeError:
+        raise TypeError(f"{name} must be an integer, got {value!r}") from None
+    if least is not None and number < least:
+        raise ValueError(f"{name} must be at least {least}, got {number}")
+    return number
+
+
 def join(model: torch.nn.Module | Sequence[torch.nn.Module],
          optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer], *carry: Any,
          every: int | None = None, lr_scale: Literal["none", "sqrt", "linear"] = "sqrt",
          exchange_frozen: bool = False, outer: Nesterov | None = None) -> None:
-    """Registers the model and the optimizer with the job. Call it once, before the first epoch. It does not wait.
+    """Registers the model and the optimizer with the job. Call it once, before the training loop. It does not wait.
 
     Outside a job it only checks its arguments, and applies `outer`.
 
@@ -101,13 +113,35 @@ def share(batches: Iterable[Any], length: int | None = None) -> Iterable[Any]:
     return _here().share(batches, length)
 
 
-def epochs(count: int) -> Iterator[int]:
-    """Yields the numbers of the job's `count` epochs. Outside a job it is `range(count)`.
+def epochs(count: int, start: int = 0) -> Iterator[int]:
+    """Yields the numbers of the job's `count` epochs. Outside a job it is `range(start, count)`.
 
     It first waits for the job's weights, and raises `Refused` if this script does not match the job. A worker that
     joins late starts at the current epoch, and a worker skips an epoch in which it gets no batches.
+
+    `start` is for a script that resumes from a checkpoint of its own. Only that of the job's first worker counts.
     """
-    return _here().epochs(count)
+    return _here().epochs(count, _integer("epochs(): start", start, 0))
+
+
+def steps(count: int, start: int = 0) -> Iterator[int]:
+    """For a loop that counts optimizer steps instead of epochs. Outside a job it is `range(start, count)`.
+
+    All workers together make `count - start` steps. Each gets the number of steps that the job has made so far, so its
+    numbers have gaps. The loop needs no `loader` or `share`: each worker draws its own random batches.
+
+    `start` is for a script that resumes from a checkpoint of its own. Only that of the job's first worker counts.
+    """
+    return _here().steps(_integer("steps(): count", count), _integer("steps(): start", start, 0))
+
+
+def due(every: int) -> bool:
+    """Replaces `step % every == 0` in a loop over `steps`, and is the same outside a job.
+
+    In a job it is true only on the chief, if the job has passed a multiple of `every` since the chief's previous step.
+    It is the same on all ranks and throughout a step. If the chief is lost, another worker takes over.
+    """
+    return _here().due(_integer("due(): every", every, 1))
 
 
 def advance(scheduler: torch.optim.lr_scheduler.LRScheduler) -> None:

@@ -49,11 +49,27 @@ def check_loader(dataset: Any, batch_size: int, options: dict[str, Any]) -> None
 
 def check_first_epoch(began: bool, joined: bool, has_batches: bool) -> None:
     if began:
-        raise Error("epochs() was already called; a job has one loop over its epochs")
+        raise Error("epochs() or steps() was already called; a job has one training loop")
     if not joined:
-        raise Error("call grapevine.join(model, optimizer) before the first epoch")
+        raise Error("call grapevine.join(model, optimizer) before the training loop")
     if not has_batches:
         raise Error("call grapevine.loader() or grapevine.share() for the training set before the first epoch")
+
+
+def check_steps(has_batches: bool) -> None:
+    if has_batches:
+        raise Unsupported("steps() cannot be used with loader() or share(); loop over grapevine.epochs(n), or draw "
+                          "random batches in the loop")
+
+
+def check_due(in_steps: bool) -> None:
+    if not in_steps:
+        raise Error("due() must be called inside a loop over grapevine.steps(n)")
+
+
+def check_turn(in_steps: bool) -> None:
+    if in_steps:
+        raise Error("turn() is for a loop over grapevine.epochs(n); in a loop over grapevine.steps(n), use due()")
 
 
 def check_advance(scheduler: Any, has_batches: bool) -> None:
@@ -65,7 +81,7 @@ def check_advance(scheduler: Any, has_batches: bool) -> None:
 
 def check_finish(began: bool, finished: bool) -> None:
     if not began:
-        raise Error("finish() must come after a loop over grapevine.epochs(n)")
+        raise Error("finish() must come after a loop over grapevine.epochs(n) or grapevine.steps(n)")
     if finished:
         raise Error("finish() was already called, by this script or by a GossipCallback")
 

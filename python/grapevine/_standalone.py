@@ -35,7 +35,8 @@ def _distributed_loader(dataset: Any, batch_size: int, shuffle: bool | None = No
 
 class Standalone:
     def __init__(self) -> None:
-        self._epoch, self._count = 0, 1
+        self._epoch, self._progress = 0, 0.0
+        self._step: int | None = None  # inside the loop over steps()
         self.joined = self._has_batches = self._by_rank = self._began = self._left = self._finished = False
         self._options = Options()
         self._models: list[torch.nn.Module] = []
@@ -71,8 +72,29 @@ class Standalone:
         self._has_batches = True
         return batches if length is None else share(None, batches, length)
 
-    def epochs(self, count: int) -> Iterator[int]:
-        checks.check_first_epoch(self._began, self.joined, self._has_batches)
+    def epochs(self, count: int, start: int = 0) -> Iterator[int]:
+        self._begin(self._has_batches)
+        for self._epoch in range(start, count):
+            self._progress = self._epoch / count
+            yield self._epoch
+
+    def steps(self, count: int, start: int) -> Iterator[int]:
+        checks.check_steps(self._has_batches)
+        self._begin(has_batches=True)
+        try:
+            for self._step in range(start, count):
+                self._progress = self._step / count
+                yield self._step
+        finally:
+            self._step = None
+
+    def due(self, every: int) -> bool:
+        checks.check_due(self._step is not None)
+        assert self._step is not None
+        return self._step % every == 0
+
+    def _begin(self, has_batches: bool) -> None:
+        checks.check_first_epoch(self._began, self.joined, has_batches)
         shards.reshard(shards.fsdp_modules(self._models))
         if self._by_rank:
             shards.check_data_parallel(self._models)
@@ -80,15 +102,13 @@ class Standalone:
         atexit.register(self._warn_unless_finished)
         frozen = slots(self._models, frozen=True) if self._options.exchange_frozen else ()
         self._outer = OuterStep.of(self._options, [*frozen, *slots(self._models)])
-        self._count = max(count, 1)
-        for self._epoch in range(count):
-            yield self._epoch
 
     def advance(self, scheduler: Any) -> None:
-        checks.check_advance(unwrap(scheduler), self._has_batches)
+        checks.check_advance(unwrap(scheduler), self._has_batches or self._step is not None)
         scheduler.step()
 
     def turn(self) -> bool:
+        checks.check_turn(self._step is not None)
         return True
 
     def log(self, loss: Any) -> None:
@@ -98,7 +118,7 @@ class Standalone:
         self._left = True
 
     def status(self) -> Status:
-        return Status(member=0, members=1, data_epoch=self._epoch, progress=self._epoch / self._count, exchanges=0,
+        return Status(member=0, members=1, data_epoch=self._epoch, progress=self._progress, exchanges=0,
                       staleness=0.0, distance=0.0, alone=True)
 
     def _warn_unless_finished(self) -> None:

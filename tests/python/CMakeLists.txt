@@ -16,7 +16,7 @@ function(python_test name)
     set(package kubernetes)
   endif()
   set(labels python)
-  if(NOT name MATCHES "^(arguments|buffer|chief|compat|examples|import|layers|order|schedules|stage|submit_folder|submit_start|sync|wheel)_test$")
+  if(NOT name MATCHES "^(arguments|buffer|chief|compat|examples|import|layers|order|schedules|stage|steps|submit_folder|submit_start|sync|wheel)_test$")
     list(APPEND labels slow)
   endif()
   add_test(NAME python_${name}
@@ -31,7 +31,7 @@ endfunction()
 # keep several cores busy are named here. Some run again with earlier frameworks, or the oldest PyTorch
 # (`./dev tools oldest`).
 foreach(name churn cuda effective_workers ending ending_trainer examples finetune group learning lightning loops
-    run thin_links trainer trainer_ranks wheel)
+    run step_loop thin_links trainer trainer_ranks wheel)
   set(processors_${name}_test 2)
 endforeach()
 file(GLOB files CONFIGURE_DEPENDS *_test.py)

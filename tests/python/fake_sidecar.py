@@ -79,10 +79,10 @@ class FakeSidecar:
 
     def _draw(self):
         size = self.model["batch_size"]
-        epoch, first = divmod(self._job["done"] * size, self.model["samples"])
+        epoch, first = divmod(self._job.get("position", self._job["done"]) * size, self.model["samples"])
         samples_at = len(self._buffer) - 4 * MOST_DRAWS * size
         struct.pack_into(f"{size}i", self._buffer, samples_at, *range(first, first + size))
-        return [epoch, first, size, True]
+        return [epoch, first, size, self._job.get("leased", True)]
 
 
 class SidecarTest(unittest.TestCase):

@@ -91,6 +91,10 @@ class Batches:
     def set_plan(self, plan: Plan, generator: torch.Generator | None = None) -> None:
         self.plan, self._generator = plan, generator
 
+    def start_at(self, epoch: int) -> None:
+        """The script resumes from a checkpoint of its own. The job uses this only from its first worker."""
+        self.epoch, self.plan = epoch, self.plan._replace(before=epoch * self.plan.batches)
+
     def set_order(self, order: Order) -> None:
         """A loader that replaces another one keeps its seed."""
         if self.order is not None:
@@ -119,7 +123,8 @@ class Batches:
                 "batches": plan.of_all_parts(plan.total), "batches_before": plan.of_all_parts(plan.before)}
 
     def skip_to(self, epoch: int) -> None:
-        self.epoch = max(self.epoch, epoch)
+        """To the epoch of a state that was loaded. Before training, that replaces the script's own start."""
+        self.epoch = max(self.epoch, epoch) if self._replica.began else epoch
 
     def begin_epoch(self, epoch: int) -> None:
         self.epoch, self.training = epoch, True

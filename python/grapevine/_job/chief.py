@@ -65,6 +65,11 @@ class Chief:
         self._done = max(self._before, self.step)
         return self.step
 
+    def go_back(self) -> None:
+        """The clock was set back, so everything after its step is due again."""
+        self._done = self._published = self._clock.step
+        self.changed = True
+
     def due(self, step: int) -> bool:
         """Whether this worker is to do now what was planned for `step`."""
         return bool(self.active) and self._before < step <= self.step

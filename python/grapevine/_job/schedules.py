@@ -93,8 +93,8 @@ class BatchSchedules(Schedules):
         return True
 
     def _count(self) -> int:
-        """The batches of all workers. Those of other workers are known up to a second late."""
+        """The batches of all workers since the script's start. Those of others are known up to a second late."""
         own, self._own = self._batches.taken - self._own, self._batches.taken
         total = self._batches.epochs * self._batches.plan.batches
         self._done = min(max(self._batches.done_by_job(), self._done + own), total)
-        return self._done
+        return self._done - self._batches.plan.before

@@ -29,6 +29,7 @@ class StateTransfer:
         self._group, self._replica, self._batches, self._on_load = connection.group, replica, batches, on_load
         self.carry: list[Any] = []  # the script's other objects with a state_dict
         self._rates: list[list[float]] = []  # as the script has set them, by optimiser and group
+        self._received = False  # a donor's or a checkpoint's state
         self._went_back = False  # perhaps to a checkpoint, whose batches are trained on again
         self._before: list[Any] | None = None  # the schedulers at the beginning of the script's epoch
         self._loaded: list[Any] | None = None  # `_before` of the state that was loaded
@@ -107,6 +108,7 @@ class StateTransfer:
         if batches.order is not None and objects.get("order") is not None:
             batches.order.reseed(objects["order"], batches.order.offset)
         batches.skip_to(objects["data_epoch"])
+        self._received = True
         self._went_back, self._loaded = replica.began, objects.get("before") if alike else None
         self._on_load()
 
@@ -128,8 +130,11 @@ class StateTransfer:
     def epochs(self, count: int) -> Iterator[int]:
         """The epochs of the script's loop. Schedulers that it steps once an epoch are kept at the job's epoch."""
         batches = self._batches
-        last = batches.epoch - 1  # a donor's or a checkpoint's, if this worker began with one
+        last = batches.epoch - 1  # that of a donor, of a checkpoint, or of the script's own start
+        own_start = not self._received
         while (draw := batches.peek(wait=True)) is not None:
+            if own_start:  # that of the job may be lower
+                last, own_start = min(last, draw.epoch - 1), False
             due = min(last + 1, count - 1) if self._went_back else last + 1
             if due >= count:
                 return

@@ -1,13 +1,14 @@
 """The package's calls in a process that a job has started."""
 
 import atexit
+import contextlib
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import torch
 from torch.utils.data import DataLoader
 
-from .._checks import check_advance, check_first_epoch, check_first_set, check_join, epoch_length, is_scheduler
+from .. import _checks as checks
 from .._compat import shards, until_job_ends, wrappers
 from .._compat import torch as torch_compat
 from .._data.batches import Batches
@@ -21,6 +22,7 @@ from .._weights.replica import Replica
 from .._weights.steps import is_capturing
 from .ending import Ending, Statistics
 from .schedules import BatchSchedules
+from .step_loop import StepLoop, plan_of_steps
 from .transfer import StateTransfer
 
 
@@ -36,6 +38,7 @@ class Worker:
         self._training_set: Iterable[Any] | None = None
         self._statistics = Statistics([])
         self._schedules: BatchSchedules | None = None
+        self._steps: StepLoop | None = None
         shield_forks()
         atexit.register(record_error_for_torchrun)
         atexit.register(torch_compat.wait_for_gloo)
@@ -48,7 +51,7 @@ class Worker:
              options: Options) -> None:
         torch_compat.check()
         wrappers.check()
-        check_join(self.joined, models, optimizers, carry, options)
+        checks.check_join(self.joined, models, optimizers, carry, options)
         shards.check(models)
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
@@ -56,7 +59,7 @@ class Worker:
             until_job_ends(optimizer.register_step_post_hook(lambda *_: None if is_capturing() else self.stepped()))
 
     def loader(self, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
-        check_first_set("loader", self._training_set is not None)
+        checks.check_first_set("loader", self._training_set is not None)
         loader = make_loader(self.batches, dataset, batch_size, **options)
         # Random full batches, whatever the script's order is, so that a few are enough to estimate statistics.
         self._training_set = DataLoader(dataset, batch_size, shuffle=True, drop_last=len(dataset) > batch_size,
@@ -64,15 +67,15 @@ class Worker:
         return loader
 
     def share(self, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
-        check_first_set("share", self._training_set is not None)
+        checks.check_first_set("share", self._training_set is not None)
         wrappers.check()
-        self._training_set = share(self.batches, batches, epoch_length(batches, length))
+        self._training_set = share(self.batches, batches, checks.epoch_length(batches, length))
         return self._training_set
 
     def begin(self, epochs: int) -> None:
         """Tells the job what is trained here, and waits until this worker has the job's weights."""
         group, plan, replica = self.connection.group, self.batches.plan, self.replica
-        check_first_epoch(replica.began, self.joined, plan.batch_size > 0)
+        checks.check_first_epoch(replica.began, self.joined, plan.batch_size > 0)
         if ranks() != group.ranks:
             raise Unsupported("call torch.distributed.init_process_group() before the first call of grapevine")
         self.connection.check_thread()
@@ -85,20 +88,40 @@ class Worker:
         if group.ranks.size > 1:
             group.ask({"kind": "status"})
 
-    def epochs(self, count: int) -> Iterator[int]:
+    def epochs(self, count: int, start: int = 0) -> Iterator[int]:
+        self.batches.start_at(start)
+        with self._loop(count):
+            yield from self.transfer.epochs(count)
+
+    def steps(self, count: int, start: int) -> Iterator[int]:
+        checks.check_steps(self._training_set is not None)
+        self.batches.set_plan(plan_of_steps(count, start))
+        with self._loop(epochs=1):
+            self._steps = StepLoop(self.connection, self.batches)
+            yield from self._steps
+
+    def due(self, every: int) -> bool:
+        checks.check_due(self._steps is not None and self.batches.in_pass)
+        assert self._steps is not None
+        return self._steps.due(every)
+
+    @contextlib.contextmanager
+    def _loop(self, epochs: int) -> Iterator[None]:
+        """Around a hand-written loop."""
         # Not 0 if the script resumes from a checkpoint of its own.
-        first = {id(each): each.last_epoch for each in self.transfer.carry if is_scheduler(each)}
-        self.begin(count)
+        first = {id(each): each.last_epoch for each in self.transfer.carry if checks.is_scheduler(each)}
+        self.begin(epochs)
         self._schedules = BatchSchedules(self.batches, self.replica.optimizers, first)
-        yield from self.transfer.epochs(count)
+        yield
         self._schedules.finish()
 
     def _on_load(self) -> None:
-        if self._schedules is not None:
-            self._schedules.go_back()
+        for part in (self._schedules, self._steps):
+            if part is not None:
+                part.go_back()
 
     def advance(self, scheduler: Any) -> None:
-        check_advance(wrappers.unwrap(scheduler), self._training_set is not None)
+        checks.check_advance(wrappers.unwrap(scheduler), self._training_set is not None or self._steps is not None)
         if self._schedules is not None:  # otherwise no batch is done yet
             self._schedules.advance(scheduler)
 
@@ -107,6 +130,7 @@ class Worker:
         self.replica.note_step()
 
     def turn(self) -> bool:
+        checks.check_turn(self._steps is not None and self.batches.in_pass)
         return self.batches.has_turn()
 
     def log(self, loss: Any) -> None:

@@ -95,7 +95,7 @@ class Replica:
     def note_step(self) -> None:
         """An optimiser has changed the weights."""
         if not self.began:
-            raise Error("optimizer.step() was called before the first epoch; loop over grapevine.epochs(n)")
+            raise Error("optimizer.step() was called before the loop over grapevine.epochs(n) or grapevine.steps(n)")
         if sum(len(each.param_groups) for each in self.optimizers) != self._groups:
             raise Unsupported("a parameter group was added after the first epoch began, so workers that join later "
                               "would not have it; create all groups before join(), and freeze them until needed")

@@ -81,7 +81,7 @@ for _ in grapevine.epochs(2):
         grapevine.log(loss=Loss())
         steps += 1
         time.sleep(0.01 * in_job)  # exchanges are cheap beside such steps: without `every` there would be many
-refuse("epochs() was already called", next, grapevine.epochs(1))
+refuse("epochs() or steps() was already called", next, grapevine.epochs(1))
 assert steps == 2 * 512 / 8, steps
 if in_job:
     assert 1 <= Loss.reads <= time.monotonic() - began + 1, Loss.reads

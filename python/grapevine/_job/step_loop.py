@@ -1,0 +1,55 @@
+"""A hand-written loop over the job's steps. To the job it is one epoch, with a batch of one sample for each step."""
+
+from collections.abc import Iterator
+
+from .._data.batches import Batches, Plan
+from .._sidecar.connection import Connection
+from .chief import Chief
+from .clock import Clock, Steps, last_multiple
+
+
+def plan_of_steps(count: int, start: int) -> Plan:
+    total = max(count, 1)  # a job cannot be empty, but it can begin at its end
+    return Plan(total, 1, total, total=total, before=start if start < count else total)
+
+
+class StepLoop:
+    def __init__(self, connection: Connection, batches: Batches) -> None:
+        """Waits until the job's progress is known."""
+        self._batches, plan = batches, batches.plan
+        batches.begin_epoch(0)
+        batches.peek(wait=True)
+        start = min(plan.before, batches.done_by_job())  # that of the job's first worker may be lower
+        self._clock = Clock(batches, Steps(plan.total, 1, plan.total), start - 1)
+        self._chief = Chief(connection, self._clock)
+        self._intervals: set[int] = set()
+        self._went_back = False
+
+    def __iter__(self) -> Iterator[int]:
+        return self._batches.iterate(self._next_step)
+
+    def _next_step(self) -> Iterator[int]:
+        draw, clock, chief = self._batches.prepare(), self._clock, self._chief
+        if not self._batches.deliver():
+            return
+        if self._went_back:
+            self._went_back, clock.step = False, self._batches.done_by_job() - 1
+            chief.go_back()
+        clock.advance(1 if draw.leased else 0)  # the job does not count steps that are made without the coordinator
+        step = chief.advance(last_multiple(clock.step, every) for every in self._intervals)
+        if draw.leased and not any(chief.due(last_multiple(step, every)) for every in self._intervals):
+            # Reports lag, so nobody would get the last numbers. But the job assigns steps in order, and other workers
+            # usually hold no more of them than are left.
+            step = max(step, draw.position - (clock.steps.total - 1 - draw.position))
+        yield step
+        chief.publish()
+
+    def go_back(self) -> None:
+        """The job resumes from a checkpoint."""
+        self._went_back = True
+
+    def due(self, every: int) -> bool:
+        self._intervals.add(every)
+        due = self._chief.due(last_multiple(self._chief.step, every))
+        self._chief.changed |= due
+        return due
