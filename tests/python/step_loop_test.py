@@ -21,7 +21,7 @@ class Test(RunTest):
         report, saved, made = self.train(400, 3, KILL_AT="200")
         self.assertEqual((report["samples"], report["members"]["lost"]), (400, 1))
         self.assertEqual(saved, list(range(0, 401, 50)))
-        self.assertEqual((min(made), max(made)), (0, 399))
+        self.assertEqual((min(made), max(made), made.count(399)), (0, 399, 1))
         self.assertLess(report["loss"], 1e-4)
         model = torch.load(self.folder / "latest.pt")["model"]
         torch.testing.assert_close(model["weight"], torch.ones(1, 4), atol=0.01, rtol=0)

@@ -58,6 +58,10 @@ class Test(SidecarTest):
         with self.job([{**each, "position": at} for at in (25, 36, 39) for each in batches(20)], end(40)):
             self.assertEqual(self.train(), ([20, 33, 39],))
 
+    def test_only_the_last_step_gets_the_last_number_although_the_estimate_is_ahead(self):
+        with self.job([{**each, "position": at} for at in (30, 31, 39) for each in batches(39)], end(40)):
+            self.assertEqual(self.train(), ([38, 38, 39],))
+
     def test_steps_that_a_slow_worker_returns_at_the_end_get_the_jobs_number(self):
         with self.job([{**each, "position": 39} for each in batches(20)], batches(21, 22), end(40)):
             self.assertEqual(self.train(), ([39, 21, 22],))

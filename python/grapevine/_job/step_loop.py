@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from .._data.batches import Batches, Plan
+from .._data.batches import Batches, Draw, Plan
 from .._sidecar.connection import Connection
 from .chief import Chief
 from .clock import Clock, Steps, last_multiple
@@ -11,6 +11,17 @@ from .clock import Clock, Steps, last_multiple
 def plan_of_steps(count: int, start: int) -> Plan:
     total = max(count, 1)  # a job cannot be empty, but it can begin at its end
     return Plan(total, 1, total, total=total, before=start if start < count else total)
+
+
+def _near_end(step: int, draw: Draw, last: int) -> int:
+    """Corrects the estimated step near the end of the job, so that one worker gets the last number.
+
+    The job assigns steps in order, and other workers usually hold no more of them than are left.
+    """
+    if draw.leased and draw.position == last:
+        return last
+    at_least = draw.position - (last - draw.position) if draw.leased else 0
+    return max(min(max(step, at_least), last - 1), 0)
 
 
 class StepLoop:
@@ -37,10 +48,8 @@ class StepLoop:
             chief.go_back()
         clock.advance(1 if draw.leased else 0)  # the job does not count steps that are made without the coordinator
         step = chief.advance(last_multiple(clock.step, every) for every in self._intervals)
-        if draw.leased and not any(chief.due(last_multiple(step, every)) for every in self._intervals):
-            # Reports lag, so nobody would get the last numbers. But the job assigns steps in order, and other workers
-            # usually hold no more of them than are left.
-            step = max(step, draw.position - (clock.steps.total - 1 - draw.position))
+        if not any(chief.due(last_multiple(step, every)) for every in self._intervals):
+            step = _near_end(step, draw, clock.steps.total - 1)
         yield step
         chief.publish()
 
