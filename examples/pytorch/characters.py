@@ -81,7 +81,7 @@ for epoch in grapevine.epochs(EPOCHS):
         scaler.scale(loss).backward()
         scaler.step(optimizer)
         scaler.update()
-        grapevine.advance(scheduler)  # like scheduler.step(): it follows the batches of all workers
+        scheduler.step()  # in a job it follows the batches of all workers
         grapevine.log(loss=loss)
 
 grapevine.finish(evaluate)
