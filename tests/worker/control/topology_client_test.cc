@@ -268,8 +268,8 @@ TEST_F(TopologyClientTest, ALayoutThatIsNotTheJobsIsRefused) {
   Worker other(relay_.address(), "p1", clock_);
   other.parts.layout_hash = 2;
   other.client.Start();
-  EXPECT_TRUE(other.parts.WaitFor(
-      "refused: the model's tensors differ from the job's in names or shapes"));
+  EXPECT_TRUE(
+      other.parts.WaitFor("refused: the model's tensors differ from the job's in names or shapes"));
   EXPECT_EQ(worker_.member(), 1u);
 }
 
