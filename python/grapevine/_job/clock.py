@@ -66,6 +66,10 @@ class Clock:
         draw = self._batches.peek(wait=True)
         return self.over or draw is None or draw.epoch > self._batches.epoch
 
+    def go_back(self) -> None:
+        """The job has resumed from a checkpoint. The next `advance` moves to the first step after it."""
+        self.step = self.steps.made_by(self._batches.done_by_job()) - 1
+
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         """Updates `step` after `own` steps of this worker.
 

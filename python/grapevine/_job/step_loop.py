@@ -44,7 +44,8 @@ class StepLoop:
         if not self._batches.deliver():
             return
         if self._went_back:
-            self._went_back, clock.step = False, self._batches.done_by_job() - 1
+            self._went_back = False
+            clock.go_back()
             chief.go_back()
         clock.advance(1 if draw.leased else 0)  # the job does not count steps that are made without the coordinator
         step = chief.advance(last_multiple(clock.step, every) for every in self._intervals)

@@ -47,6 +47,10 @@ class Worker:
     def joined(self) -> bool:
         return bool(self.replica.models)
 
+    @property
+    def _in_steps(self) -> bool:
+        return self._steps is not None and self.batches.in_pass
+
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
         torch_compat.check()
@@ -101,7 +105,7 @@ class Worker:
             yield from self._steps
 
     def due(self, every: int) -> bool:
-        checks.check_due(self._steps is not None and self.batches.in_pass)
+        checks.check_due(self._in_steps)
         assert self._steps is not None
         return self._steps.due(every)
 
@@ -130,7 +134,7 @@ class Worker:
         self.replica.note_step()
 
     def turn(self) -> bool:
-        checks.check_turn(self._steps is not None and self.batches.in_pass)
+        checks.check_turn(self._in_steps)
         return self.batches.has_turn()
 
     def log(self, loss: Any) -> None:
