@@ -45,6 +45,8 @@ VARIABLES = {
     "GRAPEVINE_JOB": (SetBy.GRAPEVINE, "Name of the job."),
     "GRAPEVINE_POD": (SetBy.GRAPEVINE, "Name of the worker's pod, or of the worker without Kubernetes."),
     "GRAPEVINE_POD_UID": (SetBy.GRAPEVINE, "UID of that pod."),
+    "GRAPEVINE_CONNECTED": (SetBy.GRAPEVINE, "Set by a script that has connected to the job, so that its child "
+                            "processes do not become further workers."),
     "GRAPEVINE_TRUSTED": (SetBy.GRAPEVINE, "CA certificates that the worker trusts, in PEM. Without them it uses no "
                           "TLS."),
     "GRAPEVINE_TOKEN": (SetBy.GRAPEVINE, "Path of the file with the token that authenticates the worker. Without it, "

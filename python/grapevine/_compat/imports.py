@@ -10,6 +10,10 @@ from . import force
 
 
 def after_import(module: str, action: Callable[[], object]) -> None:
+    if module in sys.modules:
+        action()
+        return
+
     def find_spec(name: str, *_: Any) -> Any:
         if name != module:
             return None

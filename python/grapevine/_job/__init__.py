@@ -9,8 +9,26 @@ if TYPE_CHECKING:
     from .._standalone import Standalone
     from .worker import Worker
 
-automatic = False  # `python -m grapevine` runs the script, so every Trainer gets a callback
+automatic = False  # `python -m grapevine` has started this process or an ancestor, so every Trainer gets a callback
 _current: Standalone | Worker | None = None
+
+
+def _in_job() -> bool:
+    """Whether a job has started this process. A child of the process that has connected is no further worker."""
+    pod, _, pid = os.environ.get("GRAPEVINE_CONNECTED", "").rpartition("/")
+    is_child = pid not in ("", str(os.getpid())) and pod == os.environ.get("GRAPEVINE_POD_UID", "")
+    return bool(os.environ.get("GRAPEVINE_HUB")) and not is_child
+
+
+def _connect() -> Worker:
+    from . import launcher
+    from .worker import Worker
+
+    launcher.restore_sigterm()
+    worker = Worker()
+    launcher.register(worker.connection.group.ranks.size)
+    os.environ["GRAPEVINE_CONNECTED"] = f"{os.environ.get('GRAPEVINE_POD_UID', '')}/{os.getpid()}"
+    return worker
 
 
 def current() -> Standalone | Worker:
@@ -18,12 +36,23 @@ def current() -> Standalone | Worker:
     global _current
     if _current is None:
         from .._standalone import Standalone
-        from .worker import Worker
 
-        _current = Worker() if os.environ.get("GRAPEVINE_HUB") else Standalone()
+        _current = _connect() if _in_job() else Standalone()
     return _current
 
 
 def can_join() -> bool:
     """Whether a job has started this process, and the script has not joined it yet."""
-    return bool(os.environ.get("GRAPEVINE_HUB")) and (_current is None or not _current.joined)
+    return _in_job() and (_current is None or not _current.joined)
+
+
+def add_callback_to_trainers() -> None:
+    """Makes Hugging Face's Trainer join the job, if there is one. That library is slow to import, so this does not."""
+    global automatic
+    if can_join() and not automatic:
+        import importlib
+
+        from .._compat.imports import after_import
+
+        automatic = True
+        after_import("transformers.trainer", lambda: importlib.import_module("grapevine.transformers"))

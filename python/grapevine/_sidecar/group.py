@@ -13,10 +13,8 @@ import atexit
 import os
 import select
 import socket
-import struct
 import sys
 import time
-import zlib
 from collections import deque
 from collections.abc import Callable, Sequence
 from typing import TypeVar, cast
@@ -24,7 +22,7 @@ from typing import TypeVar, cast
 from .._types import Error, Refused
 from . import protocol
 from .process import Sidecar, last_error
-from .protocol import Memory, Message, close_in_children, readable
+from .protocol import Memory, Message, close_in_children, is_of_this_user, pod_address, readable
 from .ranks import Ranks, ranks_of_one_node
 
 _Value = TypeVar("_Value")
@@ -123,18 +121,6 @@ def open_group(receive: Callable[[Message], None]) -> Group:
     return _Leader(ranks, receive) if ranks.rank == 0 else _Follower(ranks, receive)
 
 
-def _address() -> str:
-    """In Linux's abstract namespace, so it needs no folder that can be written."""
-    pod = "/".join(os.environ.get(f"GRAPEVINE_{name}", "") for name in ("HUB", "NAMESPACE", "POD", "POD_UID"))
-    return f"\0grapevine-{os.getuid()}-{zlib.crc32(pod.encode()):08x}"
-
-
-def _is_of_this_user(end: socket.socket) -> bool:
-    """Any user of the node can reach an abstract address."""
-    _, user, _ = struct.unpack("iII", end.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("iII")))
-    return bool(user == os.geteuid())
-
-
 def _warn_of_wait(who: str) -> None:
     print(f"grapevine: waited {_WARN_SECONDS:.0f} s for {who}; {_SAME_CALLS}", file=sys.stderr, flush=True)
 
@@ -156,7 +142,7 @@ class _Leader(Group):
         self._poller.register(self._sidecar.fileno(), select.POLLIN)
         self._listener = close_in_children(socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET))
         try:
-            self._listener.bind(_address())
+            self._listener.bind(pod_address("ranks"))
         except OSError as error:
             raise Error("another process of this worker also has rank 0; a worker must run only one script") from error
         self._listener.listen(ranks.size)
@@ -168,7 +154,7 @@ class _Leader(Group):
         while len(self._arrived) < self.ranks.size - 1:
             _wait_for_follower(self._listener)
             follower, _ = self._listener.accept()
-            if not _is_of_this_user(follower):
+            if not is_of_this_user(follower):
                 follower.close()
                 continue
             self._arrived[close_in_children(follower)] = deque()
@@ -231,12 +217,12 @@ class _Follower(Group):
         super().__init__(ranks, receive)
         self._leader = close_in_children(socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET))
         late = time.monotonic() + _WARN_SECONDS
-        while self._leader.connect_ex(_address()) != 0:
+        while self._leader.connect_ex(pod_address("ranks")) != 0:
             time.sleep(0.02)
             if time.monotonic() > late:
                 late = float("inf")
                 _warn_of_wait("rank 0")
-        if not _is_of_this_user(self._leader):
+        if not is_of_this_user(self._leader):
             raise Error("the socket of rank 0 belongs to another user")
         atexit.register(self._report_error)
 

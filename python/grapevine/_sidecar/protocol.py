@@ -7,7 +7,9 @@ import mmap
 import os
 import select
 import socket
+import struct
 import sys
+import zlib
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -50,6 +52,25 @@ def send(to: socket.socket, message: Message, files: Sequence[int] = ()) -> None
     rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", files))] if files else []
     with contextlib.suppress(OSError):
         to.sendmsg([data], rights)
+
+
+def pod_address(purpose: str) -> str:
+    """For a socket between the processes of one worker. In Linux's abstract namespace, so it needs no folder."""
+    pod = "/".join(os.environ.get(f"GRAPEVINE_{name}", "") for name in ("HUB", "NAMESPACE", "POD", "POD_UID"))
+    return f"\0grapevine-{purpose}-{os.getuid()}-{zlib.crc32(pod.encode()):08x}"
+
+
+def _credentials(end: socket.socket) -> tuple[int, ...]:
+    return struct.unpack("iII", end.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("iII")))
+
+
+def peer_pid(end: socket.socket) -> int:
+    return _credentials(end)[0]
+
+
+def is_of_this_user(end: socket.socket) -> bool:
+    """Any user of the node can reach an abstract address."""
+    return _credentials(end)[1] == os.geteuid()
 
 
 def close_in_children(end: socket.socket) -> socket.socket:
