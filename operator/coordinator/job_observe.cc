@@ -40,6 +40,7 @@ void AddProgress(const progress::Ledger& ledger, Snapshot& snapshot) {
 
 Snapshot Job::Observe() const {
   Snapshot snapshot{.known = true,
+                    .had_registrants = next_member_ > 1,
                     .graph = graph_,
                     .epoch = epoch_,
                     .views_unknown = epoch_ != graph_epoch_,

@@ -103,6 +103,7 @@ struct Snapshot {
   // do not count pauses of the coordinator itself: nobody is late because the operator did not run.
   std::vector<RegistrantView> registrants;
   std::vector<RegistrantView> departed;       // left the roster, but their streams are still open
+  bool had_registrants = false;               // any worker has ever registered with the job
   std::shared_ptr<const graph::Graph> graph;  // never null
   uint64_t epoch = 0;
   // Members have views of this epoch from an earlier coordinator, and this coordinator lacks the

@@ -19,6 +19,7 @@
 #include "operator/training_job/policy/gang_admission.h"
 #include "operator/training_job/policy/periodic_tasks.h"
 #include "operator/training_job/status/job_status.h"
+#include "operator/training_job/status/unconnected_scripts.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -380,6 +381,7 @@ Decision Decide(const Observed& observed) {
   DecideRefusedPods(observed, decision);
   DecidePods(observed, standing, decision);
   if (spec.active_deadline_seconds || standing.members > 0) LookAgain(decision, kRefresh);
+  LookAgain(decision, CheckUnconnectedScripts(observed).due_in);
   // The reservation changes with other jobs, and with time.
   if (const std::optional<GangDemand> demand = GangDemandOf(observed);
       observed.gives_way_to || (demand && demand->blocked && demand->can_give_way)) {

@@ -65,7 +65,8 @@ struct WorkerPod {
   bool lingers = false;    // the worker has ended, another container has not
   bool disrupted = false;  // the cluster took or refused it, or its node is lost
   int64_t deletion_cost = 0;
-  std::string created;  // RFC 3339
+  std::string created;                         // RFC 3339
+  std::optional<api::WallTime> running_since;  // of the worker's container, while it runs
   std::string template_hash;
   std::string pod_group;  // the PodGroup that it names; empty: none
   std::string finished;   // RFC 3339; empty until then, or if unknown

@@ -199,6 +199,14 @@ std::string FailureOfRank(std::string_view text) {
   return fmt::format("rank {} ended with exit code {}", rank, code);
 }
 
+// The exception of a child process, if `text` ends with that of a launcher that reports only the
+// child's exit status. Else empty.
+std::string_view ExceptionOfChild(std::string_view text) {
+  if (!ExceptionIn(text).starts_with("subprocess.CalledProcessError")) return "";
+  const size_t own = text.rfind("\nTraceback (most recent call last):");
+  return own == text.npos ? "" : ExceptionIn(text.substr(0, own));
+}
+
 // The last line that is not from our own log at level info or warn.
 std::string_view LastLine(std::string_view text) {
   while (!text.empty()) {
@@ -217,6 +225,9 @@ std::string LastWords(std::string_view text) {
   constexpr size_t kMost = 400;
   if (const std::string failure = FailureOfRank(text); !failure.empty()) {
     return std::string(Beginning(failure, kMost));
+  }
+  if (const auto exception = ExceptionOfChild(text); !exception.empty()) {
+    return std::string(Beginning(fmt::format("child process: {}", exception), kMost));
   }
   if (const auto exception = ExceptionIn(text); !exception.empty()) {
     return std::string(Beginning(exception, kMost));
@@ -303,6 +314,8 @@ std::optional<WorkerPod> ReadWorkerPod(const json& object, const std::string& jo
       .node_timeouts = ReadNodeTimeouts(spec)};
   auto hash = metadata.annotations.find(api::kTemplateHashAnnotation);
   if (hash != metadata.annotations.end()) pod.template_hash = hash->second;
+  const json& running = api::Child(api::Child(WorkerContainer(object), "state"), "running");
+  pod.running_since = api::ParseWallTime(api::Text(running, "startedAt"));
   if (pod.finished_by_itself()) pod.finished = EndOf(object);
   if (pod.state == WorkerPod::State::kPending) pod.problem = ReadPodProblem(status);
   if (pod.state == WorkerPod::State::kFailed) {

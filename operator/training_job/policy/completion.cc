@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "operator/training_job/policy/checkpoint_policy.h"
+#include "operator/training_job/status/unconnected_scripts.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -146,6 +147,12 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
     return Ending{false, "FinalizeFailed",
                   fmt::format("{} failed after training had ended; last failure: {}",
                               Counted(failed, "script"), failures.last)};
+  }
+  if (const WorkerPod* ended = FindPod(observed, failures.ended_early);
+      ended != nullptr && !coordinator.had_registrants) {
+    return Ending{false, "ScriptEnded",
+                  fmt::format("the script of pod {} ended without connecting to the job: {}",
+                              ended->name, HowToConnect(observed.job.spec, *ended))};
   }
   if (!failures.ended_early.empty()) {
     return Ending{false, "ScriptEnded",

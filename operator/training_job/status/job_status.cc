@@ -15,6 +15,7 @@
 #include "operator/training_job/status/convergence.h"
 #include "operator/training_job/status/learning.h"
 #include "operator/training_job/status/pod_problems.h"
+#include "operator/training_job/status/unconnected_scripts.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -81,6 +82,26 @@ void SetSaving(const Observed& observed, const CheckpointProblem& trouble, Decis
                      .status = failing ? "True" : "False",
                      .reason = failing ? trouble.reason : "NoneFailed",
                      .message = trouble.message,
+                     .observed_generation = observed.job.metadata.generation},
+                    observed.wall);
+}
+
+// The condition is removed when a script connects. Workers can have no other warning before that.
+void SetUnconnected(const Observed& observed, bool over, Decision& decision) {
+  constexpr char kReason[] = "NoScriptConnected";
+  auto& conditions = decision.status.conditions;
+  const auto is_set = [&](const api::Condition& each) { return each.reason == kReason; };
+  const std::string warning = over ? "" : CheckUnconnectedScripts(observed).warning;
+  if (warning.empty()) {
+    std::erase_if(conditions, is_set);
+    return;
+  }
+  if (std::ranges::none_of(conditions, is_set)) decision.events.push_back({true, kReason, warning});
+  api::SetCondition(conditions,
+                    {.type = api::kWorkerWarning,
+                     .status = "True",
+                     .reason = kReason,
+                     .message = warning,
                      .observed_generation = observed.job.metadata.generation},
                     observed.wall);
 }
@@ -194,6 +215,7 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
                     observed.wall);
   conditions.Set(api::kInitialized, initialized, initialized ? "PodsMade" : "Waiting", "");
   SetSaving(observed, trouble, decision);
+  SetUnconnected(observed, over, decision);
   SetWarnings(observed, decision);
   SetModelsApart(observed, apart, decision);
   const api::Condition* was = api::FindCondition(observed.job.status.conditions, api::kRunning);

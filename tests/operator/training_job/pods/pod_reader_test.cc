@@ -153,6 +153,22 @@ Root Cause (first observed failure):
   EXPECT_EQ(cause("", "3"), "exit code 1: rank 1 ended with exit code 3");
 }
 
+TEST(ReadWorkerPod, TheCauseOfALaunchersFailureIsTheExceptionOfItsChild) {
+  const std::string traceback = "Traceback (most recent call last):\n  File \"a.py\", line 3\n";
+  const std::string launcher = traceback + "subprocess.CalledProcessError: status 1\n";
+  EXPECT_EQ(Read(EndedPod(traceback + "KeyError: 'x'\n" + launcher)).cause,
+            "exit code 1: child process: KeyError: 'x'");
+  EXPECT_EQ(Read(EndedPod("loading\n" + launcher)).cause,
+            "exit code 1: subprocess.CalledProcessError: status 1");
+}
+
+TEST(ReadWorkerPod, ItRunsSinceTheWorkersOwnContainerHasStarted) {
+  const std::string time = "2026-05-01T12:00:00Z";
+  const json started = {{"running", {{"startedAt", time}}}};
+  EXPECT_EQ(Read(PodWith("Running", started, Running())).running_since, api::ParseWallTime(time));
+  EXPECT_FALSE(Read(PodWith("Pending", json::object(), started)).running_since);
+}
+
 TEST(ReadWorkerPod, TheCauseOfAFailureIsTheLastThingThatItSaid) {
   const auto cause = [](const json& object) { return Read(object).cause; };
   EXPECT_EQ(cause(EndedPod("2026-05-01T12:00:00.123Z info  fine\n"
