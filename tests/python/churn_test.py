@@ -1,5 +1,6 @@
 """Tests that each sample counts once an epoch, whoever joins, leaves or dies."""
 
+import sys
 import unittest
 
 from runs import SAMPLES, RunTest
@@ -21,6 +22,13 @@ class Test(RunTest):
     def began(self):
         """What each member has written down as it began: see indices.py."""
         return [tuple(map(int, line.split())) for line in self.saved()]
+
+    def test_a_script_leaves_in_order_although_its_launcher_does_not_handle_sigterm(self):
+        events, shell = "20%:scale=1", ["sh", "-c", '"$@"; exit $?', "sh"]
+        report = self.run_script("indices.py", "--workers", "2", "--events", events, EVENTS=f"0%:scale=2,{events}",
+                                 EPOCHS="4", through=["-m", "grapevine", *shell, sys.executable])
+        self.assertEqual((report["members"]["joined"], report["members"]["lost"]), (2, 0))
+        self.assertEqual(self.trained(4), 4 * SAMPLES * [1])
 
     def test_no_sample_is_lost_with_a_member(self):
         self.run_script("indices.py", "--workers", "3", "--events", "30%:kill=1,50%:kill=1", EPOCHS="30")
