@@ -104,8 +104,8 @@ def share(batches: Iterable[Any], length: int | None = None) -> Iterable[Any]:
     """Like `loader`, for your own DataLoader or any other iterable of batches. Returns the iterable to loop over.
 
     An epoch ends when all workers together have drawn `length` batches, by default `len(batches)`. With a map-style
-    dataset, each batch comes once an epoch. With an iterable dataset, workers get different batches, of which some may
-    be repeated or skipped: each reads its own shards if the dataset has `num_shards`, and otherwise reads all of it.
+    dataset, each batch comes once an epoch. With an iterable dataset, each comes once in a pass over the dataset:
+    a worker skips the batches of the others. If that is slow, it warns, and reads its own shards if there are enough.
     From an iterable that is no DataLoader, each worker draws independently. Outside a job, only `length` has an effect.
 
     Under torchrun, pass this rank's batches, as from a DistributedSampler. One batch of each rank then counts as one.

@@ -59,19 +59,15 @@ class Test(RunTest):
         self.run_script("sampled.py", "--workers", "2", KIND="groups", EPOCHS="2")
         self.assertEqual(self.seen(), dict.fromkeys(range(1000), 2))
 
-    def check_stream(self, shards):
-        """How many samples the workers have read of 1,000."""
-        self.run_script("sampled.py", "--workers", "2", KIND=str(shards), EPOCHS="1")
-        self.assertGreater(len(self.seen()), 700)  # some may come twice: no worker goes back in a stream
-        return sum(map(int, self.saved()))
-
     def test_workers_train_on_different_batches_of_a_stream(self):
-        self.assertGreater(self.check_stream(shards=1), 1200)
+        self.run_script("sampled.py", "--workers", "2", KIND="20", EPOCHS="2")
+        self.assertEqual(self.seen(), dict.fromkeys(range(1000), 2))
 
-    def test_each_worker_reads_shards_of_its_own(self):
-        self.assertEqual(self.check_stream(shards=20), 1000)
-        first = [file.read_text().split()[0] for file in (self.folder / "trained").iterdir()]
-        self.assertEqual(set(first), {"0", "500"})
+    def test_a_replacement_and_a_resumed_job_continue_in_a_stream(self):
+        first = self.run_script("streamed.py", "--workers", "2", status=130, STOP="1")
+        self.assertLess(len(self.saved()), 4000)
+        self.run_script("streamed.py", "--workers", "2", "--resume", first["uid"])
+        self.assertEqual(sorted(map(int, self.saved())), list(range(4000)))
 
     def test_another_worker_gets_the_turn_of_a_lost_one(self):
         self.run_script("turns.py", "--workers", "3")

@@ -183,16 +183,6 @@ class Test(unittest.TestCase):
         self.assertEqual(samples([20, 21, 22], 4), [[order[20], order[0]]])
         self.assertEqual(samples([8, 9], 4, drop_last=True), [order[8:10] + order[:2]])
 
-    def test_a_worker_reads_a_stream_to_its_batches_unless_they_are_far(self):
-        class Numbers(IterableDataset):
-            def __iter__(self):
-                return itertools.count()
-
-        for first, read in ((5, [5, 8]), (10**9, [0, 3])):
-            draws = [Draw(0, batch, True, []) for batch in (first, first + 3)]
-            loader = share(Assigned(draws), DataLoader(Numbers(), batch_size=None), 10**10)
-            self.assertEqual(list(iter(loader)), read)
-
     def test_a_stream_may_say_that_its_length_is_not_implemented(self):
         class Numbers(IterableDataset):
             def __iter__(self):

@@ -15,6 +15,7 @@ from .._sidecar.protocol import MOST_DRAWS, Message
 from .._types import Unsupported
 from .._weights.replica import Replica
 from .order import Order
+from .stream import Stream
 
 # One request asks for batches that take about this long together: an answer takes up to half a millisecond while
 # PyTorch keeps all cores busy.
@@ -71,6 +72,7 @@ class Batches:
         self.ranks = connection.group.ranks
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.order: Order | None = None  # of the script's own sampler
+        self.stream: Stream | None = None
         self._generator: torch.Generator | None = None  # with which the script's own loader shuffles
         self.epochs = 0  # of the job
         self.epoch = 0
@@ -100,6 +102,14 @@ class Batches:
         if self.order is not None:
             order.reseed(self.order.seed, self.order.offset)
         self.order = order
+
+    def set_stream(self, loader: Any, batches: Callable[[], Iterator[Any]]) -> Stream:
+        """`batches` begins an iteration of `loader`. A loader that replaces another one keeps its state."""
+        stream = Stream(self._connection, loader, batches, self.plan.batch_size, self._ask_if_over)
+        if self.stream is not None:
+            stream.load_state_dict(self.stream.state_dict())
+        self.stream = stream
+        return stream
 
     def begin(self, epochs: int) -> Message:
         """Seeds the samplers and random generators. Returns the description of the data for the job."""
@@ -218,6 +228,11 @@ class Batches:
             self._group.send({"kind": "status"})
         self._report({"kind": "next", "start": at_once, "want": min(MOST_DRAWS, max(want, at_once)), "wait": wait})
         self._group.wait_for("next")
+
+    def _ask_if_over(self) -> bool:
+        self._report({"kind": "next", "start": 0, "want": 0, "wait": False})
+        self._group.wait_for("next")
+        return self.over
 
     def _report(self, message: Message) -> None:
         with self._connection.uninterrupted():  # a worker that leaves reports exactly the batches that were not sent

@@ -3,9 +3,7 @@
 import copy
 import functools
 import itertools
-import os
 import random
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -17,8 +15,7 @@ from .._compat.wrappers import Unsharded, awaits_prepare, redirect, replace_load
 from .batches import Batches, Draw, Plan
 from .order import Endless, Order
 from .signals import shield
-
-_MOST_SKIPPED = 1000  # batches of a stream, before the first one that a worker trains on
+from .stream import Stream
 
 
 class _Wrapper:
@@ -76,54 +73,12 @@ def _replace_sampler(assigned: Batches, loader: Any, samples: Callable[[Draw], l
     shield(loader)
 
 
-class _StreamReader:
-    """A DataLoader over an iterable dataset. Workers train on different batches of it."""
-
-    def __init__(self, assigned: Batches, loader: Any, batches: Callable[[], Iterable[Any]]) -> None:
-        """`batches` begins the iteration of `loader`."""
-        self._assigned, self._loader, self._batches = assigned, loader, batches
-        self._parts = _own_parts(loader)
-        shield(loader)
-        if self._parts:
-            patch(loader, "persistent_workers", False)  # they would keep the first part
-        self._source = Endless(self._begin_part, tries=len(self._parts) + 1)
-        self._read = 0
-
-    def available(self) -> Iterator[Any]:
-        draw = self._assigned.prepare()
-        if not self._assigned.deliver():
-            return
-        place = draw.epoch * self._assigned.plan.batches + draw.position // self._assigned.plan.batch_size
-        if self._read == 0 and place > _MOST_SKIPPED:
-            self._read = place  # it joins late, and reading that far could take hours
-        # Without parts of its own, it reads on to the batch that is assigned to it.
-        for _ in range(1 if self._parts else max(1, place + 1 - self._read)):
-            batch = next(self._source)
-            self._read += 1
-        yield batch
-
-    def _begin_part(self) -> Iterable[Any]:
-        if self._parts:
-            patch(self._loader, "dataset", self._parts[0]())
-            self._parts.rotate(-1)
-        return self._batches()
-
-
-def _own_parts(loader: Any) -> deque[Callable[[], Any]]:
-    """The parts of a dataset that has shards, as Hugging Face's have, in this worker's order.
-
-    Each worker begins at a different part, and a replacement pod at the same one. Empty if there are too few.
-    """
-    data, workers = loader.dataset, max(loader.num_workers, 1)
-    count = getattr(data, "num_shards", 1) // workers  # each of the loader's processes reads shards of its own
-    if count < 2 or (slot := int(os.environ["GRAPEVINE_POD"].split("-")[-2])) >= count:
-        return deque()
-    # 0, 1/2, 1/4, 3/4, 1/8, ... of the dataset: far from each other, however many workers there are.
-    digits = (count - 1).bit_length()
-    places = (int(f"{number:0{digits}b}"[::-1], 2) * count >> digits for number in range(2**digits))
-    first = list(dict.fromkeys(places))[slot]
-    return deque(functools.partial(data.shard, num_shards=count, index=(first + part) % count)
-                 for part in range(count))
+def _next_of_stream(assigned: Batches, stream: Stream) -> Iterator[Any]:
+    draw, plan = assigned.prepare(), assigned.plan
+    if not assigned.over:
+        stream.seek(draw.epoch * plan.batches + draw.position // plan.batch_size if draw.leased else None)
+    if assigned.deliver():
+        yield stream.read()
 
 
 def _indexed(loader: Any) -> Unsharded | None:
@@ -162,7 +117,7 @@ def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Callable[[], 
     """
     inner, batches = unwrap_loader(loader), functools.partial(type(loader).__iter__, loader)
     if (found := _indexed(loader)) is None:
-        return _StreamReader(assigned, inner, batches).available
+        return functools.partial(_next_of_stream, assigned, assigned.set_stream(loader, batches))
     plan, length = assigned.plan, known_length(found.batch_sampler)
     count, fewest = plan.samples // plan.batch_size, plan.fewest(getattr(found.batch_sampler, "drop_last", False))
     assigned.set_order(order := Order(found.batch_sampler, length or count))

@@ -70,6 +70,8 @@ class StateTransfer:
                    "before": self._before, "outer": outer.state_dict() if outer is not None else None,
                    "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
                    "rates": self._rates, "dataset": batches.plan.dataset}
+        if batches.stream is not None:
+            objects["stream"] = batches.stream.state_dict()
         tensors = dict(model_tensors(replica.models))
         every = with_weights or self._group.ranks.rank > 0  # rank 0 chooses for all
         return write_state(objects, tensors if every else self._not_averaged(tensors), self._group)
@@ -107,6 +109,8 @@ class StateTransfer:
             replica.sync.outer.load_state_dict(objects.get("outer"))
         if batches.order is not None and objects.get("order") is not None:
             batches.order.reseed(objects["order"], batches.order.offset)
+        if batches.stream is not None:
+            batches.stream.load_state_dict(objects.get("stream"))
         batches.skip_to(objects["data_epoch"])
         self._received = True
         self._went_back, self._loaded = replica.began, objects.get("before") if alike else None

@@ -1,4 +1,4 @@
-"""A user's script with batches of its own: KIND says which. It writes down what it trains on, and what it reads."""
+"""A user's script with batches of its own: KIND says which. It writes down what it trains on."""
 
 import os
 import pathlib
@@ -40,12 +40,9 @@ class Numbers(torch.utils.data.IterableDataset):
     def __iter__(self):
         for shard in self.shards:
             for number in shard:
-                global read
-                read += 1
                 yield torch.tensor(number)
 
 
-read = 0
 length = None
 if os.environ["KIND"] == "groups":
     own = torch.utils.data.DataLoader(torch.arange(1000), batch_sampler=Groups(), num_workers=1)
@@ -68,6 +65,4 @@ for _ in grapevine.epochs(int(os.environ["EPOCHS"])):
         optimizer.step()
         seen += numbers.tolist()
 pathlib.Path(os.environ["TRAINED"], str(os.getpid())).write_text("\n".join(map(str, seen)))
-with open(os.environ["SAVED"], "a") as saved:
-    print(read, file=saved)
 grapevine.finish()

@@ -1,0 +1,222 @@
+"""Tests exactly which samples of a stream a worker trains on, against a fake sidecar."""
+
+import contextlib
+import importlib
+import io
+import itertools
+import unittest
+import warnings
+from unittest import mock
+
+import datasets
+import torch
+import transformers
+from torch.utils.data import DataLoader, IterableDataset
+
+import grapevine
+import grapevine.transformers
+from fake_sidecar import FakeSidecar, SidecarTest, batches, end
+from grapevine import _job
+
+
+class Numbers(IterableDataset):
+    """Shards of numbers. `read` gets each number that is read, and the clock of the tests counts them."""
+
+    def __init__(self, shards, read):
+        self.shards, self.read, self.num_shards = shards, read, len(shards)
+
+    def shard(self, num_shards, index):
+        return Numbers(self.shards[index::num_shards], self.read)
+
+    def __iter__(self):
+        for number in itertools.chain(*self.shards):
+            self.read.append(number)
+            yield number
+
+
+def parquet(*lengths):
+    """A stream of the numbers from 0, with a file of each length."""
+    numbers, files = itertools.count(), [f"{number}.parquet" for number in range(len(lengths))]
+    for file, length in zip(files, lengths, strict=True):
+        datasets.Dataset.from_dict({"n": list(itertools.islice(numbers, length))}).to_parquet(file)
+    return datasets.IterableDataset.from_parquet(files, cache_dir="cache")
+
+
+def numbers_of(samples):
+    return [sample["n"] for sample in samples]
+
+
+class StreamTest(SidecarTest):
+    def train(self, loader, places, member=1, state=None, length=10**6, epochs=1, leased=True, ends=True):
+        """The batches of a worker that is assigned these. Sets `state` and `warnings` to those at its end."""
+        model, found = torch.nn.Linear(1, 1), []
+        messages = [{**each, "leased": leased} for each in batches(*places)]
+        last = end(length * epochs)[:1] if ends else []
+        with self.job(messages, last, member=member), warnings.catch_warnings(record=True) as said:
+            warnings.simplefilter("always")
+            shared = grapevine.share(loader, length)
+            grapevine.join(model, torch.optim.SGD(model.parameters(), lr=1))
+            transfer = _job.current().transfer
+            for _ in grapevine.epochs(epochs):
+                if state is not None and not found:
+                    transfer.load(state.map)
+                found += list(iter(shared))
+            self.state = transfer.save(with_weights=True)
+            self.state.close()
+        self.warnings = [str(each.message) for each in said if "grapevine" in each.filename]
+        return found
+
+    def check_warnings(self, *parts):
+        self.assertEqual(len(self.warnings), len(parts), self.warnings)
+        for warning, part in zip(self.warnings, parts, strict=True):
+            self.assertIn(part, warning)
+
+
+class SkippingTest(StreamTest):
+    def loader(self, shards=8, length=100, seconds=0.0, batch_size=None):
+        """Reading a sample takes so many seconds."""
+        self.read = read = []
+        patcher = mock.patch("grapevine._data.stream.time")
+        patcher.start().monotonic = lambda: seconds * len(read)
+        self.addCleanup(patcher.stop)
+        return DataLoader(Numbers([range(length * each, length * (each + 1)) for each in range(shards)], read),
+                          batch_size)
+
+    def test_a_worker_trains_on_the_assigned_batches_whatever_its_id(self):
+        places = [5, 8, 250, 251, 799, 120, 121, 7]  # the last ones were those of a lost worker
+        for shards, member in ((8, 1), (8, 30), (2, 3), (1, 2)):
+            self.assertEqual(self.train(self.loader(shards, 800 // shards), places, member), places)
+            self.check_warnings()
+
+    def test_an_epoch_continues_where_the_last_one_ended(self):
+        self.assertEqual(self.train(self.loader(), [0, 299, 300, 799, 800, 899], length=300, epochs=3),
+                         [0, 299, 300, 799, 0, 99])
+
+    def test_a_new_worker_does_not_read_the_shards_that_the_job_has_finished(self):
+        self.train(self.loader(), [1310])
+        self.assertEqual(self.train(self.loader(), [1320, 1205], member=2, state=self.state), [520, 405])
+        self.assertEqual(self.read, [*range(500, 521), *range(400, 406)])
+        self.check_warnings()
+
+    def test_workers_read_their_own_shards_if_skipping_is_slow(self):
+        for member, first in ((1, 100), (2, 500), (3, 300)):
+            found = self.train(self.loader(seconds=1), [0, *range(90, 400, 2)], member)
+            self.assertEqual(found, [0, *range(first, first + 155)])
+            self.assertEqual(self.read[68:], found[1:])  # it skipped for 60 s and a tenth of its time
+            self.check_warnings("reads its own shards of the stream from now on, because skipping")
+
+    def test_later_workers_continue_after_the_own_shards_of_earlier_ones(self):
+        self.assertEqual(self.train(self.loader(16, seconds=1), range(90, 240))[-1], 249)
+        state = self.state
+        for member, first in ((1, 300), (2, 1100), (3, 700)):
+            self.train(self.loader(16), [400, 401], member, state)
+            self.assertEqual(self.read, [first, first + 1])
+            self.check_warnings("because other workers of the job have done so")
+
+    def test_without_a_state_own_shards_begin_at_an_estimate_of_the_job_s_place(self):
+        self.assertEqual(self.train(self.loader(100, 10, seconds=1), [505]), [510])
+
+    def test_with_fewer_shards_than_workers_it_keeps_skipping(self):
+        self.assertEqual(self.train(self.loader(2, 400, seconds=1), [100, 300, 700]), [100, 300, 700])
+        self.check_warnings("spends much time skipping")
+
+    def test_a_worker_gives_up_a_place_that_is_too_far(self):
+        self.assertEqual(self.train(self.loader(1, 10**6, seconds=1), [10**5, 10**5 + 3]), [601, 604])
+        self.check_warnings("spends much time skipping", "has not reached the job's place in the stream after 600 s")
+
+    def test_a_worker_stops_skipping_when_the_job_ends(self):
+        loader = self.loader(seconds=1)
+        answer = FakeSidecar._next
+
+        def ends(sidecar, **more):
+            return {**answer(sidecar, **more), "over": len(self.read) >= 5}
+
+        with mock.patch.object(FakeSidecar, "_next", ends):
+            self.assertEqual(self.train(loader, [700], ends=False), [])
+        self.assertEqual(self.read, list(range(5)))
+
+    def test_a_worker_does_not_go_back_if_that_is_slow(self):
+        self.assertEqual(self.train(self.loader(1, seconds=1), [*range(90), 80, 81, 3]), [*range(92), 3])
+        self.check_warnings("going back would take too long")
+
+    def test_a_worker_reads_on_while_the_coordinator_is_unreachable(self):
+        self.assertEqual(self.train(self.loader(), [700, 20, 300], leased=False), [0, 1, 2])
+        self.check_warnings("the coordinator is unreachable")
+
+    def test_a_worker_with_another_batch_size_reads_its_own_shards(self):
+        self.train(self.loader(batch_size=2), [60])
+        found = self.train(self.loader(batch_size=4), [31], member=2, state=self.state)
+        self.assertEqual(found[0].tolist(), [600, 601, 602, 603])
+        self.check_warnings("because it has batch_size=4, but the job had 2")
+        self.train(self.loader(1, batch_size=2), [0])
+        self.train(self.loader(1, batch_size=4), [1], member=2, state=self.state)
+        self.check_warnings("too few shards")
+
+    def test_a_state_of_release_0_3_has_no_place(self):
+        self.train(DataLoader(range(10)), [0])
+        self.assertEqual(self.train(self.loader(), [250], state=self.state), [250])
+        self.check_warnings("an earlier release")
+
+    def test_empty_shards_are_passed_over(self):
+        self.assertEqual(self.train(DataLoader(Numbers([[], [1], [], [], [2], []], []), None), [1, 0, 2, 3]),
+                         [2, 1, 1, 2])
+        with self.assertRaisesRegex(grapevine.Unsupported, "no batches"):
+            self.train(DataLoader(Numbers([[], []], [])), [0])
+
+
+class Model(torch.nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.weight, self.seen = torch.nn.Parameter(torch.zeros(1)), []
+
+    def forward(self, n):
+        self.seen += n.tolist()
+        return {"loss": self.weight.sum()}
+
+
+class DatasetsTest(StreamTest):
+    def setUp(self):
+        super().setUp()
+        patcher = mock.patch("datasets.config.SLEEP_TIME_ON_THREADS_SHUTDOWN", 0)  # after each shuffled Parquet shard
+        patcher.start()
+        self.addCleanup(patcher.stop)
+
+    def test_workers_of_different_speed_train_on_each_sample_once_in_each_pass(self):
+        for num_workers in (0, 2):
+            found, state = {}, None
+            for member, places in enumerate(([*range(12), *range(30, 45)], [14, 15, 12, 13], [*range(16, 30)],
+                                             range(45, 60)), 1):
+                stream = parquet(20, 2, 10, 16, 12).shuffle(seed=1, buffer_size=8)
+                loader = DataLoader(stream, 2, num_workers=num_workers, collate_fn=numbers_of)
+                found.update(zip(places, self.train(loader, places, member, state, length=30, epochs=2), strict=True))
+                self.check_warnings()
+                state = self.state if member == 3 else None
+            passes = [[number for place in range(first, first + 30) for number in found[place]] for first in (0, 30)]
+            self.assertEqual([sorted(each) for each in passes], 2 * [list(range(60))])
+            self.assertNotEqual(*passes)
+
+    def test_skip_take_and_repeat_apply_to_the_whole_stream(self):
+        stream = parquet(4, 4, 4)
+        for changed, numbers in ((stream.skip(6), range(6, 12)), (stream.take(6), range(6)),
+                                 (stream.repeat(None), range(12))):
+            loader = DataLoader(changed.map(lambda sample: sample), None)
+            self.assertEqual(numbers_of(self.train(loader, range(len(numbers)))), list(numbers))
+
+    def test_the_trainer_has_the_same_order_in_each_worker_and_after_its_own_checkpoint(self):
+        def train(places, resume=None):
+            arguments = transformers.TrainingArguments("out", max_steps=24, per_device_train_batch_size=2, save_steps=8,
+                                                       use_cpu=True, report_to=[], disable_tqdm=True)
+            model, stream = Model(), parquet(10, 2, 12).shuffle(seed=1, buffer_size=8)
+            with self.job(batches(*places), end(24)), contextlib.redirect_stdout(io.StringIO()):
+                callback = importlib.reload(grapevine.transformers).GossipCallback()  # it patches when it is imported
+                transformers.Trainer(model, arguments, train_dataset=stream, callbacks=[callback]).train(resume)
+            return model.seen
+
+        whole = train(range(24))
+        self.assertEqual([sorted(whole[:24]), sorted(whole[24:])], 2 * [list(range(24))])
+        self.assertEqual(train([9, 10, 20, 14], "out/checkpoint-8"), whole[18:22] + whole[40:42] + whole[28:30])
+
+
+if __name__ == "__main__":
+    datasets.disable_progress_bars()
+    unittest.main()
