@@ -155,10 +155,12 @@ void ScriptLink::Receive() {
     return;
   }
   const bool leaves = message.body["kind"] == "leave";
+  const nlohmann::json reason = leaves ? message.body.value("reason", nlohmann::json()) : nullptr;
   received_.push_back(std::move(message));
   if (!leaves) return;
   Deliver();  // "leave" also says which batches were done
-  EndWith({.left = true, .reason = "its script leaves the job"});
+  EndWith({.left = true,
+           .reason = reason.is_string() ? reason.get<std::string>() : "its script leaves the job"});
 }
 
 void ScriptLink::EndWith(Farewell farewell) {

@@ -44,7 +44,7 @@ namespace grapevine::script {
 //   finalize   sidecar  speaks, said, inherited_turn                  finalized
 //   finalized  script   loss, accuracy, metrics                       saved
 //   again      sidecar  the job goes back, and this script cannot
-//   leave      script   done
+//   leave      script   done; reason, for the job's event
 //   raised     script   error: what ends the script
 //   stopped    sidecar  how, reason; its last message
 // clang-format on
