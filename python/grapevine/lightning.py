@@ -6,8 +6,9 @@ from typing import Any, Literal
 from ._compat import lightning as compat
 from ._compat.lightning import pl
 from ._job import can_join
-from ._trainers.lightning import Fit, check_trainer
+from ._trainers.lightning import Fit, check_trainer, settings_of
 from ._trainers.loop import connect
+from ._trainers.settings import note_tuning
 from ._types import Nesterov, Options
 
 __all__ = ["GossipCallback"]
@@ -29,6 +30,8 @@ class GossipCallback(compat.EarlyCallback):
                  outer: Nesterov | None = None) -> None:
         self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, outer)
         self._sanity_steps: int | None = None  # the Trainer's own number, if this run joins a job
+        self._settings: dict[str, Any] = {}  # of the module, before a checkpoint or the sanity check changes it
+        self._schedulers: list[Any] = []  # as the module has configured them
 
     def on_run_start(self, trainer: Any) -> None:
         self._sanity_steps = None
@@ -41,10 +44,19 @@ class GossipCallback(compat.EarlyCallback):
         first = connect().connection.member == 1  # it is expected to become the chief
         self._sanity_steps = trainer.num_sanity_val_steps
         trainer.num_sanity_val_steps = self._sanity_steps if first else 0
-        if not any(type(each).__name__.endswith("Finder") for each in trainer.callbacks):  # these save and load files
+        self._settings = settings_of(trainer.lightning_module)
+        if any(type(each).__name__.endswith("Finder") for each in trainer.callbacks):  # these save and load files
+            note_tuning(connect().connection)
+        else:
             compat.set_rank(trainer, connect().connection.group.ranks.rank + (not first))
+
+    def on_fit_start(self, trainer: Any, pl_module: pl.LightningModule) -> None:
+        # StochasticWeightAveraging removes them if it resumes, but all workers must pass on as many schedulers.
+        self._schedulers = [each.scheduler for each in trainer.lr_scheduler_configs]
 
     def on_train_start(self, trainer: Any, pl_module: pl.LightningModule) -> None:
         if self._sanity_steps is not None:
             trainer.num_sanity_val_steps = self._sanity_steps
-            trainer.callbacks = [Fit(trainer, pl_module, self._options, self._evaluate), *trainer.callbacks]
+            schedulers = [each.scheduler for each in trainer.lr_scheduler_configs] or self._schedulers
+            fit = Fit(trainer, schedulers, self._settings, self._options, self._evaluate)
+            trainer.callbacks = [fit, *trainer.callbacks]

@@ -34,6 +34,11 @@ def end(done, chief=True, finalizes=True):
     return [{"kind": "next", "done": done, "over": True, "speaks": chief}, *last]
 
 
+def donate():
+    """The state that this process's worker would send to a new one now."""
+    return _job.current().transfer.save(with_weights=False)
+
+
 class FakeSidecar:
     """Plays its next message whenever the script waits for the job. Nobody else changes the weights."""
 
@@ -44,13 +49,21 @@ class FakeSidecar:
         self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid"}])
         self._job = {"done": 0, "over": False, "speaks": False}
         self._buffer = None
+        self.donated = self.checkpoint = None  # a state from `donate`, with which the worker starts
+        self.left = None  # its message, if it has left the job
 
     def send(self, message, files=()):
         kind = message["kind"]
         if kind == "model":
             self.model, self._buffer = json.loads(mmap.mmap(files[0], 0)[:]), mmap.mmap(files[1], 0)
+            if self.checkpoint is not None:
+                self._answers.append({"kind": "load", "file": os.dup(self.checkpoint.file)})
         if kind in ("model", "post"):
             self._answers.append({"kind": "box", "add": False, **_PLAN})
+            if kind == "model" and self.donated is not None:
+                self._answers[-1]["file"] = os.dup(self.donated.file)
+        elif kind == "leave":
+            self.left = message
         elif kind == "say":
             self.published.append(json.loads(message["text"]))
         elif kind == "finalized":

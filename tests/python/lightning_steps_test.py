@@ -14,10 +14,11 @@ from unittest import mock
 import lightning
 import torch
 from lightning.pytorch import callbacks, loggers
+from lightning.pytorch.utilities.types import LRSchedulerConfig
 from lightning_utilities.core.rank_zero import rank_zero_only
 
 import grapevine.lightning
-from fake_sidecar import SidecarTest, batches, end
+from fake_sidecar import SidecarTest, batches, donate, end
 from grapevine._compat import lightning as compat
 
 logging.getLogger("lightning.pytorch").setLevel(logging.ERROR)
@@ -29,10 +30,11 @@ class Module(lightning.LightningModule):
         super().__init__()
         self.weight = torch.nn.Parameter(torch.zeros(1))
         self.schedule, self.losses, self.lost = schedule, iter(losses), lost
-        self.trained, self.validated = [], []
+        self.trained, self.validated, self.rates = [], [], {}
 
     def training_step(self, batch, _):
         self.trained.append(self.current_epoch)
+        self.rates[self.current_epoch] = round(self.trainer.optimizers[0].param_groups[0]["lr"], 6)
         self.log("train_loss", 1.0)
         return self.weight.sum()
 
@@ -49,6 +51,59 @@ class Module(lightning.LightningModule):
             return {"optimizer": optimizer, "lr_scheduler": {"scheduler": scheduler, "monitor": "val_loss"}}
         scheduler = torch.optim.lr_scheduler.StepLR(optimizer, 1000)
         return {"optimizer": optimizer, "lr_scheduler": {"scheduler": scheduler, "interval": self.schedule or "step"}}
+
+
+class Normalising(Module):
+    """Its loss leaves the weight alone, and it lowers its rate in each epoch."""
+
+    def __init__(self):
+        super().__init__()
+        self.norm = torch.nn.BatchNorm1d(1)
+
+    def training_step(self, batch, _):
+        self.norm(batch.float().expand(2, 1) + self.weight.detach())
+        return 0 * super().training_step(batch, _)
+
+    def on_train_epoch_start(self):
+        if self.current_epoch < 6:
+            self.weight.data.fill_(self.current_epoch)
+
+    def configure_optimizers(self):
+        optimizer = torch.optim.SGD(self.parameters(), lr=1)
+        return [optimizer], [torch.optim.lr_scheduler.StepLR(optimizer, 1, 0.9)]
+
+
+class Donor(lightning.Callback):
+    """Keeps the worker's state at its first batch in this epoch."""
+
+    def __init__(self, epoch):
+        self.epoch, self.state = epoch, None
+
+    def on_train_batch_start(self, trainer, *_):
+        if trainer.current_epoch == self.epoch and self.state is None:
+            self.state = donate()
+
+
+class Halving(lightning.Callback):
+    """From epoch 1 on, the rate is halved every 10 steps."""
+
+    def __init__(self, how):
+        self.how, self.done = how, False
+
+    def on_train_epoch_start(self, trainer, _):
+        if trainer.current_epoch >= 1 and not self.done:
+            self.done, configs = True, trainer.lr_scheduler_configs
+            scheduler = torch.optim.lr_scheduler.LambdaLR(trainer.optimizers[0], lambda step: 0.5**step)
+            config = LRSchedulerConfig(scheduler, interval="step", frequency=10)
+            if self.how == "in place":
+                configs[0].scheduler, configs[0].frequency = scheduler, 10
+            else:
+                configs[:] = [config] if self.how == "replace" else [*configs, config]
+
+
+def swa(**options):
+    """From the epoch with the index 2 on."""
+    return callbacks.StochasticWeightAveraging(0.1, **{"swa_epoch_start": 3, "annealing_epochs": 3, **options})
 
 
 def kept():
@@ -68,12 +123,12 @@ class Test(SidecarTest):
         self.module = module or Module()
         self.kept = callbacks.ModelCheckpoint("kept", "{epoch}-{step}", monitor=None if every else "val_loss",
                                               save_top_k=-1, every_n_train_steps=every)
-        self.trainer = lightning.Trainer(**{
-            "max_epochs": 2, "accelerator": "cpu", "logger": loggers.CSVLogger("."), "num_sanity_val_steps": 0,
-            "enable_model_summary": False, "callbacks": [self.kept, *others, grapevine.lightning.GossipCallback()],
-            **options})
-        with contextlib.redirect_stdout(io.StringIO()), warnings.catch_warnings():
-            warnings.simplefilter("ignore")
+        with contextlib.redirect_stdout(io.StringIO()), warnings.catch_warnings(record=True) as self.warned:
+            warnings.simplefilter("always")
+            self.trainer = lightning.Trainer(**{
+                "max_epochs": 2, "accelerator": "cpu", "logger": loggers.CSVLogger("."), "num_sanity_val_steps": 0,
+                "enable_model_summary": False, "callbacks": [self.kept, *others, grapevine.lightning.GossipCallback()],
+                **options})
             self.trainer.fit(self.module, torch.utils.data.DataLoader(range(20)), torch.utils.data.DataLoader([0]),
                              ckpt_path=resume)
         return self.module
@@ -194,6 +249,112 @@ class Test(SidecarTest):
         with self.job(batches(0, 16), end(40)):
             self.fit(Own())
         self.assertEqual(self.trainer.lr_scheduler_configs[0].scheduler.steps, 10)
+
+    def test_stochastic_weight_averaging_has_the_rates_and_the_final_model_of_a_single_process(self):
+        for strategy in ("cos", "linear"):
+            alone = self.fit(Normalising(), [swa(annealing_strategy=strategy)], max_epochs=6)
+            with self.subTest(strategy), self.job(batches(*range(0, 120, 10)), end(120)) as sidecar:
+                module = self.fit(Normalising(), [swa(annealing_strategy=strategy)], max_epochs=6)
+                self.assertEqual((module.rates, module.validated[:-1]), (alone.rates, alone.validated[:-1]))
+                torch.testing.assert_close(module.state_dict(), alone.state_dict())
+                self.assertEqual((sidecar.model["data_epochs"], module.trained.count(6)), (6, 20))
+                torch.testing.assert_close([module.weight.item(), module.norm.running_mean.item()], [2.5, 9.5 + 2.5],
+                                           rtol=0, atol=1e-5)
+                best = torch.load(self.kept.best_k_models.popitem()[0], weights_only=False)
+                torch.testing.assert_close(best["state_dict"], alone.state_dict())
+
+    def test_a_worker_that_skips_the_first_epochs_of_stochastic_weight_averaging_gets_its_rates(self):
+        alone = self.fit(Normalising(), [swa()], max_epochs=6)
+        with self.job(batches(0, 65, 85, chief=False), end(120), member=2):
+            module = self.fit(Normalising(), [swa()], max_epochs=6)
+        self.assertEqual([module.rates[3], module.rates[4]], [alone.rates[3], alone.rates[4]])
+
+    def test_a_worker_that_has_skipped_all_epochs_of_stochastic_weight_averaging_returns_its_trained_model(self):
+        with self.job(batches(0, 1, chief=False), end(120), member=2):
+            self.assertEqual(self.fit(Module(), [swa()], max_epochs=6).weight.item(), -2)
+
+    def test_a_new_worker_continues_stochastic_weight_averaging(self):
+        with self.job(batches(*range(0, 120, 20)), end(120)):
+            first = self.fit(Normalising(), [swa(), donor := Donor(3)], max_epochs=6)
+        with self.job(batches(65, 80, 100), end(120), member=2) as sidecar:
+            sidecar.donated = donor.state
+            module = self.fit(Normalising(), [swa()], max_epochs=6)
+        self.assertEqual(module.rates, {epoch: first.rates[epoch] for epoch in (3, 4, 5, 6)})
+        self.assertEqual(module.weight.item(), 2.5)
+
+    def test_a_job_resumes_stochastic_weight_averaging_from_a_checkpoint_of_the_trainer(self):
+        alone = self.fit(Normalising(), [swa()], max_epochs=6)
+        with self.job(batches(80, 100), end(120)), torch.serialization.safe_globals([getattr]):
+            module = self.fit(Normalising(), [swa()], resume="kept/epoch=3-step=80.ckpt", max_epochs=6)
+        self.assertEqual(module.rates, {epoch: alone.rates[epoch] for epoch in (4, 5, 6)})
+
+    def test_the_chief_does_not_set_the_rate_of_a_plateau_scheduler_that_was_replaced(self):
+        with self.job(batches(*range(0, 120, 20)), end(120)) as chief:
+            first = self.fit(Module("plateau"), [swa()], max_epochs=6)
+        with self.job(batches(0, 20, chief=False), batches(40, chief=False, state=chief.published[2]),
+                      batches(60, 80, chief=False), batches(100, 101, chief=False, state=chief.published[-2]),
+                      end(120), member=2):
+            self.assertEqual(self.fit(Module("plateau"), [swa()], max_epochs=6).rates[5], first.rates[5])
+
+    def test_a_scheduler_that_a_callback_adds_or_replaces_follows_the_job(self):
+        for how in ("add", "replace", "in place"):
+            with self.subTest(how):
+                with self.job(batches(0, 33, 45, 65), end(80)):
+                    first = self.fit(others=[Halving(how), donor := Donor(2)], max_epochs=4)
+                self.assertEqual(first.rates, {0: 1, 1: 0.5, 2: 0.25, 3: 0.0625})
+                with self.job(batches(46, 65), end(80), member=2) as sidecar:
+                    sidecar.donated = donor.state
+                    self.assertEqual(self.fit(others=[Halving(how)], max_epochs=4).rates, {2: 0.25, 3: 0.0625})
+
+    def test_a_new_worker_whose_callback_does_not_replace_the_scheduler_is_warned(self):
+        with self.job(batches(0, 33), end(40)):
+            self.fit(others=[Halving("replace"), donor := Donor(1)])
+        with self.job(batches(34), end(40), member=2) as sidecar:
+            sidecar.donated = donor.state
+            self.fit()
+        self.assertIn("added the scheduler LambdaLR in other workers", str([*map(str, self.warned)]))
+
+    def test_weight_averaging_is_updated_for_the_steps_and_epochs_of_all_workers(self):
+        class Jumping(Module):
+            """Its weight is 0 after the first step, and 1 after all others."""
+
+            def training_step(self, batch, _):
+                self.weight.data.fill_(self.global_step > 0)
+                return 0 * self.weight.sum()
+
+        rules = {"ema": lambda: callbacks.EMAWeightAveraging(decay=0.95), "mean": callbacks.WeightAveraging,
+                 "every 3": lambda: callbacks.EMAWeightAveraging(decay=0.9, update_every_n_steps=3),
+                 "epochs": lambda: callbacks.EMAWeightAveraging(decay=0.97, update_starting_at_epoch=0),
+                 "own": lambda: callbacks.WeightAveraging(avg_fn=lambda old, new, _: old + (new - old)**2 / 9)}
+        for name, rule in rules.items():
+            with self.subTest(name):
+                alone = self.fit(Jumping(), [rule()], max_epochs=4).weight.item()
+                with self.job(batches(0, 1, 7, 45, 65), end(80)):
+                    first = self.fit(Jumping(), [rule(), donor := Donor(2)], max_epochs=4)
+                self.assertAlmostEqual(first.weight.item(), alone, delta=1e-5)
+        with self.job(batches(46, 65), end(80), member=2) as sidecar:
+            sidecar.donated = donor.state
+            self.assertAlmostEqual(self.fit(Jumping(), [rule()], max_epochs=4).weight.item(), alone, delta=1e-5)
+
+    def test_a_worker_with_other_hyperparameters_stays_idle_unless_a_finder_has_measured_them(self):
+        class RateFinder(lightning.Callback):
+            pass
+
+        def module(rate):
+            own = Module()
+            own.hparams.update(optimizer={"rate": rate}, start_time=rate)
+            return own
+
+        with self.job(batches(0), end(40)):
+            self.fit(module(0.5), [donor := Donor(0)])
+        with (self.job(member=2) as sidecar,
+              mock.patch("grapevine._trainers.settings.time.sleep", side_effect=SystemExit)):
+            sidecar.donated = donor.state
+            self.assertRaises(SystemExit, self.fit, module(0.25))
+        self.assertIn("(optimizer.rate is 0.25 instead of 0.5)", sidecar.left["reason"])
+        with self.job(batches(5), end(40), member=2) as sidecar:
+            sidecar.donated = donor.state
+            self.assertEqual(self.fit(module(0.25), [RateFinder()]).trained, [0])
 
     def test_nothing_is_patched_outside_a_job(self):
         def check():

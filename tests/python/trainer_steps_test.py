@@ -6,6 +6,7 @@ import io
 import os
 import pathlib
 import unittest
+import warnings
 from unittest import mock
 
 import torch
@@ -13,7 +14,7 @@ import transformers
 from transformers.trainer_callback import CallbackHandler
 
 import grapevine.transformers
-from fake_sidecar import SidecarTest, batches, end
+from fake_sidecar import SidecarTest, batches, donate, end
 from grapevine._weights.buffer import SharedBuffer
 
 STEPS = {"eval_strategy": "steps", "eval_steps": 5, "save_steps": 5}
@@ -24,8 +25,11 @@ BEST = {"load_best_model_at_end": True, "metric_for_best_model": "score", "great
 class Model(torch.nn.Module):
     """Its weight counts the steps of this worker, and its loss is always 1."""
 
-    def __init__(self):
+    main_input_name = "labels"  # so each batch has one token
+
+    def __init__(self, setting=0.5):
         super().__init__()
+        self.setting = setting
         self.weight = torch.nn.Parameter(torch.zeros(1))
 
     def forward(self, labels):
@@ -45,6 +49,48 @@ class Lost(transformers.TrainerCallback):
             raise InterruptedError
 
 
+class Donor(transformers.TrainerCallback):
+    """Keeps the worker's state after its last step."""
+
+    def on_step_begin(self, *_, **__):
+        self.state = donate()
+
+
+class Counting(transformers.Trainer):
+    """Each batch has 100 operations, and 7 tokens that are counted as TRL counts them."""
+
+    def __init__(self, *args, **kwargs):
+        super().__init__(*args, **kwargs)
+        self._total_train_tokens, self._metrics = 0, {"train": {}}
+
+    def floating_point_ops(self, inputs):
+        return 100
+
+    def training_step(self, *args):
+        self._total_train_tokens += 7
+        self._metrics["train"]["num_tokens"] = [self._total_train_tokens]
+        return super().training_step(*args)
+
+    def log(self, logs, *args):
+        super().log({**logs, **{name: values[0] for name, values in self._metrics["train"].items()}}, *args)
+
+
+class Searching(transformers.Trainer):
+    """Calls `train` as `hyperparameter_search` does for a trial."""
+
+    def train(self, resume):
+        with mock.patch("transformers.integrations.hp_params", dict), mock.patch.object(self, "_get_output_dir"):
+            return super().train(resume, trial={"seed": self.args.seed})
+
+
+COUNTS = {"kind": Counting, "include_num_input_tokens_seen": "all", "logging_steps": 10}
+
+
+def counted(trainer):
+    return [(each["step"], each["num_input_tokens_seen"], each["num_tokens"])
+            for each in trainer.state.log_history if "loss" in each]
+
+
 def patched():
     return (CallbackHandler.on_train_begin, transformers.trainer.skip_first_batches,
             transformers.trainer.get_last_checkpoint, transformers.trainer_utils.get_last_checkpoint)
@@ -59,16 +105,16 @@ def saved():
 
 
 class Test(SidecarTest):
-    def train(self, callbacks=(), scores=(), resume=None, evaluate=None, **options):
+    def train(self, callbacks=(), scores=(), resume=None, evaluate=None, kind=transformers.Trainer, model=None,
+              **options):
         """By default 2 epochs of 20 steps. `scores`: the results of this worker's evaluations."""
         own = importlib.reload(grapevine.transformers).GossipCallback(evaluate)  # it patches when it is imported
         arguments = transformers.TrainingArguments("out", **{
             "num_train_epochs": 2, "per_device_train_batch_size": 1, "use_cpu": True, "report_to": [],
             "disable_tqdm": True, **options})
         samples, scores = [{"labels": 0}] * 20, iter(scores)
-        self.trainer = transformers.Trainer(Model(), arguments, train_dataset=samples, eval_dataset=samples[:1],
-                                            compute_metrics=lambda _: {"score": next(scores, 9)},
-                                            callbacks=[*callbacks, own])
+        self.trainer = kind(model or Model(), arguments, train_dataset=samples, eval_dataset=samples[:1],
+                            compute_metrics=lambda _: {"score": next(scores, 9)}, callbacks=[*callbacks, own])
         with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
             self.output = self.trainer.train(resume)
         return self.trainer
@@ -96,6 +142,92 @@ class Test(SidecarTest):
         self.assertEqual([(each["step"], each["loss"]) for each in history[:-1]], [(10, 1), (20, 1), (30, 1), (40, 1)])
         self.assertEqual(self.output.metrics["train_loss"], 1)
 
+    def test_tokens_and_operations_are_those_of_all_workers(self):
+        with self.job(batches(0, 4, 12, 23, 31), end(40)):
+            trainer = self.train(save_steps=20, **COUNTS)
+        self.assertEqual(counted(trainer), [(step, step, 7 * step) for step in (10, 20, 30, 40)])
+        kept = transformers.TrainerState.load_from_json("out/checkpoint-20/trainer_state.json")
+        self.assertEqual((kept.total_flos, self.output.metrics["total_flos"]), (2000, 4000))
+
+    def test_a_successor_and_a_new_worker_continue_the_counts_of_the_job(self):
+        with self.job(batches(0, 6, 11, 16)) as lost:
+            self.assertRaises(InterruptedError, self.train, [Lost(15), donor := Donor()], **STEPS, **COUNTS)
+        for state, donated in (lost.published[-1], None), (None, donor.state):
+            with (self.subTest(new=state is None), mock.patch.object(Counting, "floating_point_ops", lambda *_: 1),
+                  self.job(batches(12, 16, chief=False, state=state), batches(22), end(40), member=2) as sidecar):
+                sidecar.donated = donated
+                self.assertEqual(self.train(**COUNTS).state.total_flos, 10 * 100 + 30 * 1)
+
+    def test_a_resumed_job_continues_the_counts_of_its_checkpoint(self):
+        self.train(max_steps=12, save_steps=12, **COUNTS)
+        with self.job(batches(12, 14, 22, 31, 32), end(40)):
+            trainer = self.train(resume=True, **COUNTS)
+        self.assertEqual(counted(trainer), [(step, step, 7 * step) for step in (10, 20, 30, 40)])
+        self.assertEqual(trainer.state.total_flos, 4000)
+
+    def donor(self, **options):
+        with self.job(batches(0), end(40)):
+            self.train([donor := Donor()], **options)
+        return donor.state
+
+    def assert_stays_idle(self, reason, donated=None, pod="train-1-0", **options):
+        with (self.job(member=2) as sidecar, mock.patch.dict(os.environ, GRAPEVINE_POD=pod),
+              mock.patch("grapevine._trainers.settings.time.sleep", side_effect=SystemExit),
+              warnings.catch_warnings(record=True) as warned):
+            warnings.simplefilter("always")
+            sidecar.donated = donated
+            self.assertRaises(SystemExit, self.train, **options)
+        self.assertIn(reason, sidecar.left["reason"])
+        self.assertIn(reason, str(warned[-1].message))
+
+    def test_a_worker_that_has_drawn_other_hyperparameters_stays_idle(self):
+        state = self.donor(learning_rate=0.25)
+        self.assert_stays_idle("Model.setting is 0.75 instead of 0.5", state, model=Model(0.75), learning_rate=0.25)
+        self.assert_stays_idle("learning_rate is 0.5 instead of 0.25", state, learning_rate=0.5)
+        with mock.patch.dict(os.environ, GRAPEVINE_MACHINE="node", GRAPEVINE_JOB="train"):
+            self.assert_stays_idle("learning_rate is 0.5", state, "train-node-0-0", learning_rate=0.5)
+
+    def test_workers_of_another_group_or_command_may_have_other_hyperparameters(self):
+        state = self.donor(learning_rate=0.25)
+        for other in (lambda: mock.patch.dict(os.environ, GRAPEVINE_POD="train-large-0-0"),
+                      lambda: mock.patch("sys.argv", ["train.py", "--lr", "0.5"])):
+            with self.job(batches(5), end(40), member=2) as sidecar, other():
+                sidecar.donated = state
+                self.assertEqual(self.train(learning_rate=0.5).state.global_step, 40)
+
+    def test_a_worker_with_another_batch_size_or_other_integers_trains_with_a_warning(self):
+        state = self.donor(model=Model(1))
+        for text, done, options in (("Model.setting is 2 instead of 1", 40, {"model": Model(2)}),
+                                    ("learning_rate is", 20, {"per_device_train_batch_size": 2, "learning_rate": 0.5})):
+            with self.job(batches(5), end(done), member=2) as sidecar, warnings.catch_warnings(record=True) as warned:
+                warnings.simplefilter("always")
+                sidecar.donated = state
+                self.assertEqual(self.train(**options).state.global_step, done)
+            self.assertIn(f"averaged with workers that have other settings: {text}", str([*map(str, warned)]))
+
+    def test_a_job_resumes_from_its_checkpoint_with_other_hyperparameters_and_a_warning(self):
+        state = self.donor()
+        with self.job(batches(5), end(40)) as sidecar, warnings.catch_warnings(record=True) as warned:
+            warnings.simplefilter("always")
+            sidecar.checkpoint = state
+            self.assertEqual(self.train(model=Model(0.75)).state.global_step, 40)
+        self.assertIn("checkpoint with other hyperparameters: Model.setting is 0.75", str([*map(str, warned)]))
+
+    def test_a_search_runs_in_one_worker_and_its_first_trial_is_not_the_result(self):
+        with self.job(batches(0), end(40)) as sidecar:
+            self.train([donor := Donor()], kind=Searching, eval_strategy="epoch", save_strategy="no", seed=1)
+        self.assertEqual((evaluated(self.trainer), sidecar.result), ([40], {}))
+        self.assert_stays_idle("hyperparameter_search() runs in one worker", kind=Searching, seed=1)
+        self.assert_stays_idle("seed is 2 instead of 1", donor.state, "train-large-0-0", kind=Searching, seed=2)
+
+    def test_a_script_that_trains_again_after_the_job_is_warned_once(self):
+        with self.job(batches(0), end(40)):
+            self.train()
+        with warnings.catch_warnings(record=True) as warned:
+            warnings.simplefilter("always")
+            self.train()
+        self.assertEqual(sum("now trains in a single worker" in str(each.message) for each in warned), 1)
+
     def test_accumulated_batches_are_one_step(self):
         with self.job(batches(0, 1, 12, 13, 20, 21, 32, 33), end(40)):
             trainer = self.train(gradient_accumulation_steps=2, **STEPS)
@@ -109,7 +241,8 @@ class Test(SidecarTest):
     def test_a_successor_continues_the_history_and_the_best_model_of_a_lost_chief(self):
         with self.job(batches(0, 6, 11, 16)) as lost:
             self.assertRaises(InterruptedError, self.train, [Lost(15)], scores=[3, 1], **STEPS, **BEST)
-        self.assertEqual(list(lost.published[-1]), ["epochs", "evaluations", "found", "saved", "best", "callbacks"])
+        self.assertEqual(list(lost.published[-1]), ["epochs", "evaluations", "found", "saved", "best", "callbacks",
+                                                    "counts"])
         with self.job(batches(1, 16, chief=False, state=lost.published[-1]), batches(18, 22), end(40), member=2):
             trainer = self.train(**STEPS, **BEST, disable_tqdm=False)
         self.assertEqual((evaluated(trainer), saved()), 2 * ([5, 10, 15, 20, 40],))

@@ -23,6 +23,9 @@ LIGHTNING = Library("lightning", "2.6", "2.6")._replace(package=pl.__name__)
 _NAMES = [f"{owner}.{name}" for owner, names in {
     ":Trainer": "_logger_connector",
     "callbacks:ModelCheckpoint": "_every_n_train_steps",
+    "callbacks:StochasticWeightAveraging": "_average_model _init_n_averaged _latest_update_epoch _scheduler_state "
+                                           "_swa_scheduler _model_contains_batch_norm _max_epochs",
+    "callbacks:WeightAveraging": "_average_model _latest_update_step _latest_update_epoch",
     "loggers:CSVLogger": "_version", "loggers:TensorBoardLogger": "_version",
     "loggers.csv_logs:ExperimentWriter": "metrics",
     "loops:_FitLoop": "_combined_loader _data_fetcher _can_stop_early epoch_progress max_batches on_iteration_done",
@@ -117,6 +120,53 @@ class FitLoop:
 def _move(progress: Any, by: int) -> None:
     for tracker in (progress.total, progress.current):
         vars(tracker).update({name: value + by for name, value in vars(tracker).items()})
+
+
+class Swa:
+    """A StochasticWeightAveraging callback of a Trainer that has begun to fit."""
+
+    def __init__(self, callback: Any) -> None:
+        self.callback, self.model = callback, callback._average_model
+        # It has raised the Trainer's max_epochs, for an epoch that only estimates BatchNorm's statistics.
+        self.adds_epoch = bool(callback._model_contains_batch_norm) and callback._max_epochs != -1
+
+    def progress(self) -> dict[str, Any]:
+        own, state = self.callback, self.callback.state_dict()
+        return {"count": state["n_averaged"] or own._init_n_averaged, "epoch": state["latest_update_epoch"],
+                "scheduler": state["scheduler_state"] or own._scheduler_state}
+
+    def set_progress(self, progress: dict[str, Any]) -> None:
+        own = self.callback
+        own._init_n_averaged, own._latest_update_epoch = progress["count"], progress["epoch"]
+        own._scheduler_state = progress["scheduler"]
+        if own.n_averaged is not None:
+            own.n_averaged.fill_(progress["count"])
+
+    def steps_of(self, scheduler: Any) -> int | None:
+        """How often the callback's scheduler has stepped; None for any other. Its `last_epoch` does not begin at 0."""
+        return scheduler.state_dict()["_step_count"] - 1 if scheduler is self.callback._swa_scheduler else None
+
+
+class WeightAverage:
+    """A WeightAveraging callback of a Trainer that has begun to fit."""
+
+    def __init__(self, callback: Any) -> None:
+        self.callback, self.averaged, self.model = callback, callback._average_model, callback._average_model.module
+
+    def progress(self) -> dict[str, Any]:
+        return {"count": int(self.averaged.n_averaged), "epoch": self.callback._latest_update_epoch}
+
+    def set_progress(self, progress: dict[str, Any]) -> None:
+        self.averaged.n_averaged.fill_(progress["count"])
+        self.set_epoch(progress["epoch"])
+
+    def set_epoch(self, epoch: int) -> None:
+        """The callback makes no update for this epoch or earlier ones."""
+        self.callback._latest_update_epoch = epoch
+
+    def set_step(self, step: int) -> None:
+        """Likewise for the Trainer's `global_step`."""
+        self.callback._latest_update_step = step
 
 
 def set_rank(trainer: Any, rank: int) -> None:

@@ -1,8 +1,10 @@
 """The patches of Hugging Face's Trainer, and the names that it does not document."""
 
 import contextlib
+import inspect
 import pathlib
 import shutil
+import traceback
 from collections.abc import Callable
 from typing import Any
 
@@ -16,7 +18,7 @@ from .wrappers import is_redirected
 TRANSFORMERS = Library("transformers", "4.57", "5.27")
 _NAMES = ("trainer:skip_first_batches", "trainer:get_last_checkpoint", "trainer_utils:get_last_checkpoint",
           "trainer_callback:CallbackHandler.on_train_begin", "trainer_callback:CallbackHandler.callbacks",
-          "trainer_callback:TrainerState.best_global_step")
+          "trainer_callback:TrainerState.best_global_step", "trainer:Trainer.current_flos")
 STATE_FILE = "trainer_state.json"  # the last file that is written to a checkpoint
 
 
@@ -35,6 +37,38 @@ def install(on_train_begin: Callable[[CallbackHandler], None]) -> None:
     # A worker trains on the batches that it is assigned, wherever its checkpoint was.
     patch(trainer, "skip_first_batches",
           lambda loader, batches: loader if is_redirected(loader) else skip_first_batches(loader, batches))
+
+
+def trainer_of(handler: CallbackHandler) -> Any:
+    """The Trainer that is calling its callbacks now. It does not pass itself to them."""
+    callers = (frame.f_locals.get("self") for frame, _ in traceback.walk_stack(inspect.currentframe()))
+    return next(each for each in callers if getattr(each, "__dict__", {}).get("callback_handler") is handler)
+
+
+class Counters:
+    """The totals that a Trainer keeps of its work: operations, input tokens, and the tokens that TRL counts."""
+
+    def __init__(self, trainer: Any) -> None:
+        self._trainer = trainer
+        logged = [entry for entry in trainer.state.log_history if "num_tokens" in entry and entry["step"]]
+        if logged and getattr(trainer, "_total_train_tokens", None) == 0:  # TRL does not keep it in checkpoints
+            trainer._total_train_tokens = round(logged[-1]["num_tokens"] * trainer.state.global_step
+                                                / logged[-1]["step"])
+
+    def read(self) -> list[float]:
+        trainer, state = self._trainer, self._trainer.state
+        unstored = trainer.current_flos * trainer.args.world_size  # the Trainer adds those of all ranks when it logs
+        return [state.total_flos + unstored, state.num_input_tokens_seen, getattr(trainer, "_total_train_tokens", 0)]
+
+    def add(self, amounts: list[float]) -> None:
+        trainer, state = self._trainer, self._trainer.state
+        state.total_flos += round(amounts[0])
+        state.num_input_tokens_seen += round(amounts[1])
+        if hasattr(trainer, "_total_train_tokens"):
+            trainer._total_train_tokens += round(amounts[2])
+            if "num_tokens" in (to_log := getattr(trainer, "_metrics", {}).get("train", {})):
+                # GRPO and RLOO count in the Trainer's state.
+                to_log["num_tokens"] = [trainer._total_train_tokens or state.num_input_tokens_seen]
 
 
 def _last_complete_checkpoint(folder: str) -> str | None:

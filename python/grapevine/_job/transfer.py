@@ -28,6 +28,7 @@ class StateTransfer:
     def __init__(self, connection: Connection, replica: Replica, batches: Batches, on_load: Callable[[], None]) -> None:
         self._group, self._replica, self._batches, self._on_load = connection.group, replica, batches, on_load
         self.carry: list[Any] = []  # the script's other objects with a state_dict
+        self.extras: dict[str, Any] = {}  # this package's objects with a state_dict; a state may lack any of them
         self._rates: list[list[float]] = []  # as the script has set them, by optimiser and group
         self._received = False  # a donor's or a checkpoint's state
         self._went_back = False  # perhaps to a checkpoint, whose batches are trained on again
@@ -72,6 +73,7 @@ class StateTransfer:
                    "rates": self._rates, "dataset": batches.plan.dataset}
         if batches.stream is not None:
             objects["stream"] = batches.stream.state_dict()
+        objects["extras"] = {name: each.state_dict() for name, each in self.extras.items()}
         tensors = dict(model_tensors(replica.models))
         every = with_weights or self._group.ranks.rank > 0  # rank 0 chooses for all
         return write_state(objects, tensors if every else self._not_averaged(tensors), self._group)
@@ -105,6 +107,8 @@ class StateTransfer:
                 follow(own, min(state["last_epoch"], objects["data_epoch"]))  # right for one that counts epochs
             elif state != {}:  # that of a disabled GradScaler, as on a CPU
                 own.load_state_dict(copy.deepcopy(state))  # which may keep tensors of it
+        for name in sorted(self.extras.keys() & objects.get("extras", {}).keys()):
+            self.extras[name].load_state_dict(objects["extras"][name])
         if replica.sync.outer is not None:
             replica.sync.outer.load_state_dict(objects.get("outer"))
         if batches.order is not None and objects.get("order") is not None:

@@ -2,14 +2,12 @@
 
 import json
 import math
-import sys
-import types
 from collections.abc import Callable, Iterable
 from typing import Any
 
 import torch
 
-from .._checks import is_scheduler, known_length
+from .._checks import known_length
 from .._compat import lightning as compat
 from .._compat.lightning import pl
 from .._compat.shards import fsdp1
@@ -20,9 +18,10 @@ from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._sidecar.ranks import ranks, several_hosts
 from .._types import Options, Unsupported
 from .._weights.state import decode, encode
+from .lightning_averages import Averages, stochastic_averages
+from .lightning_schedulers import NEVER, Schedulers
 from .loop import Loop, connect
-
-_NEVER = sys.maxsize  # as an interval
+from .settings import Settings, model_settings, optimizer_settings, plain_values
 
 
 def check_trainer(trainer: Any) -> None:
@@ -39,14 +38,19 @@ def check_trainer(trainer: Any) -> None:
                           "not change; set the Trainer's accumulate_grad_batches instead")
 
 
-def _steps_of(trainer: Any, automatic: bool) -> Steps:
+def settings_of(module: Any) -> dict[str, Any]:
+    return {**plain_values(module.hparams), **model_settings(module)}
+
+
+def _steps_of(trainer: Any, automatic: bool, added_epochs: int) -> Steps:
     """With manual optimisation each batch is one step, however many optimiser steps it has."""
     accumulated = trainer.accumulate_grad_batches if automatic else 1
     most = -(-max(trainer.max_steps, 0) // (1 if automatic else len(trainer.optimizers)))  # 0: no limit
     if trainer.num_training_batches == math.inf and not most:
         raise Unsupported("the training set has no length; set the Trainer's limit_train_batches or max_steps")
     batches = most * accumulated if trainer.num_training_batches == math.inf else int(trainer.num_training_batches)
-    limits = [end for end in (most, (trainer.max_epochs or 0) * Steps(batches, accumulated, 0).per_epoch) if end > 0]
+    epochs = (trainer.max_epochs or 0) - added_epochs
+    limits = [end for end in (most, epochs * Steps(batches, accumulated, 0).per_epoch) if end > 0]
     if not limits:
         raise Unsupported("the job would never end; set the Trainer's max_epochs or max_steps")
     return Steps(batches, accumulated, min(limits))
@@ -55,22 +59,27 @@ def _steps_of(trainer: Any, automatic: bool) -> Steps:
 class Fit(pl.Callback):
     """The first callback while the Trainer fits. It sets the Trainer's counters to the job's step."""
 
-    def __init__(self, trainer: Any, module: Any, options: Options, evaluate: Callable[[], Any] | None) -> None:
+    def __init__(self, trainer: Any, schedulers: list[Any], settings: dict[str, Any], options: Options,
+                 evaluate: Callable[[], Any] | None) -> None:
+        module = trainer.lightning_module
         self._trainer, self._module, self._evaluate, self._fit = trainer, module, evaluate, compat.FitLoop(trainer)
         self._automatic, self._val_batches = module.automatic_optimization, trainer.val_check_batch
         start = trainer.global_step if self._automatic else self._fit.batches_done()
         self._own = self._logged = self._validated = start  # this worker's steps; the numbers for the next logs
         self._optimizer_steps = self._global_step = trainer.global_step  # this worker's; as it was last set
         self._last = self._ended = self._finished = False  # of the batch, the epoch and the job
+        self._estimating = False  # BatchNorm's statistics, in an epoch that a callback has added after the job's last
         self._loader = loader = self._longest_loader()
         if trainer.world_size > 1:  # Lightning's own handler would end the ranks at different steps
             connect().ending.handle_sigterm()
-        configs = trainer.lr_scheduler_configs
-        self._loop = loop = Loop([module], list(trainer.optimizers), [each.scheduler for each in configs], loader,
-                                 loader.batch_size or 1, _steps_of(trainer, self._automatic), start, options)
-        for config in configs:
-            if self._automatic and not config.reduce_on_plateau:
-                self._add_schedule(config)
+        stochastic, size = stochastic_averages(trainer), loader.batch_size or 1
+        steps = _steps_of(trainer, self._automatic, sum(each.adds_epoch for each in stochastic))
+        self._averages = Averages(trainer, stochastic, steps.per_epoch)
+        self._schedulers = Schedulers(trainer, steps, stochastic)
+        own = Settings(connect().connection, {**optimizer_settings(trainer.optimizers), **settings}, size)
+        self._loop = loop = Loop([module], list(trainer.optimizers), schedulers, loader, size, steps, start, options,
+                                 own, {"schedulers": self._schedulers, "averages": self._averages})
+        self._schedulers.begin(loop)
         self._fit.restart(loop.steps.batches)
         loop.begin_epoch()
         self._chief = _Chief(loop, trainer)
@@ -83,24 +92,16 @@ class Fit(pl.Callback):
             raise Unsupported(f"the training set must be a torch.utils.data.DataLoader, got {type(loader).__name__}")
         return loader
 
-    def _add_schedule(self, config: Any) -> None:
-        loop, scheduler, accumulated = self._loop, config.scheduler, self._loop.steps.accumulated
-        every = (loop.steps.per_epoch * config.frequency if config.interval == "epoch"
-                 else math.lcm(accumulated, config.frequency) // accumulated)
-        config.frequency = _NEVER
-        counter = types.SimpleNamespace(last_epoch=loop.step // every)  # for a scheduler that is not PyTorch's
-
-        def step() -> None:
-            self._module.lr_scheduler_step(scheduler, None)
-            counter.last_epoch += 1
-
-        loop.schedules.add(scheduler if is_scheduler(scheduler) else counter, lambda: loop.step // every, step)
-
     def on_train_epoch_start(self, *_: Any, **__: Any) -> None:
         loop = self._loop
         if self._finished:
-            raise StopIteration  # the job has ended before the Trainer's last epoch
+            if loop.interrupted or not self._averages.is_in_added_epoch():
+                raise StopIteration  # the job has ended before the Trainer's last epoch
+            # The Trainer counts this epoch as one step, without which it would save no checkpoint of it.
+            self._estimating, self._validated, self._trainer.val_check_batch = True, loop.step + 1, self._val_batches
+            return
         self._chief.publish()
+        self._schedulers.update(loop.step)
         if (loader := self._longest_loader()) is not self._loader:  # reload_dataloaders_every_n_epochs
             self._loader = loader
             lease_in_place(loop.worker.batches, loader)
@@ -111,14 +112,23 @@ class Fit(pl.Callback):
         self._chief.update()
 
     def on_train_batch_start(self, *_: Any, **__: Any) -> None:
+        if self._estimating:
+            return self._fit.begin_batch(last=False)  # so that no optimiser steps
         self._chief.publish()
+        self._chief.find_plateaus()
+        self._schedulers.begin_batch()
         self._request_validation(False)
         self._fit.set_logger_step(self._logged - 1)  # callbacks that log before a step see the number of the last one
         # An epoch's last batch has to end in an optimiser step, even with gradient accumulation.
         self._last = (self._loop.steps.accumulated > 1 or not self._automatic) and self._loop.ends_epoch()
         self._fit.begin_batch(self._last)
 
+    def on_before_optimizer_step(self, *_: Any, **__: Any) -> None:
+        self._schedulers.update(self._loop.step)
+
     def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, *_: Any, **__: Any) -> None:
+        if self._estimating:
+            return
         if isinstance(outputs, dict) and isinstance(outputs.get("loss"), torch.Tensor):
             self._loop.worker.log(outputs["loss"] * self._loop.steps.accumulated)
         if (made := trainer.global_step - self._global_step) or not self._automatic:  # else gradients accumulate
@@ -143,6 +153,7 @@ class Fit(pl.Callback):
         self._validated = self._last_validation(step) if due else step
         self._logged = last_multiple(step, trainer.log_every_n_steps, before) or step
         self._set_step(step, self._logged, saves)
+        self._averages.follow_steps()
 
     def _position(self, step: int, epoch: int) -> int:
         steps = self._loop.steps
@@ -161,7 +172,7 @@ class Fit(pl.Callback):
 
     def _request_validation(self, due: bool) -> None:
         if isinstance(self._val_batches, int):
-            self._trainer.val_check_batch = 1 if due else _NEVER
+            self._trainer.val_check_batch = 1 if due else NEVER
 
     def _set_step(self, step: int, logged: int, saves: Iterable[int] = ()) -> None:
         """`saves`: intervals of `global_step`, which stops at a multiple that it would pass."""
@@ -181,10 +192,13 @@ class Fit(pl.Callback):
 
     def on_train_epoch_end(self, *_: Any, **__: Any) -> None:
         trainer, chief = self._trainer, self._chief
+        if self._estimating:
+            return self._set_step(self._validated, self._validated)
         if not self._ended and not self._fit.stops_early():  # other workers have made the remaining steps
             self._end_step(last=True)
             self._fit.validate_if_due()
         self._set_step(chief.step, chief.step + 1)
+        self._averages.follow_epochs(self._finished)
         if (bar := trainer.progress_bar_callback) is not None:  # it only knows where the last batch began
             position = self._position(chief.step, trainer.current_epoch)
             bar.on_train_batch_end(trainer, self._module, None, None, position - 1)
@@ -204,7 +218,7 @@ class Fit(pl.Callback):
         moves = self._evaluate is not None and device != trainer.strategy.root_device  # the teardown moved it
         if moves:
             module.to(trainer.strategy.root_device)
-        self._loop.worker.ending.submit(self._evaluate or (lambda: _result(trainer.callback_metrics)))
+        self._loop.submit(self._evaluate or (lambda: _result(trainer.callback_metrics)))
         if moves:
             module.to(device)
 
@@ -218,7 +232,15 @@ class _Chief(Chief):
         super().__init__(loop.worker.connection, loop)
         self._trainer, self._limit = trainer, trainer.limit_val_batches
         self._monitors = [*trainer.early_stopping_callbacks, *trainer.checkpoint_callbacks]
-        self._plateaus = [(each, each.frequency) for each in trainer.lr_scheduler_configs if each.reduce_on_plateau]
+        self._plateaus: list[tuple[Any, int]] = []  # each config and its frequency, also of replaced schedulers
+        self.find_plateaus()
+
+    def find_plateaus(self) -> None:
+        """A callback may add one at any time."""
+        for config in self._trainer.lr_scheduler_configs:
+            if config.reduce_on_plateau and not any(config is each for each, _ in self._plateaus):
+                self._plateaus.append((config, config.frequency))
+                config.frequency = config.frequency if self.active else NEVER
 
     def state(self) -> dict[str, Any]:
         state = {**super().state(), "versions": [each.version for each in self._trainer.loggers],
@@ -231,7 +253,9 @@ class _Chief(Chief):
         for logger, version in zip(self._trainer.loggers, state["versions"], strict=True):
             compat.set_version(logger, version)
         self._trainer.callback_metrics.update({name: torch.tensor(value) for name, value in state["metrics"].items()})
-        for (config, _), own in zip(self._plateaus, state["plateaus"], strict=True):
+        for (config, _), own in zip(self._plateaus, state["plateaus"], strict=False):
+            if not any(config is each for each in self._trainer.lr_scheduler_configs):
+                continue
             (scheduler := config.scheduler).load_state_dict(decode(own))
             for group, rate in zip(scheduler.optimizer.param_groups, scheduler.get_last_lr(), strict=True):
                 group["lr"] = rate
@@ -246,7 +270,7 @@ class _Chief(Chief):
         compat.enable_monitors(trainer, self._monitors, active)
         trainer.limit_val_batches = self._limit if active else 0
         for config, frequency in self._plateaus:
-            config.frequency = frequency if active else _NEVER
+            config.frequency = frequency if active else NEVER
         if trainer.is_global_zero and not (starts and self._connection.member == 1):  # its loggers are open
             for logger in trainer.loggers:
                 compat.reopen(logger)

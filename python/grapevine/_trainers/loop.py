@@ -1,7 +1,11 @@
 """Joins a framework's training loop to the job. It knows nothing of the framework."""
 
 import os
+import warnings
+from collections.abc import Callable
 from typing import Any
+
+from torch.optim.optimizer import register_optimizer_step_post_hook
 
 from .._data.loader import lease_in_place, plan_of
 from .._job import current
@@ -9,6 +13,7 @@ from .._job.clock import Clock, Steps
 from .._job.schedules import Schedules
 from .._job.worker import Worker
 from .._types import Options
+from .settings import Settings
 
 
 def connect() -> Worker:
@@ -23,8 +28,11 @@ def connect() -> Worker:
 
 class Loop(Clock):
     def __init__(self, models: list[Any], optimizers: list[Any], carry: list[Any], loader: Any, batch_size: int,
-                 steps: Steps, start: int, options: Options) -> None:
-        """Joins the job at the step `start`. From now on `loader` yields only this worker's batches."""
+                 steps: Steps, start: int, options: Options, settings: Settings, extras: dict[str, Any]) -> None:
+        """Joins the job at the step `start`. From now on `loader` yields only this worker's batches.
+
+        `extras`: see `StateTransfer.extras`.
+        """
         self.worker = worker = connect()
         super().__init__(worker.batches, steps, start)
         self.schedules = Schedules()
@@ -33,8 +41,18 @@ class Loop(Clock):
             total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch))
         lease_in_place(worker.batches, loader)
         worker.join(models, optimizers, carry, options)
+        worker.transfer.extras = {"settings": settings, **extras}
         worker.begin(-(-total // steps.batches))
+        settings.check()
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         super().advance(own, ends_epoch)
         self.schedules.follow()
+
+    def submit(self, evaluate: Callable[[], Any]) -> None:
+        """Ends the job with the result of `evaluate`. If the script trains again after that, it gets one warning."""
+        self.worker.ending.submit(evaluate)
+        unsent = ["the job has ended with the script's first train() or fit(), and its result and checkpoint are of "
+                  "that one alone; the script now trains in a single worker. To use all workers for each trial of a "
+                  "search, start one job for each"]
+        register_optimizer_step_post_hook(lambda *_: warnings.warn(unsent.pop(), stacklevel=2) if unsent else None)

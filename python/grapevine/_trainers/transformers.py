@@ -11,12 +11,14 @@ from transformers import TrainerCallback, TrainerControl, TrainerState, Training
 from transformers.trainer_callback import DefaultFlowCallback, ExportableState
 
 from .._checks import is_scheduler, known_length
-from .._compat.transformers import STATE_FILE, remove_unfinished_checkpoints
+from .._compat.transformers import STATE_FILE, Counters, remove_unfinished_checkpoints, trainer_of
 from .._compat.wrappers import unwrap
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
 from .._types import Options
-from .loop import Loop
+from .counts import Counts
+from .loop import Loop, connect
+from .settings import Settings, join_search, model_settings, optimizer_settings, plain_values
 
 
 class ChiefControl(TrainerControl):
@@ -45,13 +47,16 @@ class Training(TrainerCallback):
         loader, scheduler = objects["train_dataloader"], unwrap(objects["lr_scheduler"])
         accumulated = args.gradient_accumulation_steps
         steps = Steps(known_length(loader) or state.max_steps * accumulated, accumulated, state.max_steps)
-        self._loop = loop = Loop([objects["model"]], [unwrap(objects["optimizer"])], [scheduler], loader,
-                                 args.train_batch_size, steps, state.global_step, options)
+        model, optimizer = objects["model"], unwrap(objects["optimizer"])
+        settings = _settings(args, state, model, optimizer)
+        self._counts = counts = Counts(Counters(trainer_of(handler)), state.global_step, steps.per_epoch)
+        self._loop = loop = Loop([model], [optimizer], [scheduler], loader, args.train_batch_size, steps,
+                                 state.global_step, options, settings, {"counts": counts})
         if is_scheduler(scheduler):
             loop.schedules.add(scheduler, lambda: loop.step)
         loop.begin_epoch()
         state.global_step, state.epoch = loop.step, loop.step / steps.per_epoch
-        self._chief = _Chief(loop, handler, args, state, control, objects)
+        self._chief = _Chief(loop, handler, args, state, control, objects, counts)
         self._chief.update()
 
     def on_epoch_begin(self, *_: Any, **__: Any) -> None:
@@ -65,6 +70,7 @@ class Training(TrainerCallback):
     def on_step_end(self, *_: Any, **__: Any) -> None:
         self._own += 1
         self._own_in_epoch += 1
+        self._counts.note_step()
         self._control.should_epoch_stop = ends = self._loop.ends_epoch()
         self._loop.advance(1, ends)
         self._show(self._stops(self._loop.step))
@@ -97,6 +103,7 @@ class Training(TrainerCallback):
         if loop.over and not self._finished:
             self._finish()
         step = chief.advance(stops)
+        self._counts.move_to(step)
         control.enabled, state.epoch = chief.due(step), step / loop.steps.per_epoch
         for each in filter(chief.due, [*self._stops(step), step]):
             state.global_step = each
@@ -144,14 +151,16 @@ class Training(TrainerCallback):
                 self._finish()
         elif self._loop.interrupted:  # resuming needs the last model, not the best one so far
             worker.ending.restore_average()
-        worker.ending.submit(
-            self._evaluate or (lambda: _metrics(state.log_history, state.best_global_step if loads_best else None)))
+        # The evaluations of a search's first trial would be taken for its best ones.
+        history = [] if state.is_hyper_param_search else state.log_history
+        self._loop.submit(self._evaluate or (lambda: _metrics(history, state.best_global_step if loads_best else None)))
 
 
 class _Chief(Chief):
     def __init__(self, loop: Loop, handler: Any, args: TrainingArguments, state: TrainerState, control: ChiefControl,
-                 objects: dict[str, Any]) -> None:
+                 objects: dict[str, Any], counts: Counts) -> None:
         super().__init__(loop.worker.connection, loop)
+        self._counts = counts
         self._handler, self._args, self._state, self._control, self._objects = handler, args, state, control, objects
         self._stateful: list[Any] = [each for each in handler.callbacks if isinstance(each, ExportableState)]
         self.evaluations = 0
@@ -161,10 +170,13 @@ class _Chief(Chief):
         own = self._state
         return {**super().state(), "evaluations": self.evaluations, "found": _metrics(own.log_history),
                 "saved": self.saved, "best": [own.best_metric, own.best_global_step, own.best_model_checkpoint],
-                "callbacks": {type(each).__name__: each.state()["attributes"] for each in self._stateful}}
+                "callbacks": {type(each).__name__: each.state()["attributes"] for each in self._stateful},
+                "counts": self._counts.state_dict()}
 
     def load_state(self, state: dict[str, Any]) -> None:
         self._state.best_metric, self._state.best_global_step, self._state.best_model_checkpoint = state["best"]
+        if "counts" in state:  # release 0.3 sends none
+            self._counts.load_state_dict(state["counts"])
         for each in self._stateful:
             for name, value in state["callbacks"].get(type(each).__name__, {}).items():
                 setattr(each, name, value)
@@ -187,6 +199,18 @@ class _Chief(Chief):
         for each in self._handler.callbacks if active and self.active is not None else ():
             if type(each).__module__.startswith("transformers."):  # progress bars and trackers have not begun here
                 each.on_train_begin(self._args, state, self._control, **self._objects)
+
+
+def _settings(args: TrainingArguments, state: TrainerState, model: Any, optimizer: Any) -> Settings:
+    connection = connect().connection
+    if state.is_hyper_param_search:
+        join_search(connection)
+    # The other arguments include names of runs and folders, which often contain the time.
+    chosen = {name: value for name, value in vars(args).items() if isinstance(value, float)
+              or name in ("warmup_steps", "lr_scheduler_type", "gradient_accumulation_steps")}
+    values = {**plain_values(chosen), **plain_values(state.trial_params or {}), **optimizer_settings([optimizer]),
+              **model_settings(model)}
+    return Settings(connection, values, args.train_batch_size, searches=state.is_hyper_param_search)
 
 
 def _metrics(history: list[dict[str, Any]], step: int | None = None) -> dict[str, float]:
