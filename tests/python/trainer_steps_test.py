@@ -165,6 +165,22 @@ class Test(SidecarTest):
         self.assertEqual(counted(trainer), [(step, step, 7 * step) for step in (10, 20, 30, 40)])
         self.assertEqual(trainer.state.total_flos, 4000)
 
+    def test_the_epoch_of_a_stream_counts_its_passes(self):
+        class Samples(torch.utils.data.IterableDataset):
+            def __iter__(self):
+                return iter([{"labels": 0}] * 15)
+
+        def streaming(*args, **kwargs):
+            return transformers.Trainer(*args, **{**kwargs, "train_dataset": Samples()})
+
+        def epochs():
+            trainer = self.train(kind=streaming, max_steps=40, logging_steps=10)
+            return [each["epoch"] for each in trainer.state.log_history]
+
+        alone = epochs()
+        with self.job(batches(0, 4, 12, 18, 23, 31, 38), end(40)):
+            self.assertEqual((epochs(), alone), 2 * ([0.25, 1.125, 1.375, 2.25, 2.25],))
+
     def donor(self, **options):
         with self.job(batches(0), end(40)):
             self.train([donor := Donor()], **options)

@@ -115,6 +115,15 @@ class Stream:
     def read(self) -> Any:
         return self._reader.read()
 
+    @property
+    def length(self) -> int | None:
+        """The batches of one pass, once they are known. An estimate if this worker reads shards of its own."""
+        reader = self._reader
+        known = min(len(reader.starts) - 1, reader.parts)
+        if known == reader.parts or (known and reader.rotation is not None):
+            return reader.starts[known] * reader.parts // known
+        return None
+
     def seek(self, place: int | None) -> None:
         """Makes this batch the next one, or warns. None: the coordinator has assigned none."""
         reader = self._reader

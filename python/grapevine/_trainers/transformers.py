@@ -45,7 +45,7 @@ class Training(TrainerCallback):
         self._start = self._logged = state.global_step
         self._finished = False  # this worker has the final average
         loader, scheduler = objects["train_dataloader"], unwrap(objects["lr_scheduler"])
-        accumulated = args.gradient_accumulation_steps
+        accumulated, self._has_length = args.gradient_accumulation_steps, bool(known_length(loader))
         steps = Steps(known_length(loader) or state.max_steps * accumulated, accumulated, state.max_steps)
         model, optimizer = objects["model"], unwrap(objects["optimizer"])
         settings = _settings(args, state, model, optimizer)
@@ -55,7 +55,7 @@ class Training(TrainerCallback):
         if is_scheduler(scheduler):
             loop.schedules.add(scheduler, lambda: loop.step)
         loop.begin_epoch()
-        state.global_step, state.epoch = loop.step, loop.step / steps.per_epoch
+        state.global_step, state.epoch = loop.step, self._epoch(loop.step)
         self._chief = _Chief(loop, handler, args, state, control, objects, counts)
         self._chief.update()
 
@@ -90,6 +90,14 @@ class Training(TrainerCallback):
             if loop.over or self._state.global_step < loop.step:
                 self._show([])
 
+    def _epoch(self, step: int) -> float:
+        """For a stream without a length, the Trainer adds the steps of the present pass as a share of `max_steps`."""
+        steps, stream = self._loop.steps, self._loop.worker.batches.stream
+        if self._has_length or stream is None or not stream.length or not step:
+            return step / steps.per_epoch
+        passes, rest = divmod(steps.batches_for(step) - 1, stream.length)
+        return passes + (rest + 1) / steps.batches
+
     def _stops(self, step: int) -> list[int]:
         """The last steps, up to `step`, at which the Trainer would have saved, evaluated and logged."""
         args, state, per_epoch = self._args, self._state, self._loop.steps.per_epoch
@@ -104,7 +112,7 @@ class Training(TrainerCallback):
             self._finish()
         step = chief.advance(stops)
         self._counts.move_to(step)
-        control.enabled, state.epoch = chief.due(step), step / loop.steps.per_epoch
+        control.enabled, state.epoch = chief.due(step), self._epoch(step)
         for each in filter(chief.due, [*self._stops(step), step]):
             state.global_step = each
             flow.on_step_end(self._args, state, control)
