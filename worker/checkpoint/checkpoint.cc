@@ -2,24 +2,21 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <bit>
-#include <cerrno>
 #include <cstring>
-#include <filesystem>
 #include <functional>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <optional>
-#include <random>
 #include <span>
 #include <utility>
 
 #include "base/check.h"
 #include "base/text.h"
+#include "worker/checkpoint/file.h"
+#include "worker/checkpoint/frozen_files.h"
 #include "worker/checkpoint/json_count.h"
 #include "worker/checkpoint/safetensors.h"
 
@@ -35,86 +32,11 @@ static_assert(std::endian::native == std::endian::little,
 
 constexpr int kFormat = 1;
 constexpr int kScriptFormat = 2;
+constexpr int kReferringFormat = 3;  // a script's, whose frozen tensors are in another file
 constexpr std::string_view kFormatPrefix = "grapevine checkpoint ";
 constexpr const char* kMomentumPrefix = "momentum.";
-// An empty file in a job's folder, which spares later writers a temporary file.
-constexpr const char* kCannotRename = ".cannot-rename";
 // Limit for done ranges: bounds what the JSON can make a reader allocate.
 constexpr size_t kMaxRanges = 1 << 20;
-
-absl::Status StatusOf(int error, std::string_view what) {
-  const std::string message = fmt::format("{}: {}", what, std::strerror(error));
-  switch (error) {
-    case ENOSPC:
-    case EDQUOT:
-    case EFBIG:
-      return absl::ResourceExhaustedError(message);
-    case ENOENT:
-    case ENODEV:
-    case ENXIO:
-    case ESTALE:    // the server of a network file system no longer knows it
-    case ENOTCONN:  // a file system in user space has died
-      return absl::NotFoundError(message);
-    case EACCES:
-    case EPERM:
-    case EROFS:
-      return absl::PermissionDeniedError(message);
-    default:
-      return absl::UnavailableError(message);
-  }
-}
-
-absl::Status ReadError(const std::string& file, const char* what) {
-  return StatusOf(errno, fmt::format("{}: {}", file, what));
-}
-
-// A descriptor that is closed at the end of the scope. Thread-compatible.
-class File {
- public:
-  File(const std::string& path, int flags)
-      : path_(path), fd_(open(path.c_str(), flags | O_CLOEXEC, 0644)) {}
-  ~File() {
-    if (fd_ >= 0) close(fd_);
-  }
-  File(const File&) = delete;
-  File& operator=(const File&) = delete;
-
-  bool is_open() const { return fd_ >= 0; }
-  int fd() const { return fd_; }
-
-  absl::Status Write(std::span<const char> bytes) const {
-    while (!bytes.empty()) {
-      const ssize_t written = write(fd_, bytes.data(), bytes.size());
-      if (written < 0 && errno == EINTR) continue;
-      if (written < 0) return StatusOf(errno, "writing");
-      bytes = bytes.subspan(static_cast<size_t>(written));
-    }
-    return absl::OkStatus();
-  }
-
-  absl::Status Read(uint64_t offset, std::span<char> bytes) const {
-    while (!bytes.empty()) {
-      const ssize_t got = pread(fd_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
-      if (got < 0 && errno == EINTR) continue;
-      if (got < 0)
-        return absl::DataLossError(fmt::format("{}: cannot read: {}", path_, std::strerror(errno)));
-      if (got == 0)
-        return absl::DataLossError(
-            fmt::format("{}: unexpected end of file at byte {}", path_, offset));
-      bytes = bytes.subspan(static_cast<size_t>(got));
-      offset += static_cast<uint64_t>(got);
-    }
-    return absl::OkStatus();
-  }
-
-  absl::Status Flush() const {
-    return fsync(fd_) == 0 ? absl::OkStatus() : StatusOf(errno, "flushing");
-  }
-
- private:
-  const std::string path_;
-  const int fd_;
-};
 
 std::map<std::string, std::string> EncodeManifest(const Manifest& manifest, int format) {
   json ranges = json::array();
@@ -127,17 +49,21 @@ std::map<std::string, std::string> EncodeManifest(const Manifest& manifest, int 
     progress["samplesPerDataEpoch"] = manifest.batching.samples;
     progress["batchSize"] = manifest.batching.batch_size;
   }
-  return {{"format", fmt::format("{}{}", kFormatPrefix, format)},
-          {"jobUid", manifest.job_uid},
-          {"layoutHash", fmt::format("{:016x}", manifest.layout_hash)},
-          {"progress", progress.dump()}};
+  std::map<std::string, std::string> metadata{
+      {"format", fmt::format("{}{}", kFormatPrefix, format)},
+      {"jobUid", manifest.job_uid},
+      {"layoutHash", fmt::format("{:016x}", manifest.layout_hash)},
+      {"progress", progress.dump()}};
+  if (!manifest.frozen.empty()) metadata["frozen"] = manifest.frozen;
+  return metadata;
 }
 
 // False for other formats, since another tool may have rewritten the file.
 bool IsOfLaterRelease(std::string_view format) {
   return format.starts_with(kFormatPrefix) &&
          format != fmt::format("{}{}", kFormatPrefix, kFormat) &&
-         format != fmt::format("{}{}", kFormatPrefix, kScriptFormat);
+         format != fmt::format("{}{}", kFormatPrefix, kScriptFormat) &&
+         format != fmt::format("{}{}", kFormatPrefix, kReferringFormat);
 }
 
 absl::StatusOr<Manifest> DecodeManifest(const std::map<std::string, std::string>& metadata) {
@@ -156,6 +82,13 @@ absl::StatusOr<Manifest> DecodeManifest(const std::map<std::string, std::string>
     return absl::InvalidArgumentError("jobUid or layoutHash is missing from its metadata");
   }
   manifest.layout_hash = std::stoull(hash, nullptr, 16);
+  if (value("format") == fmt::format("{}{}", kFormatPrefix, kReferringFormat)) {
+    manifest.frozen = value("frozen");
+    if (!IsFrozenName(manifest.frozen)) {
+      return absl::InvalidArgumentError(
+          "the name of its frozen tensors in its metadata is malformed");
+    }
+  }
   const json progress = json::parse(value("progress"), nullptr, /*allow_exceptions=*/false);
   if (!progress.is_object() || !progress.contains("samples") || !progress.contains("dataEpoch") ||
       !progress.contains("done") || !IsCount(progress["samples"]) ||
@@ -226,44 +159,19 @@ absl::Status WriteContents(const File& file, const Manifest& manifest,
   return file.Flush();
 }
 
-struct OpenedFile {
-  FileHeader header;
+struct OpenedFile : Contents {
   Manifest manifest;
-  uint64_t tensors_at = 0;  // bytes from the start of the file
 };
 
 absl::StatusOr<OpenedFile> ReadHeader(const std::string& path, const File& file) {
-  if (!file.is_open()) return ReadError(path, "opening");
-  const auto invalid = [&](std::string_view what) {
-    return absl::InvalidArgumentError(fmt::format("{}: {}", path, what));
-  };
-  struct stat status = {};
-  if (fstat(file.fd(), &status) != 0) return ReadError(path, "examining");
-  if (!S_ISREG(status.st_mode)) return invalid("not a regular file");
-  const auto size = static_cast<uint64_t>(status.st_size);
-  if (size < kLengthBytes)
-    return invalid(fmt::format("{} bytes, too short for a checkpoint", size));
-  unsigned char length_bytes[kLengthBytes];
-  if (auto read = file.Read(0, {reinterpret_cast<char*>(length_bytes), kLengthBytes}); !read.ok()) {
-    return read;
+  auto contents = ReadContents(path, file);
+  if (!contents.ok()) return contents.status();
+  auto manifest = DecodeManifest(contents->header.metadata);
+  if (!manifest.ok()) {
+    return absl::InvalidArgumentError(
+        fmt::format("{}: {}", path, std::string(manifest.status().message())));
   }
-  uint64_t length = 0;
-  for (size_t i = 0; i < kLengthBytes; ++i) length |= uint64_t{length_bytes[i]} << (8 * i);
-  if (length > kMaxHeaderBytes || length > size - kLengthBytes) {
-    return invalid(
-        fmt::format("the header must be at most {} bytes and fit in the file of {} bytes, got {}",
-                    kMaxHeaderBytes, size, length));
-  }
-  std::string text(length, '\0');
-  if (auto read = file.Read(kLengthBytes, text); !read.ok()) return read;
-  OpenedFile opened{.tensors_at = kLengthBytes + length};
-  auto header = DecodeFileHeader(text, size - opened.tensors_at);
-  if (!header.ok()) return invalid(std::string(header.status().message()));
-  opened.header = *std::move(header);
-  auto manifest = DecodeManifest(opened.header.metadata);
-  if (!manifest.ok()) return invalid(std::string(manifest.status().message()));
-  opened.manifest = *std::move(manifest);
-  return opened;
+  return OpenedFile{*std::move(contents), *std::move(manifest)};
 }
 
 std::string DescribeShape(const std::vector<int64_t>& shape) {
@@ -336,68 +244,6 @@ absl::Status ReadPart(const File& file, uint64_t tensors_at, const store::Parame
   return absl::OkStatus();
 }
 
-// Makes the names in it permanent. Some file systems, such as VirtualBox's shared folders, can only
-// flush files and return EINVAL for a folder: there is nothing to wait for.
-absl::Status FlushFolder(const std::string& path) {
-  const File folder(path, O_RDONLY | O_DIRECTORY);
-  if (!folder.is_open()) return StatusOf(errno, "cannot open its directory");
-  if (fsync(folder.fd()) == 0 || errno == EINVAL || errno == EOPNOTSUPP) return absl::OkStatus();
-  return StatusOf(errno, "cannot sync its directory");
-}
-
-using Writer = std::function<absl::Status(const File&)>;
-
-// Unimplemented if the file system cannot rename.
-absl::Status WriteAndRename(const std::string& path, const Writer& write) {
-  // Random, not a process id, which can coincide in containers: writers must not share a file.
-  std::random_device random;
-  const std::string temporary = fmt::format("{}.{:08x}{:08x}.tmp", path, random(), random());
-  absl::Status status;
-  {
-    const File file(temporary, O_WRONLY | O_CREAT | O_EXCL);
-    status = file.is_open() ? write(file) : StatusOf(errno, "creating");
-  }
-  if (status.ok() && rename(temporary.c_str(), path.c_str()) != 0) {
-    const bool never = errno == ENOSYS || errno == EOPNOTSUPP || errno == EXDEV;
-    status = never ? absl::UnimplementedError("renaming") : StatusOf(errno, "renaming");
-  }
-  if (!status.ok()) unlink(temporary.c_str());
-  return status;
-}
-
-// Readers know a file that was not written to its end, since its header says how long it is.
-absl::Status WriteInPlace(const std::string& path, const Writer& write) {
-  constexpr int kFlags = O_WRONLY | O_CREAT | O_TRUNC;
-  std::optional<File> file(std::in_place, path, kFlags);
-  // Object storage may be allowed to delete a file, but not to overwrite it.
-  if (!file->is_open() && errno == EPERM) {
-    if (unlink(path.c_str()) != 0) return StatusOf(EPERM, "creating");
-    file.emplace(path, kFlags);
-  }
-  if (!file->is_open()) return StatusOf(errno, "creating");
-  absl::Status status = write(*file);
-  file.reset();
-  if (!status.ok()) unlink(path.c_str());
-  return status;
-}
-
-// Writes a file whole or not at all.
-absl::Status WriteWhole(const std::string& path, const Writer& write) {
-  const std::filesystem::path folder = std::filesystem::absolute(path).parent_path();
-  std::error_code error;
-  std::filesystem::create_directories(folder, error);
-  if (error) return StatusOf(error.value(), "cannot create its directory");
-  const std::filesystem::path mark = folder / kCannotRename;
-  const bool marked = std::filesystem::exists(mark, error);
-  absl::Status status = marked ? WriteInPlace(path, write) : WriteAndRename(path, write);
-  if (absl::IsUnimplemented(status)) {
-    // Without the mark the next checkpoint only takes longer.
-    WriteInPlace(mark.string(), [](const File& file) { return file.Flush(); }).IgnoreError();
-    status = WriteInPlace(path, write);
-  }
-  return status.ok() ? FlushFolder(folder.string()) : status;
-}
-
 }  // namespace
 
 absl::Status Write(const std::string& path, const Manifest& manifest,
@@ -409,26 +255,11 @@ absl::Status Write(const std::string& path, const Manifest& manifest,
 
 absl::Status WriteScript(const std::string& path, const Manifest& manifest,
                          std::span<const std::byte> state) {
-  const std::string_view text(reinterpret_cast<const char*>(state.data()), state.size());
-  uint64_t length = 0;
-  const auto invalid = [](const std::string& what) {
-    return absl::InvalidArgumentError(fmt::format("the script's state: {}", what));
-  };
-  if (text.size() < kLengthBytes) return invalid("too short");
-  std::memcpy(&length, text.data(), sizeof length);
-  if (length > kMaxHeaderBytes || length > text.size() - kLengthBytes) {
-    return invalid(fmt::format("the header must be at most {} bytes and fit in the state, got {}",
-                               kMaxHeaderBytes, length));
-  }
-  const std::string_view tensors = text.substr(kLengthBytes + length);
-  auto header = DecodeFileHeader(text.substr(kLengthBytes, length), tensors.size());
-  if (!header.ok()) return invalid(std::string(header.status().message()));
-  header->metadata.merge(EncodeManifest(manifest, kScriptFormat));
-  return WriteWhole(path, [&](const File& file) {
-    absl::Status status = file.Write(EncodeFileHeader(*header));
-    if (status.ok()) status = file.Write(tensors);
-    return status.ok() ? file.Flush() : status;
-  });
+  auto contents = ContentsOf(state);
+  if (!contents.ok()) return contents.status();
+  contents->header.metadata.merge(
+      EncodeManifest(manifest, manifest.frozen.empty() ? kScriptFormat : kReferringFormat));
+  return WriteTensors(path, contents->header, state.subspan(contents->tensors_at));
 }
 
 absl::Status LoadScript(const std::string& path,
@@ -436,15 +267,37 @@ absl::Status LoadScript(const std::string& path,
   const File file(path, O_RDONLY | O_NONBLOCK);
   auto opened = ReadHeader(path, file);
   if (!opened.ok()) return opened.status();
-  std::error_code error;
-  const uintmax_t size = std::filesystem::file_size(path, error);
-  if (error) return StatusOf(error.value(), fmt::format("{}: cannot stat", path));
-  const std::span<std::byte> state = allocate(size);
-  if (state.size() < size) {
+  const auto of_frozen = [&](const absl::Status& status) {
+    return absl::Status(status.code(), fmt::format("{}: cannot load its frozen tensors: {}", path,
+                                                   std::string(status.message())));
+  };
+  // Frozen tensors follow the others, at an offset that is aligned for any type.
+  const uint64_t frozen_at = (opened->tensor_bytes + 7) / 8 * 8;
+  uint64_t tensor_bytes = opened->tensor_bytes;
+  std::optional<FrozenFile> frozen;
+  if (!opened->manifest.frozen.empty()) {
+    frozen.emplace(FrozenPath(FolderOf(path), opened->manifest.frozen));
+    if (!frozen->contents().ok()) return of_frozen(frozen->contents().status());
+    for (TensorEntry tensor : frozen->contents()->header.tensors) {
+      tensor.offset += frozen_at;
+      opened->header.tensors.push_back(std::move(tensor));
+    }
+    tensor_bytes = frozen_at + frozen->contents()->tensor_bytes;
+  }
+  const std::string header = EncodeFileHeader(opened->header);
+  const size_t size = header.size() + tensor_bytes;
+  const std::span<std::byte> memory = allocate(size);
+  if (memory.size() < size) {
     return absl::ResourceExhaustedError(
         fmt::format("{}: cannot allocate {} bytes to read it", path, size));
   }
-  return file.Read(0, {reinterpret_cast<char*>(state.data()), size});
+  std::memcpy(memory.data(), header.data(), header.size());
+  const std::span<char> tensors(reinterpret_cast<char*>(memory.data()) + header.size(),
+                                tensor_bytes);
+  absl::Status status = file.Read(opened->tensors_at, tensors.first(opened->tensor_bytes));
+  if (!status.ok() || !frozen) return status;
+  status = frozen->Read(tensors.subspan(frozen_at));
+  return status.ok() ? status : of_frozen(status);
 }
 
 absl::StatusOr<Manifest> ReadManifest(const std::string& path) {

@@ -23,6 +23,7 @@ struct Manifest {
   int64_t data_epoch = 0;             // the lowest one with batches left
   std::vector<api::BatchRange> done;  // of data_epoch and later ones
   api::Batching batching{};           // that `done` counts in
+  std::string frozen{};  // the name of the FrozenFile with its other tensors; empty: it has all
 
   bool operator==(const Manifest&) const = default;
 };
@@ -55,11 +56,13 @@ absl::StatusOr<Manifest> Load(const std::string& file, const store::ParameterLay
                               store::ParameterStore& store);
 
 // Writes the same kind of file with a script's own tensors, of any type, in place of the layout's.
-// `state` is a safetensors file; the manifest is added to its metadata. "format" says 2.
+// `state` is a safetensors file; the manifest is added to its metadata. "format" says 2, or 3 if
+// the manifest names frozen tensors.
 absl::Status WriteScript(const std::string& file, const Manifest& manifest,
                          std::span<const std::byte> state);
-// Reads the whole file into the memory that `allocate` returns for its size. Errors are those of
-// Load, and ResourceExhausted if that memory is too small.
+// Reads the file and its frozen tensors, as one safetensors file, into the memory that `allocate`
+// returns for that size. Errors are those of Load, and ResourceExhausted if that memory is too
+// small.
 absl::Status LoadScript(const std::string& file,
                         const std::function<std::span<std::byte>(size_t bytes)>& allocate);
 

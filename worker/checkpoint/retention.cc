@@ -9,31 +9,36 @@
 
 #include "api/checkpoint_file.h"
 #include "base/log.h"
+#include "worker/checkpoint/file.h"
+#include "worker/checkpoint/frozen_files.h"
 
 namespace grapevine::checkpoint {
 namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* kTemporaryExtension = ".tmp";
 // A writer writes all the time, so a temporary file untouched for this long is abandoned.
 constexpr std::chrono::minutes kAbandonedAfter{10};
 
-// All files in the job's folder; none if it cannot be read.
-std::vector<fs::path> FilesOf(const std::string& path, const std::string& job_uid) {
+// All files in the folder; as many as were found if it cannot be read.
+std::vector<fs::path> FilesIn(const fs::path& folder, std::error_code& error) {
   std::vector<fs::path> files;
-  std::error_code error;
-  for (fs::directory_iterator entry(fs::path(path) / job_uid, error), end; !error && entry != end;
+  for (fs::directory_iterator entry(folder, error), end; !error && entry != end;
        entry.increment(error)) {
     files.push_back(entry->path());
   }
   return files;
 }
 
+std::vector<fs::path> FilesIn(const fs::path& folder) {
+  std::error_code ignored;
+  return FilesIn(folder, ignored);
+}
+
 // The job's complete checkpoints, the one with the most samples first.
 std::vector<Found> WholeOnes(const std::string& path, const std::string& job_uid) {
   std::vector<Found> found;
-  for (const fs::path& file : FilesOf(path, job_uid)) {
+  for (const fs::path& file : FilesIn(fs::path(path) / job_uid)) {
     if (file.extension() != api::kCheckpointExtension) continue;
     auto manifest = ReadManifest(file.string());
     if (!manifest.ok()) {
@@ -48,6 +53,48 @@ std::vector<Found> WholeOnes(const std::string& path, const std::string& job_uid
     return std::pair(a.manifest.samples, a.file) > std::pair(b.manifest.samples, b.file);
   });
   return found;
+}
+
+void DeleteAbandoned(const fs::path& folder) {
+  for (const fs::path& file : FilesIn(folder)) {
+    if (file.extension() != kTemporaryExtension) continue;
+    std::error_code error;
+    const auto written = fs::last_write_time(file, error);
+    if (!error && written + kAbandonedAfter < fs::file_time_type::clock::now())
+      fs::remove(file, error);
+  }
+}
+
+// Removes from `names` the frozen files that a writer is about to refer to: see FrozenFiles::Refer.
+void EraseReserved(const fs::path& folder, std::set<std::string>& names) {
+  std::error_code error;
+  for (const fs::path& file : FilesIn(folder / kFrozenFolder, error)) {
+    if (file.extension() == kTemporaryExtension) names.erase(FrozenNameOf(file.string()));
+  }
+  if (error) names.clear();
+}
+
+// Removes from `names` those that a checkpoint refers to. One that cannot be read may refer to any.
+void EraseReferredTo(const fs::path& folder, std::set<std::string>& names) {
+  std::error_code error;
+  for (const fs::path& file : FilesIn(folder, error)) {
+    if (file.extension() != api::kCheckpointExtension) continue;
+    const absl::StatusOr<Manifest> manifest = ReadManifest(file.string());
+    if (!manifest.ok()) return names.clear();
+    names.erase(manifest->frozen);
+  }
+  if (error) names.clear();
+}
+
+void DeleteUnusedFrozen(const fs::path& folder) {
+  std::set<std::string> names = FrozenNamesIn(folder.string());
+  if (names.empty()) return;
+  // First the reservations: a writer ends its own only once its checkpoint is there.
+  EraseReserved(folder, names);
+  EraseReferredTo(folder, names);
+  EraseReserved(folder, names);  // of writers that have begun meanwhile
+  std::error_code ignored;
+  for (const std::string& name : names) fs::remove(FrozenPath(folder.string(), name), ignored);
 }
 
 }  // namespace
@@ -73,13 +120,10 @@ void Retain(const std::string& path, const std::string& job_uid, int32_t keep,
   for (size_t i = static_cast<size_t>(std::max(keep, 1)); i < whole.size(); ++i) {
     fs::remove(whole[i].file, ignored);
   }
-  for (const fs::path& file : FilesOf(path, job_uid)) {
-    if (file.extension() != kTemporaryExtension) continue;
-    const auto written = fs::last_write_time(file, ignored);
-    if (!ignored && written + kAbandonedAfter < fs::file_time_type::clock::now()) {
-      fs::remove(file, ignored);
-    }
-  }
+  const fs::path folder = fs::path(path) / job_uid;
+  DeleteAbandoned(folder);
+  DeleteAbandoned(folder / kFrozenFolder);
+  DeleteUnusedFrozen(folder);
 }
 
 }  // namespace grapevine::checkpoint

@@ -21,7 +21,8 @@ std::optional<Found> FindNewest(const std::string& path, const std::string& job_
 
 // Keeps `keep` (at least 1) complete checkpoints of the job and deletes the others. Keeps
 // `written`, the latest (empty: none was), and then those with the most samples. Also deletes
-// temporary files that dead writers have left. Neither deletes nor counts what it cannot read, nor
+// temporary files that dead writers have left, and files of frozen tensors that no checkpoint
+// refers to or is about to. Neither deletes nor counts what it cannot read, nor
 // those in `unreadable`.
 void Retain(const std::string& path, const std::string& job_uid, int32_t keep,
             const std::string& written, const std::set<std::string>& unreadable = {});
