@@ -33,9 +33,9 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
   assembly::JobEngineOptions options;
   options.hooks.on_event = [this](const controller::Request&, const training_job::JobEvent& event) {
     Note(event.warning, event.note);
-    if (event.reason != "WorkerFailed") return;
     MutexLock lock(mutex_);
-    failures_.push_back(output::Warning(event.note));
+    if (event.reason == "WorkerFailed") events_.push_back(output::Warning(event.note));
+    if (event.reason == "StateTransfer") events_.push_back(output::Info(event.note));
   };
   if (options_.listener != nullptr) options_.listener->Configure(options);
   return options;
@@ -162,8 +162,8 @@ std::vector<output::Message> LocalOperator::Tick(const output::Message& progress
     Note(message.kind == output::Kind::kWarning, message.text);
   }
   MutexLock lock(mutex_);
-  for (output::Message& failure : std::exchange(failures_, {})) {
-    messages.push_back(std::move(failure));
+  for (output::Message& event : std::exchange(events_, {})) {
+    messages.push_back(std::move(event));
   }
   return messages;
 }

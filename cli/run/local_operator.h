@@ -56,8 +56,8 @@ class LocalOperator {
 
   absl::StatusOr<api::TrainingJob> Job();
   coordinator::JobStats Stats() const { return engine_.Stats(key_); }
-  // Call this several times a second. Returns the messages about failed pods and other nodes since
-  // the last call. `progress` is sent to the other nodes.
+  // Call this several times a second. Returns the messages about failed pods, state transfers and
+  // other nodes since the last call. `progress` is sent to the other nodes.
   std::vector<output::Message> Tick(const output::Message& progress);
   console::JobControls Controls();
   std::string Url() const;  // of the web UI; the metrics are below it
@@ -83,7 +83,7 @@ class LocalOperator {
   local::ApiServer server_;
   metrics::OperatorMetrics metrics_;
   Mutex mutex_;
-  std::vector<output::Message> failures_ ABSL_GUARDED_BY(mutex_);
+  std::vector<output::Message> events_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> slowed_ ABSL_GUARDED_BY(mutex_);  // pods
   assembly::JobEngine engine_;
   Inbox<ButtonPress> button_presses_;

@@ -53,6 +53,14 @@ HubMessage RefusedMessage(std::string reason) {
   return message;
 }
 
+std::string Describe(const topology::v1::Transfer& transfer) {
+  const double seconds = transfer.remaining_seconds();
+  return fmt::format(
+      "{:.0f} of {:.0f} MB, about {} left", static_cast<double>(transfer.bytes_received()) / 1e6,
+      static_cast<double>(transfer.bytes()) / 1e6,
+      seconds < 120 ? fmt::format("{:.0f} s", seconds) : fmt::format("{:.0f} min", seconds / 60));
+}
+
 // The version to use with a worker.
 absl::StatusOr<uint32_t> VersionWith(const topology::v1::Register& registration) {
   return api::CommonVersion({.lowest = std::max(1u, registration.lowest_version()),
@@ -187,6 +195,7 @@ void Job::SendAssign(Registrant& registrant, const topology::v1::Register& regis
   assign.set_job_uid(config_.uid);
   registrant.knows_deltas = registration.knows_deltas();
   registrant.plans_exchanges = registration.plans_exchanges();
+  registrant.reads_frozen_files = registration.reads_frozen_files();
   registrant.rules.lacks_checkpoints = registration.lacks_checkpoints();
   assign.set_spec_json(SpecFor(registrant, config_));
   assign.set_version(*VersionWith(registration));
@@ -372,7 +381,10 @@ absl::StatusOr<bool> Job::OnReady(Registrant& registrant, const topology::v1::Re
 }
 
 bool Job::OnReport(Registrant& registrant, const topology::v1::Report& report, Time now) {
-  if (registrant.standing == Standing::kWaiting) return false;
+  if (registrant.standing == Standing::kWaiting) {
+    const std::string transfer = report.has_transfer() ? Describe(report.transfer()) : "";
+    return std::exchange(registrant.transfer, transfer) != transfer;
+  }
   aggregator_.Report(registrant.id, report);
   if (dispatcher_) dispatcher_->OnReport(registrant.id, report, now);
   registrant.last_report = report.number();

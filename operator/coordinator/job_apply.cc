@@ -52,7 +52,8 @@ uint64_t Job::Apply(const Directives& directives, const Clock& clock) {
   if (directives.settled) ending_.SetSettled(*directives.settled, now);
   if (directives.finalize) AskToFinalize(*directives.finalize, now);
   if (directives.evaluate) AskToEvaluate(*directives.evaluate, now);
-  if (directives.write_checkpoint) saving_.Ask(*directives.write_checkpoint, now);
+  if (directives.write_checkpoint)
+    saving_.Ask(*directives.write_checkpoint, /*is_final=*/false, now);
   if (directives.stop) StopEveryone(*directives.stop);
   return epoch_;
 }

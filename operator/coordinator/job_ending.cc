@@ -173,7 +173,7 @@ bool Ending::OnFinalized(const Registrant& registrant, const topology::v1::Final
   LogInfo("member {} has the final weights; {} evaluate {} samples (about {:.1f} s for one worker)",
           registrant.id, members.size(), samples, finalized.evaluation_seconds());
   final_evaluation_.emplace(registrant.id, samples, members);
-  if (!path_.empty()) saving_.Ask({registrant.id, path_}, now);
+  if (!path_.empty()) saving_.Ask({registrant.id, path_}, /*is_final=*/true, now);
   ServeSlices();
   return false;
 }
@@ -194,7 +194,7 @@ bool Ending::TakeScriptResult(const Registrant& registrant,
                        .at = now,
                        .metrics = known.metrics};
   state_.final_result = std::move(known);
-  if (!path_.empty()) saving_.Ask({registrant.id, path_}, now);
+  if (!path_.empty()) saving_.Ask({registrant.id, path_}, /*is_final=*/true, now);
   return true;
 }
 

@@ -23,6 +23,7 @@ void AddRegistrants(const std::map<MemberId, Registrant>& registrants, Snapshot&
     view.address = registrant.address;
     view.connected = registrant.sink != nullptr;
     view.settled = registrant.settled;
+    if (registrant.standing == Standing::kWaiting) view.transfer = registrant.transfer;
   }
 }
 

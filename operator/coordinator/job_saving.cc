@@ -20,12 +20,14 @@ absl::Status ErrorOf(const topology::v1::CheckpointWritten& written) {
 
 }  // namespace
 
-void Saving::Ask(const Directives::ToMember& asked, Time now) {
+void Saving::Ask(const Directives::ToMember& asked, bool is_final, Time now) {
   GiveUp();
   topology::v1::WriteCheckpoint& request = *message_.mutable_write_checkpoint();
   request.set_id(registrants_.next_request++);
   request.set_path(asked.path);
   *request.mutable_progress() = progress_();
+  const auto reads = [](const auto& entry) { return entry.second.reads_frozen_files; };
+  request.set_separate_frozen(!is_final && std::ranges::all_of(registrants_.by_id, reads));
   state_.tried_at = now;
   state_.request = {.member = asked.member, .since = now};
   SendPending(asked.member);

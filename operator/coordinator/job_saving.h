@@ -23,7 +23,8 @@ class Saving {
   // The newest ones reported, sorted by samples.
   const std::vector<topology::v1::Checkpoint>& checkpoints() const { return checkpoints_; }
 
-  void Ask(const Directives::ToMember& asked, Time now);
+  // `is_final`: the checkpoint is the job's result, so it must have all tensors itself.
+  void Ask(const Directives::ToMember& asked, bool is_final, Time now);
   // Returns the path of the checkpoint, empty if it failed; nullopt if the answer is not awaited.
   std::optional<std::string> OnWritten(MemberId member,
                                        const topology::v1::CheckpointWritten& written, Time now);

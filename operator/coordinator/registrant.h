@@ -56,12 +56,14 @@ struct Registrant {
   bool averages_at_once = false;  // it can take part in the last average of this job
   bool knows_deltas = false;
   bool plans_exchanges = false;
+  bool reads_frozen_files = false;
   bool settled = false;
   bool settled_by_tree = false;
   bool has_heard = false;  // what the job's speaker said last
   bool awaited =
       false;  // a member from an earlier coordinator that has not registered with this one yet
   double copy_seconds = 0;
+  std::string transfer;                   // see RegistrantView
   std::optional<std::string> unreadable;  // why it could not load its assigned checkpoint
   uint64_t last_report = 0;               // number of the last one
   uint64_t recorded_report = 0;           // the last one whose leases are in a written record

@@ -26,6 +26,7 @@ struct RegistrantView {
   bool connected = false;
   bool settled = false;  // has reported since Finish that its model agrees with its neighbours'
   bool awaited = false;  // an earlier leader's member that has not come back yet
+  std::string transfer;  // the progress of a long state transfer to it, as text; empty for none
 };
 
 // A request that one member has not answered. It is sent again if the member returns on a new

@@ -54,6 +54,7 @@ void JobEvents::Note(const Observed& observed, const Decision& decision) {
   NoteTemplates(observed);
   NoteClaims(observed);
   NoteWarnings(observed);
+  NoteTransfers(observed);
   NoteLife(observed, decision);
   begun_ = true;
 }
@@ -174,6 +175,18 @@ void JobEvents::NoteWarnings(const Observed& observed) {
          fmt::format("a checkpoint cannot be loaded, so an older one is tried: {}",
                      unreadable[unreadable_].reason)});
   }
+}
+
+void JobEvents::NoteTransfers(const Observed& observed) {
+  std::set<std::string> current;
+  for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
+    if (view.transfer.empty()) continue;
+    const std::string message =
+        fmt::format("state transfer to {}: {}", view.rules.pod, view.transfer);
+    if (!transfers_.contains(message)) Add({false, "StateTransfer", message});
+    current.insert(message);
+  }
+  transfers_ = std::move(current);
 }
 
 void JobEvents::NoteLife(const Observed& observed, const Decision& decision) {

@@ -21,8 +21,9 @@ class JobEvents {
   static constexpr size_t kMaxPending = 50;  // when full, new ones are dropped
 
   // Adds the events of a decision that is being applied: workers that join and leave, pod problems,
-  // refused pods, orphans, PodTemplates, limits of claims, workers' warnings, checkpoints and
-  // lifecycle changes. The first call does not report the last checkpoint, which may be old.
+  // refused pods, orphans, PodTemplates, limits of claims, workers' warnings, long state transfers,
+  // checkpoints and lifecycle changes. The first call does not report the last checkpoint, which
+  // may be old.
   void Note(const Observed& observed, const Decision& decision);
   // `pods` has their names.
   void NoteCreated(const std::vector<std::string>& pods);
@@ -40,6 +41,7 @@ class JobEvents {
   void NoteTemplates(const Observed& observed);
   void NoteClaims(const Observed& observed);
   void NoteWarnings(const Observed& observed);
+  void NoteTransfers(const Observed& observed);
   void NoteLife(const Observed& observed, const Decision& decision);
 
   std::vector<JobEvent> pending_;
@@ -55,6 +57,7 @@ class JobEvents {
   api::BaseTemplates templates_;             // as last seen
   GroupLimits claims_;                       // already reported
   std::set<std::string> warned_;             // workers' reasons: already reported
+  std::set<std::string> transfers_;          // their messages: already reported
   size_t unreadable_ = 0;  // checkpoints in coordinator.saving.unreadable: already reported
 };
 

@@ -25,6 +25,37 @@ TEST_F(JobTest, CountsFailedCheckpointsUntilThereIsMoreToLose) {
   EXPECT_EQ(job_->Observe().saving.unwritten->tries, 0);
 }
 
+TEST_F(JobTest, FrozenTensorsAreSeparateOnlyWhileAllWorkersCanReadThat) {
+  topology::v1::Register registration = Registration("new");
+  registration.set_reads_frozen_files(true);
+  const Worker member = Register(registration);
+  ASSERT_TRUE(Tell(member, BuiltMessage()).ok());
+  Publish({member});
+  const auto separate = [&] {
+    Apply({.write_checkpoint = Directives::ToMember{member.id, "/c/1"}});
+    return member.Last(HubMessage::kWriteCheckpoint).write_checkpoint().separate_frozen();
+  };
+  EXPECT_TRUE(separate());
+  const Worker older = Build("older");
+  EXPECT_FALSE(separate());
+  Apply({.forget = {{older.id, "its pod is gone"}}});
+  EXPECT_TRUE(separate());
+}
+
+TEST_F(JobTest, TheProgressOfAStateTransferIsShownUntilTheWorkerIsReady) {
+  const Worker worker = Build("a");
+  WorkerMessage message;
+  topology::v1::Transfer& transfer = *message.mutable_report()->mutable_transfer();
+  transfer.set_bytes_received(62'000'000);
+  transfer.set_bytes(14'000'000'000);
+  transfer.set_remaining_seconds(1124);
+  EXPECT_TRUE(Tell(worker, message).value());
+  EXPECT_FALSE(Tell(worker, message).value());
+  EXPECT_EQ(job_->Observe().registrants[0].transfer, "62 of 14000 MB, about 19 min left");
+  Publish({worker});
+  EXPECT_EQ(job_->Observe().registrants[0].transfer, "");
+}
+
 TEST_F(JobTest, ARosterBeginsAtTheProgressOfTheCheckpointThatItLoaded) {
   const auto name = [this](const std::string& path, int64_t batches) {
     WorkerMessage message = BuiltMessage();

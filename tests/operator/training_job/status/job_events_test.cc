@@ -72,6 +72,17 @@ TEST(JobEvents, AWorkersWarningIsToldOnce) {
   EXPECT_THAT(Told(events), ElementsAre("! SampleUnreadable: 1 sample"));
 }
 
+TEST(JobEvents, EachReportOfAStateTransferIsToldOnce) {
+  JobEvents events;
+  Observed observed = ObservedJob();
+  for (const char* transfer : {"", "1 of 9 MB", "1 of 9 MB", "5 of 9 MB", ""}) {
+    observed.coordinator.registrants = {{.rules = {.pod = "job-1-0"}, .transfer = transfer}};
+    events.Note(observed, Decision());
+  }
+  EXPECT_THAT(Told(events), ElementsAre("StateTransfer: state transfer to job-1-0: 1 of 9 MB",
+                                        "StateTransfer: state transfer to job-1-0: 5 of 9 MB"));
+}
+
 TEST(JobEvents, APodThatWaitsIsAWarningOnceForEachReason) {
   JobEvents events;
   Observed observed = ObservedJob();
