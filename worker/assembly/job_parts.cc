@@ -191,9 +191,16 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
     }
     if (profile != nullptr) profile->OnExchange(each, ended);
   };
+  driver.on_transfer = [&job, clock = options.clock](uint64_t received, uint64_t bytes) {
+    job.transfer.Note(clock->Now(), received, bytes);
+  };
   if (job.script) {
     driver.script = gossip::ScriptState{
-        .read = [&job] { return job.script_trainer->StateForJoiner(); },
+        .frozen = [&job] { return job.script_trainer->states().frozen(); },
+        .read =
+            [&job](const gossip::Digests& has) {
+              return job.script_trainer->states().ForJoiner(has);
+            },
         .allocate = [&job](size_t bytes) { return job.script_trainer->AllocateState(bytes); },
         .take = [&job] { job.script_trainer->TakeState(); }};
   }

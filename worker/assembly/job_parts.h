@@ -13,10 +13,12 @@
 #include "api/training_job.h"
 #include "base/clock.h"
 #include "worker/assembly/partners.h"
+#include "worker/assembly/transfer_progress.h"
 #include "worker/builtin/dataset/dataset.h"
 #include "worker/builtin/nn/model.h"
 #include "worker/builtin/train/compute.h"
 #include "worker/builtin/train/network_trainer.h"
+#include "worker/checkpoint/frozen_files.h"
 #include "worker/driver/driver.h"
 #include "worker/links/link_maker.h"
 #include "worker/metrics/profile.h"
@@ -40,6 +42,8 @@ struct JobParts {
   std::string device;      // the GPU that computes; empty for a CPU
   std::string gpu_unused;  // see ComputeChoice
   Partners partners;       // as the gossip thread notes them
+  TransferProgress transfer;
+  checkpoint::FrozenFiles frozen_files;  // used only by tasks
   // Null where a script trains.
   std::unique_ptr<const dataset::Dataset> dataset;
   std::unique_ptr<train::Compute> compute;

@@ -111,15 +111,22 @@ void LoadStart(const proto::Start& start, JobParts& job, std::function<void(absl
   job.script_trainer->Restore(std::move(state), std::move(done));
 }
 
-absl::Status WriteCheckpoint(const JobParts& job, const std::string& path,
+absl::Status WriteCheckpoint(JobParts& job, const std::string& path,
                              const proto::JobProgress& progress,
-                             const absl::StatusOr<gossip::SharedBytes>& script_state,
+                             const absl::StatusOr<script::SavedState>& script_state,
                              const std::set<std::string>& unreadable) {
   absl::Status status = script_state.status();
   if (job.script_trainer == nullptr) {
     status = checkpoint::Write(path, ManifestOf(job, progress), job.layout, *job.store);
   } else if (status.ok()) {
-    status = checkpoint::WriteScript(path, ManifestOf(job, progress), script_state->bytes);
+    checkpoint::Manifest manifest = ManifestOf(job, progress);
+    manifest.frozen = script_state->frozen_name;
+    const auto write = [&] {
+      return checkpoint::WriteScript(path, manifest, script_state->state.bytes);
+    };
+    status = manifest.frozen.empty()
+                 ? write()
+                 : job.frozen_files.Refer(path, manifest.frozen, script_state->frozen.bytes, write);
   }
   if (status.ok()) {
     LogInfo("checkpoint {}", path);

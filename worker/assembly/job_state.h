@@ -31,9 +31,9 @@ void LoadStart(const topology::v1::Start& start, JobParts& job,
 // Writes a checkpoint of what is in memory and deletes older ones, except those in `unreadable`;
 // see checkpoint::Retain. Takes as long as the disk does. Returns the errors of checkpoint::Write.
 // `script_state` is read only if a script trains.
-absl::Status WriteCheckpoint(const JobParts& job, const std::string& path,
+absl::Status WriteCheckpoint(JobParts& job, const std::string& path,
                              const topology::v1::JobProgress& progress,
-                             const absl::StatusOr<gossip::SharedBytes>& script_state,
+                             const absl::StatusOr<script::SavedState>& script_state,
                              const std::set<std::string>& unreadable);
 
 }  // namespace grapevine::worker

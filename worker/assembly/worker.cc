@@ -278,16 +278,20 @@ void Worker::Evaluate(uint64_t id) {
 void Worker::WriteCheckpoint(const proto::WriteCheckpoint& request) {
   checkpoint_asked_ = request.id();
   if (job_->script_trainer == nullptr)
-    return QueueCheckpoint(job_, request, gossip::SharedBytes(), unreadable_);
-  job_->script_trainer->Save([this, job = job_, request, unreadable = unreadable_](auto state) {
+    return QueueCheckpoint(job_, request, script::SavedState(), unreadable_);
+  const auto queue = [this, job = job_, request, unreadable = unreadable_](auto state) {
     QueueCheckpoint(job, request, std::move(state), unreadable);
+  };
+  if (!request.separate_frozen()) return job_->script_trainer->states().Save(std::nullopt, queue);
+  tasks_.Post([job = job_, path = request.path(), queue] {
+    job->script_trainer->states().Save(job->frozen_files.Stored(path), queue);
   });
 }
 
 // From any thread.
 void Worker::QueueCheckpoint(const std::shared_ptr<JobParts>& job,
                              const proto::WriteCheckpoint& request,
-                             absl::StatusOr<gossip::SharedBytes> script_state,
+                             absl::StatusOr<script::SavedState> script_state,
                              const std::set<std::string>& unreadable) {
   const bool is_final = job->script_trainer != nullptr && job->script_trainer->finalized();
   tasks_.Post([this, job, request, state = std::move(script_state), unreadable, is_final] {
@@ -342,6 +346,7 @@ void Worker::FillReport(proto::Report& report) {
   if (!job_) return;
   worker::FillReport(CountsOf(*job_), baseline_, report);
   if (job_->script_trainer != nullptr) report.set_says(job_->script_trainer->chief_message());
+  job_->transfer.Fill(report);
   *report.mutable_partners() = job_->partners.Take();
   for (dataset::Warning& warning : job_->Warnings()) {
     proto::Warning& told = *report.add_warnings();

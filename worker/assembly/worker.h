@@ -109,7 +109,7 @@ class Worker final : public control::Parts {
                 control::Session& session);
   void QueueCheckpoint(const std::shared_ptr<JobParts>& job,
                        const topology::v1::WriteCheckpoint& request,
-                       absl::StatusOr<gossip::SharedBytes> script_state,
+                       absl::StatusOr<script::SavedState> script_state,
                        const std::set<std::string>& unreadable);
   void Remember(const train::Evaluation& evaluation);
 

@@ -31,6 +31,9 @@ struct DriverOptions {
   bool trainer_waits = false;
   // Called on the gossip thread when an exchange ends. Exchanges never overlap.
   std::function<void(const Exchange&, Time ended)> on_exchange = [](const Exchange&, Time) {};
+  // Called on the gossip thread during CopyState: with 0 `received` when a donor begins to send,
+  // after each chunk, and with two zeros at the end. `bytes` may be up to a chunk too high.
+  std::function<void(uint64_t received, uint64_t bytes)> on_transfer = [](uint64_t, uint64_t) {};
   std::optional<ScriptState> script;  // set if a script trains; called on the gossip thread
 };
 

@@ -1,9 +1,11 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <span>
+#include <vector>
 
 namespace grapevine::gossip {
 
@@ -13,12 +15,17 @@ struct SharedBytes {
   std::shared_ptr<const void> owner;
 };
 
+// One for each frozen tensor of a script, made from its name, type, shape and values.
+using Digests = std::vector<uint64_t>;
+
 // Access to the state that a script keeps beside the weights, in a format that only the script
 // knows. Joiners copy it in place of momentum.
 struct ScriptState {
-  // Returns the latest state, never empty. nullopt if there is none yet; the call then requests one
-  // from the script.
-  std::function<std::optional<SharedBytes>()> read;
+  // The frozen tensors that this script has, and that a donor therefore need not send.
+  std::function<Digests()> frozen;
+  // Returns the latest state, never empty, without the frozen tensors that the joiner `has`.
+  // nullopt if there is none yet; the call then requests one from the script.
+  std::function<std::optional<SharedBytes>(const Digests& has)> read;
   // Memory for a donor's state, in which the script will read it. It lasts until the next call of
   // this or of `take`. Empty if there is none.
   std::function<std::span<std::byte>(size_t bytes)> allocate;

@@ -1,5 +1,6 @@
 #include "worker/driver/state_driver.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -8,10 +9,12 @@ namespace grapevine::gossip {
 
 StateDriver::StateDriver(transport::Transport& transport, const store::ParameterStore& store,
                          std::optional<ScriptState> script,
+                         std::function<void(uint64_t, uint64_t)> on_transfer,
                          std::function<void(const Effect&)> pass_on)
     : transport_(transport),
       store_(store),
       script_(std::move(script)),
+      on_transfer_(std::move(on_transfer)),
       pass_on_(std::move(pass_on)),
       snapshots_(grid_.chunk_elements * sizeof(float), 2 * Donor::kSlots * Joiner::kAhead),
       gathered_(grid_.chunk_elements) {}
@@ -37,6 +40,7 @@ void StateDriver::Copy(Time now, std::vector<Neighbour> donors, store::Parameter
 
 void StateDriver::EndCopy(absl::Status status) {
   donor_.SetOpen(true);
+  on_transfer_(0, 0);
   if (auto done = std::exchange(copy_done_, nullptr)) done(std::move(status));
 }
 
@@ -52,12 +56,20 @@ Time StateDriver::Advance(Time now) {
 bool StateDriver::OnFrame(Time now, MemberId peer, const transport::Frame& frame) {
   const Header& header = frame.header;
   if (header.kind < Kind::kStateOpen || header.kind > Kind::kStateClose) return false;
+  if (header.kind == Kind::kStateRefuse && header.chunk == wire::kHasFrozen && script_) {
+    if (joiner_.Concerns(peer, header)) SendDigests(peer, header.exchange);
+    return true;
+  }
   const bool for_donor = header.kind == Kind::kStateRequest || header.kind == Kind::kStateClose;
   Effects effects;
-  const bool fine = header.kind == Kind::kStateOpen ? Open(now, peer, header, effects)
+  const bool fine = header.kind == Kind::kStateOpen ? Open(now, peer, frame, effects)
                     : for_donor                     ? donor_.OnFrame(now, peer, header, effects)
                                                     : joiner_.OnFrame(now, peer, header, effects);
   if (!fine) ++rejected_;
+  if (fine && header.kind == Kind::kStateAccept && joiner_.Concerns(peer, header)) {
+    received_ = 0;
+    NoteReceived(0);
+  }
   Do(now, effects, frame.payload);
   return true;
 }
@@ -77,6 +89,7 @@ void StateDriver::Do(Time now, const Effects& effects, const transport::Payload&
       const bool sound = IsOfScript(effect.header) ? LoadScriptState(effect.header, arrived)
                                                    : LoadValues(effect.header, arrived.pieces);
       if (!sound) ++rejected_;
+      NoteReceived(effect.header.payload_bytes);
       Effects next;
       joiner_.OnLoaded(now, sound, next);
       Do(now, next);
@@ -86,6 +99,8 @@ void StateDriver::Do(Time now, const Effects& effects, const transport::Payload&
       EndCopy(absl::OkStatus());
     } else if (effect.kind == Effect::Kind::kCopyFailed) {
       EndCopy(absl::UnavailableError("no worker completed the state transfer"));
+    } else if (effect.kind == Effect::Kind::kSend && effect.header.kind == Kind::kStateOpen) {
+      SendOpen(effect);
     } else {
       pass_on_(effect);
     }
@@ -93,15 +108,55 @@ void StateDriver::Do(Time now, const Effects& effects, const transport::Payload&
 }
 
 // A joiner gets all of the script's state as it was when the joiner asked.
-bool StateDriver::Open(Time now, MemberId joiner, const Header& header, Effects& effects) {
+bool StateDriver::Open(Time now, MemberId joiner, const transport::Frame& frame, Effects& effects) {
+  Header header = frame.header;
   if (!script_) return donor_.OnFrame(now, joiner, header, effects);
-  std::optional<SharedBytes> state = script_->read();
+  if (header.chunk == wire::kHasFrozen) {
+    header = {.kind = Kind::kStateRefuse, .chunk = wire::kHasFrozen, .exchange = header.exchange};
+    transport_.Send(joiner, {.header = header, .payload = {}});
+    return true;
+  }
+  Digests has(frame.payload.size() / sizeof(uint64_t));
+  if (!has.empty()) {
+    const std::span<std::byte> bytes = std::as_writable_bytes(std::span(has));
+    if (bytes.size() != frame.payload.size() ||
+        wire::ChecksumOf(frame.payload.pieces) != header.crc32c) {
+      return false;
+    }
+    wire::Gather(frame.payload.pieces, bytes);
+    header.payload_bytes = 0;
+  }
+  std::optional<SharedBytes> state = script_->read(has);
   donor_.SetScriptState(state ? std::optional(state->bytes.size()) : std::nullopt);
   if (!donor_.OnFrame(now, joiner, header, effects)) return false;
   if (effects.list.back().header.kind == Kind::kStateAccept) {
     script_states_[joiner] = *std::move(state);
   }
   return true;
+}
+
+void StateDriver::SendOpen(Effect open) {
+  if (script_ && !script_->frozen().empty()) open.header.chunk = wire::kHasFrozen;
+  pass_on_(open);
+}
+
+void StateDriver::SendDigests(MemberId donor, const wire::ExchangeId& id) {
+  auto digests = std::make_shared<Digests>(script_->frozen());
+  // The tensors whose digests do not fit are transferred.
+  digests->resize(std::min(digests->size(), wire::kMaxPayloadBytes / sizeof(uint64_t)));
+  const std::span<const std::byte> bytes = std::as_bytes(std::span(*digests));
+  transport_.Send(donor, {.header = {.kind = Kind::kStateOpen,
+                                     .exchange = id,
+                                     .payload_bytes = static_cast<uint32_t>(bytes.size()),
+                                     .crc32c = wire::Crc32c(bytes)},
+                          .payload = {.pieces = {bytes}, .owner = std::move(digests)}});
+}
+
+void StateDriver::NoteReceived(size_t bytes) {
+  const uint64_t weights = grid_.elements * sizeof(float);
+  const uint64_t rest = script_ ? (joiner_.chunks() - grid_.chunks()) * wire::kChunkBytes : weights;
+  received_ = std::min(received_ + bytes, weights + rest);
+  on_transfer_(received_, weights + rest);
 }
 
 void StateDriver::SendChunk(MemberId joiner, Header header) {

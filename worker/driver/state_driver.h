@@ -20,8 +20,11 @@ namespace grapevine::gossip {
 class StateDriver {
  public:
   // `pass_on` does the effects that exchanges have too: kSend, kSetAddress and kForget.
+  // `on_transfer`: see DriverOptions.
   StateDriver(transport::Transport& transport, const store::ParameterStore& store,
-              std::optional<ScriptState> script, std::function<void(const Effect&)> pass_on);
+              std::optional<ScriptState> script,
+              std::function<void(uint64_t, uint64_t)> on_transfer,
+              std::function<void(const Effect&)> pass_on);
 
   void SetIdentity(MemberId member);
   // See Driver::CopyState.
@@ -40,7 +43,10 @@ class StateDriver {
  private:
   // `arrived`: the payload of the frame that caused the effects.
   void Do(Time now, const Effects& effects, const transport::Payload& arrived = {});
-  bool Open(Time now, MemberId joiner, const Header& header, Effects& effects);
+  bool Open(Time now, MemberId joiner, const transport::Frame& frame, Effects& effects);
+  void SendOpen(Effect open);
+  void SendDigests(MemberId donor, const wire::ExchangeId& id);
+  void NoteReceived(size_t bytes);
   bool IsOfScript(const Header& header) const { return script_ && header.chunk >= grid_.chunks(); }
   void SendChunk(MemberId joiner, Header header);
   bool LoadValues(const Header& header, wire::Pieces pieces);
@@ -49,6 +55,7 @@ class StateDriver {
   transport::Transport& transport_;
   const store::ParameterStore& store_;
   const std::optional<ScriptState> script_;
+  const std::function<void(uint64_t, uint64_t)> on_transfer_;
   const std::function<void(const Effect&)> pass_on_;
   const wire::ChunkGrid grid_ = store_.grid();
   MemberId member_ = 0;
@@ -61,6 +68,7 @@ class StateDriver {
   Joiner joiner_{grid_};
   std::function<void(absl::Status)> copy_done_;
   store::ParameterStore* copy_into_ = nullptr;
+  uint64_t received_ = 0;              // bytes from the present donor
   std::vector<float> gathered_;        // one chunk from a donor
   std::span<std::byte> script_state_;  // the buffer for a donor's
 };

@@ -52,6 +52,9 @@ class Joiner {
   // Of all that the present donor serves. REQUIRES: it copies.
   uint32_t chunks() const { return chunks_; }
 
+  // Whether the frame belongs to the copy from the present donor.
+  bool Concerns(MemberId donor, const Header& header) const;
+
   // REQUIRES: !active().
   void Start(Time now, MemberId self, std::vector<Neighbour> donors, Effects& effects);
 
@@ -71,7 +74,6 @@ class Joiner {
   // REQUIRES: kAsking or kCopying.
   MemberId donor() const { return donors_[next_donor_ - 1].member; }
   bool IsAt(MemberId donor) const;
-  bool Concerns(MemberId donor, const Header& header) const;
   void AskNext(Time now, Effects& effects);
   void EndRound(Time now, Effects& effects);
   void End(Effect::Kind outcome, Effects& effects);

@@ -37,7 +37,9 @@ namespace grapevine::script {
 //   next       sidecar  drawn, started, over, members, data_epochs;
 //                       plan; speaks, said, inherited_turn: see Chief
 //   say        script   text: the chief's message
-//   state      sidecar  whole: with the weights                       state; memory
+//   state      sidecar  whole: with the weights; stored: see          state: whole, frozen; memory:
+//                       ScriptStates; memory: digests to leave out    see SavedState
+//   frozen     script   memory: its digests, which have changed
 //   load       sidecar  memory: such a state                          loaded
 //   status     script                                                 status: see the options
 //   finish     script   done; as post                                 finalize, on one member

@@ -106,6 +106,10 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
     return Wrong("its batches are too large");
   model->shuffled = text.value("shuffle", json(false)) == true;
   model->by_epoch = text.value("by_data_epoch", json(false)) == true;
+  for (const json& digest : text.value("frozen", json::array())) {
+    if (!digest.is_number_unsigned()) return Wrong("a digest must be a non-negative integer");
+    model->frozen.push_back(digest.get<uint64_t>());
+  }
   model->buffer = message.files[1];
   if (model->buffer->bytes().size() != BufferBytes(*model)) {
     return Wrong(fmt::format("the shared buffer must be {} bytes, got {}", BufferBytes(*model),

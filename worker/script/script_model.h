@@ -7,6 +7,7 @@
 #include <span>
 
 #include "absl/status/statusor.h"
+#include "worker/driver/script_state.h"
 #include "worker/script/mapped_file.h"
 #include "worker/script/script_link.h"
 #include "worker/store/parameter_layout.h"
@@ -28,6 +29,7 @@ struct ScriptModel {
   int64_t every = 0;           // steps from one exchange to the next; 0: not set
   bool by_epoch = false;       // members work on one epoch at a time
   bool shuffled = false;
+  gossip::Digests frozen;  // of the tensors that it began with
   // The memory that both processes share: the weights, by `layout`, then the samples of the steps
   // drawn last.
   std::shared_ptr<MappedFile> buffer;

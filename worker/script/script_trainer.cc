@@ -10,9 +10,8 @@ namespace {
 
 using nlohmann::json;
 
-constexpr double kMostThreads = 8;     // more do not get more out of the memory
-constexpr int kMostNotFinite = 20;     // times in a row
-constexpr Duration kStateLasts = 10s;  // reused for joiners: averaging evens out later changes
+constexpr double kMostThreads = 8;  // more do not get more out of the memory
+constexpr int kMostNotFinite = 20;  // times in a row
 
 std::optional<double> NumberIn(const json& body, const char* name) {
   const auto found = body.find(name);
@@ -63,7 +62,7 @@ void ScriptTrainer::Stop() {
     const absl::Status stopped = absl::CancelledError("training was stopped");
     if (auto done = std::exchange(finalize_, nullptr)) done(stopped);
     if (auto done = std::exchange(restored_, nullptr)) done(stopped);
-    for (const Saved& done : std::exchange(saves_asked_, {})) done(stopped);
+    states_.Stop();
   });
   link_.Do([] {});  // after the task that the last pass has posted
 }
@@ -140,9 +139,9 @@ void ScriptTrainer::NoteSaved() {
 }
 
 void ScriptTrainer::SetProgress(uint32_t members, double epochs) {
+  states_.DropOld();
   MutexLock lock(mutex_);
   progress_meter_.SetProgress(members, epochs);
-  if (state_ && clock_.Now() - state_at_ >= kStateLasts) state_.reset();
 }
 
 void ScriptTrainer::SetBatching(const api::Batching& job) {
@@ -214,16 +213,6 @@ void ScriptTrainer::LoadOwnStart() {
   });
 }
 
-std::optional<gossip::SharedBytes> ScriptTrainer::StateForJoiner() {
-  {
-    MutexLock lock(mutex_);
-    if (state_ && clock_.Now() - state_at_ < kStateLasts) return state_;
-    if (std::exchange(state_asked_, true)) return std::nullopt;
-  }
-  link_.Send({{"kind", "state"}, {"whole", false}});
-  return std::nullopt;
-}
-
 std::span<std::byte> ScriptTrainer::AllocateState(size_t bytes) {
   donor_buffer_ = MappedFile::Make(bytes);
   if (donor_buffer_) return donor_buffer_->bytes();
@@ -235,13 +224,6 @@ void ScriptTrainer::TakeState() {
   link_.Post([this, state = std::move(donor_buffer_)]() mutable { donated_ = std::move(state); });
 }
 
-void ScriptTrainer::Save(Saved done) {
-  link_.Post([this, done = std::move(done)]() mutable {
-    saves_asked_.push_back(std::move(done));
-    link_.Send({{"kind", "state"}, {"whole", true}});
-  });
-}
-
 void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state,
                             std::function<void(absl::Status)> done) {
   link_.Post([this, state = std::move(state), done = std::move(done)]() mutable {
@@ -251,25 +233,6 @@ void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state,
     begun_ = true;
     link_.Send({{"kind", "load"}}, state);
   });
-}
-
-void ScriptTrainer::OnState(const Message& message) {
-  absl::StatusOr<gossip::SharedBytes> state =
-      absl::ResourceExhaustedError("cannot allocate memory for the script's state");
-  if (message.files.size() == 1 && message.files[0]) {
-    state = gossip::SharedBytes{.bytes = message.files[0]->bytes(), .owner = message.files[0]};
-  }
-  if (message.body.value("whole", json(false)) == true) {
-    if (saves_asked_.empty()) return;
-    const Saved done = std::move(saves_asked_.front());
-    saves_asked_.pop_front();
-    return done(std::move(state));
-  }
-  MutexLock lock(mutex_);
-  state_asked_ = false;
-  if (!state.ok()) return LogError("cannot serve a state transfer: {}", state.status().ToString());
-  state_ = *std::move(state);
-  state_at_ = clock_.Now();
 }
 
 void ScriptTrainer::Finalize(std::function<void(absl::StatusOr<train::Finalized>)> done) {
@@ -311,7 +274,9 @@ void ScriptTrainer::On(const Message& message) {
   } else if (kind == "loaded") {
     OnLoaded();
   } else if (kind == "state") {
-    OnState(message);
+    states_.OnState(message);
+  } else if (kind == "frozen") {
+    states_.OnFrozen(message);
   } else if (kind == "status") {
     link_.Send(Status());
   } else if (kind == "say") {

@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -11,13 +10,13 @@
 
 #include "base/clock.h"
 #include "base/mutex.h"
-#include "worker/driver/script_state.h"
 #include "worker/gossip/hand_over.h"
 #include "worker/script/exchange_planner.h"
 #include "worker/script/idle_cores.h"
 #include "worker/script/script_batches.h"
 #include "worker/script/script_link.h"
 #include "worker/script/script_model.h"
+#include "worker/script/script_states.h"
 #include "worker/script/shared_buffer.h"
 #include "worker/store/host_store.h"
 #include "worker/train/lease_queue.h"
@@ -103,19 +102,13 @@ class ScriptTrainer final : public train::Trainer {
   // trained, since they are gone then. REQUIRES: paused.
   void LoadOwnStart();
 
-  // The state that the script keeps beside the weights, for a joiner. nullopt if there is no recent
-  // one; the script is then asked for it. From any thread.
-  std::optional<gossip::SharedBytes> StateForJoiner();
+  ScriptStates& states() { return states_; }
   // See gossip::ScriptState. The script gets a donor's state with the next weights. Both from one
   // thread.
   std::span<std::byte> AllocateState(size_t bytes);
   void TakeState();
 
-  // Gets the script's whole state including its weights, for a checkpoint, after its current step.
-  // Cancelled if training stops first. `done` may be called on any thread.
-  using Saved = std::function<void(absl::StatusOr<gossip::SharedBytes>)>;
-  void Save(Saved done);
-  // The reverse: the script loads the state, and the store gets its weights from the script.
+  // The script loads a checkpoint's state, and the store gets its weights from the script.
   void Restore(std::shared_ptr<MappedFile> state, std::function<void(absl::Status)> done);
 
   // An exchange has changed `share` of the store. On the thread that has made it.
@@ -137,7 +130,6 @@ class ScriptTrainer final : public train::Trainer {
   void On(const Message& message);
   void OnPost(const nlohmann::json& body);
   void OnLoaded();
-  void OnState(const Message& message);
   void OnFinalized(const nlohmann::json& body);
   void NoteWork(const nlohmann::json& body);
   void NoteSamples(const ScriptBatches::Work& work, double seconds);
@@ -165,6 +157,7 @@ class ScriptTrainer final : public train::Trainer {
   std::atomic<bool> tells_mixed_ = false;  // the script wants a message after the next exchange
   store::HostStore& store_;
   train::LeaseQueue& leases_;
+  ScriptStates states_{link_, clock_, model_->frozen};
 
   std::shared_ptr<MappedFile> donor_buffer_;  // used only on the thread that copies a donor's state
   double exchange_cpu_seconds_ = 0;  // of the gossip thread, at the end of its last exchange
@@ -193,7 +186,6 @@ class ScriptTrainer final : public train::Trainer {
   std::function<void(absl::StatusOr<train::Finalized>)> finalize_;
   std::optional<train::ScriptResult> result_;  // for a new coordinator, which asks again
   std::shared_ptr<MappedFile> donated_;
-  std::deque<Saved> saves_asked_;  // answered in turn
   std::string forwarded_message_;  // the chief's last one that the script has got
   std::function<void(absl::Status)> restored_;
 
@@ -203,9 +195,6 @@ class ScriptTrainer final : public train::Trainer {
   std::string lr_scale_ ABSL_GUARDED_BY(mutex_);
   std::string chief_message_ ABSL_GUARDED_BY(mutex_);
   train::ProgressMeter progress_meter_ ABSL_GUARDED_BY(mutex_);
-  std::optional<gossip::SharedBytes> state_ ABSL_GUARDED_BY(mutex_);
-  Time state_at_ ABSL_GUARDED_BY(mutex_){};
-  bool state_asked_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace grapevine::script

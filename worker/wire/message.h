@@ -111,6 +111,12 @@ inline constexpr uint32_t kInParts = 1u << 30;
 // Nobody mixes the later chunks that the passive side has sent already.
 inline constexpr uint32_t kLastChunk = 1u << 31;
 
+// Header::chunk of a StateOpen without a payload: the joiner has frozen tensors. A donor that can
+// leave them out answers with a StateRefuse that repeats this value. The joiner then sends
+// StateOpen again, with the tensors' digests as its payload, each a little-endian u64. Donors of
+// 0.3 ignore the value, and send all tensors.
+inline constexpr uint32_t kHasFrozen = 1;
+
 // The chunks [first, end) of an exchange. As a payload: two little-endian u32.
 struct Part {
   uint32_t first = 0;

@@ -1,27 +1,27 @@
 """The training state that goes to workers that join and into checkpoints, and how the epoch loop resumes from it."""
 
+import array
 import copy
 import mmap
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from typing import Any
 
 import torch
 
 from .._checks import is_scheduler
-from .._compat import shards
 from .._compat.wrappers import unwrap
 from .._data.batches import Batches
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
-from .._weights.buffer import model_tensors
+from .._types import Error
+from .._weights.buffer import model_tensors, slots
+from .._weights.frozen import FrozenTensors, address
 from .._weights.replica import Replica
 from .._weights.state import load_models, load_optimizer, read_state, settings_for, write_state
 from .schedules import follow
 
-
-def _address(tensor: torch.Tensor) -> tuple[int, torch.Size]:
-    return shards.local(tensor).data_ptr(), tensor.shape
+_LEAST_FILE_BYTES = 16 << 20  # with fewer frozen tensors, each checkpoint has them itself
 
 
 class StateTransfer:
@@ -34,18 +34,57 @@ class StateTransfer:
         self._went_back = False  # perhaps to a checkpoint, whose batches are trained on again
         self._before: list[Any] | None = None  # the schedulers at the beginning of the script's epoch
         self._loaded: list[Any] | None = None  # `_before` of the state that was loaded
+        self._exchange_frozen = False
+        self._frozen = FrozenTensors(self._group)
         connection.on("state", self._send)
         connection.on("box", self._load_attached)  # before the replica takes the weights that come with it
         connection.on("load", self._replace)
 
-    def join(self, carry: list[Any]) -> None:
-        self.carry = carry
+    def join(self, carry: list[Any], exchange_frozen: bool) -> None:
+        self.carry, self._exchange_frozen = carry, exchange_frozen
         self._rates = [[float(group["lr"]) for group in each.param_groups] for each in self._replica.optimizers]
 
+    def find_frozen(self) -> list[int]:
+        """Call it before training begins. Returns the digests of the tensors that a donor need not send."""
+        tensors, models = self._tensors(), self._replica.models
+        averaged = [*slots(models), *(slots(models, frozen=True) if self._exchange_frozen else ())]
+        self._frozen.find(tensors, {each.name for each in averaged})
+        return list(self._frozen.digests.values())
+
+    def _tensors(self) -> dict[str, torch.Tensor]:
+        return dict(model_tensors(self._replica.models))
+
+    def _check_frozen(self, loaded: Container[str] = ()) -> None:
+        """Tells the sidecar if the digests have changed."""
+        if not self._frozen.update(self._tensors(), loaded):
+            return
+        data = array.array("Q", self._frozen.digests.values()).tobytes()
+        memory = [Memory.make(len(data), data)] if data else []
+        self._hand_over({"kind": "frozen"}, memory)
+
+    def _hand_over(self, message: Message, memory: list[Memory]) -> None:
+        self._group.send(message, [each.file for each in memory])
+        for each in memory:
+            each.close()
+
     def _send(self, message: Message) -> None:
-        state = self.save(with_weights=message["whole"])
-        self._group.send({"kind": "state", "whole": message["whole"]}, [state.file])
-        state.close()
+        answer = {"kind": "state", "whole": message["whole"]}
+        left_out: dict[str, int] = {}
+        files = []
+        if "file" in message:  # the digests of a new worker
+            memory = Memory(message["file"])
+            memory.close()
+            self._check_frozen()
+            has = set(array.array("Q", memory.map[:]))
+            left_out = {name: digest for name, digest in self._frozen.digests.items() if digest in has}
+        elif "stored" in message:  # the checkpoint may refer to a file of frozen tensors
+            self._check_frozen()
+            tensors = {name: each for name, each in self._tensors().items() if name in self._frozen.digests}
+            if sum(each.numel() * each.element_size() for each in tensors.values()) >= _LEAST_FILE_BYTES:
+                left_out, answer["frozen"] = self._frozen.digests, self._frozen.file_name()
+                if answer["frozen"] not in message["stored"]:
+                    files.append(write_state({}, tensors, self._group))
+        self._hand_over(answer, [self.save(message["whole"], left_out), *files])
 
     def _load_attached(self, message: Message) -> None:
         if "file" in message:
@@ -63,8 +102,8 @@ class StateTransfer:
         """Of a scheduler that counts steps. It differs between workers with different numbers of ranks."""
         return self._batches.plan.steps or self._batches.plan.batches
 
-    def save(self, with_weights: bool) -> Memory:
-        """`with_weights`: including the tensors that workers average."""
+    def save(self, with_weights: bool, left_out: dict[str, int] | None = None) -> Memory:
+        """`with_weights`: including the tensors that workers average. `left_out`: frozen ones, with their digests."""
         replica, batches, outer = self._replica, self._batches, self._replica.sync.outer
         objects = {"optimizers": [each.state_dict() for each in replica.optimizers],
                    "carry": [each.state_dict() for each in self.carry], "data_epoch": batches.epoch,
@@ -74,17 +113,22 @@ class StateTransfer:
         if batches.stream is not None:
             objects["stream"] = batches.stream.state_dict()
         objects["extras"] = {name: each.state_dict() for name, each in self.extras.items()}
-        tensors = dict(model_tensors(replica.models))
-        every = with_weights or self._group.ranks.rank > 0  # rank 0 chooses for all
-        return write_state(objects, tensors if every else self._not_averaged(tensors), self._group)
+        tensors = self._tensors()
+        if not with_weights and self._group.ranks.rank == 0:  # rank 0 chooses for all
+            tensors = self._not_averaged(tensors)
+        if left_out:
+            tensors = {name: each for name, each in tensors.items() if name not in left_out}
+            if not with_weights:  # the sidecar adds them to a checkpoint when it loads that
+                objects["left_out"] = left_out
+        return write_state(objects, tensors, self._group)
 
     def _not_averaged(self, tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
         # Tied weights have several names.
-        seen = {_address(tensors[each.name]) for each in self._replica.sync.buffer.slots if each.name in tensors}
+        seen = {address(tensors[each.name]) for each in self._replica.sync.buffer.slots if each.name in tensors}
         rest = {}
         for name, tensor in tensors.items():
-            if (address := _address(tensor)) not in seen or not tensor.numel():
-                seen.add(address)
+            if (place := address(tensor)) not in seen or not tensor.numel():
+                seen.add(place)
                 rest[name] = tensor
         return rest
 
@@ -92,6 +136,11 @@ class StateTransfer:
         objects, tensors = read_state(data)
         replica, batches = self._replica, self._batches
         load_models(replica.models, tensors)
+        self._check_frozen(loaded=tensors)
+        for name, digest in objects.get("left_out", {}).items():
+            if self._frozen.digests.get(name) != digest:
+                raise Error(f"the frozen tensor {name} was not transferred because this worker had the same one, but "
+                            "it has changed since")
         alike = objects.get("pace", self._steps_per_epoch) == self._steps_per_epoch
         # The schedulers of a worker of another size count other steps, so this one keeps its own.
         kept = [] if alike else [each for each in self.carry if is_scheduler(each)]

@@ -58,7 +58,7 @@ class Worker:
         checks.check_join(self.joined, models, optimizers, carry, options)
         shards.check(models)
         self.replica.join(models, optimizers, options)
-        self.transfer.join(carry)
+        self.transfer.join(carry, options.exchange_frozen)
         for optimizer in optimizers:
             until_job_ends(optimizer.register_step_post_hook(lambda *_: None if is_capturing() else self.stepped()))
 
@@ -87,7 +87,8 @@ class Worker:
             self.connection.wait_for_id()  # some ranks may have waited for it already
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
-        replica.begin(plan.batch_size * plan.parts, self.batches.begin(epochs))
+        data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
+        replica.begin(plan.batch_size * plan.parts, data)
         self._statistics = Statistics(replica.models)
         if group.ranks.size > 1:
             group.ask({"kind": "status"})

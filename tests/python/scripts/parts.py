@@ -12,7 +12,7 @@ from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, 
 import grapevine
 from grapevine._compat import shards
 from grapevine._sidecar import group as _group
-from grapevine._weights import buffer, state
+from grapevine._weights import buffer, frozen, state
 from grapevine._weights.steps import OuterStep
 
 torch.distributed.init_process_group("gloo")
@@ -87,6 +87,22 @@ def check_state(kind, other):
     torch.testing.assert_close(*map(flat, models), atol=1e-4, rtol=0)
 
 
+@unittest.mock.patch.object(frozen, "_LEAST_BYTES", 0)
+def check_digests(kind):
+    """They do not depend on the sharding, and all ranks notice a change on one."""
+    plain, sharded = frozen.FrozenTensors(group), frozen.FrozenTensors(group)
+    plain.find(network("plain").state_dict(), ())
+    tensors = network(kind).state_dict()
+    sharded.find(tensors, ())
+    assert sharded.digests == plain.digests and len(plain.digests) == 6 and not sharded.update(tensors)
+    if group.ranks.rank == 3:
+        shards.local(tensors["0.weight"]).add_(1)
+    assert sharded.update(tensors) and plain.digests.keys() - sharded.digests.keys() == {"0.weight"}
+    unequal = frozen.FrozenTensors(group)
+    unequal.find({"by rank": torch.full((4,), group.ranks.rank)}, ())
+    assert not unequal.digests
+
+
 def check_offloaded():
     """With FSDP's CPU offload, the optimiser's state is to stay off the device of the mesh."""
     parameter = next(network("fsdp").parameters())
@@ -102,6 +118,7 @@ for kind, staged in itertools.product(KINDS, (False, True)):
 for kind, other in itertools.pairwise([*KINDS, "plain"]):
     check_state(kind, other)
 for kind in KINDS:
+    check_digests(kind)
     shards.check([network(kind)])
     with unittest.TestCase().assertRaises(grapevine.Unsupported) if "tp" in kind else contextlib.nullcontext():
         shards.check_data_parallel([network(kind)])

@@ -101,6 +101,55 @@ TEST(StateDriver, AfterACopyTheStreamsToDonorsCloseExceptToNeighbours) {
   }
 }
 
+// A member whose script has these frozen tensors, and a state of one byte.
+struct ScriptMember {
+  ScriptMember(transport::Switch& network, MemberId id, const Digests& frozen)
+      : transport(network, fmt::format("member-{}", id)),
+        driver({.on_transfer =
+                    [this](uint64_t done, uint64_t bytes) {
+                      if (bytes > 0) received.push_back(done);
+                    },
+                .script = ScriptState{.frozen = [frozen] { return frozen; },
+                                      .read =
+                                          [this](const Digests& has) {
+                                            joiner_has = has;
+                                            return SharedBytes{.bytes = std::span(state).first(1)};
+                                          },
+                                      .allocate = [this](size_t) { return std::span(state); },
+                                      .take = [] {}}},
+               transport, store, link_maker, clock) {
+    driver.SetIdentity({.job_uid = "job", .member = id, .layout_hash = 1});
+    driver.SetView({.epoch = 1, .side = Side::kPassive, .neighbours = {}});
+    driver.Start();
+  }
+
+  std::vector<std::byte> state{std::byte{0}};
+  std::optional<Digests> joiner_has;
+  std::vector<uint64_t> received;
+  RealClock clock;
+  transport::InProcessTransport transport;
+  store::HostStore store{20, 10};
+  links::HostLinkMaker link_maker{store};
+  Driver driver;
+};
+
+TEST(StateDriver, TheDonorLearnsWhichFrozenTensorsTheJoinerHas) {
+  for (const Digests& has : {Digests{}, Digests{7, 8}}) {
+    transport::Switch network;
+    ScriptMember donor(network, 1, {7}), joiner(network, 2, has);
+    ASSERT_TRUE(Eventually([&] { return donor.driver.counts().view_epoch == 1; }));
+    std::atomic<bool> copied = false;
+    joiner.driver.CopyState({{.member = 1, .address = donor.transport.address()}}, joiner.store,
+                            [&](const absl::Status& status) { copied = status.ok(); });
+    ASSERT_TRUE(Eventually([&] { return copied.load(); }));
+    donor.driver.Stop(RealNow());
+    joiner.driver.Stop(RealNow());
+    EXPECT_EQ(donor.joiner_has, has);
+    EXPECT_EQ(donor.driver.counts().rejected + joiner.driver.counts().rejected, 0);
+    EXPECT_EQ(joiner.received, (std::vector<uint64_t>{0, 40, 80, 81}));
+  }
+}
+
 TEST(StateDriver, StoppingEndsACopyUnderWay) {
   transport::Switch network;
   Members members = Make(network, 2, {.elements = 100, .chunk_elements = 10});

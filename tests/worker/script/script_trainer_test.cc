@@ -362,13 +362,13 @@ TEST_F(ScriptTrainerTest, TakesTheFinalWeightsFromTheScriptThatEvaluates) {
 
 TEST_F(ScriptTrainerTest, AsksTheScriptForTheStateThatAJoinerNeeds) {
   Begin();
-  EXPECT_EQ(trainer_->StateForJoiner(), std::nullopt);
-  EXPECT_EQ(trainer_->StateForJoiner(), std::nullopt);  // asks once
+  EXPECT_EQ(trainer_->states().ForJoiner({}), std::nullopt);
+  EXPECT_EQ(trainer_->states().ForJoiner({}), std::nullopt);  // asks once
   EXPECT_EQ(script_.Receive()["kind"], "state");
   script_.Send({{"kind", "state"}, {"whole", false}}, {FileOf("optimiser")});
   script_.link->Do([] {});
-  while (!trainer_->StateForJoiner()) continue;
-  EXPECT_EQ(trainer_->StateForJoiner()->bytes.size(), 9u);
+  while (!trainer_->states().ForJoiner({})) continue;
+  EXPECT_EQ(trainer_->states().ForJoiner({})->bytes.size(), 9u);
 }
 
 }  // namespace

@@ -1,0 +1,40 @@
+"""Tests the checkpoints of a job whose model has a frozen base."""
+
+import json
+import unittest
+
+from runs import RunTest
+
+
+def header(path):
+    with open(path, "rb") as file:
+        return json.loads(file.read(int.from_bytes(file.read(8), "little")))
+
+
+class FrozenRunTest(RunTest):
+    def test_regular_checkpoints_share_one_file_and_the_final_one_is_whole(self):
+        options = "--workers", "1", "--set", "checkpoint.everySeconds=1"
+        first = self.run_script("frozen_base.py", *options, arguments=["1", "4"])
+        folder = self.folder / "checkpoints" / first["uid"]
+        *regular, final = sorted(folder.glob("*.safetensors"))
+        (frozen,) = (folder / "frozen").iterdir()
+        self.assertEqual(header(frozen).keys(), {"__metadata__", "base.weight"})
+        self.assertEqual({(header(each)["__metadata__"]["format"], "base.weight" in header(each),
+                           "average.weight" in header(each)) for each in regular},
+                         {("grapevine checkpoint 3", False, True)})
+        self.assertEqual(header(final)["__metadata__"]["format"], "grapevine checkpoint 2")
+        self.assertIn("base.weight", header(final))
+
+        final.unlink()
+        options = "--workers", "1", "--resume", first["uid"]
+        away = frozen.rename(self.folder / "away")
+        self.run_script("frozen_base.py", *options, arguments=["2", "5"], status=2)
+        self.assertIn(f"{frozen.name}: opening: No such file", (self.folder / "output").read_text())
+
+        away.rename(frozen)
+        resumed = self.run_script("frozen_base.py", *options, arguments=["2", "5"])
+        self.assertEqual(resumed["metrics"]["base"], first["metrics"]["base"])
+
+
+if __name__ == "__main__":
+    unittest.main()

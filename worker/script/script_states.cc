@@ -1,0 +1,125 @@
+#include "worker/script/script_states.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/log.h"
+
+namespace grapevine::script {
+namespace {
+
+using nlohmann::json;
+
+constexpr char kNoMemory[] = "cannot allocate memory for the script's state";
+constexpr char kStopped[] = "training was stopped";
+
+bool HasFiles(const Message& message) {
+  return !message.files.empty() && std::ranges::count(message.files, nullptr) == 0;
+}
+
+gossip::SharedBytes BytesOf(const std::shared_ptr<MappedFile>& file) {
+  return {.bytes = file->bytes(), .owner = file};
+}
+
+// Null for none, and without memory: the script then leaves no tensor out.
+std::shared_ptr<MappedFile> FileOf(const gossip::Digests& digests) {
+  if (digests.empty()) return nullptr;
+  const std::span<const std::byte> bytes = std::as_bytes(std::span(digests));
+  std::shared_ptr<MappedFile> file = MappedFile::Make(bytes.size());
+  if (file) std::ranges::copy(bytes, file->bytes().begin());
+  return file;
+}
+
+gossip::Digests Common(const gossip::Digests& sorted, gossip::Digests others) {
+  std::ranges::sort(others);
+  gossip::Digests common;
+  std::ranges::set_intersection(sorted, others, std::back_inserter(common));
+  return common;
+}
+
+}  // namespace
+
+ScriptStates::ScriptStates(ScriptLink& link, const Clock& clock, gossip::Digests frozen)
+    : link_(link), clock_(clock), frozen_(std::move(frozen)) {
+  std::ranges::sort(frozen_);
+}
+
+gossip::Digests ScriptStates::frozen() const {
+  MutexLock lock(mutex_);
+  return frozen_;
+}
+
+std::optional<gossip::SharedBytes> ScriptStates::ForJoiner(const gossip::Digests& has) {
+  DropOld();
+  gossip::Digests common;
+  {
+    MutexLock lock(mutex_);
+    common = Common(frozen_, has);
+    if (const auto found = recent_.find(common); found != recent_.end()) return found->second.state;
+    if (asked_) return std::nullopt;
+    asked_ = common;
+  }
+  link_.Send({{"kind", "state"}, {"whole", false}}, FileOf(common));
+  return std::nullopt;
+}
+
+void ScriptStates::DropOld() {
+  const Time now = clock_.Now();
+  MutexLock lock(mutex_);
+  std::erase_if(recent_, [now](const auto& entry) { return now - entry.second.at >= kLasts; });
+}
+
+void ScriptStates::Save(std::optional<std::vector<std::string>> stored, Saved done) {
+  json request{{"kind", "state"}, {"whole", true}};
+  if (stored) request["stored"] = *stored;
+  link_.Post([this, request = std::move(request), done = std::move(done)]() mutable {
+    if (stopped_) return done(absl::CancelledError(kStopped));
+    saves_.push_back(std::move(done));
+    link_.Send(request);
+  });
+}
+
+void ScriptStates::OnState(const Message& message) {
+  if (message.body.value("whole", json(false)) == true) return OnSaved(message);
+  MutexLock lock(mutex_);
+  const std::optional<gossip::Digests> asked = std::exchange(asked_, std::nullopt);
+  if (!asked) return;
+  if (!HasFiles(message)) return LogError("cannot serve a state transfer: {}", kNoMemory);
+  // The script has reported before this which tensors have changed, and they are in the state.
+  recent_[Common(frozen_, *asked)] = {.state = BytesOf(message.files[0]), .at = clock_.Now()};
+}
+
+void ScriptStates::OnSaved(const Message& message) {
+  if (saves_.empty()) return;
+  const Saved done = std::move(saves_.front());
+  saves_.pop_front();
+  if (!HasFiles(message)) return done(absl::ResourceExhaustedError(kNoMemory));
+  SavedState saved{.state = BytesOf(message.files[0])};
+  if (const json name = message.body.value("frozen", json()); name.is_string()) {
+    saved.frozen_name = name.get<std::string>();
+  }
+  if (message.files.size() > 1) saved.frozen = BytesOf(message.files[1]);
+  done(std::move(saved));
+}
+
+void ScriptStates::OnFrozen(const Message& message) {
+  gossip::Digests digests;
+  if (HasFiles(message)) {
+    const std::span<const std::byte> bytes = message.files[0]->bytes();
+    digests.resize(bytes.size() / sizeof(uint64_t));
+    const std::span<std::byte> target = std::as_writable_bytes(std::span(digests));
+    std::ranges::copy(bytes.first(target.size()), target.begin());
+  }
+  std::ranges::sort(digests);
+  MutexLock lock(mutex_);
+  frozen_ = std::move(digests);
+  recent_.clear();  // they may leave out a tensor that has changed
+}
+
+void ScriptStates::Stop() {
+  stopped_ = true;
+  for (const Saved& done : std::exchange(saves_, {})) done(absl::CancelledError(kStopped));
+}
+
+}  // namespace grapevine::script

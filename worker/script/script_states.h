@@ -1,0 +1,78 @@
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "base/clock.h"
+#include "base/mutex.h"
+#include "worker/driver/script_state.h"
+#include "worker/script/script_link.h"
+
+namespace grapevine::script {
+
+// A script's whole state, including its weights. Both parts are safetensors files.
+struct SavedState {
+  gossip::SharedBytes state;
+  std::string frozen_name;     // of the frozen tensors that `state` lacks; empty: it lacks none
+  gossip::SharedBytes frozen;  // those tensors; empty if they are stored already
+};
+
+// Asks a script for its state, for joiners and for checkpoints.
+//
+// Thread-safe. Borrows link and clock, which must outlive it.
+class ScriptStates {
+ public:
+  // How long a state is reused for joiners: averaging evens out later changes.
+  static constexpr Duration kLasts = 10s;
+
+  ScriptStates(ScriptLink& link, const Clock& clock, gossip::Digests frozen);
+
+  // Of the script's frozen tensors, as it has reported them last.
+  gossip::Digests frozen() const;
+
+  // The state that the script keeps beside the weights, without the frozen tensors that the joiner
+  // `has`. nullopt if there is no recent one; the script is then asked for it.
+  std::optional<gossip::SharedBytes> ForJoiner(const gossip::Digests& has);
+  // Frees the states that are too old for joiners.
+  void DropOld();
+
+  // Gets the state for a checkpoint, after the script's current step. `stored`: the names of the
+  // files of frozen tensors that exist; nullopt: the state must have all tensors. `done` is called
+  // on the link's thread.
+  using Saved = std::function<void(absl::StatusOr<SavedState>)>;
+  void Save(std::optional<std::vector<std::string>> stored, Saved done);
+
+  // These three only on the link's thread.
+  void OnState(const Message& message);
+  void OnFrozen(const Message& message);
+  // Ends every Save, also later ones, with Cancelled.
+  void Stop();
+
+ private:
+  struct Recent {
+    gossip::SharedBytes state;
+    Time at;
+  };
+
+  void OnSaved(const Message& message);
+
+  ScriptLink& link_;
+  const Clock& clock_;
+
+  // Used only on the link's thread.
+  std::deque<Saved> saves_;  // answered in turn
+  bool stopped_ = false;
+
+  mutable Mutex mutex_;
+  gossip::Digests frozen_ ABSL_GUARDED_BY(mutex_);
+  // By the tensors that they leave out, so that joiners with the same ones share a state.
+  std::map<gossip::Digests, Recent> recent_ ABSL_GUARDED_BY(mutex_);
+  std::optional<gossip::Digests> asked_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace grapevine::script
