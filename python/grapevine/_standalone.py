@@ -12,12 +12,14 @@ from torch.utils.data import DataLoader, DistributedSampler
 
 from . import _checks as checks
 from ._compat import shards
+from ._compat.torch import around_step
 from ._compat.wrappers import accelerate_runs, redirect, unwrap
 from ._data.loader import share
 from ._sidecar.process import last_error
 from ._sidecar.ranks import ranks
 from ._types import Options, Status, Unsupported
 from ._weights.buffer import slots
+from ._weights.optimizer_weights import OptimizerWeights
 from ._weights.steps import OuterStep, is_capturing
 
 
@@ -40,6 +42,7 @@ class Standalone:
         self.joined = self._has_batches = self._by_rank = self._began = self._left = self._finished = False
         self._options = Options()
         self._models: list[torch.nn.Module] = []
+        self._optimizers: list[torch.optim.Optimizer] = []
         self._outer: OuterStep | None = None
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
@@ -50,10 +53,10 @@ class Standalone:
         except Unsupported as error:
             warnings.warn(f"a job would refuse this script: {error}", stacklevel=3)
         self.joined = True
-        self._models, self._options = models, options
+        self._models, self._optimizers, self._options = models, optimizers, options
         if options.outer is not None:
             for optimizer in optimizers:
-                optimizer.register_step_post_hook(lambda *_: self.stepped())
+                around_step(optimizer, lambda: None, self.stepped)
 
     def stepped(self) -> None:
         if self._outer is not None and not is_capturing():
@@ -101,7 +104,12 @@ class Standalone:
         self._began = True
         atexit.register(self._warn_unless_finished)
         frozen = slots(self._models, frozen=True) if self._options.exchange_frozen else ()
-        self._outer = OuterStep.of(self._options, [*frozen, *slots(self._models)])
+        try:
+            kept = OptimizerWeights(self._models, self._optimizers if self._options.outer is not None else ())
+        except Unsupported as error:
+            warnings.warn(f"a job would refuse this script: {error}", stacklevel=3)
+            kept = OptimizerWeights()
+        self._outer = OuterStep.of(self._options, [*frozen, *slots(self._models)], kept)
 
     def advance(self, scheduler: Any) -> None:
         checks.check_advance(unwrap(scheduler), self._has_batches or self._step is not None)

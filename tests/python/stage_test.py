@@ -19,6 +19,7 @@ from grapevine._sidecar.protocol import Memory
 from grapevine._sidecar.ranks import Ranks
 from grapevine._weights import stage as _stage
 from grapevine._weights.buffer import SharedBuffer
+from grapevine._weights.optimizer_weights import OptimizerWeights
 from pretended_gpu import compute
 from single import Single
 
@@ -184,6 +185,15 @@ class Test(unittest.TestCase):
         buffer.wait()
         self.assertEqual(flat(anchors), list(range(ELEMENTS)))
         self.assertEqual(weights(buffer), list(range(1, ELEMENTS + 1)))
+
+    def test_z_of_a_schedule_free_optimizer_gets_a_multiple_of_each_piece(self):
+        model = network("cuda", "cuda")
+        optimizer = torch.optim.Optimizer(model, {"weight_sum": 0.0, "momentum": 0.75, "train_mode": True})
+        z = optimizer.state[model[1]]["z"] = torch.zeros_like(model[1])
+        with in_pieces():
+            buffer = SharedBuffer([model], 0, False, Single(), OptimizerWeights([model], [optimizer]))
+        exchange(buffer)
+        self.assertEqual((weights(buffer), flat([z])), (ELEMENTS * [2], ELEMENTS // 2 * [4]))
 
     def test_memory_is_pinned_for_the_gpu_of_the_model_while_it_is_needed(self):
         buffer = buffer_of(network("cuda:1"))

@@ -47,11 +47,11 @@ def worker(draws, state=None, batches=100, steps=10):
     scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.1, total_steps=steps)
     with unittest.mock.patch("grapevine._sidecar.group.Sidecar"), unittest.mock.patch("signal.signal"):
         job = Worker()
+    job.stepped = lambda: None
     job.join([model], [optimizer], [scheduler], Options())
     job.batches.set_plan(Plan(batches, 1, batches))
     job.batches.peek = lambda wait: Draw(next(draws), 0, True, [])
     job.replica._sync = types.SimpleNamespace(outer=None, buffer=types.SimpleNamespace(slots=[]))
-    job.stepped = lambda: None
     job.begin = lambda _: state and job.transfer.load(state.map)
     return job, scheduler
 

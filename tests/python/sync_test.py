@@ -10,6 +10,7 @@ class Surroundings:
     """The shared buffer and the group of one worker. `calls` lists what was done with them."""
 
     slots = ()
+    optimizer_weights = None
 
     def __init__(self):
         self.calls = []

@@ -11,11 +11,11 @@ from typing import Any
 
 import torch
 
-from . import Library, patch
+from . import Library, patch, until_job_ends
 
 TORCH = Library("torch", "2.4", "2.15")
 _NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
-          "nn.modules.batchnorm:_BatchNorm")
+          "nn.modules.batchnorm:_BatchNorm", "optim:Optimizer._optimizer_step_post_hooks")
 _COMPILER_NAMES = ("_dynamo.eval_frame:OptimizedModule._orig_mod",)
 
 
@@ -51,19 +51,49 @@ def plain_name(name: str) -> str:
     return ".".join(part for part in name.split(".") if part not in added)
 
 
-def apply_pairs(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]]) -> None:
-    """Calls `target.copy_(value)` or `target.add_(value)` for each pair."""
+def holds_hooks(attribute: str) -> bool:
+    """Whether this attribute of an optimiser is one of PyTorch's dictionaries of hooks."""
+    return attribute.startswith("_optimizer_") and attribute.endswith("_hooks")
+
+
+def eagerly() -> contextlib.AbstractContextManager[Any]:
+    """Within, torch.compile compiles nothing. That needs PyTorch 2.6."""
+    if "torch._dynamo.eval_frame" in sys.modules and hasattr(torch.compiler, "set_stance"):
+        stance: contextlib.AbstractContextManager[Any] = torch.compiler.set_stance("force_eager")
+        return stance
+    return contextlib.nullcontext()
+
+
+def around_step(optimizer: Any, before: Callable[[], None], after: Callable[[], None]) -> None:
+    """Calls these in each `optimizer.step()` until the job ends, also for a wrapper that has no hooks."""
+    if hasattr(optimizer, "_optimizer_step_post_hooks"):
+        until_job_ends(optimizer.register_step_pre_hook(lambda *_: before()),
+                       optimizer.register_step_post_hook(lambda *_: after()))
+        return
+    step = optimizer.step
+
+    def hooked(*args: Any, **kwargs: Any) -> Any:
+        before()
+        loss = step(*args, **kwargs)
+        after()
+        return loss
+
+    patch(optimizer, "step", hooked)
+
+
+def apply_pairs(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]], **options: float) -> None:
+    """Calls `target.copy_(value)` or `target.add_(value, **options)` for each pair."""
     together = getattr(torch, f"_foreach_{operation}", None)  # optional, and much faster for small tensors
     if together is None:
         for target, value in pairs:
-            getattr(target, operation)(value)
+            getattr(target, operation)(value, **options)
         return
     # Up to PyTorch 2.10, the CUDA kernel of _foreach_copy_ writes all targets in the type of the first one.
     by_types = defaultdict(list)
     for target, value in pairs:
         by_types[target.dtype, value.dtype].append((target, value))
     for alike in by_types.values():
-        together([target for target, _ in alike], [value for _, value in alike])
+        together([target for target, _ in alike], [value for _, value in alike], **options)
 
 
 def intercept_scheduler_steps(handle: Callable[[Any], bool]) -> None:

@@ -36,10 +36,10 @@ class Ending:
         self._finished = True
         self._batches.finish()
         self._group.wait_for("finalize")
-        self.restore_average()
+        self._replica.sync.buffer.take()
 
     def restore_average(self) -> None:
-        self._replica.sync.buffer.take()
+        self._replica.sync.buffer.take(again=True)
 
     def submit(self, evaluate: Callable[[], Any]) -> None:
         """Sends the model as the job's final one, with its result. Returns once the job has saved it."""
@@ -53,7 +53,7 @@ class Ending:
             print_result(result)
 
     def _submit(self, result: Message) -> None:
-        self._replica.sync.write()
+        self._replica.sync.write(final=True)
         self._submitted = True
         self._group.send({"kind": "finalized", **result})
         try:

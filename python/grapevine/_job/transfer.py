@@ -18,7 +18,8 @@ from .._types import Error
 from .._weights.buffer import model_tensors, slots
 from .._weights.frozen import FrozenTensors, address
 from .._weights.replica import Replica
-from .._weights.state import load_models, load_optimizer, read_state, settings_for, write_state
+from .._weights.schedule_free import PROGRESS
+from .._weights.state import load_models, load_optimizer, parameter_types, read_state, settings_for, write_state
 from .schedules import follow
 
 _LEAST_FILE_BYTES = 16 << 20  # with fewer frozen tensors, each checkpoint has them itself
@@ -109,6 +110,8 @@ class StateTransfer:
                    "carry": [each.state_dict() for each in self.carry], "data_epoch": batches.epoch,
                    "before": self._before, "outer": outer.state_dict() if outer is not None else None,
                    "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
+                   "optimizer_weights": replica.optimizer_weights.state_dict(with_weights),
+                   "parameter_types": [parameter_types(each) for each in replica.optimizers],
                    "rates": self._rates, "dataset": batches.plan.dataset}
         if batches.stream is not None:
             objects["stream"] = batches.stream.state_dict()
@@ -149,8 +152,10 @@ class StateTransfer:
         if objects.get("dataset", batches.plan.dataset) != batches.plan.dataset:
             warnings.warn(f"the training set has {batches.plan.dataset} samples, but the job began with "
                           f"{objects['dataset']}; some samples will be repeated and others skipped", stacklevel=2)
-        for optimizer, state in zip(replica.optimizers, objects["optimizers"], strict=True):
-            load_optimizer(optimizer, state)
+        with replica.optimizer_weights.loading(objects.get("optimizer_weights")):
+            types = objects.get("parameter_types", [None] * len(replica.optimizers))
+            for optimizer, state, saved_types in zip(replica.optimizers, objects["optimizers"], types, strict=True):
+                load_optimizer(optimizer, state, saved_types)
         for own, state in zip(self.carry, objects["carry"], strict=True):
             if any(own is each for each in kept):
                 follow(own, min(state["last_epoch"], objects["data_epoch"]))  # right for one that counts epochs
@@ -217,7 +222,7 @@ class StateTransfer:
             if state is not None and scheduler.last_epoch == state[0]["last_epoch"] + 1:
                 scheduler.load_state_dict(state[0])
                 for group, values in zip(scheduler.optimizer.param_groups, state[1], strict=True):
-                    group.update(settings_for(group, values))
+                    group.update(settings_for(group, {key: values[key] for key in values if key not in PROGRESS}))
 
 
 def _snapshot(scheduler: Any) -> list[Any]:

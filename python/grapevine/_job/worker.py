@@ -9,7 +9,7 @@ import torch
 from torch.utils.data import DataLoader
 
 from .. import _checks as checks
-from .._compat import shards, until_job_ends, wrappers
+from .._compat import shards, wrappers
 from .._compat import torch as torch_compat
 from .._data.batches import Batches
 from .._data.loader import make_loader, share
@@ -19,7 +19,6 @@ from .._sidecar.process import record_error_for_torchrun
 from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
 from .._weights.replica import Replica
-from .._weights.steps import is_capturing
 from .ending import Ending, Statistics
 from .schedules import BatchSchedules
 from .step_loop import StepLoop, plan_of_steps
@@ -57,10 +56,8 @@ class Worker:
         wrappers.check()
         checks.check_join(self.joined, models, optimizers, carry, options)
         shards.check(models)
-        self.replica.join(models, optimizers, options)
+        self.replica.join(models, optimizers, options, self.stepped)
         self.transfer.join(carry, options.exchange_frozen)
-        for optimizer in optimizers:
-            until_job_ends(optimizer.register_step_post_hook(lambda *_: None if is_capturing() else self.stepped()))
 
     def loader(self, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
         checks.check_first_set("loader", self._training_set is not None)

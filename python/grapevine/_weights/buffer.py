@@ -14,6 +14,7 @@ from .._compat.torch import is_persistent, own_tensors, plain_name
 from .._sidecar.group import Group
 from .._sidecar.protocol import MOST_DRAWS
 from .._types import Unsupported
+from .optimizer_weights import OptimizerWeights
 from .stage import BlockingStage, CudaStage, Part, Stage, pin, views
 
 # As safetensors names them.
@@ -80,8 +81,10 @@ class SharedBuffer:
     Each rank reads the parts that it has. Where several ranks have the same part, the first one writes it.
     """
 
-    def __init__(self, models: list[torch.nn.Module], step_samples: int, with_frozen: bool, group: Group) -> None:
+    def __init__(self, models: list[torch.nn.Module], step_samples: int, with_frozen: bool, group: Group,
+                 optimizer_weights: OptimizerWeights | None = None) -> None:
         """`step_samples`: how many samples the sidecar chooses for a step."""
+        self.optimizer_weights = optimizer_weights or OptimizerWeights()
         self._group = group
         self._fsdp = shards.fsdp_modules(models)
         shards.reshard(self._fsdp)
@@ -136,17 +139,21 @@ class SharedBuffer:
         return self._order[first:first + count].tolist()
 
     @torch.no_grad()
-    def put(self) -> None:
-        """Starts to copy the model's weights into the buffer. See `ready` and `wait`."""
+    def put(self, final: bool = False) -> None:
+        """Starts to copy the weights into the buffer. See `ready` and `wait`.
+
+        `final`: the model as the script has left it, whatever weights its optimisers keep.
+        """
         self.uses += 1
         if self._group.ranks.size > 1:  # another rank may still be reading the buffer
             for stage in self._stages:
                 stage.wait_until_loaded()
             self._group.meet()
         with self._stop():
-            tensors = self._tensors()
-            for stage in self._stages:
-                stage.put(tensors)
+            tensors = self._tensors() if final else self._exact()
+            with contextlib.nullcontext() if final else self.optimizer_weights.reading():
+                for stage in self._stages:
+                    stage.put(tensors)
 
     def load(self) -> None:
         """The buffer has arrived with changes: starts their copy to the GPU. Call it once before `add`, at any time."""
@@ -155,22 +162,25 @@ class SharedBuffer:
                 stage.load()
 
     @torch.no_grad()
-    def take(self) -> None:
-        """Copies the buffer's weights into the model."""
+    def take(self, again: bool = False) -> None:
+        """Copies the buffer's weights into the model. `again`: only the script has changed it since the last time."""
         self.uses += 1
-        tensors = self._tensors()
-        for stage in self._stages:
-            stage.load()
-            stage.apply("copy_", tensors)
+        tensors = self._exact()
+        with self.optimizer_weights.writing() if again else self.optimizer_weights.replacing():
+            for stage in self._stages:
+                stage.load()
+                stage.apply("copy_", tensors)
 
     @torch.no_grad()
     def add(self, also: Sequence[torch.Tensor] = ()) -> None:
         """Adds the changes by other workers to the model, and to `also`, which match the model's first tensors."""
         self.uses += 1
         with self._stop():
-            tensors = self._tensors()
-            for stage in self._stages:
-                stage.apply("add_", tensors, also)
+            tensors = self._exact()
+            scaled = self.optimizer_weights.scaled(slot.full() for slot in self.slots)
+            with self.optimizer_weights.writing():
+                for stage in self._stages:
+                    stage.apply("add_", tensors, also, *scaled)
 
     def ready(self) -> bool:
         """Whether `put` has finished writing on all ranks, so that the buffer can be handed over."""
@@ -211,6 +221,9 @@ class SharedBuffer:
         began = time.thread_time()
         yield
         self._stopped += time.thread_time() - began
+
+    def _exact(self) -> list[torch.Tensor]:
+        return self.optimizer_weights.exact((slot.full() for slot in self.slots), self._tensors())
 
     def _tensors(self) -> list[torch.Tensor]:
         shards.reshard(self._fsdp)

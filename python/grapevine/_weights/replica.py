@@ -3,17 +3,21 @@
 import json
 import math
 import time
+from collections.abc import Callable
 from typing import Any
 
 import torch
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
 from .._compat import shards, until_job_ends
+from .._compat.torch import around_step
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .steps import ScaledRates, UnreportedSteps, rate_factor
+from .optimizer_weights import OptimizerWeights
+from .schedule_free import is_wrapper
+from .steps import ScaledRates, UnreportedSteps, is_capturing, rate_factor
 from .sync import ExchangePlan, WeightSync
 
 _LOSS_SECONDS = 1.0  # between two reports of the loss
@@ -26,6 +30,7 @@ class Replica:
         self.models: list[torch.nn.Module] = []
         self.optimizers: list[torch.optim.Optimizer] = []
         self.began = False  # the models have the job's weights
+        self.optimizer_weights = OptimizerWeights()
         self._options = Options()
         self._lr_scale = ""  # the job's, which overrides that of the options
         self._sync: WeightSync | None = None
@@ -42,7 +47,9 @@ class Replica:
         assert self._sync is not None
         return self._sync
 
-    def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], options: Options) -> None:
+    def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], options: Options,
+             on_step: Callable[[], None]) -> None:
+        """`on_step` is called after each step of an optimiser."""
         shards.check_supported(models, optimizers)
         shards.reshard(shards.fsdp_modules(models))
         self.models, self.optimizers, self._options = models, optimizers, options
@@ -51,8 +58,23 @@ class Replica:
         until_job_ends(register_optimizer_step_post_hook(self._reject_other_optimizer))
         for optimizer in optimizers:
             ScaledRates(optimizer, lambda: rate_factor(self._lr_scale or options.lr_scale, self._connection.workers))
+            self._watch(optimizer, on_step)
+
+    def _watch(self, optimizer: torch.optim.Optimizer, on_step: Callable[[], None]) -> None:
+        def before() -> None:
+            if self.began and not is_capturing():
+                self.optimizer_weights.before_step(optimizer)
+
+        def after() -> None:
+            if not is_capturing():
+                self.optimizer_weights.after_step(optimizer)
+                on_step()
+
+        around_step(optimizer, before, after)
 
     def _reject_other_optimizer(self, optimizer: torch.optim.Optimizer, *_: object) -> None:
+        if any(is_wrapper(each) and vars(each)["base"] is optimizer for each in self.optimizers):
+            return
         if optimizer not in self.optimizers and any(id(each) in self._parameters for group in optimizer.param_groups
                                                     for each in group["params"]):
             raise Unsupported("this optimizer updates the model but was not passed to join(); create all optimizers "
@@ -61,13 +83,11 @@ class Replica:
 
     def begin(self, step_samples: int, data: Message) -> None:
         """Describes the model and the `data` to the job, and waits for the job's weights."""
-        if strays := sum(each.requires_grad and id(each) not in self._parameters for optimizer in self.optimizers
-                         for group in optimizer.param_groups for each in group["params"]):
-            raise Unsupported(f"the optimizer updates {strays} tensors that belong to no model passed to join(), so "
-                              "they would not be averaged; pass all models in a list")
+        shards.reshard(shards.fsdp_modules(self.models))
+        self.optimizer_weights = OptimizerWeights(self.models, self.optimizers)
         connection, group = self._connection, self._connection.group
         self._groups = sum(len(each.param_groups) for each in self.optimizers)
-        buffer = SharedBuffer(self.models, step_samples, self._options.exchange_frozen, group)
+        buffer = SharedBuffer(self.models, step_samples, self._options.exchange_frozen, group, self.optimizer_weights)
         sync = self._sync = WeightSync(buffer, self._options, group,
                                        lambda fields: group.send({"kind": "post", **fields, **self.report()}))
         connection.on("next", self._follow_plan)

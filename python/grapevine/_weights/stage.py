@@ -8,7 +8,7 @@ import math
 import warnings
 import weakref
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import torch
@@ -30,8 +30,18 @@ class Part(NamedTuple):
     written: bool  # by this rank
     within: _Index = ()
 
-    def of(self, tensors: Sequence[torch.Tensor]) -> torch.Tensor:
+    def of(self, tensors: Sequence[torch.Tensor] | Mapping[int, torch.Tensor]) -> torch.Tensor:
         return tensors[self.number][self.within] if self.within else tensors[self.number]
+
+
+class Scaled(NamedTuple):
+    """Tensors to which a multiple of the shared buffer is added."""
+
+    tensors: Mapping[int, torch.Tensor]  # by the number of the tensor whose change they get
+    factor: float
+
+
+Target = Sequence[torch.Tensor] | Scaled
 
 
 def views(flat: torch.Tensor, shapes: list[torch.Size]) -> list[torch.Tensor]:
@@ -49,9 +59,12 @@ class _Piece:
     def put(self, tensors: Sequence[torch.Tensor]) -> None:
         apply_pairs("copy_", [(staged, part.of(tensors)) for part, staged in self.pairs if part.written])
 
-    def apply(self, operation: str, targets: Sequence[Sequence[torch.Tensor]]) -> None:
-        apply_pairs(operation, [(part.of(tensors), staged) for tensors in targets for part, staged in self.pairs
-                                if part.number < len(tensors)])
+    def apply(self, operation: str, targets: Sequence[Target]) -> None:
+        apply_pairs(operation, [(part.of(tensors), staged) for tensors in targets if not isinstance(tensors, Scaled)
+                                for part, staged in self.pairs if part.number < len(tensors)])
+        for scaled in (each for each in targets if isinstance(each, Scaled)):
+            apply_pairs(operation, [(part.of(scaled.tensors), staged) for part, staged in self.pairs
+                                    if part.number in scaled.tensors], alpha=scaled.factor)
 
 
 class _StagedPiece(_Piece):
@@ -127,7 +140,7 @@ class Stage:
     def load(self) -> None:
         """Starts to copy the shared buffer to the device, where that can be done ahead of `apply`."""
 
-    def apply(self, operation: str, *targets: Sequence[torch.Tensor]) -> None:
+    def apply(self, operation: str, *targets: Target) -> None:
         """After `load`: copies (`copy_`) or adds (`add_`) the shared buffer to each list, which may end early."""
         self._all.apply(operation, targets)
 
@@ -167,7 +180,7 @@ class BlockingStage(Stage):
             piece.put(tensors)
             piece.store(self._non_blocking)
 
-    def apply(self, operation: str, *targets: Sequence[torch.Tensor]) -> None:
+    def apply(self, operation: str, *targets: Target) -> None:
         for piece in self._pieces:
             piece.load(self._non_blocking)
             piece.apply(operation, targets)
@@ -252,7 +265,7 @@ class CudaStage(BlockingStage):
                 self._pieces[0].load(non_blocking=True)
             self._loaded = self._copied
 
-    def apply(self, operation: str, *targets: Sequence[torch.Tensor]) -> None:
+    def apply(self, operation: str, *targets: Target) -> None:
         if self._in_pieces:
             with self._on_training_stream():
                 super().apply(operation, *targets)

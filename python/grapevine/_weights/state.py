@@ -146,10 +146,15 @@ def _is_registered(tensor: torch.Tensor, models: list[torch.nn.Module]) -> bool:
                for model in models for each in (*model.parameters(), *model.buffers()))
 
 
-def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any]) -> None:
+def parameter_types(optimizer: torch.optim.Optimizer) -> list[str]:
+    return [TYPES.get(each.dtype, "") for group in optimizer.param_groups for each in group["params"]]
+
+
+def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any], types: list[str] | None = None) -> None:
     """Copies each tensor once, and only the part that this rank needs.
 
     Tensors that the optimiser has are overwritten: a CUDA graph may refer to them, and GPU memory may be full.
+    `types`: the `parameter_types` of the optimiser that had this state, if they are known.
     """
     numbers = (number for group in state["param_groups"] for number in group["params"])
     tensors = (each for group in optimizer.param_groups for each in group["params"])
@@ -174,8 +179,25 @@ def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any]) -> N
     for own, group in groups:
         group.update(settings_for(own, group))
     optimizer.load_state_dict(loaded)
+    for (number, parameter), saved_type in zip(parameters.items(), types or parameter_types(optimizer), strict=False):
+        _uncast(optimizer.state.get(parameter), loaded["state"].get(number), parameter.dtype, saved_type)
     for now, (_, group) in zip(optimizer.param_groups, groups, strict=True):  # which has cloned a rate's tensor
         now.update({name: value for name, value in group.items() if isinstance(value, torch.Tensor)})
+
+
+def _uncast(own: Any, loaded: Any, dtype: torch.dtype, saved_type: str) -> Any:
+    """Undoes the cast of a parameter's state to its `dtype`, which `load_state_dict` makes.
+
+    Tensors that had the type of the saved parameter stay cast, since workers may train in different types.
+    """
+    if isinstance(own, torch.Tensor) and isinstance(loaded, torch.Tensor):
+        was_cast = own.dtype == dtype != loaded.dtype and own.shape == loaded.shape
+        return loaded.to(own.device) if was_cast and TYPES[loaded.dtype] != saved_type else own
+    if isinstance(own, dict) and isinstance(loaded, dict):
+        own.update({key: _uncast(own[key], loaded[key], dtype, saved_type) for key in own if key in loaded})
+    elif type(own) in (list, tuple) and type(loaded) is type(own) and len(own) == len(loaded):
+        return type(own)(_uncast(mine, other, dtype, saved_type) for mine, other in zip(own, loaded, strict=True))
+    return own
 
 
 def settings_for(own: dict[str, Any], other: dict[str, Any]) -> dict[str, Any]:

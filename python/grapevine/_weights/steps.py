@@ -7,9 +7,11 @@ from typing import Any
 
 import torch
 
-from .._compat import shards, until_job_ends
+from .._compat import shards
+from .._compat.torch import around_step
 from .._types import Nesterov, Options, Unsupported
 from .buffer import Slot
+from .optimizer_weights import OptimizerWeights
 
 _POWERS = {"none": 0.0, "sqrt": 0.5, "linear": 1.0}
 _OUTER_EVERY = 50  # steps, by default
@@ -27,9 +29,9 @@ class ScaledRates:
     def __init__(self, optimizer: torch.optim.Optimizer, factor: Callable[[], float]) -> None:
         self._optimizer, self._factor = optimizer, factor
         self._rates: list[Any] = []
-        until_job_ends(optimizer.register_step_pre_hook(self._scale), optimizer.register_step_post_hook(self._restore))
+        around_step(optimizer, self._scale, self._restore)
 
-    def _scale(self, *_: object) -> None:
+    def _scale(self) -> None:
         self._restore()  # after a step that has raised an error
         if (factor := self._factor()) == 1:
             return
@@ -37,7 +39,7 @@ class ScaledRates:
         for group in self._optimizer.param_groups:
             group["lr"] = group["lr"] * factor
 
-    def _restore(self, *_: object) -> None:
+    def _restore(self) -> None:
         for group, rate in zip(self._optimizer.param_groups, self._rates, strict=False):
             group["lr"] = rate
         self._rates = []
@@ -51,24 +53,33 @@ class OuterStep:
     DiLoCo, but no worker waits for the others. Buffers, such as BatchNorm's statistics, are left out.
     """
 
-    def __init__(self, rule: Nesterov, every: int, slots: Iterable[Slot]) -> None:
+    def __init__(self, rule: Nesterov, every: int, slots: Iterable[Slot],
+                 optimizer_weights: OptimizerWeights | None = None) -> None:
         """`slots`: trained parameters first, as in the shared buffer."""
         self.every = every
         self._rule = rule
         self._steps = 0  # since the last outer one
         self._slots = [slot for slot in slots if slot.trained]
-        self.anchors = [tensor.clone() for tensor in self._weights()]  # the caller adds what peers change
+        self._optimizer_weights = optimizer_weights or OptimizerWeights()
+        precise = self._optimizer_weights.has_masters  # which an optimiser may only create in its first step
+        with self._optimizer_weights.reading():
+            # The caller adds what peers change.
+            self.anchors = [each.to(torch.promote_types(each.dtype, torch.float32) if precise else each.dtype,
+                                    copy=True) for each in self._weights()]
         self._momentum = [torch.zeros_like(tensor) for tensor in self.anchors]
 
     @classmethod
-    def of(cls, options: Options, slots: Iterable[Slot]) -> "OuterStep | None":
-        return cls(options.outer, options.every or _OUTER_EVERY, slots) if options.outer is not None else None
+    def of(cls, options: Options, slots: Iterable[Slot], optimizer_weights: OptimizerWeights) -> "OuterStep | None":
+        if options.outer is None:
+            return None
+        return cls(options.outer, options.every or _OUTER_EVERY, slots, optimizer_weights)
 
     def set_every(self, every: int) -> None:
         self.every = every
 
     def _weights(self) -> list[torch.Tensor]:
-        return [slot.tensor() for slot in self._slots]
+        return self._optimizer_weights.exact((slot.full() for slot in self._slots),
+                                             [slot.tensor() for slot in self._slots])
 
     @torch.no_grad()
     def note_step(self) -> bool:
@@ -78,20 +89,22 @@ class OuterStep:
             return False
         self._steps = 0
         lr, kept = self._rule.lr, self._rule.momentum
-        for weights, anchor, momentum in zip(self._weights(), self.anchors, self._momentum, strict=True):
-            progress = anchor.neg_().add_(weights)  # in the anchor's memory
-            momentum.mul_(kept).add_(progress)
-            weights.add_(progress, alpha=lr - 1).add_(momentum, alpha=lr * kept)
-            anchor.copy_(weights)
+        with self._optimizer_weights.replacing():
+            for weights, anchor, momentum in zip(self._weights(), self.anchors, self._momentum, strict=True):
+                progress = anchor.neg_().add_(weights)  # in the anchor's memory
+                momentum.mul_(kept).add_(progress)
+                weights.add_(progress, alpha=lr - 1).add_(momentum, alpha=lr * kept)
+                anchor.copy_(weights)
         return True
 
     @torch.no_grad()
     def restart(self) -> None:
         """The weights were replaced: there is no progress yet. The finite values of the momentum stay."""
         self._steps = 0
-        for weights, anchor, momentum in zip(self._weights(), self.anchors, self._momentum, strict=True):
-            anchor.copy_(weights)
-            momentum.nan_to_num_(0, 0, 0)
+        with self._optimizer_weights.reading():
+            for weights, anchor, momentum in zip(self._weights(), self.anchors, self._momentum, strict=True):
+                anchor.copy_(weights)
+                momentum.nan_to_num_(0, 0, 0)
 
     def state_dict(self) -> dict[str, Any]:
         """For a worker that joins or resumes from a checkpoint. Its anchor is the weights that it gets."""

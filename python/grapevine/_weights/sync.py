@@ -43,7 +43,7 @@ class WeightSync:
     def __init__(self, buffer: SharedBuffer, options: Options, group: Group, post: Callable[[Message], None]) -> None:
         """`post` tells the sidecar that it has the buffer, with these fields of "post"."""
         self.buffer = buffer
-        self.outer = OuterStep.of(options, buffer.slots)
+        self.outer = OuterStep.of(options, buffer.slots, buffer.optimizer_weights)
         self.own_every = self.outer.every if self.outer is not None else options.every  # the job may override it
         self._plan = ExchangePlan()
         self._group = group
@@ -83,9 +83,9 @@ class WeightSync:
         """An exchange has changed the sidecar's weights since it handed over the buffer."""
         self._mixed = True
 
-    def write(self) -> None:
-        """Writes the weights into the buffer, which the sidecar then has."""
-        self.buffer.put()
+    def write(self, final: bool = False) -> None:
+        """Writes the weights into the buffer, which the sidecar then has. `final`: see `SharedBuffer.put`."""
+        self.buffer.put(final)
         self.buffer.wait()
         self._at = _At.SIDECAR
 

@@ -13,6 +13,7 @@ import grapevine
 from grapevine._compat import shards
 from grapevine._sidecar import group as _group
 from grapevine._weights import buffer, frozen, state
+from grapevine._weights.optimizer_weights import OptimizerWeights
 from grapevine._weights.steps import OuterStep
 
 torch.distributed.init_process_group("gloo")
@@ -103,6 +104,29 @@ def check_digests(kind):
     assert not unequal.digests
 
 
+class Master(torch.optim.Optimizer):
+    @torch.no_grad()
+    def step(self):
+        for each in self.param_groups[0]["params"]:
+            exact = self.state[each].setdefault("exact", each.double())
+            each.copy_(exact.sub_(each.grad, alpha=self.param_groups[0]["lr"]))
+
+
+def check_master_weights(kind):
+    """A change outlasts the next step."""
+    model = network(kind)
+    optimizer = Master(model.parameters(), {"lr": 0.0})
+    shared = buffer.SharedBuffer([model], 0, False, group, OptimizerWeights([model], [optimizer]))
+    step(model, optimizer)
+    before = flat(model)
+    shared._flat.fill_(1)
+    group.meet()
+    shared.load()
+    shared.add()
+    step(model, optimizer)
+    torch.testing.assert_close(flat(model), before + 1)
+
+
 def check_offloaded():
     """With FSDP's CPU offload, the optimiser's state is to stay off the device of the mesh."""
     parameter = next(network("fsdp").parameters())
@@ -119,6 +143,7 @@ for kind, other in itertools.pairwise([*KINDS, "plain"]):
     check_state(kind, other)
 for kind in KINDS:
     check_digests(kind)
+    check_master_weights(kind)
     shards.check([network(kind)])
     with unittest.TestCase().assertRaises(grapevine.Unsupported) if "tp" in kind else contextlib.nullcontext():
         shards.check_data_parallel([network(kind)])

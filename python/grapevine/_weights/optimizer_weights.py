@@ -1,0 +1,139 @@
+"""The weights that optimisers keep besides the model's. Whatever changes the model has to change them too."""
+
+import contextlib
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+import torch
+
+from .._compat import shards
+from .._compat.torch import apply_pairs
+from .._types import Unsupported
+from .masters import StateMasters, check_pairs, pair_separate_masters, undoes_exchanges
+from .probe import Finding, probe
+from .schedule_free import ScheduleFree, is_schedule_free, is_wrapper
+from .stage import Scaled
+
+_CHECKED_STEPS = (2, 8, 32)  # of an optimiser, before which its use is checked
+
+
+class OptimizerWeights:
+    """With ordinary optimisers there are none, and the methods do nothing.
+
+    `parameters` are always the model's tensors as it has them, perhaps sharded. They are read only if necessary.
+    """
+
+    def __init__(self, models: Sequence[torch.nn.Module] = (), optimizers: Sequence[Any] = ()) -> None:
+        """Raises if an optimiser would undo exchanges."""
+        self._separate = pair_separate_masters(list(models), list(optimizers))
+        self._schedule_free = [ScheduleFree(each) for each in optimizers if is_schedule_free(each)]
+        self._in_state = {id(each): StateMasters(each) for each in optimizers if not is_schedule_free(each)}
+        for each in self._schedule_free:
+            if is_wrapper(each.optimizer) and probe(each.optimizer.base) not in (None, Finding()):
+                raise undoes_exchanges(each.optimizer.base)
+        self._steps = dict.fromkeys(map(id, optimizers), 0)
+        self._loaded = False  # a state, whose weights have not come yet
+
+    def before_step(self, optimizer: Any) -> None:
+        self._loaded = False
+        self._steps[id(optimizer)] += 1
+        if self._steps[id(optimizer)] not in _CHECKED_STEPS:
+            return
+        if len(self._steps) == 1:
+            check_pairs(self._separate)  # with several optimisers, the script may copy after the last one's step
+        if not is_schedule_free(optimizer) and "weight_sum" in optimizer.param_groups[0]:
+            raise Unsupported(f"{type(optimizer).__name__} makes schedule-free steps, but is no optimizer of the "
+                              "package schedulefree; use one of those. If it is inside that package's "
+                              "ScheduleFreeWrapper, pass the wrapper to join()")
+
+    def after_step(self, optimizer: Any) -> None:
+        if id(optimizer) in self._in_state:
+            self._in_state[id(optimizer)].note_step()
+
+    @property
+    def has_masters(self) -> bool:
+        return bool(self._separate) or any(each.key is not None for each in self._in_state.values())
+
+    def exact(self, parameters: Iterable[torch.Tensor], tensors: list[torch.Tensor]) -> list[torch.Tensor]:
+        """`tensors`, which are this rank's parts of the parameters, with master weights in place of their own."""
+        if not self.has_masters:
+            return tensors
+        masters = self._masters()
+        return [shards.local(masters[each]) if each in masters else own
+                for each, own in zip(parameters, tensors, strict=True)]
+
+    def scaled(self, parameters: Iterable[torch.Tensor]) -> list[Scaled]:
+        """The tensors that get a multiple of each change of the weights."""
+        if not self._schedule_free:
+            return []
+        numbers = {each: number for number, each in enumerate(parameters)}
+        return [Scaled({numbers[each]: z for each, z in self._of_model(tensors) if each in numbers}, factor)
+                for optimizer in self._schedule_free for factor, tensors in optimizer.factors()]
+
+    @contextlib.contextmanager
+    def reading(self) -> Iterator[None]:
+        """Within, `exact` has the weights that workers average, whether an optimiser is in train or eval mode."""
+        with contextlib.ExitStack() as stack:
+            for each in self._schedule_free:
+                stack.enter_context(each.at_y())
+            yield
+
+    @contextlib.contextmanager
+    def writing(self) -> Iterator[None]:
+        """Around a change of `exact`, and of `scaled` if it is an addition. The model gets it at the end."""
+        with self.reading():
+            yield
+            for each in self._schedule_free:
+                each.note_written()
+        if self.has_masters:
+            apply_pairs("copy_", [(shards.local(each), shards.local(master))
+                                  for each, master in self._masters().items()])
+
+    @contextlib.contextmanager
+    def replacing(self) -> Iterator[None]:
+        """As `writing`, for any change of `exact`: `scaled` follows by itself, unless it was just loaded."""
+        loaded, self._loaded = self._loaded, False
+        with self.writing():
+            moved = [(z, shards.local(each), factor) for optimizer in self._schedule_free if not loaded
+                     for factor, tensors in optimizer.factors() for each, z in tensors.items()]
+            for z, weights, factor in moved:
+                z.sub_(weights, alpha=factor)
+            yield
+            for z, weights, factor in moved:
+                z.add_(weights, alpha=factor)
+            for each in self._schedule_free:
+                each.repair()
+
+    def state_dict(self, with_weights: bool) -> dict[str, Any]:
+        """What the optimisers' own `state_dict` lacks."""
+        return {"training": [each.training for each in self._schedule_free],
+                "keys": [each.key for each in self._in_state.values()],
+                "masters": list(self._separate.values()) if with_weights else []}
+
+    @contextlib.contextmanager
+    def loading(self, state: dict[str, Any] | None) -> Iterator[None]:
+        """Around the loading of optimisers, after that of the model. They stay in the mode that the script has set."""
+        modes = [each.training for each in self._schedule_free]
+        yield
+        saved = state or {"training": modes, "keys": [], "masters": []}  # version 0.3 saves none
+        for each, own, training in zip(self._schedule_free, modes, saved["training"], strict=True):
+            if is_wrapper(each.optimizer):
+                each.optimizer.train_mode = training
+            each.set_training(own)
+            each.note_loaded()
+        for masters, key in zip(self._in_state.values(), saved["keys"], strict=False):
+            masters.adopt(key)
+        for number, (parameter, master) in enumerate(self._separate.items()):
+            if saved["masters"]:
+                shards.copy_into(master, saved["masters"][number])
+            else:
+                shards.local(master).copy_(shards.local(parameter))
+        self._loaded = True
+
+    def _masters(self) -> dict[torch.Tensor, torch.Tensor]:
+        return self._separate | {each: master for found in self._in_state.values() for each, master in found.pairs()}
+
+    def _of_model(self, tensors: dict[torch.Tensor, torch.Tensor]) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
+        """Replaces keys that are separate master weights by their parameters."""
+        parameters = {master: each for each, master in self._separate.items()}
+        return ((parameters.get(each, each), value) for each, value in tensors.items())

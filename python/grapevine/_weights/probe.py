@@ -1,0 +1,220 @@
+"""Finds out whether an optimiser keeps a copy of the weights with which it would undo an exchange.
+
+Real steps cannot show that, since a gradient may undo an exchange too. So a small copy of the optimiser makes steps
+with constant gradients, and its weights are changed between them.
+"""
+
+import copy
+import enum
+import inspect
+import numbers
+import types
+import warnings
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, NamedTuple
+
+import torch
+
+from .._compat import shards
+from .._compat.torch import eagerly, holds_hooks
+
+_SIZE = 2  # of each dimension of the copy's tensors
+_STEPS = 12  # before and after the change; Lookahead uses its slow weights once in 5 to 10 steps
+_STILL, _MOVING = 1e-7, 1e-2  # learning rates at which the weights stay in place, and at which they do not
+_WEIGHT = -0.375  # far from sums of gradients and of their squares, which could be taken for a copy
+_CHANGE = 0.5
+_NEAR = 0.05  # the largest difference between the weights and a copy of them
+_UNDONE = 0.1  # the smallest share of the change whose loss counts
+_PLAIN = (type(None), numbers.Number, str, bytes, enum.Enum, type, torch.dtype, torch.device, torch.Size,
+          types.BuiltinFunctionType)
+
+
+class Finding(NamedTuple):
+    undoes: bool = False  # and not only by master weights
+    master_key: Any = None  # of the master weights in each parameter's state
+
+
+def parameters(optimizer: Any) -> list[torch.Tensor]:
+    return [each for group in optimizer.param_groups for each in group["params"]]
+
+
+def rounds_to(value: Any, weights: torch.Tensor) -> bool:
+    """Whether it is a tensor that gives the weights when it is rounded up or down to their type. Waits for a GPU."""
+    if not (isinstance(value, torch.Tensor) and value.is_floating_point() and weights.is_floating_point()
+            and value.shape == weights.shape and value.element_size() >= weights.element_size()):
+        return False
+    exact, rounded, limits = shards.local(value), shards.local(weights), torch.finfo(weights.dtype)
+    step = limits.eps if value.dtype != weights.dtype else 0
+    return exact.shape == rounded.shape and torch.allclose(exact, rounded.to(exact), step, step * limits.tiny,
+                                                           equal_nan=True)
+
+
+def other_tensors(optimizer: Any) -> list[torch.Tensor]:
+    """The floating-point tensors that it holds anywhere, except for its parameters."""
+    seen = {id(each) for each in parameters(optimizer)}
+
+    def walk(value: Any) -> Iterator[torch.Tensor]:
+        if id(value) in seen:
+            return
+        seen.add(id(value))
+        if isinstance(value, torch.Tensor):
+            yield value
+        elif isinstance(value, (dict, list, tuple)):
+            for each in value.values() if isinstance(value, dict) else value:
+                yield from walk(each)
+        elif hasattr(value, "param_groups"):
+            yield from walk(vars(value))
+
+    return [each for each in walk(optimizer) if each.is_floating_point()]
+
+
+def probe(optimizer: Any) -> Finding | None:
+    """None if the optimiser cannot be copied or its copy cannot step, as with kernels that need a GPU."""
+    if type(optimizer).__module__.split(".")[:2] == ["torch", "optim"]:
+        return Finding()
+    with torch.random.fork_rng(devices=[]), warnings.catch_warnings(), eagerly():
+        warnings.simplefilter("ignore")
+        try:
+            return _examine(_copy(optimizer, _corner, {}))
+        except Exception:  # any error of the optimiser's own code
+            return None
+
+
+def _examine(small: Any) -> Finding:
+    if not any(each.any() for each in _copies(small)):  # so the weights may be chosen
+        for each in parameters(small):
+            each.detach().fill_(_WEIGHT)
+    fresh = _clone(small)
+    _step(small, _STILL)
+    if not _copies(small) or (best := _remaining(small, None)) - _remaining(small, []) < _UNDONE:
+        return Finding(undoes=_ignores_weights(small))
+    for key in _keys_that_follow(fresh):
+        if best - _remaining(small, [key]) < _UNDONE:
+            return Finding(master_key=key)
+    return Finding(undoes=True)
+
+
+def _keys_that_follow(small: Any) -> list[Any]:
+    """The entries of the state that change, and that equal the weights after each step."""
+    seen = []
+    for _ in range(_STEPS):
+        _step(small, _MOVING, count=1)
+        states = [(each, small.state.get(each, {})) for each in parameters(small)]
+        pairs = {key: [(state[key], each) for each, state in states if key in state]
+                 for key in dict.fromkeys(key for _, state in states for key in state)}
+        seen.append({key: _flat(value for value, _ in alike) for key, alike in pairs.items()
+                     if all(rounds_to(*pair) for pair in alike)})
+    return [key for key in seen[0] if all(key in each for each in seen) and not seen[0][key].equal(seen[-1][key])]
+
+
+def _ignores_weights(small: Any) -> bool:
+    """Whether one step undoes any change, as when it computes the weights from sums of gradients.
+
+    One that clamps or normalises the weights lets at least one of these changes pass.
+    """
+    same = _clone(small)
+    _step(same, _STILL, count=1)
+    for factor, offset in ((1, _CHANGE), (-1, 0), (0.99, 0), (1.01, 0)):
+        changed = _clone(small)
+        for each in parameters(changed):
+            each.detach().mul_(factor).add_(offset)
+        change = _flat(parameters(changed)) - _flat(parameters(small))
+        _step(changed, _STILL, count=1)
+        left = _flat(parameters(changed)) - _flat(parameters(same))
+        if not left.isfinite().all() or left.dot(change) > _UNDONE * change.dot(change):
+            return False
+    return True
+
+
+def _flat(tensors: Iterable[torch.Tensor]) -> torch.Tensor:
+    return torch.cat([each.detach().double().flatten() for each in tensors])
+
+
+def _remaining(small: Any, keys: list[Any] | None) -> float:
+    """The share of a change that outlasts the next steps, if these entries of the state get it too. None: all copies.
+
+    It is that of the parameter that loses most, since an optimiser may have master weights for only some.
+    """
+    same, changed = _clone(small), _clone(small)
+    copies = _copies(changed) if keys is None else [state[key] for state in changed.state.values() for key in keys
+                                                    if isinstance(state, dict) and key in state]
+    for each in (*parameters(changed), *copies):
+        each.detach().add_(_CHANGE)
+    for each in (same, changed):
+        _step(each, _STILL)
+    return min((after.detach().float() - before.detach().float()).mean().item() / _CHANGE
+               for before, after in zip(parameters(same), parameters(changed), strict=True) if before.requires_grad)
+
+
+def _copies(small: Any) -> list[torch.Tensor]:
+    by_shape: dict[torch.Size, list[torch.Tensor]] = {}
+    for each in parameters(small):
+        by_shape.setdefault(each.shape, []).append(each.detach().double())
+    weights = {shape: torch.stack(alike) for shape, alike in by_shape.items()}
+    return [each for each in other_tensors(small) if each.shape in weights and each.numel()
+            and ((each.detach() - weights[each.shape]).abs() < _NEAR).reshape(-1, each.numel()).all(1).any()]
+
+
+def _step(small: Any, rate: float, count: int = _STEPS) -> None:
+    def closure() -> torch.Tensor:
+        for each in parameters(small):
+            each.grad = torch.ones_like(each) if each.requires_grad else None
+        return torch.ones(())
+
+    torch.default_generator.manual_seed(0)
+    for group in small.param_groups:
+        group.update({"lr": rate}, **{name: False for name in ("fused", "capturable") if name in group})
+    required = _needs_closure(small)
+    for _ in range(count):
+        closure()
+        small.step(*[closure] * required)
+
+
+def _needs_closure(optimizer: Any) -> bool:
+    closure = inspect.signature(optimizer.step).parameters.get("closure")
+    return closure is not None and closure.default is closure.empty
+
+
+def _clone(small: Any) -> Any:
+    return _copy(small, lambda tensor: tensor.detach().clone().requires_grad_(tensor.requires_grad), {})
+
+
+def _copy(value: Any, convert: Callable[[torch.Tensor], torch.Tensor], made: dict[int, Any]) -> Any:
+    """A deep copy with converted tensors. Raises for anything that might refer to the original."""
+    def copied(each: Any) -> Any:
+        return _copy(each, convert, made)
+
+    if isinstance(value, _PLAIN) or isinstance(value, types.FunctionType) and not value.__closure__:
+        return value
+    if id(value) in made:
+        return made[id(value)]
+    if isinstance(value, torch.Tensor):
+        made[id(value)] = convert(value)
+    elif isinstance(value, dict):
+        made[id(value)] = entries = copy.copy(value)
+        entries.clear()
+        for key, each in value.items():
+            entries[copied(key)] = copied(each)
+    elif type(value) in (list, tuple, set):
+        made[id(value)] = type(value)(copied(each) for each in value)
+    elif isinstance(value, types.MethodType):
+        return types.MethodType(value.__func__, copied(value.__self__))
+    elif hasattr(value, "param_groups"):
+        made[id(value)] = small = object.__new__(type(value))
+        # A scheduler replaces `step` by a function that calls the original optimiser.
+        vars(small).update({name: type(each)() if holds_hooks(name) else copied(each)
+                            for name, each in vars(value).items() if name != "step"})
+    else:
+        raise TypeError(type(value))
+    return made[id(value)]
+
+
+def _corner(tensor: torch.Tensor) -> torch.Tensor:
+    """The first elements of each dimension, on the CPU."""
+    part = shards.local(tensor)
+    if type(part) is not torch.Tensor or part.element_size() == 1:  # quantised, so a kernel may need whole blocks
+        raise TypeError(part.dtype)
+    part = part[(slice(_SIZE),) * part.dim()]
+    corner = torch.zeros([min(size, _SIZE) for size in tensor.shape], dtype=part.dtype, device="cpu")
+    corner[tuple(map(slice, part.shape))] = part  # a rank may have less than the corner
+    return corner.requires_grad_(tensor.requires_grad)
