@@ -328,7 +328,11 @@ absl::Status Job::TakeBuilt(Registrant& registrant, const topology::v1::Built& b
         PlanOf(config_, built, progress_before_ ? progress_before_->batching : api::Batching());
     if (plan.batch_size > 0) StartDispatcher(plan);
   }
-  if (dispatcher_) dispatcher_->SetStep(registrant.id, built.script().step_samples());
+  if (dispatcher_) {
+    dispatcher_->SetStep(registrant.id, built.script().step_samples());
+    registrant.batches_before =
+        PlanOf(config_, built, dispatcher_->ledger().options().batching()).batches_before;
+  }
   saving_.Note(built.checkpoint());
   registrant.built = true;
   return absl::OkStatus();

@@ -100,8 +100,8 @@ class Job {
   bool ProgressChanged();
 
   void Begin(const Directives& directives, Time now);
-  // Sets progress back to the checkpoint that a new roster loads, or to zero. REQUIRES:
-  // dispatcher_.
+  // Sets progress back to the checkpoint that a new roster loads, or else to where the script of
+  // its first member begins. REQUIRES: dispatcher_.
   void SetBack(const Directives& directives);
   void Publish(const Publication& publication, const Clock& clock);
   RosterChange Depart(const membership::Removal& removal, bool lost, Time now);

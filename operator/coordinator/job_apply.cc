@@ -88,7 +88,11 @@ void Job::SetBack(const Directives& directives) {
     LogError("progress of {} cannot be used and starts at zero: {}", directives.start_checkpoint,
              status.ToString());
   }
-  dispatcher_->Reset();
+  // The roster has this member's weights, which its script may have loaded from a file of its own.
+  const bool publishes = directives.publish && !directives.publish->graph.members().empty();
+  const Registrant* const first =
+      publishes ? registrants_.Find(directives.publish->graph.members().front().id) : nullptr;
+  dispatcher_->Reset(first != nullptr ? first->batches_before : 0);
 }
 
 RosterChange Job::Depart(const membership::Removal& removal, bool lost, Time now) {

@@ -56,8 +56,8 @@ class LeaseDispatcher {
   void Tick(Time now);
   void Forgive(Duration pause) { ledger_.Forgive(pause); }
 
-  // Sets progress to zero, or to `progress`, and drops all leases.
-  void Reset() { ledger_.Reset(); }
+  // Sets progress to the first batches, or to `progress`, and drops all leases.
+  void Reset(int64_t batches_before) { ledger_.Reset(batches_before); }
   absl::Status Restore(const topology::v1::JobProgress& progress);
   absl::Status Restore(const progress::Progress& progress) { return ledger_.Restore(progress); }
 

@@ -57,7 +57,7 @@ Ledger::Ledger(const LedgerOptions& options)
                          ? std::min(options.batches, batches_per_epoch_ * options.data_epochs)
                          : batches_per_epoch_ * options.data_epochs) {
   GRAPEVINE_CHECK(options.data_epochs >= 1);
-  Reset();
+  Reset(options.batches_before);
 }
 
 int64_t Ledger::SamplesIn(Interval batches) const {
@@ -436,8 +436,8 @@ absl::Status Ledger::Restore(const Progress& progress) {
   return absl::OkStatus();
 }
 
-void Ledger::Reset() {
-  const int64_t done = std::min(options_.batches_before, total_batches_);
+void Ledger::Reset(int64_t batches_before) {
+  const int64_t done = std::min(batches_before, total_batches_);
   Progress before{SamplesIn({0, done}), done / batches_per_epoch_, {}};
   if (const int64_t rest = done % batches_per_epoch_; rest > 0) {
     before.done.push_back({before.data_epoch, 0, rest});

@@ -168,7 +168,8 @@ class Ledger {
   // is out of bounds or appears twice, or if `samples` does not match the ranges, as with other
   // data or another batch size. More data epochs than before are fine.
   absl::Status Restore(const Progress& progress);
-  void Reset();  // to `batches_before`
+  // Revokes all leases. Only the job's first `batches_before` batches are done afterwards.
+  void Reset(int64_t batches_before);
   const LedgerOptions& options() const { return options_; }
 
   // Counts, free ranges, and one line per lease.

@@ -97,5 +97,30 @@ TEST_F(SpeakerTest, TheTurnOfALostMemberIsInherited) {
   EXPECT_EQ(members_[1].progress().inherited_turn(), 1);
 }
 
+TEST_F(SpeakerTest, AJobThatHasLostAllMembersBeginsWhereTheScriptOfTheNextOneDoes) {
+  const auto add = [this](int64_t batch_size, int64_t batches_before) {
+    Member& member = members_.emplace_back();
+    topology::v1::Register registration;
+    registration.set_pod("pod" + std::to_string(members_.size()));
+    member.id = job_.OnRegister(registration, member.sink, clock_.Now()).value();
+    WorkerMessage built;
+    built.mutable_built()->set_samples(1000);
+    topology::v1::Script& script = *built.mutable_built()->mutable_script();
+    script.set_batch_size(batch_size);
+    script.set_step_samples(batch_size);
+    script.set_data_epochs(1);
+    script.set_batches_before(batches_before);
+    EXPECT_TRUE(job_.OnMessage(member.id, built, clock_.Now()).ok());
+    return member.id;
+  };
+  add(10, 70);  // it is ready later, and gets the weights of the next one
+  const MemberId first = add(20, 15);
+  Publication publication{.graph = *graph::Graph::MakeComplete({{first, api::Side::kActive}})};
+  for (size_t i = 0; i < 3; ++i) publication.removed.push_back({members_[i].id, "lost"});
+  job_.Apply({.start = membership::Start::kSeed, .publish = std::move(publication)}, clock_);
+  EXPECT_EQ(job_.Observe().samples, 300);
+  EXPECT_DOUBLE_EQ(members_.back().progress().data_epochs(), 0.3);
+}
+
 }  // namespace
 }  // namespace grapevine::coordinator

@@ -105,7 +105,7 @@ TEST(LedgerTest, AJobMayEndWithinADataEpochAndBeginWithinOne) {
   EXPECT_EQ(batches, 11);
   EXPECT_TRUE(ledger.Finished());
   const Progress end = ledger.Snapshot();
-  ledger.Reset();
+  ledger.Reset(13);
   EXPECT_EQ(ledger.samples_done(), 130);
   EXPECT_TRUE(ledger.Restore(end).ok());
   EXPECT_TRUE(ledger.Finished());
@@ -318,7 +318,7 @@ TEST(LedgerTest, ACheckpointCarriesWhatIsDoneToAnyNumberOfMembers) {
   const Lease next = *other.Grant(9, 1);
   EXPECT_GT(next.id, stale.id);
   EXPECT_THAT(next.ranges.front(), (BatchRange{0, 3, 7}));
-  other.Reset();
+  other.Reset(0);
   EXPECT_EQ(other.samples_done(), 0);
   EXPECT_THAT(other.Grant(9, 1)->ranges.front().first_batch, 0);
 }
