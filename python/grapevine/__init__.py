@@ -113,15 +113,21 @@ def share(batches: Iterable[Any], length: int | None = None) -> Iterable[Any]:
     return _here().share(batches, length)
 
 
-def epochs(count: int, start: int = 0) -> Iterator[int]:
+def epochs(count: int, start: int = 0, max_steps: int | None = None, accumulate: int = 1) -> Iterator[int]:
     """Yields the numbers of the job's `count` epochs. Outside a job it is `range(start, count)`.
 
     It first waits for the job's weights, and raises `Refused` if this script does not match the job. A worker that
-    joins late starts at the current epoch, and a worker skips an epoch in which it gets no batches.
+    joins late starts at the current epoch, and a worker skips an epoch in which it gets no batches; but see `turn`.
 
-    `start` is for a script that resumes from a checkpoint of its own. Only that of the job's first worker counts.
+    Args:
+        count: The number of epochs.
+        start: For a script that resumes from a checkpoint of its own. Only that of the job's first worker counts.
+        max_steps: Ends the loader and the loop when `status().step` has reached it, also outside a job.
+        accumulate: The batches in one optimizer step, for `max_steps`, `due` and `status().step`.
     """
-    return _here().epochs(count, _integer("epochs(): start", start, 0))
+    return _here().epochs(count, _integer("epochs(): start", start, 0),
+                          None if max_steps is None else _integer("epochs(): max_steps", max_steps, 1),
+                          _integer("epochs(): accumulate", accumulate, 1))
 
 
 def steps(count: int, start: int = 0) -> Iterator[int]:
@@ -136,7 +142,7 @@ def steps(count: int, start: int = 0) -> Iterator[int]:
 
 
 def due(every: int) -> bool:
-    """Replaces `step % every == 0` in a loop over `steps`, and is the same outside a job.
+    """Replaces `step % every == 0` in a loop over `steps` or `epochs`, and is the same outside a job.
 
     In a job it is true only on the chief, if the job has passed a multiple of `every` since the chief's previous step.
     It is the same on all ranks and throughout a step. If the chief is lost, another worker takes over.
@@ -162,7 +168,11 @@ def stepped() -> None:
 
 
 def turn() -> bool:
-    """Returns True on one worker in each epoch, and always outside a job: `if grapevine.turn(): validate()`."""
+    """Returns True on the chief in each epoch, and always outside a job: `if grapevine.turn(): validate()`.
+
+    The chief's loop then also has the epochs in which it gets no batches, and a new chief repeats those whose turn a
+    lost one had not finished. After the last batch of the job, it returns once the model has the final average.
+    """
     return _here().turn()
 
 

@@ -62,9 +62,9 @@ def check_steps(has_batches: bool) -> None:
                           "random batches in the loop")
 
 
-def check_due(in_steps: bool) -> None:
-    if not in_steps:
-        raise Error("due() must be called inside a loop over grapevine.steps(n)")
+def check_due(in_loop: bool) -> None:
+    if not in_loop:
+        raise Error("due() must be called inside a loop over grapevine.steps(n) or grapevine.epochs(n)")
 
 
 def check_turn(in_steps: bool) -> None:

@@ -1,6 +1,7 @@
 """The package's calls outside a job. They change nothing about training, but reject what a job would reject."""
 
 import atexit
+import contextlib
 import itertools
 import sys
 import warnings
@@ -11,7 +12,7 @@ import torch
 from torch.utils.data import DataLoader, DistributedSampler
 
 from . import _checks as checks
-from ._compat import shards
+from ._compat import force, shards, subclass
 from ._compat.torch import around_step
 from ._compat.wrappers import accelerate_runs, redirect, unwrap
 from ._data.loader import share
@@ -38,11 +39,16 @@ def _distributed_loader(dataset: Any, batch_size: int, shuffle: bool | None = No
 class Standalone:
     def __init__(self) -> None:
         self._epoch, self._progress = 0, 0.0
-        self._step: int | None = None  # inside the loop over steps()
+        self._step = 0
+        self._in_steps = self._in_epochs = False
+        self._max_steps: int | None = None
+        self._training_set: Iterable[Any] = ()
+        self._can_limit = False  # its class can be replaced, unlike that of a list
+        self._optimizers: list[torch.optim.Optimizer] = []
         self.joined = self._has_batches = self._by_rank = self._began = self._left = self._finished = False
+        self._by_accelerate = False  # which divides the loader among the ranks
         self._options = Options()
         self._models: list[torch.nn.Module] = []
-        self._optimizers: list[torch.optim.Optimizer] = []
         self._outer: OuterStep | None = None
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
@@ -56,9 +62,14 @@ class Standalone:
         self._models, self._optimizers, self._options = models, optimizers, options
         if options.outer is not None:
             for optimizer in optimizers:
-                around_step(optimizer, lambda: None, self.stepped)
+                around_step(optimizer, lambda: None, self._step_outer)
 
     def stepped(self) -> None:
+        self._step_outer()
+        if self._in_epochs:
+            self._count_steps(self._step + 1)
+
+    def _step_outer(self) -> None:
         if self._outer is not None and not is_capturing():
             self._outer.note_step()
 
@@ -67,33 +78,76 @@ class Standalone:
         checks.check_loader(dataset, batch_size, options)
         self._has_batches = True
         self._by_rank = ranks().size > 1 and not accelerate_runs()
-        return (_distributed_loader if self._by_rank else DataLoader)(dataset, batch_size, **options)
+        self._by_accelerate = not self._by_rank
+        loader = (_distributed_loader if self._by_rank else DataLoader)(dataset, batch_size, **options)
+        self._training_set, self._can_limit = loader, True
+        return loader
 
     def share(self, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
         checks.check_first_set("share", self._has_batches)
         checks.epoch_length(batches, length)
         self._has_batches = True
-        return batches if length is None else share(None, batches, length)
+        self._training_set = batches if length is None else share(None, batches, length)
+        self._can_limit = length is not None or isinstance(batches, DataLoader)
+        return self._training_set
 
-    def epochs(self, count: int, start: int = 0) -> Iterator[int]:
+    def epochs(self, count: int, start: int = 0, max_steps: int | None = None, accumulate: int = 1) -> Iterator[int]:
         self._begin(self._has_batches)
-        for self._epoch in range(start, count):
-            self._progress = self._epoch / count
-            yield self._epoch
+        batches = checks.known_length(self._training_set) or 0
+        if self._by_accelerate:
+            batches = -(-batches // ranks().size)
+        self._step, self._max_steps = start * -(-batches // accumulate), max_steps
+        with contextlib.ExitStack() as undo:
+            undo.callback(setattr, self, "_in_epochs", False)
+            self._in_epochs = True
+            for optimizer in self._optimizers:
+                undo.enter_context(optimizer.register_step_post_hook(self._counter()))
+            if max_steps is not None and self._can_limit:
+                kind = type(self._training_set)
+                undo.callback(force, self._training_set, "__class__", kind)
+                force(self._training_set, "__class__", subclass(kind, __iter__=lambda own: self._limit(kind, own)))
+            for epoch in range(start, count):
+                if self._is_over():
+                    return
+                self._epoch, self._progress = epoch, epoch / count
+                yield epoch
+
+    def _counter(self) -> Callable[..., None]:
+        """A hook for one optimiser. The step is that of the optimiser that has made the most."""
+        steps = itertools.count(self._step + 1)
+        return lambda *_: None if is_capturing() else self._count_steps(next(steps))
+
+    def _count_steps(self, step: int) -> None:
+        if step > self._step == self._max_steps:
+            warnings.warn("epochs(): outside a job, max_steps cannot end the loop over these batches; add "
+                          "`if grapevine.status().step >= max_steps: break` to it", stacklevel=1)
+        self._step = max(self._step, step)
+
+    def _is_over(self) -> bool:
+        return self._max_steps is not None and self._step >= self._max_steps
+
+    def _limit(self, kind: Any, batches: Any) -> Iterator[Any]:
+        """Ends at `max_steps`. A pass that begins later is an evaluation, and has all batches."""
+        trains = not self._is_over()
+        for batch in kind.__iter__(batches):
+            yield batch
+            if trains and self._is_over():
+                return
 
     def steps(self, count: int, start: int) -> Iterator[int]:
         checks.check_steps(self._has_batches)
         self._begin(has_batches=True)
+        self._in_steps = True
         try:
             for self._step in range(start, count):
                 self._progress = self._step / count
                 yield self._step
+            self._step = count
         finally:
-            self._step = None
+            self._in_steps = False
 
     def due(self, every: int) -> bool:
-        checks.check_due(self._step is not None)
-        assert self._step is not None
+        checks.check_due(self._in_steps or self._in_epochs)
         return self._step % every == 0
 
     def _begin(self, has_batches: bool) -> None:
@@ -112,11 +166,11 @@ class Standalone:
         self._outer = OuterStep.of(self._options, [*frozen, *slots(self._models)], kept)
 
     def advance(self, scheduler: Any) -> None:
-        checks.check_advance(unwrap(scheduler), self._has_batches or self._step is not None)
+        checks.check_advance(unwrap(scheduler), self._has_batches or self._in_steps)
         scheduler.step()
 
     def turn(self) -> bool:
-        checks.check_turn(self._step is not None)
+        checks.check_turn(self._in_steps)
         return True
 
     def log(self, loss: Any) -> None:
@@ -127,7 +181,7 @@ class Standalone:
 
     def status(self) -> Status:
         return Status(member=0, members=1, data_epoch=self._epoch, progress=self._progress, exchanges=0,
-                      staleness=0.0, distance=0.0, alone=True)
+                      staleness=0.0, distance=0.0, alone=True, step=self._step)
 
     def _warn_unless_finished(self) -> None:
         if not (self._finished or self._left or last_error()):

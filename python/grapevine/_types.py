@@ -59,6 +59,8 @@ class Status:
     """The distance between the two workers' weights in the last exchange, relative to their norm."""
     alone: bool
     """True outside a job."""
+    step: int = 0
+    """The optimizer steps that all workers together have made, including those before the loop's `start`."""
 
 
 class Options(NamedTuple):

@@ -35,7 +35,7 @@ class Test(SidecarTest):
                 for every in intervals:
                     if chief.due(last_multiple(step, every)):
                         acted[every].append(step)
-                        chief.changed = True
+                        chief.note_change()
                 after_step()
         loop.worker.ending.submit(lambda: None)
         self.ended = True

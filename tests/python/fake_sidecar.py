@@ -48,7 +48,7 @@ class FakeSidecar:
         self.model = self.result = None  # what it has sent at the start and at the end
         self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid"}])
         self._job = {"done": 0, "over": False, "speaks": False}
-        self._buffer = None
+        self._member, self._buffer = member, None
         self.donated = self.checkpoint = None  # a state from `donate`, with which the worker starts
         self.left = None  # its message, if it has left the job
 
@@ -64,6 +64,9 @@ class FakeSidecar:
                 self._answers[-1]["file"] = os.dup(self.donated.file)
         elif kind == "leave":
             self.left = message
+        elif kind == "status":
+            self._answers.append({"kind": "status", "member": self._member, "members": 3, "progress": 0, "exchanges": 0,
+                                  "staleness": 0, "distance": 0})
         elif kind == "say":
             self.published.append(json.loads(message["text"]))
         elif kind == "finalized":

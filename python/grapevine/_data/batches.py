@@ -78,6 +78,7 @@ class Batches:
         self.epoch = 0
         self.training = False  # the epoch has batches left; otherwise a loader yields its whole dataset
         self.in_pass = False  # the script is in its loop over them
+        self.passes = 0  # such loops that it has begun
         self.over = False  # the job has no more batches
         self.taken = 0  # batches delivered in all
         self.done = 0  # batches that are done and not reported yet
@@ -85,7 +86,6 @@ class Batches:
         self._prepared: deque[Draw] = deque()
         self._may_start: deque[bool] = deque()
         self._delivered = 0  # since the last step
-        self._opened = -1  # the last epoch whose first batch was this worker's
         self._job_epochs = 0.0  # done by all workers together, according to the last message
         self._since_message = 0  # batches that this worker has done
         connection.on("next", self._receive)
@@ -96,6 +96,10 @@ class Batches:
     def start_at(self, epoch: int) -> None:
         """The script resumes from a checkpoint of its own. The job uses this only from its first worker."""
         self.epoch, self.plan = epoch, self.plan._replace(before=epoch * self.plan.batches)
+
+    def end_at(self, batches: int) -> None:
+        """The job ends after so many batches of the script's loop."""
+        self.plan = self.plan._replace(total=batches)
 
     def set_order(self, order: Order) -> None:
         """A loader that replaces another one keeps its seed."""
@@ -139,9 +143,13 @@ class Batches:
     def begin_epoch(self, epoch: int) -> None:
         self.epoch, self.training = epoch, True
 
-    def has_turn(self) -> bool:
-        """True on one worker in each epoch."""
-        return self.epoch in (self._opened, self._connection.inherited_turn if self._connection.is_chief else -1)
+    def has_batch(self) -> bool:
+        """Whether the batch that `peek` has found is one for this worker's epoch."""
+        return bool(self._drawn) and not self.over and self._drawn[0].epoch <= self.epoch
+
+    def epochs_begun(self) -> int:
+        """The epochs that `done_by_job` amounts to, rounded up."""
+        return -(-self.done_by_job() // self.plan.batches)
 
     def done_by_job(self) -> int:
         """The batches that all workers together have done, as far as this one knows."""
@@ -150,7 +158,7 @@ class Batches:
 
     def iterate(self, available: Callable[[], Iterable[Any]]) -> Iterator[Any]:
         """This worker's batches in its epoch. `available` yields those that it can have now."""
-        self.in_pass = True
+        self.in_pass, self.passes = True, self.passes + 1
         try:
             while (draw := self.peek(wait=True)) is not None and draw.epoch <= self.epoch:
                 yield from available()
@@ -169,7 +177,7 @@ class Batches:
                 self._replica.sync.flush()  # the final average may begin before this script calls finish()
             while not self._drawn and not self.over:
                 self._ask(want, wait=True)
-        return self._drawn[0] if self._drawn else None
+        return self._drawn[0] if self._drawn and not self.over else None
 
     def prepare(self) -> Draw:
         """Takes the batch that `peek` returned."""
@@ -187,14 +195,12 @@ class Batches:
             self._ask(0, wait=False)
         if self.over:
             return False
-        draw = self._prepared.popleft()
+        self._prepared.popleft()
         if not self._may_start.popleft():
             return False
         self._replica.note_batch()
         self._delivered += 1
         self.taken += 1
-        if draw.leased and draw.position == 0:
-            self._opened = draw.epoch
         return True
 
     def note_step(self) -> None:

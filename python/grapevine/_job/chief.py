@@ -21,7 +21,7 @@ class Chief:
     def __init__(self, connection: Connection, clock: Clock) -> None:
         self._connection, self._clock = connection, clock
         self.active: bool | None = None  # None before the first `update`
-        self.changed = False  # the state is to be published
+        self._changed = False  # the state is to be published
         self.step = clock.step  # the step number that the script sees
         self._before = self._done = clock.step  # up to which all is done: before `step`, and with it
         self._published = clock.step  # the same, as far as all workers know
@@ -43,13 +43,17 @@ class Chief:
             active = connection.group.agree(time.monotonic() >= self._wait_until)
         if active != self.active:
             self.set_role(active)
-            self.active, self.changed, self._done = active, True, self._published
+            self.active, self._changed, self._done = active, True, self._published
         self.publish()
+
+    def note_change(self) -> None:
+        """The next `publish` is to send the state."""
+        self._changed = True
 
     def publish(self) -> None:
         """Call it only when all that is due at `step` has been done."""
-        if self.active and self.changed:
-            self.changed, self._published = False, self._done
+        if self.active and self._changed:
+            self._changed, self._published = False, self._done
             self._connection.publish(json.dumps(self.state()))
 
     def advance(self, stops: Iterable[int] = ()) -> int:
@@ -68,7 +72,7 @@ class Chief:
     def go_back(self) -> None:
         """The clock was set back, so everything after its step is due again."""
         self._done = self._published = self._clock.step
-        self.changed = True
+        self._changed = True
 
     def due(self, step: int) -> bool:
         """Whether this worker is to do now what was planned for `step`."""

@@ -52,10 +52,14 @@ class Schedules:
 class BatchSchedules(Schedules):
     """For a hand-written loop, which may keep its schedulers anywhere: adds those that it steps between batches."""
 
-    def __init__(self, batches: Batches, optimizers: list[Any], first: dict[int, int]) -> None:
-        """`first`: the steps of some schedulers before they got the job's state, by their id()."""
+    def __init__(self, batches: Batches, optimizers: list[Any], first: dict[int, int],
+                 repeats: Callable[[], bool]) -> None:
+        """`first`: the steps of some schedulers before they got the job's state, by their id().
+
+        `repeats`: whether the script is in an epoch that its schedulers have counted already.
+        """
         super().__init__()
-        self._batches, self._optimizers, self._first = batches, optimizers, first
+        self._batches, self._optimizers, self._first, self._repeats = batches, optimizers, first, repeats
         self._done = self._own = 0  # batches of all workers, and of this one
         self._calls: dict[int, int] = {}
         self._idle_after: dict[int, int] = {}  # the own batches by which the script's next call is expected
@@ -79,9 +83,11 @@ class BatchSchedules(Schedules):
         self._done = 0
 
     def _on_step(self, scheduler: Any) -> bool:
-        if not ((self._asked or self._batches.in_pass) and is_scheduler(scheduler) and scheduler.last_epoch >= 0
+        if not (is_scheduler(scheduler) and scheduler.last_epoch >= 0
                 and any(unwrap(scheduler.optimizer) is each for each in self._optimizers)):
             return False
+        if not (self._asked or self._batches.in_pass):
+            return self._repeats()
         key, taken = id(scheduler), max(self._batches.taken, 1)
         first = self._first.setdefault(key, scheduler.last_epoch)
         # With gradient accumulation there is one call for several batches. accelerate makes one for each rank.
@@ -95,6 +101,6 @@ class BatchSchedules(Schedules):
     def _count(self) -> int:
         """The batches of all workers since the script's start. Those of others are known up to a second late."""
         own, self._own = self._batches.taken - self._own, self._batches.taken
-        total = self._batches.epochs * self._batches.plan.batches
+        total = self._batches.plan.total or self._batches.epochs * self._batches.plan.batches
         self._done = min(max(self._batches.done_by_job(), self._done + own), total)
         return self._done - self._batches.plan.before

@@ -1,11 +1,12 @@
 """A hand-written loop over the job's steps. To the job it is one epoch, with a batch of one sample for each step."""
 
 from collections.abc import Iterator
+from typing import Any
 
 from .._data.batches import Batches, Draw, Plan
 from .._sidecar.connection import Connection
-from .chief import Chief
-from .clock import Clock, Steps, last_multiple
+from .clock import Clock, Steps
+from .script_chief import ScriptChief
 
 
 def plan_of_steps(count: int, start: int) -> Plan:
@@ -25,22 +26,30 @@ def _near_end(step: int, draw: Draw, last: int) -> int:
 
 
 class StepLoop:
-    def __init__(self, connection: Connection, batches: Batches) -> None:
+    def __init__(self, connection: Connection, batches: Batches, carry: list[Any]) -> None:
         """Waits until the job's progress is known."""
         self._batches, plan = batches, batches.plan
         batches.begin_epoch(0)
         batches.peek(wait=True)
         start = min(plan.before, batches.done_by_job())  # that of the job's first worker may be lower
         self._clock = Clock(batches, Steps(plan.total, 1, plan.total), start - 1)
-        self._chief = Chief(connection, self._clock)
-        self._intervals: set[int] = set()
+        self.chief = ScriptChief(connection, self._clock, carry)
+        self._step = 0  # that the script got last
         self._went_back = False
+
+    @property
+    def running(self) -> bool:
+        return self._batches.in_pass
+
+    @property
+    def step(self) -> int:
+        return self._batches.done_by_job() if self._batches.over else self._step
 
     def __iter__(self) -> Iterator[int]:
         return self._batches.iterate(self._next_step)
 
     def _next_step(self) -> Iterator[int]:
-        draw, clock, chief = self._batches.prepare(), self._clock, self._chief
+        draw, clock, chief = self._batches.prepare(), self._clock, self.chief
         if not self._batches.deliver():
             return
         if self._went_back:
@@ -48,18 +57,11 @@ class StepLoop:
             clock.go_back()
             chief.go_back()
         clock.advance(1 if draw.leased else 0)  # the job does not count steps that are made without the coordinator
-        step = chief.advance(last_multiple(clock.step, every) for every in self._intervals)
-        if not any(chief.due(last_multiple(step, every)) for every in self._intervals):
-            step = _near_end(step, draw, clock.steps.total - 1)
-        yield step
+        step = chief.next_step()
+        self._step = step if chief.has_work() else _near_end(step, draw, clock.steps.total - 1)
+        yield self._step
         chief.publish()
 
     def go_back(self) -> None:
         """The job resumes from a checkpoint."""
         self._went_back = True
-
-    def due(self, every: int) -> bool:
-        self._intervals.add(every)
-        due = self._chief.due(last_multiple(self._chief.step, every))
-        self._chief.changed |= due
-        return due

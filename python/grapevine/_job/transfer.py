@@ -30,6 +30,7 @@ class StateTransfer:
         self._group, self._replica, self._batches, self._on_load = connection.group, replica, batches, on_load
         self.carry: list[Any] = []  # the script's other objects with a state_dict
         self.extras: dict[str, Any] = {}  # this package's objects with a state_dict; a state may lack any of them
+        self.turn: int | None = None  # the first epoch whose turn() no chief has finished
         self._rates: list[list[float]] = []  # as the script has set them, by optimiser and group
         self._received = False  # a donor's or a checkpoint's state
         self._went_back = False  # perhaps to a checkpoint, whose batches are trained on again
@@ -112,7 +113,7 @@ class StateTransfer:
                    "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
                    "optimizer_weights": replica.optimizer_weights.state_dict(with_weights),
                    "parameter_types": [parameter_types(each) for each in replica.optimizers],
-                   "rates": self._rates, "dataset": batches.plan.dataset}
+                   "rates": self._rates, "dataset": batches.plan.dataset, "turn": self.turn}
         if batches.stream is not None:
             objects["stream"] = batches.stream.state_dict()
         objects["extras"] = {name: each.state_dict() for name, each in self.extras.items()}
@@ -170,7 +171,7 @@ class StateTransfer:
         if batches.stream is not None:
             batches.stream.load_state_dict(objects.get("stream"))
         batches.skip_to(objects["data_epoch"])
-        self._received = True
+        self._received, self.turn = True, objects.get("turn")
         self._went_back, self._loaded = replica.began, objects.get("before") if alike else None
         self._on_load()
 
@@ -189,21 +190,25 @@ class StateTransfer:
                 elif rate > 0:
                     group["lr"] = group["lr"] * (own_rate / rate)
 
-    def epochs(self, count: int) -> Iterator[int]:
-        """The epochs of the script's loop. Schedulers that it steps once an epoch are kept at the job's epoch."""
+    def epochs(self, count: int, needed: Callable[[], int]) -> Iterator[int]:
+        """The epochs of the script's loop. Schedulers that it steps once an epoch are kept at the job's epoch.
+
+        `needed` returns the first epoch that must not be skipped even if this worker has no batches in it.
+        """
         batches = self._batches
         last = batches.epoch - 1  # that of a donor, of a checkpoint, or of the script's own start
         own_start = not self._received
-        while (draw := batches.peek(wait=True)) is not None:
+        while (draw := batches.peek(wait=True)) is not None or max(needed(), last + 1) < batches.epochs_begun():
+            epoch = min(draw.epoch if draw is not None else count, needed())
             if own_start:  # that of the job may be lower
-                last, own_start = min(last, draw.epoch - 1), False
+                last, own_start = min(last, epoch - 1), False
             due = min(last + 1, count - 1) if self._went_back else last + 1
             if due >= count:
                 return
-            if self._loaded is not None and (not self._went_back or draw.epoch == batches.epoch):
+            if self._loaded is not None and (not self._went_back or epoch == batches.epoch):
                 self._undo_last_step(self._loaded)
             self._went_back, self._loaded = False, None
-            batches.begin_epoch(last := max(draw.epoch, due))
+            batches.begin_epoch(last := max(epoch, due))
             self._skip_epochs(due, last)
             self._before = [_snapshot(each) if is_scheduler(each) and each.last_epoch == last else None
                             for each in self.carry]

@@ -2,6 +2,7 @@
 
 import atexit
 import contextlib
+import warnings
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -19,7 +20,10 @@ from .._sidecar.process import record_error_for_torchrun
 from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
 from .._weights.replica import Replica
+from .clock import Steps
 from .ending import Ending, Statistics
+from .epoch_loop import EpochLoop
+from .loop_checks import AccumulationCheck, RateCheck
 from .schedules import BatchSchedules
 from .step_loop import StepLoop, plan_of_steps
 from .transfer import StateTransfer
@@ -37,7 +41,11 @@ class Worker:
         self._training_set: Iterable[Any] | None = None
         self._statistics = Statistics([])
         self._schedules: BatchSchedules | None = None
-        self._steps: StepLoop | None = None
+        self._loop: EpochLoop | StepLoop | None = None  # None under a framework
+        self._rates = RateCheck(self.batches)
+        self._accumulation: AccumulationCheck | None = None
+        self._step_is_used = False  # by a loop over epochs
+        self._averaged = False  # the last turn has begun with the final average
         shield_forks()
         atexit.register(record_error_for_torchrun)
         atexit.register(torch_compat.wait_for_gloo)
@@ -46,18 +54,18 @@ class Worker:
     def joined(self) -> bool:
         return bool(self.replica.models)
 
-    @property
-    def _in_steps(self) -> bool:
-        return self._steps is not None and self.batches.in_pass
-
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
         torch_compat.check()
         wrappers.check()
         checks.check_join(self.joined, models, optimizers, carry, options)
         shards.check(models)
-        self.replica.join(models, optimizers, options, self.stepped)
+        self.replica.join(models, optimizers, options, self._after_step)
         self.transfer.join(carry, options.exchange_frozen)
+
+    def _after_step(self, optimizer: torch.optim.Optimizer) -> None:
+        self._rates.note_step(optimizer)
+        self.stepped()
 
     def loader(self, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
         checks.check_first_set("loader", self._training_set is not None)
@@ -90,50 +98,80 @@ class Worker:
         if group.ranks.size > 1:
             group.ask({"kind": "status"})
 
-    def epochs(self, count: int, start: int = 0) -> Iterator[int]:
-        self.batches.start_at(start)
-        with self._loop(count):
-            yield from self.transfer.epochs(count)
+    def epochs(self, count: int, start: int = 0, max_steps: int | None = None, accumulate: int = 1) -> Iterator[int]:
+        batches = self.batches
+        checks.check_first_epoch(self.replica.began, self.joined, batches.plan.batch_size > 0)
+        steps = Steps(max(batches.plan.batches, 1), accumulate, 0)
+        steps = steps._replace(total=count * steps.per_epoch)
+        if max_steps is not None and max_steps < steps.total:
+            steps, count = steps._replace(total=max_steps), -(-max_steps // steps.per_epoch)
+            batches.end_at(steps.batches_for(max_steps))
+        batches.start_at(start)
+        self._accumulation, self._step_is_used = AccumulationCheck(batches, accumulate), max_steps is not None
+        with self._around_loop(count):
+            self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, steps)
+            self._rates.start()
+            yield from self._loop.run(count)
 
     def steps(self, count: int, start: int) -> Iterator[int]:
         checks.check_steps(self._training_set is not None)
         self.batches.set_plan(plan_of_steps(count, start))
-        with self._loop(epochs=1):
-            self._steps = StepLoop(self.connection, self.batches)
-            yield from self._steps
+        with self._around_loop(epochs=1):
+            self._loop = StepLoop(self.connection, self.batches, self.transfer.carry)
+            yield from self._loop
 
     def due(self, every: int) -> bool:
-        checks.check_due(self._in_steps)
-        assert self._steps is not None
-        return self._steps.due(every)
+        checks.check_due(self._loop is not None and self._loop.running)
+        assert self._loop is not None
+        self._step_is_used = True
+        return self._loop.chief.interval_due(every)
 
     @contextlib.contextmanager
-    def _loop(self, epochs: int) -> Iterator[None]:
-        """Around a hand-written loop."""
+    def _around_loop(self, epochs: int) -> Iterator[None]:
         # Not 0 if the script resumes from a checkpoint of its own.
         first = {id(each): each.last_epoch for each in self.transfer.carry if checks.is_scheduler(each)}
         self.begin(epochs)
-        self._schedules = BatchSchedules(self.batches, self.replica.optimizers, first)
+        self._schedules = BatchSchedules(self.batches, self.replica.optimizers, first,
+                                         lambda: isinstance(self._loop, EpochLoop) and self._loop.repeats)
         yield
         self._schedules.finish()
 
     def _on_load(self) -> None:
-        for part in (self._schedules, self._steps):
+        for part in (self._schedules, self._loop, self._rates):
             if part is not None:
                 part.go_back()
 
     def advance(self, scheduler: Any) -> None:
-        checks.check_advance(wrappers.unwrap(scheduler), self._training_set is not None or self._steps is not None)
+        checks.check_advance(wrappers.unwrap(scheduler), self._training_set is not None or self._loop is not None)
         if self._schedules is not None:  # otherwise no batch is done yet
             self._schedules.advance(scheduler)
 
     def stepped(self) -> None:
+        if self._averaged:
+            return
         self.batches.note_step()
         self.replica.note_step()
+        if isinstance(self._loop, EpochLoop) and self._accumulation is not None:
+            self._accumulation.note_step(self._step_is_used)
+            self._loop.note_step()
 
     def turn(self) -> bool:
-        checks.check_turn(self._in_steps)
-        return self.batches.has_turn()
+        loop = self._loop
+        checks.check_turn(isinstance(loop, StepLoop) and loop.running)
+        if not isinstance(loop, EpochLoop) or not loop.running:
+            return self.connection.is_chief
+        turn = loop.turn()
+        if loop.is_last_turn() and not self._averaged:
+            self._average_for_last_turn()
+        return turn
+
+    def _average_for_last_turn(self) -> None:
+        assert self._schedules is not None
+        self._schedules.finish()
+        self.replica.sync.flush()  # the script may have made a step after its last batch
+        self.ending.final_average()
+        self._averaged = True
+        self._statistics.estimate(self._training_set, self.ending.restore_average)
 
     def log(self, loss: Any) -> None:
         self.replica.note_loss(loss)
@@ -145,15 +183,27 @@ class Worker:
         if not self.replica.began:
             return Status(member=self.connection.wait_for_id(), members=self.connection.workers, data_epoch=0,
                           progress=0.0, exchanges=0, staleness=0.0, distance=0.0, alone=False)
-        found = self.connection.status()
-        return Status(member=found["member"], members=found["members"], data_epoch=self.batches.epoch,
+        found, loop, plan = self.connection.status(), self._loop, self.batches.plan
+        self._rates.stop()
+        self._step_is_used |= self.batches.in_pass
+        step = loop.step if loop is not None else self.batches.done_by_job() * plan.steps // plan.batches
+        return Status(member=found["member"], members=found["members"], step=step,
+                      data_epoch=loop.epoch if isinstance(loop, EpochLoop) else self.batches.epoch,
                       progress=found["progress"], exchanges=found["exchanges"], staleness=found["staleness"],
                       distance=found["distance"], alone=False)
 
     def finish(self, evaluate: Callable[[], Any] | None) -> None:
         def evaluate_final_model() -> Any:
-            self._statistics.estimate(self._training_set, self.ending.restore_average)
+            if not averaged:
+                self._statistics.estimate(self._training_set, self.ending.restore_average)
             return evaluate() if evaluate else None
 
-        self.ending.final_average()
+        averaged, self._averaged = self._averaged, False
+        if not averaged:
+            self.ending.final_average()
+        if self._loop is not None:
+            self._loop.chief.update()
+        if isinstance(self._loop, EpochLoop) and (epoch := self._loop.lost_turn()) is not None:
+            warnings.warn(f"the chief was lost at the end of the job, so the code under turn() may not have run for "
+                          f"epoch {epoch} and later ones; the job's final checkpoint has the model", stacklevel=3)
         self.ending.submit(evaluate_final_model)

@@ -20,7 +20,6 @@ class Connection:
         self.workers = 1
         self.is_chief = False
         self.chief_state = ""  # what the chief has published last
-        self.inherited_turn = -1  # the epoch whose turn the chief has taken over from a lost worker
         self._status: Message = {}
         self._handlers: dict[str, list[Callable[[Message], None]]] = defaultdict(list)
         self._thread = 0
@@ -45,7 +44,6 @@ class Connection:
             if kind in ("next", "finalize"):
                 self.is_chief = message["speaks"] or kind == "finalize"
                 self.chief_state = message.get("said", self.chief_state)
-                self.inherited_turn = message["inherited_turn"]
             for handler in self._handlers[kind]:
                 handler(message)
 

@@ -185,10 +185,10 @@ class Fit(pl.Callback):
 
     def on_validation_start(self, *_: Any, **__: Any) -> None:
         self._set_step(self._validated, self._validated)
-        self._chief.changed = True
+        self._chief.note_change()
 
     def on_save_checkpoint(self, *_: Any, **__: Any) -> None:
-        self._chief.changed = True
+        self._chief.note_change()
 
     def on_train_epoch_end(self, *_: Any, **__: Any) -> None:
         trainer, chief = self._trainer, self._chief
@@ -202,7 +202,7 @@ class Fit(pl.Callback):
         if (bar := trainer.progress_bar_callback) is not None:  # it only knows where the last batch began
             position = self._position(chief.step, trainer.current_epoch)
             bar.on_train_batch_end(trainer, self._module, None, None, position - 1)
-        chief.changed = True
+        chief.note_change()
 
     def on_train_end(self, *_: Any, **__: Any) -> None:
         """Returns on one worker, with the final average."""

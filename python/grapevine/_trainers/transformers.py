@@ -133,10 +133,11 @@ class Training(TrainerCallback):
 
     def on_evaluate(self, *_: Any, **__: Any) -> None:
         self._chief.evaluations += 1
-        self._chief.changed = True
+        self._chief.note_change()
 
     def on_save(self, *_: Any, **__: Any) -> None:
-        self._chief.saved, self._chief.changed = str(self._folder / f"checkpoint-{self._state.global_step}"), True
+        self._chief.saved = str(self._folder / f"checkpoint-{self._state.global_step}")
+        self._chief.note_change()
         self._chief.publish()  # at once, since older checkpoints may have been deleted
 
     def _finish(self) -> None:

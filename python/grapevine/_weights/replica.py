@@ -48,7 +48,7 @@ class Replica:
         return self._sync
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], options: Options,
-             on_step: Callable[[], None]) -> None:
+             on_step: Callable[[torch.optim.Optimizer], None]) -> None:
         """`on_step` is called after each step of an optimiser."""
         shards.check_supported(models, optimizers)
         shards.reshard(shards.fsdp_modules(models))
@@ -60,7 +60,7 @@ class Replica:
             ScaledRates(optimizer, lambda: rate_factor(self._lr_scale or options.lr_scale, self._connection.workers))
             self._watch(optimizer, on_step)
 
-    def _watch(self, optimizer: torch.optim.Optimizer, on_step: Callable[[], None]) -> None:
+    def _watch(self, optimizer: torch.optim.Optimizer, on_step: Callable[[torch.optim.Optimizer], None]) -> None:
         def before() -> None:
             if self.began and not is_capturing():
                 self.optimizer_weights.before_step(optimizer)
@@ -68,7 +68,7 @@ class Replica:
         def after() -> None:
             if not is_capturing():
                 self.optimizer_weights.after_step(optimizer)
-                on_step()
+                on_step(optimizer)
 
         around_step(optimizer, before, after)
 

@@ -132,6 +132,14 @@ class WeightSync:
         self._steps = 0
         self.return_buffer()
 
+    def fetch(self) -> None:
+        """Adds the other workers' changes to the model without a step. Waits for the buffer."""
+        if self._at is _At.SIDECAR:  # it may have been sent long ago
+            self._group.ask({"kind": "box"})
+        self.return_buffer()
+        self._group.ask({"kind": "box"})
+        self._add()
+
     def _post_if_due(self) -> None:
         if self._steps >= self._plan.every if self.outer is None else self._stepped_outer:
             self._steps, self._stepped_outer, self._fetches_left = 0, False, self._plan.fetches

@@ -1,0 +1,98 @@
+"""The chief of a hand-written loop."""
+
+import json
+import warnings
+from typing import Any
+
+import torch
+
+from .._checks import is_scheduler
+from .._sidecar.connection import Connection
+from .._sidecar.protocol import MOST_CHIEF_STATE
+from .._weights.state import decode, encode
+from .chief import Chief
+from .clock import Clock, last_multiple
+
+_MOST_CARRY = MOST_CHIEF_STATE - 200  # characters; the rest is for the chief's own numbers
+
+
+def _as_text(carry: Any) -> str | None:
+    """The object's state as JSON. None if that has tensors with several elements, or if it is a scheduler's."""
+    if is_scheduler(carry):
+        return None
+    tensors: dict[str, torch.Tensor] = {}
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # state transfer warns of values that cannot be copied
+        tree = encode(carry.state_dict(), "", tensors)
+    if any(each.numel() != 1 for each in tensors.values()):
+        return None
+    return json.dumps([tree, {name: each.tolist() for name, each in tensors.items()}])
+
+
+class ScriptChief(Chief):
+    """It also publishes the `carry` objects that have a small state, such as one with the best result so far.
+
+    A successor loads those that its own script has not changed, which are the ones that only the chief changes.
+    """
+
+    def __init__(self, connection: Connection, clock: Clock, carry: list[Any]) -> None:
+        super().__init__(connection, clock)
+        self.turn = 0  # the first epoch whose turn no chief has finished
+        self.takes_turns = False  # the script calls turn(), here or on an earlier chief
+        self._carry = carry
+        self._intervals: set[int] = set()
+        self._unchanged = [_as_text(each) for each in carry]  # since this worker got them or gave up the role
+        self._inherited: dict[str, Any] = {}  # by the index in `carry`
+
+    def next_step(self) -> int:
+        """Like `advance`, with the intervals that the script has asked for."""
+        return self.advance(last_multiple(self._clock.step, every) for every in self._intervals)
+
+    def has_work(self) -> bool:
+        """Whether any of these intervals is due."""
+        return any(self.due(last_multiple(self.step, every)) for every in self._intervals)
+
+    def interval_due(self, every: int) -> bool:
+        self._intervals.add(every)
+        if due := self.due(last_multiple(self.step, every)):
+            self.note_change()
+        return due
+
+    def end_turn(self) -> None:
+        self.turn += 1
+        self.note_change()
+
+    def go_back(self) -> None:
+        super().go_back()
+        self._unchanged = [_as_text(each) for each in self._carry]
+
+    def state(self) -> dict[str, Any]:
+        carry, room = {}, _MOST_CARRY
+        for index, (each, unchanged) in enumerate(zip(self._carry, self._unchanged, strict=True)):
+            if unchanged is None or (text := _as_text(each)) is None:
+                continue
+            if (size := len(text) + len(f'"{index}": , ')) <= room:
+                carry[index], room = json.loads(text), room - size
+            elif text != unchanged:
+                warnings.warn(f"the state of the {type(each).__name__} passed to join() is too large for a new chief "
+                              f"to get it; such objects may have {_MOST_CARRY} characters together", stacklevel=1)
+        return {**super().state(), "turn": self.turn, "takes_turns": self.takes_turns, "carry": carry}
+
+    def load_state(self, state: dict[str, Any]) -> None:
+        self.turn = max(self.turn, state.get("turn", 0))
+        self.takes_turns |= state.get("takes_turns", False)
+        self._inherited = state.get("carry", {})
+
+    def set_role(self, active: bool) -> None:
+        self._before = self.step  # nothing is due until the next `advance`
+        for index, each in enumerate(self._carry):
+            if self._unchanged[index] is None:
+                continue
+            if not active:
+                self._unchanged[index] = _as_text(each)
+            elif str(index) in self._inherited and _as_text(each) == self._unchanged[index]:
+                tree, numbers = self._inherited[str(index)]
+                if state := decode(tree, {name: torch.tensor(value) for name, value in numbers.items()}):
+                    each.load_state_dict(state)  # that of a disabled GradScaler is empty
+        if active:
+            self._inherited = {}

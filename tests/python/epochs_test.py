@@ -1,0 +1,242 @@
+"""Tests turn(), the step and the warnings of a loop over epochs exactly: outside a job, and against a fake sidecar."""
+
+import contextlib
+import pickle
+import unittest
+import warnings
+from unittest import mock
+
+import torch
+from torch.optim import lr_scheduler
+
+import grapevine
+from fake_sidecar import SidecarTest, batches, end
+from grapevine import _job
+
+
+class Holder:
+    def __init__(self, value):
+        self.value = value
+
+    def state_dict(self):
+        return {"value": self.value}
+
+    def load_state_dict(self, state):
+        self.value = state["value"]
+
+
+class LoopTest(SidecarTest):
+    def setUp(self):
+        super().setUp()
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        stack.enter_context(warnings.catch_warnings())
+        warnings.filterwarnings("error", module="grapevine")
+        self.model = torch.nn.Linear(1, 1)
+        self.optimizer = torch.optim.SGD(self.model.parameters(), lr=1)
+
+    def alone(self):
+        return mock.patch.object(_job, "_current", None)
+
+    def join(self, *carry):
+        """Epochs have 10 batches."""
+        self.loader = grapevine.loader(range(10))
+        grapevine.join(self.model, self.optimizer, *carry)
+
+
+class TurnTest(LoopTest):
+    def train(self, *carry, start=0, on_turn=lambda epoch: None, after=lambda: None, finish=grapevine.finish):
+        """Returns the epochs of the loop, and those with a turn."""
+        self.join(*carry)
+        seen, turns = [], []
+        for epoch in grapevine.epochs(5, start):
+            seen.append(epoch)
+            for _ in self.loader:
+                self.optimizer.step()
+            self.assertEqual(grapevine.turn(), grapevine.turn())
+            if grapevine.turn():
+                turns.append(epoch)
+                on_turn(epoch)
+            after()
+        finish()
+        return seen, turns
+
+    def test_the_chief_has_a_turn_also_for_epochs_without_a_batch(self):
+        scheduler, steps = lr_scheduler.StepLR(self.optimizer, 1), []
+        with self.job(batches(0, 25), end(50)):
+            found = self.train(scheduler, on_turn=lambda _: steps.append(scheduler.last_epoch), after=scheduler.step)
+        self.assertEqual((*found, steps, scheduler.last_epoch), (*[[0, 1, 2, 3, 4]] * 3, 5))
+
+    def test_the_chief_gets_the_changes_of_others_in_an_epoch_without_a_batch(self):
+        with self.job(batches(0, 25, 35, 45), end(50)), mock.patch("grapevine._weights.sync.WeightSync.fetch") as fetch:
+            fetched = []
+            self.train(on_turn=lambda _: fetched.append(fetch.call_count))
+        self.assertEqual(fetched, [0, 1, 1, 1, 1])
+
+    def test_the_turns_begin_at_the_start_even_if_the_first_batch_is_later(self):
+        with self.job(batches(31, 45), end(50)):
+            self.assertEqual(self.train(start=2), ([3, 2, 3, 4], [2, 3, 4]))
+
+    def test_other_workers_skip_epochs_and_have_no_turn(self):
+        with self.job(batches(0, 25, chief=False), end(50, chief=False, finalizes=False), member=2):
+            self.assertEqual(self.train(finish=lambda: self.assertRaises(SystemExit, grapevine.finish)), ([0, 2], []))
+
+    def test_a_job_that_is_stopped_has_no_turns_for_later_epochs(self):
+        with self.job(batches(0, 12), end(25)):
+            self.assertEqual(self.train()[1], [0, 1, 2])
+
+    def test_only_the_last_turn_comes_after_the_final_average(self):
+        with self.job(batches(0, 25), end(50)) as sidecar:
+            averaged = []
+            self.train(on_turn=lambda _: averaged.append(len(sidecar.unplayed) == 1), after=self.optimizer.step)
+            self.assertRaisesRegex(grapevine.Error, "already called", grapevine.finish)
+        self.assertEqual(averaged, [False] * 4 + [True])
+
+    def lost_in_epoch_2(self, *carry):
+        """The last state of a chief that counts its turns in these objects."""
+        def on_turn(epoch):
+            for each in carry:
+                each.value = each.value + 1
+            if epoch == 2:
+                raise InterruptedError
+
+        with self.job(batches(0, 10, 20, 30)) as chief:
+            self.assertRaises(InterruptedError, self.train, *carry, on_turn=on_turn)
+        return chief.published[-1]
+
+    def test_a_successor_repeats_the_epochs_since_the_last_finished_turn_without_stepping_its_scheduler(self):
+        state, scheduler = self.lost_in_epoch_2(), lr_scheduler.StepLR(self.optimizer, 1)
+        with self.job(batches(5, 35, chief=False, state=state), batches(45), end(50), member=2):
+            self.assertEqual(self.train(scheduler, after=lambda: scheduler.step()), ([0, 3, 2, 3, 4], [2, 3, 4]))
+        self.assertEqual(scheduler.last_epoch, 5)
+
+    def test_a_successor_gets_the_small_objects_that_only_the_chief_changes(self):
+        def carry():
+            return [Holder(0), Holder(torch.tensor(0.5)), Holder(torch.zeros(2)), Holder(0)]
+
+        def count():
+            own[3].value += 10
+
+        state, own = self.lost_in_epoch_2(*carry()), carry()
+        with self.job(batches(25, chief=False, state=state), batches(35, 45), end(50), member=2):
+            self.train(*own, after=count)
+        self.assertEqual([torch.as_tensor(each.value).tolist() for each in own], [2, 2.5, [0, 0], 40])
+
+    def test_an_object_that_is_too_large_for_a_successor_is_named(self):
+        large = Holder([])
+        with self.job(batches(0), end(10)), self.assertWarnsRegex(UserWarning, "Holder passed to join.* too large"):
+            self.train(large, on_turn=lambda _: large.value.extend(range(10000)))
+
+    def test_a_worker_that_becomes_the_chief_after_its_loop_says_which_turns_are_missing(self):
+        state = self.lost_in_epoch_2()
+        with self.job(batches(45, chief=False, state=state), end(50, chief=False), member=2), \
+                self.assertWarnsRegex(UserWarning, "may not have run for epoch 2 and later"):
+            self.assertEqual(self.train(), ([4], []))
+
+
+class StepTest(LoopTest):
+    def train(self, every=1, **options):
+        """Returns the step after each own step, those at which 4 was due, and that after the loop."""
+        self.join()
+        seen, due = [], []
+        for _ in grapevine.epochs(3, **options):
+            for own, _ in enumerate(self.loader, 1):
+                if own % every == 0 or own == len(self.loader):
+                    self.optimizer.step()
+                    seen.append(grapevine.status().step)
+                    due += [seen[-1]] * grapevine.due(4)
+        last = grapevine.status().step
+        grapevine.finish()
+        return seen, due, last
+
+    def test_outside_a_job_it_counts_the_steps_up_to_max_steps(self):
+        for options, first, last in (({}, 1, 30), ({"max_steps": 13}, 1, 13), ({"max_steps": 99, "start": 2}, 21, 30),
+                                     ({"max_steps": 20}, 1, 20), ({"max_steps": 5, "start": 1}, 11, 10),
+                                     ({"max_steps": 9, "start": 1, "accumulate": 3}, 5, 9)):
+            with self.subTest(options), self.alone():
+                steps = list(range(first, last + 1))
+                self.assertEqual(self.train(options.get("accumulate", 1), **options),
+                                 (steps, [each for each in steps if each % 4 == 0], last))
+                self.assertEqual((type(self.loader), len(list(self.loader))), (torch.utils.data.DataLoader, 10))
+
+    def test_outside_a_job_batches_that_max_steps_cannot_end_cause_a_warning(self):
+        with self.alone(), self.assertWarnsRegex(UserWarning, "add `if grapevine.status"):
+            shared = grapevine.share([1, 2, 3])
+            grapevine.join(self.model, self.optimizer)
+            for _ in grapevine.epochs(5, max_steps=4):
+                for _ in shared:
+                    self.optimizer.step()
+            self.assertEqual(grapevine.status().step, 6)
+            grapevine.finish()
+
+    def test_in_a_job_it_counts_the_steps_of_all_workers(self):
+        with self.job(batches(0, 2, 5, 6, 12, 24), end(25)) as sidecar:
+            self.assertEqual(self.train(max_steps=25), ([1, 3, 4, 7, 12, 24], [4, 12, 24], 25))
+        self.assertEqual((sidecar.model["batches"], sidecar.model["data_epochs"]), (25, 3))
+
+    def test_accumulated_batches_are_one_step(self):
+        with self.job(batches(10, 11, 14, 15), end(18)) as sidecar:
+            self.assertEqual(self.train(2, start=1, max_steps=9, accumulate=2), ([6, 8], [8], 9))
+        self.assertEqual([sidecar.model[name] for name in ("batches_before", "batches", "data_epochs")], [10, 18, 2])
+
+    def test_accumulation_that_is_not_declared_causes_a_warning(self):
+        with self.job(batches(*range(6)), end(30)), self.assertWarnsRegex(UserWarning, r"accumulate=2\)"):
+            self.train(2)
+
+    def test_a_loop_by_steps_has_its_step_in_the_status(self):
+        for where, expected in ((self.alone, [2, 3, 4, 5]), (lambda: self.job(batches(2, 4), end(5)), [2, 4, 5])):
+            with where():
+                grapevine.join(self.model, self.optimizer)
+                seen = [grapevine.status().step for _ in grapevine.steps(5, 2)]
+                self.assertEqual([*seen, grapevine.status().step], expected)
+                grapevine.finish()
+
+    def test_a_status_of_release_0_3_has_step_0(self):
+        status = grapevine.Status(1, 2, 3, 0.5, 4, 0.0, 0.0, False)
+        del vars(status)["step"]
+        self.assertEqual(pickle.loads(pickle.dumps(status)), grapevine.Status(1, 2, 3, 0.5, 4, 0.0, 0.0, False, 0))
+
+    def test_wrong_arguments(self):
+        self.assertRaisesRegex(ValueError, "max_steps must be at least 1, got 0", grapevine.epochs, 5, max_steps=0)
+        self.assertRaisesRegex(TypeError, "accumulate must be an integer", grapevine.epochs, 5, accumulate=0.5)
+
+
+class RateTest(LoopTest):
+    def warnings_of(self, before_step):
+        """`before_step` gets the epoch and the number of own steps."""
+        with self.job(batches(0, 1, 2, 3, 10, 11, 12), end(20)), warnings.catch_warnings(record=True) as found, \
+                mock.patch("grapevine._weights.replica.rate_factor", side_effect=range(2, 99)):
+            warnings.simplefilter("always")
+            self.join()
+            own = 0
+            for epoch in grapevine.epochs(2):
+                for _ in self.loader:
+                    before_step(epoch, own := own + 1)
+                    self.optimizer.step()
+            grapevine.finish()
+        return sum("`step = grapevine.status().step`" in str(each.message) for each in found)
+
+    def set_rate(self, rate):
+        self.optimizer.param_groups[0]["lr"] = rate
+
+    def test_a_rate_from_a_counter_causes_one_warning(self):
+        self.assertEqual(self.warnings_of(lambda _, own: self.set_rate(1 / own)), 1)
+
+    def test_so_does_a_warm_up_by_hand_beside_a_scheduler(self):
+        scheduler = lr_scheduler.StepLR(self.optimizer, 1)
+        self.assertEqual((self.warnings_of(lambda _, own: self.set_rate(own)), scheduler.last_epoch), (1, 0))
+
+    def test_a_rate_from_the_epoch_or_the_jobs_step_causes_none(self):
+        self.assertEqual(self.warnings_of(lambda epoch, _: self.set_rate(epoch + 1)), 0)
+        self.assertEqual(self.warnings_of(lambda *_: self.set_rate(grapevine.status().step + 1)), 0)
+
+    def test_schedulers_cause_none(self):
+        exponential = lr_scheduler.ExponentialLR(self.optimizer, 0.5)
+        plateau = lr_scheduler.ReduceLROnPlateau(self.optimizer, patience=0, eps=0)
+        restarts = lr_scheduler.CosineAnnealingWarmRestarts(self.optimizer, 100)
+        for step in (lambda *_: exponential.step(), lambda *_: plateau.step(1), lambda _, own: restarts.step(own)):
+            self.assertEqual(self.warnings_of(step), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
