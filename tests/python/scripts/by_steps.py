@@ -1,63 +1,27 @@
-"""A loop by steps that accumulates gradients, sets its rate by hand and resumes from its own checkpoint.
+"""A plain PyTorch loop by steps, which step_loop_test.py converts.
 
-STEPS: of the whole training. KILL_AT: the step at which the chief is killed while it saves.
+It accumulates gradients, sets its rate by hand, saves when validation improves, and resumes from its own checkpoint.
 """
 
-import json
 import os
-import pathlib
-import signal
 
 import others
 import torch
+from saving import Saver, evaluate, last_saved, loss_of, model, note, optimizer
 
-import grapevine
-
-STEPS, EVERY = int(os.environ["STEPS"]), 50
-torch.manual_seed(0)
-model = torch.nn.Linear(4, 1)
-optimizer = torch.optim.SGD(model.parameters(), lr=0)
-first_step, latest = 0, pathlib.Path("latest.pt")
-if latest.exists():
-    checkpoint = torch.load(latest)
-    model.load_state_dict(checkpoint["model"])
-    first_step = checkpoint["step"]
-
-
-def loss_of(x):
-    return (model(x) - x.sum(1, keepdim=True)).square().mean()
-
-
-def note(file, value):
-    with open(file, "a") as lines:
-        print(json.dumps(value), file=lines)
-
-
-def save(step):
-    torch.save({"model": model.state_dict(), "step": step}, "writing.pt")
-    if str(step) == os.environ.get("KILL_AT") and not pathlib.Path("killed").exists():
-        pathlib.Path("killed").touch()
-        os.kill(os.getpid(), signal.SIGKILL)
-    os.replace("writing.pt", latest)
-    note(os.environ["SAVED"], step)
-
-
-def last_saved():
-    saved = pathlib.Path(os.environ["SAVED"])
-    return int((saved.read_text().split() or [0])[-1]) if saved.exists() else 0
-
-
-grapevine.join(model, optimizer)
-for step in grapevine.steps(STEPS, start=first_step):
+STEPS, EVERY = int(os.environ["LENGTH"]), 50
+saver = Saver(best_at=100)
+first_step = saver.resume() or 0
+for step in range(first_step, STEPS):
     optimizer.param_groups[0]["lr"] = 0.02 * (1 - step / STEPS)
-    if grapevine.due(EVERY):
-        save(step)
+    if step % EVERY == 0:
+        saver.save(step)
     optimizer.zero_grad()
     for _ in range(2):
         loss_of(torch.randn(8, 4)).backward()
     optimizer.step()
-    note("steps", step)
+    note("steps", step, optimizer.param_groups[0]["lr"])
     others.wait_for(int(os.environ["MEMBERS"]))
-    others.wait_for_chief(step + 1, last_saved() - EVERY, EVERY + EVERY // 2)
-grapevine.finish(lambda: {"loss": loss_of(torch.randn(100, 4)).item()})
-save(STEPS)
+    others.wait_for_chief(step + 1, (last_saved() or 0) - EVERY, EVERY + EVERY // 2)
+print(evaluate(), model.weight)
+saver.save(STEPS)
