@@ -1,6 +1,8 @@
-"""Trains a small transformer as a character-level language model, alone or by gossip.
+"""Trains a small GPT on characters for a number of steps, alone or by gossip. It resumes from characters.pt.
 
-usage: characters.py [FILE]  FILE is any text of some 10,000 characters or more; this project's licence is the default
+usage: characters.py [FILE [STEPS]]
+
+FILE is any text of some 10,000 characters or more; this project's licence is the default.
 """
 
 import math
@@ -10,7 +12,9 @@ import sys
 import grapevine
 import torch
 
-CONTEXT, WIDTH, EPOCHS, WARMUP = 64, 128, 5, 100
+CONTEXT, WIDTH, BATCH, ACCUMULATE, WARMUP, EVAL_INTERVAL = 64, 128, 16, 2, 100, 200
+STEPS = int(sys.argv[2]) if len(sys.argv) > 2 else 1500
+CHECKPOINT = pathlib.Path("characters.pt")
 device = "cuda" if torch.cuda.is_available() else "cpu"
 
 text = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else pathlib.Path(__file__).parents[2] / "LICENSE").read_text()
@@ -19,17 +23,11 @@ data = torch.tensor([alphabet.index(character) for character in text])
 train, test = data[: len(data) * 9 // 10], data[len(data) * 9 // 10 :]
 
 
-class Windows(torch.utils.data.Dataset):
-    """Each run of characters, and the same one character later."""
-
-    def __init__(self, characters):
-        self.characters = characters
-
-    def __len__(self):
-        return len(self.characters) - CONTEXT
-
-    def __getitem__(self, at):
-        return self.characters[at : at + CONTEXT], self.characters[at + 1 : at + CONTEXT + 1]
+def get_batch(characters):
+    """Random runs of characters, and the same one character later. Each worker draws different ones."""
+    windows = characters.unfold(0, CONTEXT + 1, 1)
+    batch = windows[torch.randint(len(windows), (BATCH,))].to(device)
+    return batch[:, :-1], batch[:, 1:]
 
 
 class Transformer(torch.nn.Module):
@@ -51,38 +49,51 @@ class Transformer(torch.nn.Module):
 
 
 def loss_of(x, y):
-    return torch.nn.functional.cross_entropy(model(x.to(device)).flatten(0, 1), y.to(device).flatten())
-
-
-train_loader = grapevine.loader(Windows(train), batch_size=32, shuffle=True)
-model = Transformer().to(device)
-optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3)
-steps = EPOCHS * len(train_loader)
-scheduler = torch.optim.lr_scheduler.LambdaLR(
-    optimizer, lambda step: min(1, (step + 1) / WARMUP) * (0.55 + 0.45 * math.cos(math.pi * step / steps)))
-scaler = torch.amp.GradScaler(device, enabled=device == "cuda")
-grapevine.join(model, optimizer, scheduler, scaler)
+    return torch.nn.functional.cross_entropy(model(x).flatten(0, 1), y.flatten())
 
 
 def evaluate():
     model.eval()
     with torch.no_grad():
-        batches = torch.utils.data.DataLoader(Windows(test), batch_size=100)
-        loss = sum(loss_of(x, y).item() for x, y in batches) / len(batches)
+        loss = sum(loss_of(*get_batch(test)).item() for _ in range(10)) / 10
+    model.train()
     return {"loss": loss, "perplexity": math.exp(loss)}
 
 
-for epoch in grapevine.epochs(EPOCHS):
-    model.train()
-    for x, y in train_loader:
-        optimizer.zero_grad()
+def learning_rate(step):
+    return 1e-3 * min(1, (step + 1) / WARMUP) * (0.55 + 0.45 * math.cos(math.pi * step / STEPS))
+
+
+def save(step):
+    torch.save({"model": model.state_dict(), "optimizer": optimizer.state_dict(), "step": step}, "writing.pt")
+    pathlib.Path("writing.pt").replace(CHECKPOINT)
+
+
+model = Transformer().to(device)
+optimizer = torch.optim.AdamW(model.parameters())
+scaler = torch.amp.GradScaler(device, enabled=device == "cuda")
+first_step = 0
+if CHECKPOINT.exists():
+    checkpoint = torch.load(CHECKPOINT, map_location="cpu")
+    model.load_state_dict(checkpoint["model"])
+    optimizer.load_state_dict(checkpoint["optimizer"])
+    first_step = checkpoint["step"]
+grapevine.join(model, optimizer, scaler)
+
+for step in grapevine.steps(STEPS, start=first_step):  # the steps of all workers together
+    for group in optimizer.param_groups:
+        group["lr"] = learning_rate(step)
+    if grapevine.due(EVAL_INTERVAL):  # on one worker only
+        print(f"step {step}: loss {evaluate()['loss']:.3f}")
+        save(step)
+    optimizer.zero_grad()
+    for _ in range(ACCUMULATE):
         with torch.autocast(device, torch.float16, enabled=device == "cuda"):
-            loss = loss_of(x, y)
-        scaler.scale(loss).backward()
-        scaler.step(optimizer)
-        scaler.update()
-        scheduler.step()  # in a job it follows the batches of all workers
-        grapevine.log(loss=loss)
+            loss = loss_of(*get_batch(train))
+        scaler.scale(loss / ACCUMULATE).backward()
+    scaler.step(optimizer)
+    scaler.update()
+    grapevine.log(loss=loss)
 
 grapevine.finish(evaluate)
-torch.save(model.state_dict(), "characters.pt")
+save(grapevine.status().step)  # fewer than STEPS if somebody has stopped the job

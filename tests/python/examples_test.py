@@ -17,6 +17,7 @@ class Test(RunTest):
     def load_final_model(self, report, file):
         """What the script has saved, which must be the job's final checkpoint."""
         saved, checkpoint = torch.load(self.folder / file), load_file(self.folder / report["final_checkpoint"])
+        saved = saved.get("model", saved)
         self.assertEqual([name for name, tensor in saved.items() if not tensor.equal(checkpoint[name])], [])
         return saved
 
@@ -31,10 +32,18 @@ class Test(RunTest):
     def test_the_transformer(self):
         text = self.folder / "text"
         text.write_text(120 * "gossip ")
-        report = self.run_script(EXAMPLES / "characters.py", "--workers", "2", arguments=[text])
+        report = self.run_script(EXAMPLES / "characters.py", "--workers", "2", arguments=[text, "100"])
         self.assertLess(report["loss"], 1.5)  # of 1.9 by guessing
         self.assertIn("perplexity", report["metrics"])
         self.load_final_model(report, "characters.pt")
+        self.assertEqual((report["samples"], torch.load(self.folder / "characters.pt")["step"]), (100, 100))
+
+    def test_the_script_that_was_written_for_ddp(self):
+        report = self.run_sizes(["ddp:2:32"], script=EXAMPLES / "ddp.py", arguments=["4"])
+        self.assertGreater(report["accuracy"], 0.9)  # of 0.5 by guessing
+        self.load_final_model(report, "last.pt")
+        last, best = (torch.load(self.folder / name) for name in ("last.pt", "best.pt"))
+        self.assertEqual((last["epoch"], last["scheduler"]["last_epoch"], last["best"]), (3, 4, best["best"]))
 
     def test_the_diff_in_the_docs_makes_the_example(self):
         page = (ROOT / "docs/pytorch.md").read_text()
