@@ -109,6 +109,9 @@ JobStats Job::Stats() const {
   }
   stats.evaluations.assign(evaluations_.begin(), evaluations_.end());
   stats.result = ending_.result();
+  stats.chief = now.ending.finalize ? now.ending.finalize->member
+                : stats.result      ? stats.result->member
+                                    : Speaker();
   if (now.ending.final_result) stats.final_checkpoint = now.ending.final_result->checkpoint;
   stats.meeting = now.ending.meeting;
   return stats;

@@ -104,6 +104,7 @@ struct JobStats {
   int64_t joined = 0;                // ever admitted, including the first members
   int64_t left = 0;                  // of these, left in an orderly way
   int64_t lost = 0;                  // of these, left unexpectedly
+  MemberId chief = 0;                // of a script; at the end, the member that finalizes; 0: none
   ExchangeTotals exchanges;
   // Completed ones, recently, or averages of all members if these take their place. nullopt until
   // known.
