@@ -6,6 +6,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <span>
 #include <system_error>
 #include <utility>
 
@@ -81,17 +82,26 @@ void SetWorkers(json& spec, int replicas) {
   }
 }
 
-// The first Python file in `command`, or else its program.
-std::filesystem::path ScriptOrProgram(const std::vector<std::string>& command) {
+// The first Python file in `command`; or else the last part of the module after -m; or else its
+// program. `-m grapevine` only starts the rest of the command.
+std::string NameOf(std::span<const std::string> command) {
   const auto script =
       std::ranges::find_if(command, [](const std::string& each) { return each.ends_with(".py"); });
-  return script == command.end() ? command.front() : *script;
+  if (script != command.end()) return std::filesystem::path(*script).stem();
+  const std::string program = std::filesystem::path(command.front()).stem();
+  const auto option = std::ranges::find(command, "-m");
+  const bool runs_modules = option == command.begin() || program.starts_with("python") ||
+                            program == "torchrun" || program == "accelerate";
+  if (!runs_modules || command.end() - option < 2) return program;
+  const std::string& module = option[1];
+  if (module == "grapevine" && option + 2 != command.end())
+    return NameOf({option + 2, command.end()});
+  return module.substr(module.rfind('.') + 1);
 }
 
 // The job for a command without a job file.
 json JobOf(const std::vector<std::string>& command) {
-  const std::string name =
-      ToObjectName(ScriptOrProgram(command).stem().string(), kLongestName, "job");
+  const std::string name = ToObjectName(NameOf(command), kLongestName, "job");
   return {{"apiVersion", api::kApiVersion},
           {"kind", api::kTrainingJobKind},
           {"metadata", {{"name", name}}}};
