@@ -1,6 +1,8 @@
 // The command line of `grapevine`. docs/cli.md is generated from the help texts in this file.
 
+#include <fcntl.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -69,6 +71,22 @@ class WrappingFormatter : public CLI::Formatter {
   }
 };
 
+void AddOutput(CLI::App& command, output::OutputMode& mode) {
+  command
+      .add_option_function<std::string>(
+          "--output",
+          [&mode](const std::string& name) {
+            mode = name == "all"    ? output::OutputMode::kAll
+                   : name == "none" ? output::OutputMode::kNone
+                                    : output::OutputMode::kChief;
+          },
+          "Which of this node's scripts have their output shown. chief: the chief, and the error "
+          "of any worker that fails. all: every worker, with its name before each line. Without a "
+          "terminal, the output goes to standard error. The log files always have all of it. "
+          "Default: chief.")
+      ->check(CLI::IsMember({"chief", "all", "none"}));
+}
+
 CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
   CLI::App* run =
       app.add_subcommand("run",
@@ -100,6 +118,7 @@ CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
                   "since the start (20s) or the job's progress (50%). The actions are listed below "
                   "and affect only this node's workers. Example: 30%:scale=6,50%:kill=1. Default: "
                   "none.");
+  AddOutput(*run, options.output);
   run->add_option("--report", options.report,
                   "A file to which the job's result is written as JSON. Default: no report.");
   run->add_option("--resume", options.resume,
@@ -123,13 +142,14 @@ CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
   return run;
 }
 
+bool IsJobFile(const std::string& name) {
+  return name.ends_with(".yaml") || name.ends_with(".yml") || name.ends_with(".json");
+}
+
 // In `--listen job.yaml`, the value is the job file and not an address.
 void TakeJobFromListen(cli::RunOptions& options) {
   const std::string address = options.listen.value_or("");
-  if (!options.job.file.empty() ||
-      !(address.ends_with(".yaml") || address.ends_with(".yml") || address.ends_with(".json"))) {
-    return;
-  }
+  if (!options.job.file.empty() || !IsJobFile(address)) return;
   options.job.file = address;
   options.listen = "";
 }
@@ -158,6 +178,7 @@ CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
                    "The folder with the data set of a built-in model on this node. Default: the "
                    "same path as on the head.");
   join->add_option("--ports", options.ports, kPortsHelp);
+  AddOutput(*join, options.output);
   return join;
 }
 
@@ -170,6 +191,13 @@ std::vector<std::string> TakeCommand(int& argc, char** argv) {
   if (dashes == all.end()) return {};
   argc = static_cast<int>(dashes - all.begin());
   return {dashes + 1, all.end()};
+}
+
+// In `grapevine run python train.py`, python is taken for the job file.
+void HintAtDashes(const files::JobFileOptions& job) {
+  if (job.file.empty() || !job.command.empty() || IsJobFile(job.file)) return;
+  std::fputs("To run a script, put -- before its command: grapevine run -- python train.py\n",
+             stderr);
 }
 
 CLI::App* AddDemo(CLI::App& app) {
@@ -262,6 +290,13 @@ int ExplainSubmit() {
   return kBadInput;
 }
 
+// Otherwise a file or a socket would get the number of a closed stream, and then its output.
+void OpenClosedStreams() {
+  for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
+    if (fcntl(fd, F_GETFD) < 0) open("/dev/null", O_RDWR);
+  }
+}
+
 bool IsIgnored(int signal) {
   struct sigaction action {};
   return sigaction(signal, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
@@ -272,6 +307,7 @@ bool IsIgnored(int signal) {
 
 int main(int argc, char** argv) {
   using namespace grapevine;
+  OpenClosedStreams();
   // A parent may ignore SIGCHLD, and its children inherit that: then no child's end can be seen.
   signal(SIGCHLD, SIG_DFL);
   // Blocked before there are other threads, so in every thread: the main thread waits for them.
@@ -313,7 +349,9 @@ int main(int argc, char** argv) {
       app.parse(std::move(arguments));
     }
   } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : kBadInput;
+    if (app.exit(error) == 0) return 0;
+    if (dynamic_cast<const CLI::ExtrasError*>(&error) != nullptr) HintAtDashes(run_options.job);
+    return kBadInput;
   }
   if (submit->parsed()) return ExplainSubmit();
   RaiseOpenFilesLimit();

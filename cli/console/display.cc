@@ -3,11 +3,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <cstdio>
 #include <utility>
 
 #include "cli/console/run_view.h"
-#include "fmt/format.h"
 
 namespace grapevine::console {
 namespace {
@@ -17,15 +15,19 @@ constexpr Duration kProgressEvery = 5s;  // the line without a terminal
 
 }  // namespace
 
-Display::Display(const std::string& log_folder, std::string web_ui, std::string join_command)
+Display::Display(const std::string& log_folder, std::string web_ui, std::string join_command,
+                 output::ScriptOutput* scripts)
     : web_ui_(std::move(web_ui)),
       join_command_(std::move(join_command)),
-      terminal_(Terminal::Open()) {
-  if (terminal_ == nullptr) return;
+      scripts_(scripts),
+      printer_(scripts != nullptr && output::TerminalColumns() > 0),
+      terminal_(scripts == nullptr ? Terminal::Open() : nullptr) {
+  if (terminal_ == nullptr && !printer_.has_status()) return;
   const std::string path = log_folder + "/grapevine.log";
   const int log = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (log < 0) {
     terminal_.reset();
+    printer_.Close();
     return;
   }
   standard_error_ = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
@@ -34,44 +36,56 @@ Display::Display(const std::string& log_folder, std::string web_ui, std::string 
 }
 
 void Display::Show(RunSession& session, Time now) {
-  PrintMessages(session);
   if (terminal_ != nullptr) {
+    PrintMessages(session);
     while (const auto key = terminal_->ReadKey()) session.OnKey(*key, now);
     if (now - drawn_ >= kDrawEvery) {
-      RunView view = session.View(now);
-      view.web_ui = web_ui_;
-      view.join_command = join_command_;
-      terminal_->Draw(view);
+      terminal_->Draw(ViewOf(session, now));
       drawn_ = now;
     }
     return;
   }
-  if (now - drawn_ >= kProgressEvery) {
-    fmt::print("{}\n", ProgressLine(session.View(now)).Line(style_));
+  while (const auto key = printer_.ReadKey()) session.OnKey(*key, now);
+  // First, so that a traceback comes before the message about its worker's failure.
+  if (scripts_ != nullptr) printer_.PrintScriptLines(scripts_->Poll(session.chief(), now));
+  PrintMessages(session);
+  if (scripts_ != nullptr) {
+    printer_.Draw(scripts_->Unfinished(), StatusLines(ViewOf(session, now)), now);
+  }
+  if (!printer_.has_status() && now - drawn_ >= kProgressEvery) {
+    printer_.PrintMessage(ProgressLine(session.View(now)).Line(style_));
     drawn_ = now;
   }
-  std::fflush(stdout);
 }
 
-void Display::Close(RunSession& session) {
+void Display::Close(RunSession& session, Time now) {
+  if (scripts_ != nullptr) printer_.PrintScriptLines(scripts_->Finish(session.chief(), now));
   PrintMessages(session);
+  printer_.Close();
   terminal_.reset();
   if (standard_error_ >= 0) {
     dup2(standard_error_, STDERR_FILENO);
     close(standard_error_);
   }
-  for (const std::string& line : last_lines_) fmt::print("{}\n", line);
+  for (const std::string& line : last_lines_) printer_.PrintMessage(line);
 }
 
 void Display::PrintMessages(RunSession& session) {
-  for (const std::string& line : session.TakeLines(style_)) {
+  for (const std::string& line : session.TakeLines(style_, !printer_.has_status())) {
     if (terminal_ == nullptr) {
-      fmt::print("{}\n", line);
+      printer_.PrintMessage(line);
       continue;
     }
     last_lines_.push_back(line);
     if (last_lines_.size() > kLinesKept) last_lines_.pop_front();
   }
+}
+
+RunView Display::ViewOf(const RunSession& session, Time now) const {
+  RunView view = session.View(now);
+  view.web_ui = web_ui_;
+  view.join_command = join_command_;
+  return view;
 }
 
 }  // namespace grapevine::console

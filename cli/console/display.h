@@ -7,31 +7,39 @@
 #include "base/clock.h"
 #include "cli/console/run_session.h"
 #include "cli/console/terminal.h"
+#include "cli/output/printer.h"
+#include "cli/output/script_output.h"
 
 namespace grapevine::console {
 
-// Shows a job: as a live view on a terminal, otherwise as lines. Lives on one thread.
+// Shows a job. On a terminal, that is a live view: a status below the scripts' output, or a whole
+// screen if there is no such output. Otherwise it is lines. Lives on one thread.
 class Display {
  public:
   // During the live view, standard error goes to a file in `log_folder`. Only the live view shows
-  // `join_command`: it contains the token, and printed lines end up in logs.
-  Display(const std::string& log_folder, std::string web_ui, std::string join_command);
+  // `join_command`: it contains the token, and printed lines end up in logs. `scripts` may be null,
+  // and must outlive the display.
+  Display(const std::string& log_folder, std::string web_ui, std::string join_command,
+          output::ScriptOutput* scripts);
 
   // Call this about ten times a second: it handles keys, and draws when it is time to.
   void Show(RunSession& session, Time now);
   // Restores the terminal and prints the last events on it.
-  void Close(RunSession& session);
+  void Close(RunSession& session, Time now);
 
  private:
   void PrintMessages(RunSession& session);
+  RunView ViewOf(const RunSession& session, Time now) const;
 
   static constexpr size_t kLinesKept = 20;
 
   const std::string web_ui_;
   const std::string join_command_;
   const output::Style style_ = output::StyleOfStdout();
-  std::unique_ptr<Terminal> terminal_;
-  int standard_error_ = -1;  // the original one, while it is redirected
+  output::ScriptOutput* const scripts_;
+  output::Printer printer_;
+  std::unique_ptr<Terminal> terminal_;  // the whole screen
+  int standard_error_ = -1;             // the original one, while it is redirected
   std::deque<std::string> last_lines_;
   Time drawn_{};
 };

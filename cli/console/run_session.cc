@@ -190,11 +190,14 @@ void RunSession::ReportChanges(Time now) {
   for (int64_t i = kept - std::min(kept, all - changes_reported_); i < kept; ++i) {
     const coordinator::RosterChange& change = stats_.changes[i];
     const char* verb = change.joined ? "joined" : change.lost ? "lost" : "left";
-    Add(change.noticed, output::kWorkerChanged(change.member, change.pod, verb, change.reason));
+    const bool failed = change.reason.starts_with(api::kScriptFailed);
+    const bool done = !change.joined && !change.lost && !failed && training_end_;
+    output::Message message =
+        output::kWorkerChanged(change.member, change.pod, verb, change.reason);
+    message.text = done ? "" : output::WithoutPods(message.text);
+    Add(change.noticed, message);
     MatchToFault(change);
-    if (change.reason.starts_with(api::kScriptFailed)) {
-      failed_script_ = fmt::format("{}: {}", change.pod, change.reason);
-    }
+    if (failed) failed_script_ = fmt::format("{}: {}", change.pod, change.reason);
   }
   changes_reported_ = all;
   const size_t evaluations = stats_.evaluations.size();
@@ -248,17 +251,24 @@ std::string RunSession::Stamped(Time now, const std::string& text) const {
 
 void RunSession::Add(Time now, const output::Message& message) {
   unprinted_.emplace_back(now, message);
-  if (message.kind == output::Kind::kDetail) return;
+  if (message.kind == output::Kind::kDetail || message.text.empty()) return;
   events_.push_back(Stamped(now, message.Line(output::Style::kTerminal)));
   if (events_.size() > kMaxEvents) events_.erase(events_.begin());
 }
 
-std::vector<std::string> RunSession::TakeLines(output::Style style) {
+std::vector<std::string> RunSession::TakeLines(output::Style style, bool with_details) {
   std::vector<std::string> lines;
   for (const auto& [time, message] : std::exchange(unprinted_, {})) {
+    if (style == output::Style::kTerminal && message.text.empty()) continue;
+    if (!with_details && message.kind == output::Kind::kDetail) continue;
     lines.push_back(Stamped(time, message.Line(style)));
   }
   return lines;
+}
+
+std::string RunSession::chief() const {
+  const auto found = std::ranges::find(stats_.members, stats_.chief, &coordinator::MemberStats::id);
+  return found == stats_.members.end() ? "" : found->pod;
 }
 
 const api::Condition* RunSession::FindTrue(const char* type) const {

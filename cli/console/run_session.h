@@ -60,7 +60,9 @@ class RunSession {
   RunView View(Time now) const;
   files::Outcome MakeOutcome(Time now) const;
   // The messages since the last call, each after its time.
-  std::vector<std::string> TakeLines(output::Style style);
+  std::vector<std::string> TakeLines(output::Style style, bool with_details = true);
+  // The chief's pod; empty if there is none.
+  std::string chief() const;
 
  private:
   struct Fired {

@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 
+#include "base/text.h"
 #include "cli/output/progress_line.h"
 #include "fmt/format.h"
 
@@ -16,7 +17,14 @@ constexpr size_t kEventIndent = 9;  // an event's time stands before its text
 constexpr int kMinWrapped = 20;     // in a window of fewer columns events are cut off
 constexpr int kMemberColumns = 65;  // of a member's line, without its pod's name
 
+constexpr char kKeys[] = "+ add  - remove  k kill  s slow  q stop";
+
 std::string ProgressOf(const RunView& view) {
+  if (view.state == "Starting" && view.members.empty()) {
+    return view.desired_workers == 0
+               ? "waiting for a node to join"
+               : fmt::format("waiting for {} to start", Counted(view.desired_workers, "worker"));
+  }
   return output::FormatProgress({.fraction = view.fraction,
                                  .epochs = view.data_epochs,
                                  .total_epochs = view.total_data_epochs,
@@ -132,12 +140,22 @@ std::vector<Line> Render(const RunView& view, int width, int height) {
   lines.emplace_back();
   AddEvents(view, width, height - static_cast<int>(lines.size()) - 1, lines);
   while (static_cast<int>(lines.size()) < height - 1) lines.emplace_back();
-  lines.push_back({fmt::format("+ add  - remove  k kill  s slow  q stop  web UI: {}", view.web_ui),
-                   Line::Style::kFaint});
+  lines.push_back({fmt::format("{}  web UI: {}", kKeys, view.web_ui), Line::Style::kFaint});
   if (static_cast<int>(lines.size()) > height) lines.resize(std::max(0, height));
   for (Line& line : lines) {
     if (static_cast<int>(line.text.size()) > width) line.text.resize(std::max(0, width));
   }
+  return lines;
+}
+
+std::vector<std::string> StatusLines(const RunView& view) {
+  std::string title = fmt::format("grapevine  {}  {}  {}", view.job, view.state,
+                                  output::FormatDuration(view.elapsed_seconds));
+  if (view.loss && std::isfinite(*view.loss)) title += fmt::format("  loss {:.4f}", *view.loss);
+  if (view.accuracy) title += "  accuracy " + Percent(view.accuracy);
+  std::vector<std::string> lines{"", title + Gpus(view.members), ProgressOf(view)};
+  if (!view.join_command.empty()) lines.push_back(view.join_command);
+  lines.push_back(fmt::format("{}  web UI: {}", kKeys, view.web_ui));
   return lines;
 }
 

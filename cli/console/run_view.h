@@ -57,6 +57,9 @@ struct Line {
 // are counted in a separate line; the events get the remaining lines, the newest last. Pure.
 std::vector<Line> Render(const RunView& view, int width, int height);
 
+// The few lines below the output of a script.
+std::vector<std::string> StatusLines(const RunView& view);
+
 // The progress in one line, for output without the live view.
 output::Message ProgressLine(const RunView& view);
 

@@ -21,30 +21,50 @@ std::string AverageCount(const files::Outcome& outcome, const std::string& worke
   return fmt::format("{} of all {}s", Counted(most, "average"), worker);
 }
 
+std::string Percent(const nlohmann::json& fraction) {
+  return fraction.is_number() ? fmt::format("{:.2f}%", fraction.get<double>() * 100) : "unknown";
+}
+
+std::string PlainFigures(const files::Outcome& outcome, const nlohmann::json& accuracy) {
+  return fmt::format("accuracy {}, {:.1f} s, {} joined, {} left, {} lost, {}", Percent(accuracy),
+                     outcome.seconds, Counted(outcome.stats.joined, "member"), outcome.stats.left,
+                     outcome.stats.lost, AverageCount(outcome, "member"));
+}
+
+// Leaves out how many workers have left, because all but one script do so at the end of a job.
+std::string TerminalFigures(const files::Outcome& outcome, const nlohmann::json& accuracy) {
+  std::string text = accuracy.is_number() ? fmt::format("accuracy {}, ", Percent(accuracy)) : "";
+  text += fmt::format("{:.1f} s", outcome.seconds);
+  if (outcome.stats.joined == 0) return text;
+  text += fmt::format(", {} joined", Counted(outcome.stats.joined, "worker"));
+  if (outcome.stats.lost > 0) text += fmt::format(", {} lost", outcome.stats.lost);
+  return text + ", " + AverageCount(outcome, "worker");
+}
+
 }  // namespace
 
 std::string Summary(const files::Outcome& outcome, const files::RunFolder& folder,
                     output::Style style) {
   const nlohmann::json report = files::ReportJson(outcome);
   const nlohmann::json& accuracy = report["accuracy"];
-  const std::string worker = style == output::Style::kTerminal ? "worker" : "member";
-  std::string text = fmt::format(
-      "{} {}: accuracy {}, {:.1f} s, {} joined, {} left, {} lost, {}\n", outcome.job,
-      files::ToString(outcome.result),
-      accuracy.is_number() ? fmt::format("{:.2f}%", accuracy.get<double>() * 100) : "unknown",
-      outcome.seconds, Counted(outcome.stats.joined, worker), outcome.stats.left,
-      outcome.stats.lost, AverageCount(outcome, worker));
+  const bool terminal = style == output::Style::kTerminal;
+  std::string text =
+      fmt::format("{} {}: {}\n", outcome.job, files::ToString(outcome.result),
+                  terminal ? TerminalFigures(outcome, accuracy) : PlainFigures(outcome, accuracy));
+  const auto worded = [terminal](const std::string& message) {
+    return terminal ? output::WithoutPods(message) : message;
+  };
   if (!accuracy.is_number() && report["loss"].is_number()) {
     text += fmt::format("loss {:.6g}\n", report["loss"].get<double>());
   }
   for (const auto& [name, value] : report["metrics"].items()) {
     if (value.is_number()) text += fmt::format("{} {:.6g}\n", name, value.get<double>());
   }
-  if (!outcome.message.empty()) text += outcome.message + "\n";
+  if (!outcome.message.empty()) text += worded(outcome.message) + "\n";
   if (outcome.reason == "InvalidDataset") {
     text += "--dataset-path DIR names the folder with the data set\n";
   }
-  if (!outcome.warning.empty()) text += fmt::format("warning: {}\n", outcome.warning);
+  if (!outcome.warning.empty()) text += fmt::format("warning: {}\n", worded(outcome.warning));
   if (!outcome.stats.final_checkpoint.empty()) {
     text += fmt::format("checkpoint {}\n", outcome.stats.final_checkpoint);
   }

@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "cli/local/pod_process.h"
+#include "cli/output/line_buffer.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
 
@@ -51,14 +52,11 @@ std::string PhaseOf(const json& pod) {
   return phase.is_string() ? phase.get<std::string>() : "Pending";
 }
 
-absl::StatusOr<ChildProcess> StartWithLog(const Command& command, const std::string& directory,
-                                          const std::string& pod) {
-  const std::string path = fmt::format("{}/{}.log", directory, pod);
-  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-  if (fd < 0) return absl::InternalError(fmt::format("{}: {}", path, std::strerror(errno)));
-  absl::StatusOr<ChildProcess> child = ChildProcess::Start(command, fd);
-  close(fd);
-  return child;
+// True if the end of its output says why a process has failed. One that was killed or has crashed
+// had no time for that, unless it aborted itself. A shell passes a signal on as an exit code.
+bool HasError(const ExitStatus& exit) {
+  const int signal = exit.code - 128;
+  return exit.code != 0 && (signal <= 0 || signal == SIGABRT || signal > SIGSYS);
 }
 
 // The end of a pod's log, with everything but plain text replaced. It is as much as a kubelet
@@ -74,6 +72,7 @@ std::string EndOfLog(const std::string& directory, const std::string& pod) {
   std::string text(kMost, '\0');
   log.read(text.data(), kMost);
   text.resize(log.gcount());
+  text = output::WithoutEscapes(text);
   if (text.find("ChildFailedError") == std::string::npos) {
     text.erase(0, text.size() - std::min(text.size(), kOfKubelet));
   }
@@ -171,6 +170,7 @@ void ProcessKubelet::Run() {
       dirty.swap(dirty_);
     }
     for (const Request& key : dirty) Sync(key);
+    CopyOutput();
     Reap();
     KillOverdue();
     WaitForWork();
@@ -240,11 +240,7 @@ void ProcessKubelet::StartPod(const json& pod) {
   absl::StatusOr<Command> command = CommandOf(pod, OwnEnvironment());
   absl::Status failure = command.status();
   if (failure.ok() && options_.mount) failure = options_.mount(pod, *command);
-  if (failure.ok()) {
-    absl::StatusOr<ChildProcess> child = StartWithLog(*command, options_.log_directory, key.name);
-    failure = child.status();
-    if (failure.ok()) process.child.emplace(*std::move(child));
-  }
+  if (failure.ok()) failure = StartProcess(key.name, *command, process);
   {
     MutexLock lock(mutex_);
     processes_.emplace(key, std::move(process));
@@ -253,6 +249,27 @@ void ProcessKubelet::StartPod(const json& pod) {
   WriteStatus(key, UidOf(pod), [&](const json& now) {
     return failure.ok() ? RunningStatus(now, Now()) : NotStartedStatus(now, failure, Now());
   });
+}
+
+absl::Status ProcessKubelet::StartProcess(const std::string& pod, const Command& command,
+                                          Process& process) const {
+  const std::string path = fmt::format("{}/{}.log", options_.log_directory, pod);
+  const int log = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+  if (log < 0) return absl::InternalError(fmt::format("{}: {}", path, std::strerror(errno)));
+  if (options_.terminal_columns > 0) {
+    process.terminal = PodTerminal::Open(log, options_.terminal_columns);
+  }
+  if (options_.script_output != nullptr) options_.script_output->OnStart(pod, path);
+  absl::StatusOr<ChildProcess> child =
+      ChildProcess::Start(command, process.terminal ? process.terminal->output() : log);
+  close(log);
+  if (child.ok()) {
+    process.child.emplace(*std::move(child));
+    return absl::OkStatus();
+  }
+  process.terminal.reset();
+  if (options_.script_output != nullptr) options_.script_output->OnExit(pod, false);
+  return child.status();
 }
 
 void ProcessKubelet::Terminate(const Request& key, const json& pod) {
@@ -273,6 +290,17 @@ void ProcessKubelet::Remove(const json& pod) {
   }
 }
 
+void ProcessKubelet::CopyOutput() {
+  std::vector<PodTerminal*> terminals;  // only this thread destroys them
+  {
+    MutexLock lock(mutex_);
+    for (const auto& [key, process] : processes_) {
+      if (process.terminal) terminals.push_back(process.terminal.get());
+    }
+  }
+  for (PodTerminal* terminal : terminals) terminal->Copy();
+}
+
 void ProcessKubelet::Reap() {
   struct Exited {
     Request key;
@@ -287,11 +315,16 @@ void ProcessKubelet::Reap() {
       const std::optional<ExitStatus> exit = process.child->TryWait();
       if (!exit) continue;
       process.child.reset();
+      process.terminal.reset();
+      if (options_.script_output != nullptr) {
+        options_.script_output->OnExit(key.name, HasError(*exit) && !process.kill_at);
+      }
       all.push_back({key, process.uid, *exit});
     }
   }
   for (const Exited& each : all) {
-    const std::string last_output = EndOfLog(options_.log_directory, each.key.name);
+    const std::string last_output =
+        HasError(each.exit) ? EndOfLog(options_.log_directory, each.key.name) : "";
     WriteStatus(each.key, each.uid,
                 [&](const json& now) { return ExitedStatus(now, each.exit, last_output, Now()); });
     MarkDirty(each.key);
@@ -317,6 +350,7 @@ void ProcessKubelet::WaitForWork() {
     if (stopped_ || !dirty_.empty()) return;
     for (const auto& [key, process] : processes_) {
       if (!process.child) continue;
+      if (process.terminal) fds.push_back({process.terminal->reader(), POLLIN, 0});
       if (process.child->exit_fd() >= 0) {
         fds.push_back({process.child->exit_fd(), POLLIN, 0});
       } else {

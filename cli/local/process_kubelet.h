@@ -16,6 +16,8 @@
 #include "base/child_process.h"
 #include "base/clock.h"
 #include "base/mutex.h"
+#include "cli/local/pod_terminal.h"
+#include "cli/output/script_output.h"
 #include "nlohmann/json.hpp"
 #include "operator/controller/api_client.h"
 #include "operator/controller/informer.h"
@@ -31,6 +33,9 @@ struct ProcessKubeletOptions {
   // Changes the command before its process starts, as a volume or a device plugin would in a
   // cluster; may be empty.
   std::function<absl::Status(const nlohmann::json& pod, Command& command)> mount;
+  // Is told when processes start and exit; may be null. Must outlive the kubelet.
+  output::ScriptOutput* script_output = nullptr;
+  int terminal_columns = 0;  // processes write to a pseudo-terminal of this width; 0: to their logs
 };
 
 // Runs each pod as a child process, as a kubelet would run its container. It starts the process
@@ -58,9 +63,10 @@ class ProcessKubelet {
 
  private:
   struct Process {
-    std::string uid;                    // of the pod
-    std::optional<ChildProcess> child;  // empty once it has exited, or when it never started
-    std::optional<Time> kill_at;        // set once SIGTERM was sent
+    std::string uid;                        // of the pod
+    std::unique_ptr<PodTerminal> terminal;  // may be null; outlives the child
+    std::optional<ChildProcess> child;      // empty once it has exited, or when it never started
+    std::optional<Time> kill_at;            // set once SIGTERM was sent
     bool killed = false;
   };
 
@@ -76,8 +82,10 @@ class ProcessKubelet {
   // Binds the pod to this node if it has none; false if that fails, as when another was faster.
   bool Claim(const nlohmann::json& pod);
   void StartPod(const nlohmann::json& pod);
+  absl::Status StartProcess(const std::string& pod, const Command& command, Process& process) const;
   void Terminate(const controller::Request& key, const nlohmann::json& pod);
   void Remove(const nlohmann::json& pod);
+  void CopyOutput();
   void Reap();
   void KillOverdue();
   void WaitForWork();

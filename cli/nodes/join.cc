@@ -1,7 +1,7 @@
 #include "cli/nodes/join.h"
 
-#include <cstdio>
 #include <ctime>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -15,6 +15,7 @@
 #include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_mirror.h"
 #include "cli/output/messages.h"
+#include "cli/output/printer.h"
 #include "fmt/format.h"
 #include "operator/kube/https.h"
 
@@ -48,9 +49,13 @@ class NodeAgent {
  private:
   // Lasts from joining until leaving or joining again. The node keeps its name and its pods.
   struct Session {
-    Session(JoinedRun joined, const std::string& token, const Clock* clock);
+    Session(JoinedRun joined, const std::string& token, output::OutputMode mode,
+            const Clock* clock);
 
     JoinedRun run;
+    std::unique_ptr<output::ScriptOutput> scripts;  // null: their output is not shown
+    std::string chief;                              // its pod, as the head last said
+    std::string progress;                           // the same, for a terminal
     local::MemoryFile token_file;
     local::ApiServer server;
     PodMirror mirror{&server};
@@ -60,10 +65,14 @@ class NodeAgent {
     Time next_progress{};
   };
 
-  void Print(const output::Message& message) const;
+  void Print(const output::Message& message);
+  void ShowScripts(Session& session);
+  // Shows the rest of their output, and erases the status.
+  void FinishScripts(Session& session);
+  int Abort(Session& session, const std::string& why);
   std::optional<JoinCredentials> FindCredentials() const;
   absl::StatusOr<JoinedRun> JoinWithin(Duration timeout);
-  void PrintJoined(const JoinedRun& run) const;
+  void PrintJoined(const JoinedRun& run);
   int RunSessions();
   // False if no signal arrives within `time`.
   bool AwaitSignal(Duration time);
@@ -80,32 +89,54 @@ class NodeAgent {
   const RealClock clock_;
   const Time started_ = clock_.Now();
   JoinCredentials credentials_;
+  std::optional<output::Printer> printer_{std::in_place, false};  // with a status during a session
   bool has_joined_ = false;
   std::vector<int> signals_seen_;
 };
 
-NodeAgent::Session::Session(JoinedRun joined, const std::string& token, const Clock* clock)
+NodeAgent::Session::Session(JoinedRun joined, const std::string& token, output::OutputMode mode,
+                            const Clock* clock)
     : run(std::move(joined)),
+      scripts(output::MakeScriptOutput(run.pods.scripted, mode)),
       token_file(token),
       kubelet(&server, clock,
               {.node_name = run.welcome.name(),
                .log_directory = run.log_folder,
-               .mount = [this](const nlohmann::json& pod, Command& command) {
-                 Prepare(run.pods, pod, command);
-                 return absl::OkStatus();
-               }}) {
+               .mount =
+                   [this](const nlohmann::json& pod, Command& command) {
+                     Prepare(run.pods, pod, command);
+                     return absl::OkStatus();
+                   },
+               .script_output = scripts.get(),
+               .terminal_columns = scripts ? output::TerminalColumns() : 0}) {
   run.pods.variables["GRAPEVINE_TOKEN"] = token_file.path();
   next_progress = clock->Now() + kProgressPeriod;
   kubelet.Start();
 }
 
-void NodeAgent::Print(const output::Message& message) const {
-  // Not fmt::print, which throws once the terminal is closed.
-  std::fputs(fmt::format("{:6.1f}s  {}\n", ToSeconds(clock_.Now() - started_),
-                         message.Line(output::StyleOfStdout()))
-                 .c_str(),
-             stdout);
-  std::fflush(stdout);
+void NodeAgent::Print(const output::Message& message) {
+  printer_->PrintMessage(fmt::format("{:6.1f}s  {}", ToSeconds(clock_.Now() - started_),
+                                     message.Line(output::StyleOfStdout())));
+}
+
+void NodeAgent::ShowScripts(Session& session) {
+  if (!session.scripts) return;
+  const Time now = clock_.Now();
+  printer_->PrintScriptLines(session.scripts->Poll(session.chief, now));
+  printer_->Draw(session.scripts->Unfinished(),
+                 {"", fmt::format("grapevine  {}  {}", session.run.job, session.progress)}, now);
+}
+
+void NodeAgent::FinishScripts(Session& session) {
+  if (session.scripts) {
+    printer_->PrintScriptLines(session.scripts->Finish(session.chief, clock_.Now()));
+  }
+  printer_->Close();
+}
+
+int NodeAgent::Abort(Session& session, const std::string& why) {
+  FinishScripts(session);
+  return Fail(absl::AbortedError(why));
 }
 
 std::optional<JoinCredentials> NodeAgent::FindCredentials() const {
@@ -134,7 +165,7 @@ absl::StatusOr<JoinedRun> NodeAgent::JoinWithin(Duration timeout) {
   }
 }
 
-void NodeAgent::PrintJoined(const JoinedRun& run) const {
+void NodeAgent::PrintJoined(const JoinedRun& run) {
   Print(output::Info(fmt::format("joined {} at {} as {}, with {}", run.job, credentials_.address,
                                  run.welcome.name(), Counted(run.pods.workers, "worker"))));
   Print(output::kNodeLogs(run.log_folder));
@@ -171,9 +202,11 @@ int NodeAgent::RunSessions() {
     if (!run.ok()) return absl::IsCancelled(run.status()) ? kStopped : Fail(run.status());
     has_joined_ = true;
     PrintJoined(*run);
-    Session session(*std::move(run), credentials_.token, &clock_);
+    Session session(*std::move(run), credentials_.token, options_.output, &clock_);
+    printer_.emplace(session.scripts && output::TerminalColumns() > 0);
     std::optional<int> end;
-    while (!end) end = Tick(session);
+    while (!(end = Tick(session))) ShowScripts(session);
+    FinishScripts(session);
     status = *end;
   }
   return status;
@@ -184,6 +217,7 @@ std::optional<int> NodeAgent::Tick(Session& session) {
   if (session.mirror.leaving() && (signalled || session.kubelet.Running().empty())) {
     session.kubelet.Stop();
     SendGone(session);
+    FinishScripts(session);
     Print(output::kLeft());
     return kStopped;
   }
@@ -197,8 +231,8 @@ std::optional<int> NodeAgent::Tick(Session& session) {
   if (session.mirror.leaving()) return std::nullopt;
   const std::string why(orders.status().message());
   if (absl::IsFailedPrecondition(orders.status())) {
-    return Fail(absl::AbortedError(
-        fmt::format("the head removed this node: {}\nlogs in {}", why, session.run.log_folder)));
+    return Abort(session, fmt::format("the head removed this node: {}\nlogs in {}", why,
+                                      session.run.log_folder));
   }
   if (absl::IsNotFound(orders.status())) {
     Print(output::kRemovedByHead());
@@ -206,9 +240,11 @@ std::optional<int> NodeAgent::Tick(Session& session) {
   }
   if (!orders.ok()) return OnNoAnswer(session);
   if (std::exchange(session.silent_since, std::nullopt)) Print(output::kHeadReconnected());
+  session.chief = orders->chief();
+  session.progress = orders->terminal_progress();
   if (!orders->ending().empty()) return End(session, *orders);
   for (const std::string& line : session.mirror.Follow(*orders)) Print(output::Info(line));
-  if (clock_.Now() >= session.next_progress) {
+  if (!printer_->has_status() && clock_.Now() >= session.next_progress) {
     session.next_progress = clock_.Now() + kProgressPeriod;
     Print({.text = orders->terminal_progress(), .plain = orders->progress()});
   }
@@ -229,14 +265,13 @@ std::optional<int> NodeAgent::OnNoAnswer(Session& session) {
     return kRejoin;
   }
   if (AnotherHeadListens(credentials_)) {
-    return Fail(absl::AbortedError("the head is gone: another job now listens on its address"));
+    return Abort(session, "the head is gone: another job now listens on its address");
   }
   // A head cannot be resumed within its own Slurm step.
   const bool worth_waiting = options_.key.empty() && !session.kubelet.Running().empty();
   const Duration away = now - *session.silent_since;
   if (away < (worth_waiting ? kOutageTimeout : kStartTimeout)) return std::nullopt;
-  return Fail(
-      absl::AbortedError(fmt::format("the head is gone: it has not answered for {} s", away / 1s)));
+  return Abort(session, fmt::format("the head is gone: it has not answered for {} s", away / 1s));
 }
 
 int NodeAgent::End(Session& session, const v1::Orders& orders) {
@@ -245,6 +280,7 @@ int NodeAgent::End(Session& session, const v1::Orders& orders) {
     if (AwaitSignal(10ms)) break;
   }
   SendGone(session);
+  FinishScripts(session);
   Print(output::Info(fmt::format("{} {}", session.run.job, orders.ending())));
   if (orders.result() == v1::Orders::SUCCEEDED) return 0;
   return orders.result() == v1::Orders::STOPPED ? kStopped : kFailure;

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "cli/nodes/join_credentials.h"
+#include "cli/output/script_output.h"
 
 namespace grapevine::nodes {
 
@@ -17,6 +18,7 @@ struct JoinOptions {
   std::optional<int> gpus_per_worker;  // nullopt: as in the head's job
   std::string dataset_path;
   std::string ports;
+  output::OutputMode output = output::OutputMode::kChief;
 };
 
 // Adds this node's workers to a job, until it is over. Returns the exit status. REQUIRES: `signals`

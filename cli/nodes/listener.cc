@@ -234,9 +234,10 @@ void Listener::WriteCredentials() {
 
 std::string Listener::JoinCommand() const { return "grapevine join " + ToArguments(credentials_); }
 
-std::vector<output::Message> Listener::Tick(const output::Message& progress) {
+std::vector<output::Message> Listener::Tick(const output::Message& progress,
+                                            const std::string& chief) {
   probe_port_->Drain();
-  registry_->Tick(progress);
+  registry_->Tick(progress, chief);
   SaveState(/*with_nodes=*/true);
   WarnIfTrainingCannotStart();
   std::vector<output::Message> messages;

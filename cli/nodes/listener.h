@@ -48,7 +48,7 @@ class Listener {
   void Announce();
 
   // Call this several times a second. Returns the messages since the last call.
-  std::vector<output::Message> Tick(const output::Message& progress);
+  std::vector<output::Message> Tick(const output::Message& progress, const std::string& chief);
   // Undoes --workers 0: the head runs spec.workers.replicas workers from now on.
   void StartOwnWorkers() { own_workers_ = true; }
   int workers() const { return registry_->workers(); }  // on other nodes

@@ -151,6 +151,7 @@ absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
   v1::Orders orders;
   orders.set_progress(progress_.plain);
   orders.set_terminal_progress(progress_.text);
+  orders.set_chief(chief_);
   if (result_) {
     orders.set_result(ToProto(*result_));
     orders.set_ending(files::ToString(*result_));
@@ -221,9 +222,10 @@ void NodeRegistry::Finish(files::JobResult result) {
   result_ = result;
 }
 
-void NodeRegistry::Tick(const output::Message& progress) {
+void NodeRegistry::Tick(const output::Message& progress, const std::string& chief) {
   MutexLock lock(mutex_);
   progress_ = progress;
+  chief_ = chief;
   const Time now = options_.clock->Now();
   const bool paused = now - std::exchange(last_tick_, now) > kMaxTickGap;
   for (auto it = nodes_.begin(); it != nodes_.end();) {

@@ -61,8 +61,8 @@ class NodeRegistry {
                                    const absl::Status& reachable);
   absl::StatusOr<v1::Orders> Sync(const v1::State& state);
 
-  // Call this several times a second. `progress` is sent to the nodes.
-  void Tick(const output::Message& progress);
+  // Call this several times a second. `progress` and the chief's pod are sent to the nodes.
+  void Tick(const output::Message& progress, const std::string& chief = "");
   // Sends `result` to the nodes, and rejects new ones from now on.
   void Finish(files::JobResult result);
 
@@ -118,6 +118,7 @@ class NodeRegistry {
   Nodes nodes_ ABSL_GUARDED_BY(mutex_);
   std::vector<output::Message> messages_ ABSL_GUARDED_BY(mutex_);
   output::Message progress_ ABSL_GUARDED_BY(mutex_);
+  std::string chief_ ABSL_GUARDED_BY(mutex_);
   std::optional<files::JobResult> result_ ABSL_GUARDED_BY(mutex_);
   int64_t revision_ ABSL_GUARDED_BY(mutex_) = 0;
   Time last_tick_ ABSL_GUARDED_BY(mutex_);

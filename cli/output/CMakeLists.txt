@@ -1,3 +1,3 @@
 grapevine_library(cli_output
-  SOURCES message_format.cc progress_line.cc
-  DEPS fmt::fmt)
+  SOURCES line_buffer.cc log_reader.cc message_format.cc printer.cc progress_line.cc script_error.cc script_output.cc
+  DEPS base fmt::fmt)

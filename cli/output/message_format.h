@@ -20,7 +20,7 @@ enum class Kind {
 
 // One line of output, in both styles.
 struct Message {
-  std::string text;  // for a terminal and the web UI
+  std::string text;  // for a terminal and the web UI; empty: not shown there
   std::string plain;
   Kind kind = Kind::kInfo;
 
@@ -31,6 +31,9 @@ struct Message {
 // Messages that are the same in both styles.
 inline Message Info(const std::string& text) { return {text, text}; }
 inline Message Warning(const std::string& text) { return {text, text, Kind::kWarning}; }
+
+// A message of the operator, for a terminal: it says "worker" where the operator says "pod".
+std::string WithoutPods(std::string text);
 
 // The format strings of a message, which are checked against `Args` at compile time.
 template <typename... Args>

@@ -9,9 +9,11 @@
 #include "api/object_meta.h"
 #include "api/validation.h"
 #include "base/text.h"
+#include "cli/output/printer.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/apply.h"
+#include "operator/training_job/pods/pod_reader.h"
 
 namespace grapevine::cli {
 namespace {
@@ -34,7 +36,9 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
   options.hooks.on_event = [this](const controller::Request&, const training_job::JobEvent& event) {
     Note(event.warning, event.note);
     MutexLock lock(mutex_);
-    if (event.reason == "WorkerFailed") events_.push_back(output::Warning(event.note));
+    if (event.reason == "WorkerFailed") {
+      events_.push_back({output::WithoutPods(event.note), event.note, output::Kind::kWarning});
+    }
     if (event.reason == "StateTransfer") events_.push_back(output::Info(event.note));
   };
   if (options_.listener != nullptr) options_.listener->Configure(options);
@@ -83,25 +87,29 @@ std::vector<Part> LocalOperator::Parts() {
                                 return absl::OkStatus();
                               }}};
   for (Part& part : engine_.Parts()) parts.push_back(std::move(part));
-  parts.push_back({"pods",  // after the coordinator, to which the workers connect
-                   [this] {
-                     kubelet_ = std::make_unique<local::ProcessKubelet>(
-                         &server_, &clock_,
-                         local::ProcessKubeletOptions{
-                             .node_name = nodes::kHeadNode,
-                             .log_directory = options_.log_folder,
-                             .mount = [this](const nlohmann::json& pod, Command& command) {
-                               nodes::Prepare(options_.pods, pod, command);
-                               return absl::OkStatus();
-                             }});
-                     kubelet_->Start();
-                     return absl::OkStatus();
-                   },
-                   [this] {
-                     WaitForPodsToEnd();
-                     kubelet_->Stop();
-                     return absl::OkStatus();
-                   }});
+  parts.push_back(
+      {"pods",  // after the coordinator, to which the workers connect
+       [this] {
+         kubelet_ = std::make_unique<local::ProcessKubelet>(
+             &server_, &clock_,
+             local::ProcessKubeletOptions{
+                 .node_name = nodes::kHeadNode,
+                 .log_directory = options_.log_folder,
+                 .mount =
+                     [this](const nlohmann::json& pod, Command& command) {
+                       nodes::Prepare(options_.pods, pod, command);
+                       return absl::OkStatus();
+                     },
+                 .script_output = options_.scripts,
+                 .terminal_columns = options_.scripts != nullptr ? output::TerminalColumns() : 0});
+         kubelet_->Start();
+         return absl::OkStatus();
+       },
+       [this] {
+         WaitForPodsToEnd();
+         kubelet_->Stop();
+         return absl::OkStatus();
+       }});
   parts.push_back({"faults",
                    [this] {
                      faults_ = std::make_unique<faults::FaultInjector>(
@@ -155,9 +163,21 @@ absl::StatusOr<api::TrainingJob> LocalOperator::Job() {
   return job;
 }
 
-std::vector<output::Message> LocalOperator::Tick(const output::Message& progress) {
+std::vector<training_job::WorkerPod> LocalOperator::Pods(const api::TrainingJob& job) {
+  std::vector<training_job::WorkerPod> pods;
+  auto list = server_.List(controller::kPods, key_.name_space, {});
+  if (!list.ok()) return pods;
+  for (const nlohmann::json& object : (*list)["items"]) {
+    auto pod = training_job::ReadWorkerPod(object, job.metadata.uid);
+    if (pod) pods.push_back(*std::move(pod));
+  }
+  return pods;
+}
+
+std::vector<output::Message> LocalOperator::Tick(const output::Message& progress,
+                                                 const std::string& chief) {
   std::vector<output::Message> messages;
-  if (options_.listener != nullptr) messages = options_.listener->Tick(progress);
+  if (options_.listener != nullptr) messages = options_.listener->Tick(progress, chief);
   for (const output::Message& message : messages) {
     Note(message.kind == output::Kind::kWarning, message.text);
   }

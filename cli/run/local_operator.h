@@ -21,9 +21,11 @@
 #include "cli/local/process_kubelet.h"
 #include "cli/nodes/listener.h"
 #include "cli/nodes/pod_setup.h"
+#include "cli/output/script_output.h"
 #include "nlohmann/json.hpp"
 #include "operator/assembly/job_engine.h"
 #include "operator/metrics/operator_metrics.h"
+#include "operator/training_job/observed.h"
 
 namespace grapevine::cli {
 
@@ -33,6 +35,8 @@ struct LocalOperatorOptions {
   nodes::PodSetup pods;
   // Null without --listen. Must outlive the operator.
   nodes::Listener* listener = nullptr;
+  // Null if the scripts' output is not shown. Must outlive the operator.
+  output::ScriptOutput* scripts = nullptr;
 };
 
 // A click on a button of the web UI, as the key that does the same on a terminal.
@@ -57,8 +61,10 @@ class LocalOperator {
   absl::StatusOr<api::TrainingJob> Job();
   coordinator::JobStats Stats() const { return engine_.Stats(key_); }
   // Call this several times a second. Returns the messages about failed pods, state transfers and
-  // other nodes since the last call. `progress` is sent to the other nodes.
-  std::vector<output::Message> Tick(const output::Message& progress);
+  // other nodes since the last call. `progress` and the chief's pod are sent to the other nodes.
+  std::vector<output::Message> Tick(const output::Message& progress, const std::string& chief = "");
+  // The job's pods, as the operator reads them.
+  std::vector<training_job::WorkerPod> Pods(const api::TrainingJob& job);
   console::JobControls Controls();
   std::string Url() const;  // of the web UI; the metrics are below it
   // Buttons pressed on the web UI since the last call.

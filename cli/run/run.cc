@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "api/object_fields.h"
 #include "api/training_job.h"
 #include "base/clock.h"
 #include "base/program_exit.h"
@@ -20,6 +21,7 @@
 #include "cli/local/gpus.h"
 #include "cli/nodes/join.h"
 #include "cli/output/messages.h"
+#include "cli/run/failed_start.h"
 #include "cli/run/local_operator.h"
 #include "fmt/format.h"
 
@@ -148,9 +150,26 @@ api::TrainingJobStatus StatusOf(const absl::StatusOr<api::TrainingJob>& job) {
   return status;
 }
 
+// A head without workers waits for other nodes, and a job that sets maxRestarts asks for restarts.
+bool EndsIfStartFails(const Plan& plan) {
+  const nlohmann::json& policy = api::Child(api::Child(plan.file.object, "spec"), "failurePolicy");
+  return plan.pods.scripted && plan.own_workers && api::Child(policy, "maxRestarts").is_null();
+}
+
+// Waits until the operator has seen a failure, because it may know a more exact reason.
+void FailIfStartFailed(LocalOperator& local, api::TrainingJob& job) {
+  if (job.status.workers.restarts == 0) return;
+  const auto failed = FailedStart(local.Pods(job), api::AllReplicas(job.spec));
+  if (!failed) return;
+  const api::Condition* known = api::FindCondition(job.status.conditions, api::kFailed);
+  if (known != nullptr && known->status == "True" && known->reason != failed->reason) return;
+  job.status.conditions = {*failed};
+  local.EndAtOnce();
+}
+
 // Shows the job until it is over or a second signal comes.
 void Watch(LocalOperator& local, console::RunSession& session, console::Display& display,
-           bool listens, const sigset_t& signals) {
+           bool listens, bool ends_if_start_fails, const sigset_t& signals) {
   const RealClock clock;
   const timespec period{.tv_sec = 0, .tv_nsec = kTickPeriod.count()};
   bool asked = false;
@@ -165,11 +184,14 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
     for (const ButtonPress& press : local.TakeButtonPresses()) {
       session.OnKey(press.key, now, press.pod);
     }
-    const api::TrainingJobStatus status = StatusOf(local.Job());
-    session.Tick(now, local.Stats(), status);  // if `status` is the last, the stats have the result
+    absl::StatusOr<api::TrainingJob> job = local.Job();
+    coordinator::JobStats stats = local.Stats();  // if the job is over, these have its result
+    if (ends_if_start_fails && job.ok() && stats.joined == 0) FailIfStartFailed(local, *job);
+    session.Tick(now, std::move(stats), StatusOf(job));
     const output::Message progress =
         listens ? console::ProgressLine(session.View(now)) : output::Message();
-    for (const output::Message& message : local.Tick(progress)) session.Add(now, message);
+    for (const output::Message& message : local.Tick(progress, session.chief()))
+      session.Add(now, message);
     display.Show(session, now);
   }
 }
@@ -202,17 +224,20 @@ int Run(const RunOptions& options, const sigset_t& signals) {
                         .workers = options.job.workers == 0 ? std::nullopt : options.job.workers,
                         .gpus_per_worker = options.gpus_per_worker,
                         .dataset_path = options.job.dataset_path,
-                        .ports = options.ports},
+                        .ports = options.ports,
+                        .output = options.output},
                        signals);
   }
   auto plan = MakePlan(options);
   if (!plan.ok()) return Fail(plan.status());
   const auto listener = OpenListener(options, *plan);
   if (!listener.ok()) return Fail(listener.status());
+  const auto scripts = output::MakeScriptOutput(plan->pods.scripted, options.output);
   LocalOperator local({.metrics_address = options.metrics,
                        .log_folder = plan->folder.logs(),
                        .pods = plan->pods,
-                       .listener = listener->get()});
+                       .listener = listener->get(),
+                       .scripts = scripts.get()});
   const RealClock clock;
   const Time started = clock.Now();
   if (const absl::Status status = local.Start(plan->file.object); !status.ok()) {
@@ -224,10 +249,10 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   if (plan->file.job.spec.scripted) session.Add(started, output::kScriptLogs(plan->folder.logs()));
   for (const output::Message& warning : plan->warnings) session.Add(started, warning);
   console::Display display(plan->folder.logs(), local.Url(),
-                           *listener ? (*listener)->JoinCommand() : "");
-  Watch(local, session, display, options.listen.has_value(), signals);
+                           *listener ? (*listener)->JoinCommand() : "", scripts.get());
+  Watch(local, session, display, options.listen.has_value(), EndsIfStartFails(*plan), signals);
   const files::Outcome outcome = session.MakeOutcome(clock.Now());
-  display.Close(session);
+  display.Close(session, clock.Now());
   local.Stop(outcome.result);
   fmt::print("{}", console::Summary(outcome, plan->folder, output::StyleOfStdout()));
   if (*listener && plan->pods.scripted) PrintScriptFilesNode(outcome.stats);

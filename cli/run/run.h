@@ -6,6 +6,7 @@
 #include <string>
 
 #include "cli/files/job_file.h"
+#include "cli/output/script_output.h"
 
 namespace grapevine::cli {
 
@@ -20,6 +21,7 @@ struct RunOptions {
   std::string profile;  // folder; empty: none
   std::optional<std::string> listen;
   std::string ports;
+  output::OutputMode output = output::OutputMode::kChief;
 };
 
 // Trains the job with processes as workers, and shows it until it is over. Returns the exit status.

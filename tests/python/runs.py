@@ -28,18 +28,20 @@ class RunTest(unittest.TestCase):
     def run_script(self, script, *options, arguments=(), status=0, compiler=False, through=(), **environment):
         """Its report. `compiler`: the script imports PyTorch's compiler, as some frameworks do.
 
-        `through`: what Python's command line has before the script.
+        `through`: what Python's command line has before the script. The run's standard output is in the file "output",
+        and its standard error, with the chief's output, in "errors".
         """
         command = [GRAPEVINE, "run", "--report", "report.json", *options, "--", sys.executable, *through,
                    SCRIPTS / script, *arguments]
         packages = os.environ["PYTHONPATH"]
         environment = {**os.environ, "SAVED": str(self.folder / "saved"), "TRAINED": str(self.folder / "trained"),
                        "PYTHONPATH": packages if compiler else f"{QUICK}:{packages}", **environment}
-        with open(self.folder / "output", "w") as output:
+        with open(self.folder / "output", "w") as output, open(self.folder / "errors", "w") as errors:
             ended = subprocess.run(command, cwd=self.folder, env=environment, timeout=600, stdout=output,
-                                   stderr=subprocess.STDOUT)
+                                   stderr=errors)
         logs = "".join(f"\n--- {log.name}\n{log.read_text()[-3000:]}"
-                       for log in [self.folder / "output", *self.folder.glob("checkpoints/*/logs/*")])
+                       for log in [self.folder / "output", self.folder / "errors",
+                                   *self.folder.glob("checkpoints/*/logs/*")])
         self.assertEqual(ended.returncode, status, logs)
         end = time.monotonic() + PATIENCE
         while (left := self.processes()) and time.monotonic() < end:

@@ -360,6 +360,19 @@ TEST_F(RunSessionTest, PrintsFaultsAndStagesInTheReleasedPlainForm) {
                   "   2.0s  stopping: the models are averaged, then a checkpoint is written"));
 }
 
+TEST_F(RunSessionTest, ATerminalDoesNotShowThatWorkersLeaveAfterTraining) {
+  for (const output::Style style : {output::Style::kTerminal, output::Style::kPlain}) {
+    RunSession session = Session("");
+    JobStats stats = Training(2, 1);
+    stats.stage = Stage::kFinalizing;
+    stats.left = 1;
+    stats.changes = {{.member = 2, .pod = "b", .reason = "its script has ended"}};
+    session.Tick(kStart, stats, With(api::kRunning));
+    EXPECT_THAT(session.TakeLines(style),
+                Contains(HasSubstr(" left: ")).Times(style == output::Style::kPlain ? 1 : 0));
+  }
+}
+
 TEST_F(RunSessionTest, TellsEachChangeOnce) {
   RunSession session = Session("");
   JobStats stats = Training(2, 0.1);

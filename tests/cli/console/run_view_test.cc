@@ -105,6 +105,13 @@ TEST(Render, KeepsEveryColumnOfAMemberAtEightyColumns) {
   EXPECT_THAT(Joined(Render(view, 80, 24)), HasSubstr(" 12345678\n"));
 }
 
+TEST(StatusLines, SayThatTheWorkersAreStarting) {
+  RunView view{.job = "train", .state = "Starting", .elapsed_seconds = 12, .desired_workers = 2};
+  EXPECT_THAT(StatusLines(view),
+              ::testing::ElementsAre("", "grapevine  train  Starting  0:12",
+                                     "waiting for 2 workers to start", HasSubstr("q stop")));
+}
+
 // Programs parse this line.
 TEST(ProgressLine, HasTheReleasedPlainForm) {
   EXPECT_EQ(ProgressLine(ExampleView(2, 0)).plain,

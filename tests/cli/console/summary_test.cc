@@ -48,11 +48,21 @@ TEST(Summary, SaysWorkersOnATerminal) {
   outcome.stats.result = coordinator::Evaluation{.accuracy = 0.975};
   const files::RunFolder folder("none");
   EXPECT_EQ(Summary(outcome, folder, output::Style::kTerminal),
-            "digits Succeeded: accuracy 97.50%, 0.0 s, 2 workers joined, 0 left, 0 lost, 7 "
+            "digits Succeeded: accuracy 97.50%, 0.0 s, 2 workers joined, 7 "
             "averages of all workers\nlogs in none/logs\n");
   EXPECT_EQ(Summary(outcome, folder, output::Style::kPlain),
             "digits Succeeded: accuracy 97.50%, 0.0 s, 2 members joined, 0 left, 0 lost, 7 "
             "averages of all members\nlogs in none/logs\n");
+}
+
+TEST(Summary, OnATerminalLeavesOutWhatIsUnknownOrNormal) {
+  files::Outcome outcome{.job = "train", .message = "3 pods failed"};
+  outcome.result = files::JobResult::kFailed;
+  outcome.stats.joined = 3;
+  outcome.stats.left = outcome.stats.lost = 1;
+  EXPECT_EQ(Summary(outcome, files::RunFolder("none"), output::Style::kTerminal),
+            "train Failed: 0.0 s, 3 workers joined, 1 lost, 0 exchanges\n3 workers failed\n"
+            "logs in none/logs\n");
 }
 
 }  // namespace

@@ -89,10 +89,11 @@ TEST_F(NodeRegistryTest, ResumingNeedsAWorkerThatSharesTheCheckpointFolder) {
 TEST_F(NodeRegistryTest, SendsProgressAndResultInBothForms) {
   v1::State state;
   state.set_key(key_);
-  registry_.Tick({.text = "epoch 1", .plain = "data epoch 1"});
+  registry_.Tick({.text = "epoch 1", .plain = "data epoch 1"}, "job-0-0");
   const v1::Orders running = registry_.Sync(state).value();
   EXPECT_EQ(running.progress(), "data epoch 1");
   EXPECT_EQ(running.terminal_progress(), "epoch 1");
+  EXPECT_EQ(running.chief(), "job-0-0");
   EXPECT_EQ(running.result(), v1::Orders::RESULT_UNSPECIFIED);
   EXPECT_EQ(running.ending(), "");
   const auto finish = [&](files::JobResult result) {

@@ -1,3 +1,3 @@
 grapevine_test(cli_output_test
-  SOURCES message_format_test.cc messages_test.cc progress_line_test.cc
+  SOURCES line_buffer_test.cc message_format_test.cc messages_test.cc progress_line_test.cc script_output_test.cc
   DEPS cli_output)

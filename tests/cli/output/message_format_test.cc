@@ -12,5 +12,13 @@ TEST(MessageFormat, FormatsBothStyles) {
   EXPECT_EQ(Info("{}").Line(Style::kPlain), "{}");
 }
 
+TEST(WithoutPods, ChangesTheOperatorsWordsButNotAScripts) {
+  EXPECT_EQ(WithoutPods("2 pods failed, 2 so far; last failure: a-0-0, no pod here"),
+            "2 workers failed, 2 so far; last failure: a-0-0, no pod here");
+  EXPECT_EQ(WithoutPods("pod a-0-0: no GPU"), "worker a-0-0: no GPU");
+  EXPECT_EQ(WithoutPods("lost: its pod a-0-0 has finished"),
+            "lost: its process a-0-0 has finished");
+}
+
 }  // namespace
 }  // namespace grapevine::output

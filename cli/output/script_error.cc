@@ -1,0 +1,82 @@
+#include "cli/output/script_error.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "cli/output/line_buffer.h"
+
+namespace grapevine::output {
+namespace {
+
+constexpr size_t kLastLines = 20;      // of an error without a traceback
+constexpr size_t kMostDistance = 100;  // from a traceback's last frame to what it has caused
+
+bool Contains(std::string_view line, std::string_view part) {
+  return line.find(part) != std::string_view::npos;
+}
+
+bool IsFrame(std::string_view key) { return Contains(key, "  File \""); }
+
+// The first line of the last traceback before `end`, if that is near enough.
+std::optional<size_t> TracebackBefore(const std::vector<std::string>& keys, size_t end) {
+  bool near = false;
+  for (size_t i = end; i-- > 0 && (near || end - i <= kMostDistance);) {
+    if (StartsTraceback(keys[i])) return i;
+    near = near || IsFrame(keys[i]);
+  }
+  return std::nullopt;
+}
+
+bool HasCause(const std::vector<std::string>& keys, size_t traceback) {
+  return traceback >= 2 && Contains(keys[traceback - 2], "he above exception");
+}
+
+}  // namespace
+
+ScriptError FindError(const std::vector<std::string>& lines) {
+  std::vector<std::string> keys;
+  for (const std::string& line : lines) keys.push_back(ErrorKey(line));
+  ScriptError error{.first_line = keys.size() - std::min(keys.size(), kLastLines)};
+  size_t end = keys.size();  // of the script's own lines
+  std::optional<size_t> traceback = TracebackBefore(keys, end);
+  const bool torchrun =
+      traceback && std::any_of(keys.begin() + *traceback, keys.end(), [](const std::string& key) {
+        return Contains(key, "ChildFailedError");
+      });
+  if (torchrun) end = *traceback;
+  while (traceback) {
+    error.first_line = *traceback;
+    if (!torchrun && !HasCause(keys, *traceback)) break;
+    traceback = TracebackBefore(keys, *traceback);
+  }
+  if (end == error.first_line) end = keys.size();  // no rank has a traceback
+  bool after_frame = false;
+  std::string last;
+  for (size_t i = error.first_line; i < end; ++i) {
+    if (keys[i].empty()) continue;
+    last = keys[i];
+    if (IsFrame(last)) {
+      after_frame = true;
+    } else if (after_frame && last.front() != ' ') {
+      error.key = last;
+      after_frame = false;
+    }
+  }
+  if (error.key.empty()) error.key = last;
+  return error;
+}
+
+bool StartsTraceback(std::string_view line) {
+  return Contains(line, "Traceback (most recent call last):");
+}
+
+std::string ErrorKey(std::string_view line) {
+  std::string key = WithoutEscapes(line);
+  std::erase_if(key, [](char c) { return c >= '0' && c <= '9'; });
+  if (constexpr std::string_view kRank = "[rank]: "; key.starts_with(kRank)) {
+    key.erase(0, kRank.size());
+  }
+  return key;
+}
+
+}  // namespace grapevine::output

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+// Pure functions that find the error in the output of a script that has failed.
+namespace grapevine::output {
+
+struct ScriptError {
+  size_t first_line = 0;  // the error goes from there to the end
+  std::string key;        // ErrorKey of the line that names the exception; empty without output
+};
+
+// The last Python traceback, with the exceptions that caused it. If that is torchrun's, also the
+// tracebacks of its ranks. Without a traceback near the end, the last lines.
+ScriptError FindError(const std::vector<std::string>& lines);
+
+bool StartsTraceback(std::string_view line);
+
+// `line` without what may differ between workers with the same error: the rank and other numbers.
+std::string ErrorKey(std::string_view line);
+
+}  // namespace grapevine::output
