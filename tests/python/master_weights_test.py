@@ -253,6 +253,33 @@ class RefusalTest(ExchangeTest):
             with self.subTest(kind), self.assertRaisesRegex(grapevine.Unsupported, f"^{kind.__name__} computes the"):
                 self.train(model, kind(model.parameters()), 1)
 
+    def with_another_worker(self, kind, dtype=torch.float32, opaque=True, change=SMALL):
+        def make_step(model, optimizer):
+            for each in model.parameters():
+                each.grad = torch.linspace(-1, 2, each.numel()).view_as(each).to(each.dtype)
+            optimizer.step()
+
+        optimizer = kind((model := network(dtype)).parameters())
+        if opaque:
+            optimizer.kernel = object()
+        return self.train(model, optimizer, 20, make_step, members=2, change=change)
+
+    def test_one_that_cannot_be_copied_is_refused_in_its_first_steps(self):
+        for kind in (DualAveraging, SlowWeights, Lookahead):
+            with self.subTest(kind), self.assertRaisesRegex(grapevine.Unsupported, f"^{kind.__name__} computes the"):
+                self.with_another_worker(kind)
+
+    def test_the_check_of_real_steps_leaves_other_optimizers_their_updates(self):
+        for base, rate in ((torch.optim.Adam, 1e-3), (torch.optim.SGD, 1e-3), (torch.optim.SGD, 1), (Clamping, SMALL)):
+            with self.subTest(base=base, rate=rate):
+                kind = functools.partial(type(base.__name__, (base,), {}), lr=rate)
+                torch.testing.assert_close(self.with_another_worker(kind), self.with_another_worker(kind, opaque=False),
+                                           rtol=0, atol=1e-6)
+
+    def test_the_check_of_real_steps_finds_the_master_weights_of_a_float32_model(self):
+        gained = self.with_another_worker(Master) - self.with_another_worker(Master, change=0.0)
+        self.assertGreater(gained.min(), 16.5 * SMALL)  # of 19 changes
+
     def test_other_optimizers_train_exactly_as_they_do_alone(self):
         own = [each for each in vars(torch.optim).values() if isinstance(each, type) and each.__name__ not in (
             "Optimizer", "SparseAdam") and issubclass(each, torch.optim.Optimizer)]

@@ -64,16 +64,22 @@ def eagerly() -> contextlib.AbstractContextManager[Any]:
     return contextlib.nullcontext()
 
 
-def around_step(optimizer: Any, before: Callable[[], None], after: Callable[[], None]) -> None:
-    """Calls these in each `optimizer.step()` until the job ends, also for a wrapper that has no hooks."""
+def around_step(optimizer: Any, before: Callable[[bool], None], after: Callable[[], None]) -> None:
+    """Calls these in each `optimizer.step()` until the job ends, also for a wrapper that has no hooks.
+
+    `before` is told whether the step has a closure.
+    """
+    def call_before(_: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        before(any(callable(each) and each is not optimizer for each in (*args, *kwargs.values())))
+
     if hasattr(optimizer, "_optimizer_step_post_hooks"):
-        until_job_ends(optimizer.register_step_pre_hook(lambda *_: before()),
+        until_job_ends(optimizer.register_step_pre_hook(call_before),
                        optimizer.register_step_post_hook(lambda *_: after()))
         return
     step = optimizer.step
 
     def hooked(*args: Any, **kwargs: Any) -> Any:
-        before()
+        call_before(optimizer, args, kwargs)
         loss = step(*args, **kwargs)
         after()
         return loss

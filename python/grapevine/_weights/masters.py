@@ -7,9 +7,11 @@ import torch
 
 from .._compat import shards
 from .._types import Unsupported
-from .probe import Finding, other_tensors, parameters, probe, rounds_to
+from .probe import Finding, copies_in_state, other_tensors, parameters, probe, rounds_to
+from .swap import SwapCheck
 
 _SEARCHES = (1, 2, 4, 8, 16, 32, 64)  # steps after which master weights are looked for, if the probe could not run
+_UNDONE_SWAPS = 2  # after which an optimiser is refused; a single one may be an unusually large update
 
 
 def _is_finer(master: torch.Tensor, weights: torch.Tensor) -> bool:
@@ -34,16 +36,26 @@ class StateMasters:
         undoes, self.key = found or Finding()
         if undoes:
             raise undoes_exchanges(optimizer)
-        self._steps = 0
+        self._steps = self._undone_swaps = 0
+        self._swap = SwapCheck(optimizer)
 
-    def note_step(self) -> None:
+    def before_step(self, may_swap: bool) -> None:
+        if self._searching and may_swap:
+            self._swap.before_step()
+
+    def after_step(self) -> None:
         self._steps += 1
+        if self._swap.after_step():
+            self._note_undone_swap()
         if self._searching and self._steps in _SEARCHES:
             self._search()
 
     def adopt(self, key: Any) -> None:
-        """Takes the key that another worker has found, since the job's weights come before the first step."""
-        if self._searching and key is not None:
+        """Takes the key that another worker has found, since the job's weights come before the first step.
+
+        Not for a float32 model, for which the optimiser may ignore the master weights in that worker's state.
+        """
+        if self._searching and key is not None and self._states(only_16_bits=True):
             self.key, self._searching = key, False
 
     def pairs(self) -> Iterable[tuple[torch.Tensor, torch.Tensor]]:
@@ -53,13 +65,24 @@ class StateMasters:
         return ((each, state[self.key]) for each, state in self.optimizer.state.items()
                 if isinstance(state, dict) and isinstance(state.get(self.key), torch.Tensor))
 
+    def _states(self, only_16_bits: bool) -> list[tuple[torch.Tensor, dict[Any, Any]]]:
+        return [(each, self.optimizer.state.get(each, {})) for each in parameters(self.optimizer)
+                if each.requires_grad and (each.element_size() == 2 or not only_16_bits)]
+
+    def _note_undone_swap(self) -> None:
+        keys = list(copies_in_state(self._states(only_16_bits=False)))
+        if not keys:
+            self._undone_swaps += 1
+            if self._undone_swaps == _UNDONE_SWAPS:
+                raise undoes_exchanges(self.optimizer)
+        elif len(keys) == 1:  # a copy of the initial weights differs from them only later
+            self.key, self._searching = keys[0], False
+
     def _search(self) -> None:
         """Recognises master weights by their values."""
-        states = [(each, self.optimizer.state.get(each, {})) for each in parameters(self.optimizer)
-                  if each.requires_grad and each.element_size() == 2]
-        for key in dict.fromkeys(key for _, state in states for key in state):
-            pairs = [(state[key], each) for each, state in states if key in state]
-            if all(rounds_to(*pair) for pair in pairs) and any(_is_finer(*pair) for pair in pairs):
+        states = self._states(only_16_bits=True)
+        for key, pairs in copies_in_state(states).items():
+            if any(_is_finer(*pair) for pair in pairs):
                 self.adopt(key)
                 return
         if states:

@@ -34,8 +34,11 @@ class OptimizerWeights:
         self._steps = dict.fromkeys(map(id, optimizers), 0)
         self._loaded = False  # a state, whose weights have not come yet
 
-    def before_step(self, optimizer: Any) -> None:
+    def before_step(self, optimizer: Any, may_swap: bool) -> None:
+        """`may_swap`: whether `SwapCheck` may change weights until `after_step`."""
         self._loaded = False
+        if id(optimizer) in self._in_state:
+            self._in_state[id(optimizer)].before_step(may_swap)
         self._steps[id(optimizer)] += 1
         if self._steps[id(optimizer)] not in _CHECKED_STEPS:
             return
@@ -48,7 +51,7 @@ class OptimizerWeights:
 
     def after_step(self, optimizer: Any) -> None:
         if id(optimizer) in self._in_state:
-            self._in_state[id(optimizer)].note_step()
+            self._in_state[id(optimizer)].after_step()
 
     @property
     def has_masters(self) -> bool:

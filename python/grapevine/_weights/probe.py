@@ -49,6 +49,13 @@ def rounds_to(value: Any, weights: torch.Tensor) -> bool:
                                                            equal_nan=True)
 
 
+def copies_in_state(states: list[tuple[torch.Tensor, dict[Any, Any]]]) -> dict[Any, list[tuple[Any, torch.Tensor]]]:
+    """The keys whose values all round to their parameters, with those values and parameters."""
+    pairs = {key: [(state[key], each) for each, state in states if key in state]
+             for key in dict.fromkeys(key for _, state in states for key in state)}
+    return {key: alike for key, alike in pairs.items() if all(rounds_to(*pair) for pair in alike)}
+
+
 def other_tensors(optimizer: Any) -> list[torch.Tensor]:
     """The floating-point tensors that it holds anywhere, except for its parameters."""
     seen = {id(each) for each in parameters(optimizer)}
@@ -99,11 +106,8 @@ def _keys_that_follow(small: Any) -> list[Any]:
     seen = []
     for _ in range(_STEPS):
         _step(small, _MOVING, count=1)
-        states = [(each, small.state.get(each, {})) for each in parameters(small)]
-        pairs = {key: [(state[key], each) for each, state in states if key in state]
-                 for key in dict.fromkeys(key for _, state in states for key in state)}
-        seen.append({key: _flat(value for value, _ in alike) for key, alike in pairs.items()
-                     if all(rounds_to(*pair) for pair in alike)})
+        copies = copies_in_state([(each, small.state.get(each, {})) for each in parameters(small)])
+        seen.append({key: _flat(value for value, _ in pairs) for key, pairs in copies.items()})
     return [key for key in seen[0] if all(key in each for each in seen) and not seen[0][key].equal(seen[-1][key])]
 
 

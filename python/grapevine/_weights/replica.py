@@ -61,9 +61,10 @@ class Replica:
             self._watch(optimizer, on_step)
 
     def _watch(self, optimizer: torch.optim.Optimizer, on_step: Callable[[torch.optim.Optimizer], None]) -> None:
-        def before() -> None:
+        def before(has_closure: bool) -> None:
             if self.began and not is_capturing():
-                self.optimizer_weights.before_step(optimizer)
+                # A closure would compute its gradients with the swapped weights.
+                self.optimizer_weights.before_step(optimizer, may_swap=self._connection.workers > 1 and not has_closure)
 
         def after() -> None:
             if not is_capturing():
