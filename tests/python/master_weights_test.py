@@ -222,6 +222,7 @@ class MasterWeightsTest(ExchangeTest):
 
         state = joined(KINDS["in the state"], BF16, BF16)
         self.assertEqual((state["first"].dtype, state["more"]["signs"][0].dtype), (torch.float32, torch.int8))
+        self.assertEqual(joined(KINDS["in the state"], torch.float32, BF16)["exact"].dtype, torch.float32)
         for donor_type, own_type in ((BF16, torch.float32), (torch.float32, BF16)):
             state = joined(lambda model: torch.optim.Adam(model.parameters()), donor_type, own_type)
             self.assertEqual((state["exp_avg"].dtype, state["step"].item()), (own_type, 3))

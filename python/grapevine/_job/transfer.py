@@ -156,7 +156,7 @@ class StateTransfer:
         with replica.optimizer_weights.loading(objects.get("optimizer_weights")):
             types = objects.get("parameter_types", [None] * len(replica.optimizers))
             for optimizer, state, saved_types in zip(replica.optimizers, objects["optimizers"], types, strict=True):
-                load_optimizer(optimizer, state, saved_types)
+                load_optimizer(optimizer, state, saved_types, replica.optimizer_weights.has_masters_in_state(optimizer))
         for own, state in zip(self.carry, objects["carry"], strict=True):
             if any(own is each for each in kept):
                 follow(own, min(state["last_epoch"], objects["data_epoch"]))  # right for one that counts epochs

@@ -57,6 +57,9 @@ class OptimizerWeights:
     def has_masters(self) -> bool:
         return bool(self._separate) or any(each.key is not None for each in self._in_state.values())
 
+    def has_masters_in_state(self, optimizer: Any) -> bool:
+        return id(optimizer) in self._in_state and self._in_state[id(optimizer)].key is not None
+
     def exact(self, parameters: Iterable[torch.Tensor], tensors: list[torch.Tensor]) -> list[torch.Tensor]:
         """`tensors`, which are this rank's parts of the parameters, with master weights in place of their own."""
         if not self.has_masters:

@@ -150,11 +150,13 @@ def parameter_types(optimizer: torch.optim.Optimizer) -> list[str]:
     return [TYPES.get(each.dtype, "") for group in optimizer.param_groups for each in group["params"]]
 
 
-def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any], types: list[str] | None = None) -> None:
+def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any], types: list[str] | None = None,
+                   has_masters: bool = False) -> None:
     """Copies each tensor once, and only the part that this rank needs.
 
     Tensors that the optimiser has are overwritten: a CUDA graph may refer to them, and GPU memory may be full.
     `types`: the `parameter_types` of the optimiser that had this state, if they are known.
+    `has_masters`: its float32 tensors stay float32, even if they come from a float32 model.
     """
     numbers = (number for group in state["param_groups"] for number in group["params"])
     tensors = (each for group in optimizer.param_groups for each in group["params"])
@@ -180,12 +182,13 @@ def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any], type
         group.update(settings_for(own, group))
     optimizer.load_state_dict(loaded)
     for (number, parameter), saved_type in zip(parameters.items(), types or parameter_types(optimizer), strict=False):
-        _uncast(optimizer.state.get(parameter), loaded["state"].get(number), parameter.dtype, saved_type)
+        cast_type = None if has_masters and saved_type == "F32" else saved_type
+        _uncast(optimizer.state.get(parameter), loaded["state"].get(number), parameter.dtype, cast_type)
     for now, (_, group) in zip(optimizer.param_groups, groups, strict=True):  # which has cloned a rate's tensor
         now.update({name: value for name, value in group.items() if isinstance(value, torch.Tensor)})
 
 
-def _uncast(own: Any, loaded: Any, dtype: torch.dtype, saved_type: str) -> Any:
+def _uncast(own: Any, loaded: Any, dtype: torch.dtype, saved_type: str | None) -> Any:
     """Undoes the cast of a parameter's state to its `dtype`, which `load_state_dict` makes.
 
     Tensors that had the type of the saved parameter stay cast, since workers may train in different types.
