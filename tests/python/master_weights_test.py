@@ -1,10 +1,14 @@
 """Tests master weights, the types of an optimiser's state, and which optimisers are refused."""
 
+import contextlib
 import copy
 import functools
+import io
+import random
 import unittest
 
 import torch
+from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 import grapevine
 from exchanging_sidecar import ExchangeTest, flat, network, step, worker
@@ -318,6 +322,29 @@ class RefusalTest(ExchangeTest):
         self.assertEqual((dict(optimizer.state), optimizer.param_groups[0]["lr"]), ({}, SMALL))
         self.assertTrue(torch.equal(torch.get_rng_state(), before))
         self.assertTrue(torch.equal(flat(model.parameters()), flat(network(BF16).parameters())))
+
+    def test_the_examination_prints_nothing_and_calls_no_global_hook(self):
+        class Noisy(Master):
+            def update(self, *arguments):
+                print(random.random())
+                super().update(*arguments)
+
+        calls, before = [], random.getstate()
+        self.addCleanup(register_optimizer_step_pre_hook(lambda *_: calls.append(1)).remove)
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            self.assertEqual(probe(Noisy(network(BF16).parameters())).master_key, "exact")
+        self.assertEqual((len(calls), len(output.getvalue()), random.getstate() == before), (0, 0, True))
+
+    def test_an_optimizer_that_uses_collectives_is_not_examined(self):
+        class Distributed(Master):
+            def update(self, weights, state, lr):
+                torch.distributed.all_reduce(weights.grad)
+                super().update(weights, state, lr)
+
+        torch.distributed.init_process_group("gloo", store=torch.distributed.HashStore(), rank=0, world_size=1)
+        self.addCleanup(torch.distributed.destroy_process_group)
+        self.assertIsNone(probe(Distributed(network(BF16).parameters())))
+        self.assertEqual(torch.distributed.get_world_size(), 1)
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ import pathlib
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import torch
@@ -62,6 +62,23 @@ def eagerly() -> contextlib.AbstractContextManager[Any]:
         stance: contextlib.AbstractContextManager[Any] = torch.compiler.set_stance("force_eager")
         return stance
     return contextlib.nullcontext()
+
+
+@contextlib.contextmanager
+def without_hooks_or_collectives() -> Iterator[None]:
+    """Within, optimisers call no global hooks, and any use of the default process group raises."""
+    def refuse() -> None:
+        raise RuntimeError("the other ranks would not take part")
+
+    replacements = [("torch.optim.optimizer", "_global_optimizer_pre_hooks", {}),
+                    ("torch.optim.optimizer", "_global_optimizer_post_hooks", {}),
+                    ("torch.distributed.distributed_c10d", "_get_default_group", refuse)]
+    with contextlib.ExitStack() as stack:
+        for module, name, value in replacements:
+            if hasattr(owner := sys.modules.get(module), name):
+                stack.callback(setattr, owner, name, getattr(owner, name))
+                setattr(owner, name, value)
+        yield
 
 
 def around_step(optimizer: Any, before: Callable[[bool], None], after: Callable[[], None]) -> None:

@@ -4,10 +4,14 @@ Real steps cannot show that, since a gradient may undo an exchange too. So a sma
 with constant gradients, and its weights are changed between them.
 """
 
+import contextlib
 import copy
 import enum
 import inspect
+import io
 import numbers
+import random
+import sys
 import types
 import warnings
 from collections.abc import Callable, Iterable, Iterator
@@ -16,7 +20,7 @@ from typing import Any, NamedTuple
 import torch
 
 from .._compat import shards
-from .._compat.torch import eagerly, holds_hooks
+from .._compat.torch import eagerly, holds_hooks, without_hooks_or_collectives
 
 _SIZE = 2  # of each dimension of the copy's tensors
 _STEPS = 12  # before and after the change; Lookahead uses its slow weights once in 5 to 10 steps
@@ -79,12 +83,25 @@ def probe(optimizer: Any) -> Finding | None:
     """None if the optimiser cannot be copied or its copy cannot step, as with kernels that need a GPU."""
     if type(optimizer).__module__.split(".")[:2] == ["torch", "optim"]:
         return Finding()
-    with torch.random.fork_rng(devices=[]), warnings.catch_warnings(), eagerly():
-        warnings.simplefilter("ignore")
+    with _without_side_effects(), eagerly():
         try:
             return _examine(_copy(optimizer, _corner, {}))
         except Exception:  # any error of the optimiser's own code
             return None
+
+
+@contextlib.contextmanager
+def _without_side_effects() -> Iterator[None]:
+    """The script keeps its random numbers, and sees no output of the copy."""
+    gpus = [torch.cuda.current_device()] if torch.cuda.is_initialized() else []
+    with (torch.random.fork_rng(devices=gpus), without_hooks_or_collectives(), warnings.catch_warnings(),
+          contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()),
+          contextlib.ExitStack() as stack):
+        warnings.simplefilter("ignore")
+        stack.callback(random.setstate, random.getstate())
+        if numpy_random := sys.modules.get("numpy") and sys.modules["numpy"].random:
+            stack.callback(numpy_random.set_state, numpy_random.get_state())
+        yield
 
 
 def _examine(small: Any) -> Finding:
