@@ -4,6 +4,7 @@ import contextlib
 import copy
 import functools
 import io
+import itertools
 import random
 import unittest
 
@@ -116,6 +117,11 @@ class Clamping(Custom):
 
 class OpaqueClamping(Opaque, Clamping):
     pass
+
+
+class Derived(torch.optim.SGD):
+    def step(self, closure=None):
+        return super().step(closure)
 
 
 def separate(model):
@@ -258,11 +264,13 @@ class RefusalTest(ExchangeTest):
             with self.subTest(kind), self.assertRaisesRegex(grapevine.Unsupported, f"^{kind.__name__} computes the"):
                 self.train(model, kind(model.parameters()), 1)
 
-    def with_another_worker(self, kind, dtype=torch.float32, opaque=True, change=SMALL):
+    def with_another_worker(self, kind, dtype=torch.float32, opaque=True, change=SMALL, closure=False):
         def make_step(model, optimizer):
-            for each in model.parameters():
-                each.grad = torch.linspace(-1, 2, each.numel()).view_as(each).to(each.dtype)
-            optimizer.step()
+            def backward():
+                for each in model.parameters():
+                    each.grad = torch.linspace(-1, 2, each.numel()).view_as(each).to(each.dtype) + each.detach()
+
+            optimizer.step(backward if closure else backward())
 
         optimizer = kind((model := network(dtype)).parameters())
         if opaque:
@@ -270,16 +278,24 @@ class RefusalTest(ExchangeTest):
         return self.train(model, optimizer, 20, make_step, members=2, change=change)
 
     def test_one_that_cannot_be_copied_is_refused_in_its_first_steps(self):
-        for kind in (DualAveraging, SlowWeights, Lookahead):
-            with self.subTest(kind), self.assertRaisesRegex(grapevine.Unsupported, f"^{kind.__name__} computes the"):
-                self.with_another_worker(kind)
+        for kind, dtype, closure in itertools.product((DualAveraging, SlowWeights), (torch.float32, BF16), (0, 1)):
+            with (self.subTest(kind, dtype=dtype, closure=closure),
+                  self.assertRaisesRegex(grapevine.Unsupported, f"^{kind.__name__} computes the")):
+                self.with_another_worker(kind, dtype, closure=closure)
 
     def test_the_check_of_real_steps_leaves_other_optimizers_their_updates(self):
         for base, rate in ((torch.optim.Adam, 1e-3), (torch.optim.SGD, 1e-3), (torch.optim.SGD, 1), (Clamping, SMALL)):
             with self.subTest(base=base, rate=rate):
                 kind = functools.partial(type(base.__name__, (base,), {}), lr=rate)
-                torch.testing.assert_close(self.with_another_worker(kind), self.with_another_worker(kind, opaque=False),
-                                           rtol=0, atol=1e-6)
+                unchecked = self.with_another_worker(kind, opaque=False)
+                for closure in (False, True):
+                    torch.testing.assert_close(self.with_another_worker(kind, closure=closure), unchecked, rtol=0,
+                                               atol=1e-6)
+
+    def test_a_step_that_calls_that_of_its_base_class_is_checked_once(self):
+        torch.optim.SGD(network().parameters())  # from now on the base class calls the hooks too
+        torch.testing.assert_close(self.with_another_worker(Derived, change=0.0),
+                                   self.with_another_worker(Derived, opaque=False, change=0.0), rtol=0, atol=1e-6)
 
     def test_the_check_of_real_steps_finds_the_master_weights_of_a_float32_model(self):
         gained = self.with_another_worker(Master) - self.with_another_worker(Master, change=0.0)

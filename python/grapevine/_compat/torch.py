@@ -81,22 +81,35 @@ def without_hooks_or_collectives() -> Iterator[None]:
         yield
 
 
-def around_step(optimizer: Any, before: Callable[[bool], None], after: Callable[[], None]) -> None:
+def around_step(optimizer: Any, before: Callable[[], Callable[[], None] | None], after: Callable[[], None]) -> None:
     """Calls these in each `optimizer.step()` until the job ends, also for a wrapper that has no hooks.
 
-    `before` is told whether the step has a closure.
+    `before` may return a function to call when the gradients exist: at once, or after each call of the step's closure.
     """
-    def call_before(_: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
-        before(any(callable(each) and each is not optimizer for each in (*args, *kwargs.values())))
+    def prepare(_: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[tuple[Any, ...], dict[str, Any]]:
+        if (action := before()) is None:
+            return args, kwargs
+        closure = next((each for each in (*args, kwargs.get("closure")) if callable(each) and each is not optimizer),
+                       None)
+        if closure is None:
+            action()
+            return args, kwargs
+
+        def extended(*arguments: Any, **options: Any) -> Any:
+            loss = closure(*arguments, **options)
+            action()
+            return loss
+
+        return (tuple(extended if each is closure else each for each in args),
+                {name: extended if each is closure else each for name, each in kwargs.items()})
 
     if hasattr(optimizer, "_optimizer_step_post_hooks"):
-        until_job_ends(optimizer.register_step_pre_hook(call_before),
-                       optimizer.register_step_post_hook(lambda *_: after()))
+        until_job_ends(optimizer.register_step_pre_hook(prepare), optimizer.register_step_post_hook(lambda *_: after()))
         return
     step = optimizer.step
 
     def hooked(*args: Any, **kwargs: Any) -> Any:
-        call_before(optimizer, args, kwargs)
+        args, kwargs = prepare(optimizer, args, kwargs)
         loss = step(*args, **kwargs)
         after()
         return loss

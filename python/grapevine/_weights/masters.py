@@ -1,6 +1,6 @@
 """Master weights: an optimiser's more precise copy of the weights, which overwrites the model in each step."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import torch
@@ -11,6 +11,7 @@ from .probe import Finding, copies_in_state, other_tensors, parameters, probe, r
 from .swap import SwapCheck
 
 _SEARCHES = (1, 2, 4, 8, 16, 32, 64)  # steps after which master weights are looked for, if the probe could not run
+_PARTLY, _WHOLLY = 0.15, 0.9  # shares of a swap that a step has undone; master weights undo all of it
 _UNDONE_SWAPS = 2  # after which an optimiser is refused; a single one may be an unusually large update
 
 
@@ -39,14 +40,13 @@ class StateMasters:
         self._steps = self._undone_swaps = 0
         self._swap = SwapCheck(optimizer)
 
-    def before_step(self, may_swap: bool) -> None:
-        if self._searching and may_swap:
-            self._swap.before_step()
+    def begin_swap_check(self) -> Callable[[], None] | None:
+        return self._swap.before_step() if self._searching else None
 
     def after_step(self) -> None:
         self._steps += 1
-        if self._swap.after_step():
-            self._note_undone_swap()
+        if (lost := self._swap.after_step()) > _PARTLY:
+            self._note_undone_swap(lost)
         if self._searching and self._steps in _SEARCHES:
             self._search()
 
@@ -69,8 +69,8 @@ class StateMasters:
         return [(each, self.optimizer.state.get(each, {})) for each in parameters(self.optimizer)
                 if each.requires_grad and (each.element_size() == 2 or not only_16_bits)]
 
-    def _note_undone_swap(self) -> None:
-        keys = list(copies_in_state(self._states(only_16_bits=False)))
+    def _note_undone_swap(self, lost: float) -> None:
+        keys = list(copies_in_state(self._states(only_16_bits=False))) if lost > _WHOLLY else []
         if not keys:
             self._undone_swaps += 1
             if self._undone_swaps == _UNDONE_SWAPS:

@@ -1,7 +1,7 @@
 """The weights that optimisers keep besides the model's. Whatever changes the model has to change them too."""
 
 import contextlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 import torch
@@ -34,11 +34,8 @@ class OptimizerWeights:
         self._steps = dict.fromkeys(map(id, optimizers), 0)
         self._loaded = False  # a state, whose weights have not come yet
 
-    def before_step(self, optimizer: Any, may_swap: bool) -> None:
-        """`may_swap`: whether `SwapCheck` may change weights until `after_step`."""
+    def before_step(self, optimizer: Any) -> None:
         self._loaded = False
-        if id(optimizer) in self._in_state:
-            self._in_state[id(optimizer)].before_step(may_swap)
         self._steps[id(optimizer)] += 1
         if self._steps[id(optimizer)] not in _CHECKED_STEPS:
             return
@@ -48,6 +45,10 @@ class OptimizerWeights:
             raise Unsupported(f"{type(optimizer).__name__} makes schedule-free steps, but is no optimizer of the "
                               "package schedulefree; use one of those. If it is inside that package's "
                               "ScheduleFreeWrapper, pass the wrapper to join()")
+
+    def begin_swap_check(self, optimizer: Any) -> Callable[[], None] | None:
+        """See `SwapCheck.before_step`."""
+        return self._in_state[id(optimizer)].begin_swap_check() if id(optimizer) in self._in_state else None
 
     def after_step(self, optimizer: Any) -> None:
         if id(optimizer) in self._in_state:

@@ -61,10 +61,11 @@ class Replica:
             self._watch(optimizer, on_step)
 
     def _watch(self, optimizer: torch.optim.Optimizer, on_step: Callable[[torch.optim.Optimizer], None]) -> None:
-        def before(has_closure: bool) -> None:
-            if self.began and not is_capturing():
-                # A closure would compute its gradients with the swapped weights.
-                self.optimizer_weights.before_step(optimizer, may_swap=self._connection.workers > 1 and not has_closure)
+        def before() -> Callable[[], None] | None:
+            if not self.began or is_capturing():
+                return None
+            self.optimizer_weights.before_step(optimizer)
+            return self.optimizer_weights.begin_swap_check(optimizer) if self._connection.workers > 1 else None
 
         def after() -> None:
             if not is_capturing():

@@ -29,7 +29,7 @@ class ScaledRates:
     def __init__(self, optimizer: torch.optim.Optimizer, factor: Callable[[], float]) -> None:
         self._optimizer, self._factor = optimizer, factor
         self._rates: list[Any] = []
-        around_step(optimizer, lambda _: self._scale(), self._restore)
+        around_step(optimizer, self._scale, self._restore)
 
     def _scale(self) -> None:
         self._restore()  # after a step that has raised an error

@@ -4,6 +4,7 @@ Two weights are swapped after the gradients have been computed, and swapped back
 its update to the weights leaves them swapped. A swap changes neither the norm nor the range of their tensor.
 """
 
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -14,7 +15,6 @@ from .probe import parameters
 _STEPS = 32  # Lookahead uses its slow weights once in 5 to 10 steps
 _ELEMENTS = 4096  # of a tensor, among which the largest and the smallest are swapped
 _LEAST_DISTANCE = 20  # between them, as a multiple of the largest update in the step before
-_UNDONE = 0.25  # the smallest share of the swap whose loss counts
 
 
 class SwapCheck:
@@ -26,34 +26,40 @@ class SwapCheck:
         self._swapped: list[int] = []  # their indices
         self._update = torch.inf  # the largest one in the last step
 
-    def before_step(self) -> None:
+    def before_step(self) -> Callable[[], None] | None:
+        """Returns what to call when the gradients have been computed; None if this step is not checked."""
         self._steps += 1
-        if self._steps > _STEPS:
-            return
+        if self._steps > _STEPS or self._before is not None:  # the step of a base class calls the hooks again
+            return None
         if self._parameter is None:
-            candidates = [each for each in parameters(self._optimizer) if each.grad is not None and _is_plain(each)]
-            if not candidates:
-                return
-            self._parameter = max(candidates, key=lambda each: _distance(_first(each)))
+            trained = [each for each in parameters(self._optimizer) if each.requires_grad and _is_plain(each)]
+            if not trained:
+                return None
+            self._parameter = max(trained, key=lambda each: (each.grad is not None, _distance(_first(each))))
         weights = _first(self._parameter)
-        self._before = weights.clone()
-        if _distance(weights) > _LEAST_DISTANCE * self._update:
-            self._swapped = [int(weights.argmin()), int(weights.argmax())]
-            weights[self._swapped] = self._before[self._swapped[::-1]]
+        before = self._before = weights.clone()
 
-    def after_step(self) -> bool:
-        """Whether the step has undone the swap."""
+        def swap() -> None:
+            # They differ if the optimiser has moved the weights to call its closure there.
+            if weights.equal(before) and _distance(weights) > _LEAST_DISTANCE * self._update:
+                self._swapped = [int(weights.argmin()), int(weights.argmax())]
+                weights[self._swapped] = before[self._swapped[::-1]]
+
+        return swap
+
+    def after_step(self) -> float:
+        """The share of the swap that the step has undone."""
         before, swapped, self._before, self._swapped = self._before, self._swapped, None, []
         if before is None or self._parameter is None:
-            return False
-        weights, undone = _first(self._parameter), False
+            return 0.0
+        weights, least = _first(self._parameter), 0.0
         if swapped:
-            own, other, after = before[swapped].float(), before[swapped[::-1]].float(), weights[swapped].float()
+            own, other, after = before[swapped], before[swapped[::-1]], weights[swapped]
             lost = (after - other) / (own - other)
-            undone = bool((lost > _UNDONE).all())
-            weights[swapped] = torch.where(lost > 0.5, after, own + (after - other)).to(weights.dtype)
+            least = float(lost.min())
+            weights[swapped] = torch.where(lost > 0.5, after, own + (after - other))
         self._update = float((weights - before).abs().max())
-        return undone
+        return least
 
 
 def _is_plain(parameter: torch.Tensor) -> bool:
