@@ -15,7 +15,7 @@ from .._data.batches import Batches
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error
-from .._weights.buffer import model_tensors, slots
+from .._weights.buffer import Slot, model_tensors, slots
 from .._weights.frozen import FrozenTensors, address
 from .._weights.replica import Replica
 from .._weights.schedule_free import PROGRESS
@@ -119,22 +119,12 @@ class StateTransfer:
         objects["extras"] = {name: each.state_dict() for name, each in self.extras.items()}
         tensors = self._tensors()
         if not with_weights and self._group.ranks.rank == 0:  # rank 0 chooses for all
-            tensors = self._not_averaged(tensors)
+            tensors = _not_averaged(tensors, replica.sync.buffer.slots)
         if left_out:
             tensors = {name: each for name, each in tensors.items() if name not in left_out}
             if not with_weights:  # the sidecar adds them to a checkpoint when it loads that
                 objects["left_out"] = left_out
         return write_state(objects, tensors, self._group)
-
-    def _not_averaged(self, tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
-        # Tied weights have several names.
-        seen = {address(tensors[each.name]) for each in self._replica.sync.buffer.slots if each.name in tensors}
-        rest = {}
-        for name, tensor in tensors.items():
-            if (place := address(tensor)) not in seen or not tensor.numel():
-                seen.add(place)
-                rest[name] = tensor
-        return rest
 
     def load(self, data: mmap.mmap) -> None:
         objects, tensors = read_state(data)
@@ -228,6 +218,17 @@ class StateTransfer:
                 scheduler.load_state_dict(state[0])
                 for group, values in zip(scheduler.optimizer.param_groups, state[1], strict=True):
                     group.update(settings_for(group, {key: values[key] for key in values if key not in PROGRESS}))
+
+
+def _not_averaged(tensors: dict[str, torch.Tensor], averaged: list[Slot]) -> dict[str, torch.Tensor]:
+    # Tied weights have several names.
+    seen = {address(tensors[each.name]) for each in averaged if each.name in tensors}
+    rest = {}
+    for name, tensor in tensors.items():
+        if (place := address(tensor)) not in seen or not tensor.numel():
+            seen.add(place)
+            rest[name] = tensor
+    return rest
 
 
 def _snapshot(scheduler: Any) -> list[Any]:
