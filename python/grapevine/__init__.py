@@ -170,8 +170,9 @@ def stepped() -> None:
 def turn() -> bool:
     """Returns True on the chief in each epoch, and always outside a job: `if grapevine.turn(): validate()`.
 
-    The chief's loop then also has the epochs in which it gets no batches, and a new chief repeats those whose turn a
-    lost one had not finished. After the last batch of the job, it returns once the model has the final average.
+    The chief's loop then skips no epoch, and a new chief repeats those whose turn a lost one had not finished. If the
+    job has no batch for it in an epoch, the loader yields an extra one, whose step has a learning rate of 0. After the
+    last batch of the job, `turn` returns once the model has the final average.
     """
     return _here().turn()
 

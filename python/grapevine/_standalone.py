@@ -101,7 +101,7 @@ class Standalone:
             undo.callback(setattr, self, "_in_epochs", False)
             self._in_epochs = True
             for optimizer in self._optimizers:
-                undo.enter_context(optimizer.register_step_post_hook(self._counter()))
+                around_step(optimizer, lambda: None, self._counter())
             if max_steps is not None and self._can_limit:
                 kind = type(self._training_set)
                 undo.callback(force, self._training_set, "__class__", kind)
@@ -112,10 +112,10 @@ class Standalone:
                 self._epoch, self._progress = epoch, epoch / count
                 yield epoch
 
-    def _counter(self) -> Callable[..., None]:
+    def _counter(self) -> Callable[[], None]:
         """A hook for one optimiser. The step is that of the optimiser that has made the most."""
         steps = itertools.count(self._step + 1)
-        return lambda *_: None if is_capturing() else self._count_steps(next(steps))
+        return lambda: self._count_steps(next(steps)) if self._in_epochs and not is_capturing() else None
 
     def _count_steps(self, step: int) -> None:
         if step > self._step == self._max_steps:

@@ -73,6 +73,32 @@ class TurnTest(LoopTest):
             self.train(on_turn=lambda _: fetched.append(fetch.call_count))
         self.assertEqual(fetched, [0, 1, 1, 1, 1])
 
+    def test_an_epoch_without_an_assigned_batch_has_one_that_changes_nothing(self):
+        class Stream(torch.utils.data.IterableDataset):
+            def __iter__(self):
+                return iter(range(10))
+
+        loader = torch.utils.data.DataLoader
+        for number, make in enumerate((
+                lambda: grapevine.loader(range(10)), lambda: grapevine.loader(range(10), num_workers=1),
+                lambda: grapevine.share(loader(range(10))), lambda: grapevine.share(loader(Stream()), 10),
+                lambda: grapevine.share([0] * 10))):
+            optimizer = torch.optim.SGD([bias := self.model.bias], lr=1)
+            scheduler, found = lr_scheduler.LambdaLR(optimizer, lambda _: 1), []
+            bias.data, bias.grad = torch.zeros(1), -torch.ones(1)
+            with self.subTest(number), self.job(batches(0, 25), end(50)):
+                shared = make()
+                grapevine.join(self.model, optimizer, scheduler)
+                for _ in grapevine.epochs(5):
+                    for _ in shared:
+                        optimizer.step()
+                        scheduler.step()
+                        found.append((bias.item(), _job.current().batches.taken, scheduler.last_epoch))
+                    grapevine.turn()
+                grapevine.finish()
+                self.assertEqual(found, [(1, 1, 1), (1, 1, 25), (2, 2, 26), (2, 2, 50), (2, 2, 50)])
+                self.assertEqual(bias.item(), 2)
+
     def test_the_turns_begin_at_the_start_even_if_the_first_batch_is_later(self):
         with self.job(batches(31, 45), end(50)):
             self.assertEqual(self.train(start=2), ([3, 2, 3, 4], [2, 3, 4]))
@@ -168,6 +194,18 @@ class StepTest(LoopTest):
                     self.optimizer.step()
             self.assertEqual(grapevine.status().step, 6)
             grapevine.finish()
+
+    def test_outside_a_job_it_counts_the_steps_of_a_wrapper_without_hooks(self):
+        class Wrapper(torch.optim.Optimizer):
+            def __init__(self, base):
+                self.param_groups, self.state, self.defaults = base.param_groups, base.state, base.defaults
+
+            def step(self):
+                pass
+
+        self.optimizer = Wrapper(self.optimizer)
+        with self.alone():
+            self.assertEqual(self.train(max_steps=5), ([1, 2, 3, 4, 5], [4], 5))
 
     def test_in_a_job_it_counts_the_steps_of_all_workers(self):
         with self.job(batches(0, 2, 5, 6, 12, 24), end(25)) as sidecar:

@@ -132,8 +132,8 @@ class SkippingTest(StreamTest):
             return {**answer(sidecar, **more), "over": len(self.read) >= 5}
 
         with mock.patch.object(FakeSidecar, "_next", ends):
-            self.assertEqual(self.train(loader, [700], ends=False), [])
-        self.assertEqual(self.read, list(range(5)))
+            self.assertEqual(self.train(loader, [700], ends=False), [5])  # every epoch has a batch
+        self.assertEqual(self.read, list(range(6)))
 
     def test_a_worker_does_not_go_back_if_that_is_slow(self):
         self.assertEqual(self.train(self.loader(1, seconds=1), [*range(90), 80, 81, 3]), [*range(92), 3])

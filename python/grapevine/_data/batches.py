@@ -55,6 +55,12 @@ class Plan(NamedTuple):
         """A batch is padded to this size with samples that do not count. Batch normalisation needs two."""
         return self.batch_size if drop_last else min(2, self.batch_size)
 
+    def extra_draw(self, epoch: int, seed: int) -> Draw:
+        """One that the job has not assigned: random samples, or the first batch of the script's own sampler."""
+        count = min(self.batch_size * self.parts, self.samples)
+        samples = random.Random(seed).sample(range(self.dataset), count) if self.dataset else list(range(count))
+        return Draw(epoch, 0, False, samples)
+
     def of_all_parts(self, batches: int) -> int:
         """How many batches all ranks have together while the loop has so many."""
         if not batches:
@@ -82,6 +88,9 @@ class Batches:
         self.over = False  # the job has no more batches
         self.taken = 0  # batches delivered in all
         self.done = 0  # batches that are done and not reported yet
+        self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
+        self.extra = False  # it has got that batch, which does not count as progress
+        self._extra_draws: list[Draw] = []
         self._drawn: deque[Draw] = deque()
         self._prepared: deque[Draw] = deque()
         self._may_start: deque[bool] = deque()
@@ -162,6 +171,10 @@ class Batches:
         try:
             while (draw := self.peek(wait=True)) is not None and draw.epoch <= self.epoch:
                 yield from available()
+            if self.needs_batch:
+                self.needs_batch, self.extra = False, True
+                self._extra_draws = [self.plan.extra_draw(self.epoch, self.passes)]
+                yield from available()
             self.training = False
         finally:
             self.in_pass = False
@@ -169,6 +182,8 @@ class Batches:
 
     def peek(self, wait: bool, want: int = 1) -> Draw | None:
         """The next batch to prepare. None if there is none now or, with `wait`, if there will never be one."""
+        if self.extra:
+            return self._extra_draws[0] if self._extra_draws else None
         if not self._drawn and not self.over:
             self._ask(want, wait=False)
         if wait and not self._drawn:
@@ -181,6 +196,8 @@ class Batches:
 
     def prepare(self) -> Draw:
         """Takes the batch that `peek` returned."""
+        if self.extra:
+            return self._extra_draws.pop()
         self._prepared.append(self._drawn.popleft())
         return self._prepared[-1]
 
@@ -189,6 +206,8 @@ class Batches:
 
     def deliver(self) -> bool:
         """Takes the oldest prepared batch. Returns False if the job has given it to another worker since."""
+        if self.extra:
+            return True
         with self._connection.uninterrupted():
             self._replica.sync.note_batch()
         while not self._may_start and not self.over:
@@ -201,6 +220,7 @@ class Batches:
         self._replica.note_batch()
         self._delivered += 1
         self.taken += 1
+        self.needs_batch = False
         return True
 
     def note_step(self) -> None:

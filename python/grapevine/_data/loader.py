@@ -75,7 +75,7 @@ def _replace_sampler(assigned: Batches, loader: Any, samples: Callable[[Draw], l
 
 def _next_of_stream(assigned: Batches, stream: Stream) -> Iterator[Any]:
     draw, plan = assigned.prepare(), assigned.plan
-    if not assigned.over:
+    if not (assigned.over or assigned.extra):
         stream.seek(draw.epoch * plan.batches + draw.position // plan.batch_size if draw.leased else None)
     if assigned.deliver():
         yield stream.read()

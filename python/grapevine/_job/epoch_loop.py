@@ -13,8 +13,8 @@ from .transfer import StateTransfer
 class EpochLoop:
     """If the script calls `turn`, the chief has a turn for each epoch, in their order.
 
-    So the chief skips no epoch, and a new chief repeats the epochs since the last turn that was finished. The loader
-    may yield no batch in either case.
+    So the chief skips no epoch, and a new chief repeats the epochs since the last turn that was finished. The job may
+    have no batch for it in either case. Scripts rely on having one, so the loader then yields an extra batch.
     """
 
     def __init__(self, connection: Connection, replica: Replica, batches: Batches, transfer: StateTransfer,
@@ -29,7 +29,7 @@ class EpochLoop:
         self._answer: bool | None = None  # of the last `turn` in this epoch
         self._asked = False  # this rank has called `turn`
         self._all_ranks_ask = False  # as of the last epoch
-        self._stepped_at = 0  # the batches that were taken by the last step
+        self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         self._went_back = False
 
     @property
@@ -69,7 +69,11 @@ class EpochLoop:
         if chief.takes_turns and chief.active and (self.repeats or not self._batches.has_batch()):
             with self._connection.uninterrupted():
                 self._replica.sync.fetch()  # which a step would do
-        yield epoch
+        self._batches.needs_batch = True
+        try:
+            yield epoch
+        finally:
+            self._batches.needs_batch = self._batches.extra = False
         # A script may call `turn` on rank 0 only.
         asked, answer = group.agree([self._asked, self._answer])
         chief.takes_turns |= bool(asked)
@@ -98,8 +102,8 @@ class EpochLoop:
 
     def note_step(self) -> None:
         """With several optimisers, only the first step after a batch counts."""
-        if self.running and self._stepped_at != self._batches.taken:
-            self._stepped_at = self._batches.taken
+        if self.running and self._stepped_at != (now := (self._batches.passes, self._batches.taken)):
+            self._stepped_at = now
             self._advance()
 
     def _advance(self) -> None:

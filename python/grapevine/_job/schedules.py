@@ -88,6 +88,9 @@ class BatchSchedules(Schedules):
             return False
         if not (self._asked or self._batches.in_pass):
             return self._repeats()
+        if self._batches.extra:
+            self.follow(scheduler)
+            return True
         key, taken = id(scheduler), max(self._batches.taken, 1)
         first = self._first.setdefault(key, scheduler.last_epoch)
         # With gradient accumulation there is one call for several batches. accelerate makes one for each rank.

@@ -60,7 +60,7 @@ class Worker:
         wrappers.check()
         checks.check_join(self.joined, models, optimizers, carry, options)
         shards.check(models)
-        self.replica.join(models, optimizers, options, self._after_step)
+        self.replica.join(models, optimizers, options, self._after_step, lambda: self.batches.extra)
         self.transfer.join(carry, options.exchange_frozen)
 
     def _after_step(self, optimizer: torch.optim.Optimizer) -> None:
@@ -149,8 +149,9 @@ class Worker:
     def stepped(self) -> None:
         if self._averaged:
             return
-        self.batches.note_step()
-        self.replica.note_step()
+        if not self.batches.extra:
+            self.batches.note_step()
+            self.replica.note_step()
         if isinstance(self._loop, EpochLoop) and self._accumulation is not None:
             self._accumulation.note_step(self._step_is_used)
             self._loop.note_step()

@@ -48,8 +48,11 @@ class Replica:
         return self._sync
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], options: Options,
-             on_step: Callable[[torch.optim.Optimizer], None]) -> None:
-        """`on_step` is called after each step of an optimiser."""
+             on_step: Callable[[torch.optim.Optimizer], None], paused: Callable[[], bool]) -> None:
+        """`on_step` is called after each step of an optimiser. While `paused`, steps have a learning rate of 0."""
+        def factor() -> float:
+            return 0.0 if paused() else rate_factor(self._lr_scale or options.lr_scale, self._connection.workers)
+
         shards.check_supported(models, optimizers)
         shards.reshard(shards.fsdp_modules(models))
         self.models, self.optimizers, self._options = models, optimizers, options
@@ -57,7 +60,7 @@ class Replica:
         self._unreported = UnreportedSteps(optimizers)
         until_job_ends(register_optimizer_step_post_hook(self._reject_other_optimizer))
         for optimizer in optimizers:
-            ScaledRates(optimizer, lambda: rate_factor(self._lr_scale or options.lr_scale, self._connection.workers))
+            ScaledRates(optimizer, factor)
             self._watch(optimizer, on_step)
 
     def _watch(self, optimizer: torch.optim.Optimizer, on_step: Callable[[torch.optim.Optimizer], None]) -> None:
