@@ -16,14 +16,14 @@ _RANK_STRIDE = 1_000_003  # more than the epochs, which are added to a seed too
 
 
 class Endless:
-    """Calls `begin` for more batches whenever they end. Gives up after `tries` calls in a row that yield none."""
+    """Calls `begin` for more batches whenever they end."""
 
-    def __init__(self, begin: Callable[[], Iterable[Any]], tries: int = 1) -> None:
-        self._begin, self._tries = begin, tries
+    def __init__(self, begin: Callable[[], Iterable[Any]]) -> None:
+        self._begin = begin
         self._source: Iterator[Any] = iter(())
 
     def __next__(self) -> Any:
-        for _ in range(self._tries + 1):
+        for _ in range(2):
             with contextlib.suppress(StopIteration):
                 return next(self._source)
             self._source = iter(self._begin())
