@@ -14,7 +14,7 @@ import transformers
 from transformers.trainer_callback import CallbackHandler
 
 import grapevine.transformers
-from fake_sidecar import SidecarTest, batches, donate, end
+from fake_sidecar import FakeSidecar, SidecarTest, batches, donate, end
 from grapevine._weights.buffer import SharedBuffer
 
 STEPS = {"eval_strategy": "steps", "eval_steps": 5, "save_steps": 5}
@@ -188,11 +188,13 @@ class Test(SidecarTest):
 
     def assert_stays_idle(self, reason, donated=None, pod="train-1-0", **options):
         with (self.job(member=2) as sidecar, mock.patch.dict(os.environ, GRAPEVINE_POD=pod),
-              mock.patch("grapevine._trainers.settings.time.sleep", side_effect=SystemExit),
+              mock.patch("grapevine._trainers.settings.time.sleep"),
+              mock.patch("grapevine._trainers.settings.Sidecar", return_value=(again := FakeSidecar([], 3))),
               warnings.catch_warnings(record=True) as warned):
             warnings.simplefilter("always")
             sidecar.donated = donated
-            self.assertRaises(SystemExit, self.train, **options)
+            self.assertRaisesRegex(SystemExit, "^0$", self.train, **options)
+        self.assertEqual(again.left, sidecar.left)
         self.assertIn(reason, sidecar.left["reason"])
         self.assertIn(reason, str(warned[-1].message))
 
@@ -220,6 +222,15 @@ class Test(SidecarTest):
                 sidecar.donated = state
                 self.assertEqual(self.train(**options).state.global_step, done)
             self.assertIn(f"averaged with workers that have other settings: {text}", str([*map(str, warned)]))
+
+    def test_a_worker_with_another_statistic_or_reading_of_a_clock_trains_with_a_warning(self):
+        for first, own in ((0.1307, 0.1311), (5000.25, 9000.5)):
+            state = self.donor(model=Model(first))
+            with self.job(batches(5), end(40), member=2) as sidecar, warnings.catch_warnings(record=True) as warned:
+                warnings.simplefilter("always")
+                sidecar.donated = state
+                self.assertEqual(self.train(model=Model(own)).state.global_step, 40)
+            self.assertIn(f"other settings: Model.setting is {own}", str([*map(str, warned)]))
 
     def test_a_job_resumes_from_its_checkpoint_with_other_hyperparameters_and_a_warning(self):
         state = self.donor()

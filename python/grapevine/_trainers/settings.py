@@ -2,6 +2,7 @@
 
 import contextlib
 import enum
+import math
 import numbers
 import os
 import signal
@@ -17,12 +18,16 @@ from typing import Any, NoReturn
 import torch
 
 from .._sidecar.connection import Connection
+from .._sidecar.process import Sidecar
 
 Values = dict[str, list[Any]]  # the different values of each name: a model has many layers of one class
 
 _LONGEST_TEXT = 100  # characters
 _MOST_ENTRIES = 1000  # a larger dict is data, such as a vocabulary
 _LARGEST = 1e9  # larger numbers are times or random seeds
+_LARGEST_DRAWN = 1e3  # larger floats are usually readings of a clock, or sizes
+_TOLERANCE = 0.01  # relative; statistics of the data may differ so much by chance
+_IDLE_SECONDS = 600.0
 _SHOWN = 3  # differences in a message
 _tuned: weakref.WeakSet[Connection] = weakref.WeakSet()
 
@@ -102,7 +107,7 @@ class Settings:
         """Call it before the first step. Does not return if this worker would train another model than the job's."""
         own, job = self._values, self._of_job
         names = [name for name in own if job.get(name, own[name]) != own[name]]
-        floats = [name for name in names if any(isinstance(each, float) for each in own[name] + job[name])]
+        floats = [name for name in names if _are_other_floats(own[name], job[name])]
         # Integers and texts may be seeds or paths, and rates may follow from the batch size.
         drawn = names if self._searches else [] if "batch size" in names or self._connection in _tuned else floats
         found = ", ".join(f"{name} is {_text(own[name])} instead of {_text(job[name])}"
@@ -115,6 +120,17 @@ class Settings:
             warnings.warn(f"the job resumes from a checkpoint with other hyperparameters: {found}", stacklevel=2)
         elif found:
             warnings.warn(f"this worker is averaged with workers that have other settings: {found}", stacklevel=2)
+
+
+def _are_other_floats(own: list[Any], job: list[Any]) -> bool:
+    """Whether these different values of one name look like different choices of a hyperparameter."""
+    both = own + job
+    if not any(isinstance(each, float) for each in both):
+        return False
+    if len(own) != len(job) or any(isinstance(each, str) for each in both):
+        return True
+    return any(min(abs(one), abs(other)) <= _LARGEST_DRAWN and not math.isclose(one, other, rel_tol=_TOLERANCE)
+               for one, other in zip(own, job, strict=True))
 
 
 def _text(values: list[Any]) -> str:
@@ -130,10 +146,16 @@ def join_search(connection: Connection) -> None:
 
 
 def _stay_idle(connection: Connection, reason: str) -> NoReturn:
-    """Leaves the job, and waits for the SIGTERM at its end. If the script exited, the job would start it again."""
-    warnings.warn(f"this worker stays idle until the job ends: {reason}", stacklevel=3)
-    connection.group.send({"kind": "leave", "done": 0, "reason": f"it stays idle: {reason}"})
+    """Leaves the job, and exits after a while. The job then starts a replacement, which trains if no other one does."""
+    warnings.warn(f"this worker stays idle: {reason}", stacklevel=3)
+    leave = {"kind": "leave", "done": 0, "reason": f"it stays idle: {reason}"}
+    connection.group.send(leave)
     if threading.current_thread() is threading.main_thread():
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-    while True:
-        time.sleep(3600)
+    time.sleep(_IDLE_SECONDS)
+    if connection.group.ranks.rank == 0:  # an operator that has restarted since would take the exit for an error
+        sidecar = Sidecar()
+        while sidecar.read(None) is None:  # until it has registered
+            pass
+        sidecar.send(leave)
+    sys.exit(0)
