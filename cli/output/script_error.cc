@@ -27,6 +27,11 @@ std::optional<size_t> TracebackBefore(const std::vector<std::string>& keys, size
   return std::nullopt;
 }
 
+// As torchrun and `accelerate launch` do, without the reason.
+bool SaysThatChildFailed(std::string_view key) {
+  return Contains(key, "ChildFailedError") || key.starts_with("subprocess.CalledProcessError");
+}
+
 bool HasCause(const std::vector<std::string>& keys, size_t traceback) {
   return traceback >= 2 && Contains(keys[traceback - 2], "he above exception");
 }
@@ -39,17 +44,15 @@ ScriptError FindError(const std::vector<std::string>& lines) {
   ScriptError error{.first_line = keys.size() - std::min(keys.size(), kLastLines)};
   size_t end = keys.size();  // of the script's own lines
   std::optional<size_t> traceback = TracebackBefore(keys, end);
-  const bool torchrun =
-      traceback && std::any_of(keys.begin() + *traceback, keys.end(), [](const std::string& key) {
-        return Contains(key, "ChildFailedError");
-      });
-  if (torchrun) end = *traceback;
+  const bool launcher =
+      traceback && std::any_of(keys.begin() + *traceback, keys.end(), SaysThatChildFailed);
+  if (launcher) end = *traceback;
   while (traceback) {
     error.first_line = *traceback;
-    if (!torchrun && !HasCause(keys, *traceback)) break;
+    if (!launcher && !HasCause(keys, *traceback)) break;
     traceback = TracebackBefore(keys, *traceback);
   }
-  if (end == error.first_line) end = keys.size();  // no rank has a traceback
+  if (end == error.first_line) end = keys.size();  // no child has a traceback
   bool after_frame = false;
   std::string last;
   for (size_t i = error.first_line; i < end; ++i) {

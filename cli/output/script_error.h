@@ -12,8 +12,8 @@ struct ScriptError {
   std::string key;        // ErrorKey of the line that names the exception; empty without output
 };
 
-// The last Python traceback, with the exceptions that caused it. If that is torchrun's, also the
-// tracebacks of its ranks. Without a traceback near the end, the last lines.
+// The last Python traceback, with the exceptions that caused it. If that is a launcher's, also the
+// tracebacks of its children. Without a traceback near the end, the last lines.
 ScriptError FindError(const std::vector<std::string>& lines);
 
 bool StartsTraceback(std::string_view line);

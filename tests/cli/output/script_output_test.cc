@@ -162,6 +162,16 @@ TEST_F(ScriptOutputTest, UnderTorchrunTheErrorIsThatOfTheRank) {
   EXPECT_EQ(Shown("a"), HeadingOf("d") + error("OSError", "[rank1]: "));
 }
 
+TEST_F(ScriptOutputTest, UnderAccelerateTheErrorIsThatOfTheChildProcess) {
+  const auto error = [](const std::string& exception) {
+    return Traceback(exception) + Traceback("subprocess.CalledProcessError: Command 'a' returned");
+  };
+  Fail("b", "step 1\n" + error("KeyError"));
+  EXPECT_EQ(Shown("a"), HeadingOf("b") + error("KeyError"));
+  Fail("a", error("OSError"));
+  EXPECT_EQ(Shown("a"), error("OSError"));
+}
+
 TEST_F(ScriptOutputTest, WithoutATracebackTheErrorIsTheLastLines) {
   Fail("b", "usage: a.py\na.py: error: no --data\n");
   EXPECT_EQ(Shown("a"), HeadingOf("b") + "usage: a.py\na.py: error: no --data\n");
