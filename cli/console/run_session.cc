@@ -19,6 +19,8 @@ using coordinator::Stage;
 constexpr double kKeySlowdown = 10;
 // Between two lines about accuracy, unless it is the best so far.
 constexpr Duration kAccuracyPeriod = 1s;
+// How long another worker waits for worker 1 before it acts as the chief; see _job/chief.py.
+constexpr Duration kChiefWait = 5s;
 
 // True for the reasons with which a worker says that its input is wrong, so that it can never take
 // part.
@@ -51,6 +53,10 @@ void RunSession::Tick(Time now, coordinator::JobStats stats, api::TrainingJobSta
   status_ = std::move(status);
   if (!first_member_ && stats_.joined > 0) first_member_ = now;
   if (first_member_ && !training_end_ && stats_.stage > Stage::kTraining) training_end_ = now;
+  if (first_member_ && now - *first_member_ < kChiefWait && stats_.chief != 1 && !training_end_ &&
+      stats_.left + stats_.lost == 0) {
+    stats_.chief = 0;
+  }
   ReportChanges(now);
   ReportWarnings(now);
   ReportSlowLink(now);

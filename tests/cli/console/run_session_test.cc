@@ -373,6 +373,21 @@ TEST_F(RunSessionTest, ATerminalDoesNotShowThatWorkersLeaveAfterTraining) {
   }
 }
 
+TEST_F(RunSessionTest, AnotherWorkerIsNotTheChiefWhileItWaitsForTheFirst) {
+  RunSession session = Session("");
+  const auto chief_at = [&](Duration time, uint64_t named, int lost = 0) {
+    JobStats stats = Training(2, 0.1);
+    stats.chief = named;
+    stats.lost = lost;
+    session.Tick(kStart + time, stats, With(api::kRunning));
+    return session.chief();
+  };
+  EXPECT_EQ(chief_at(0s, 2), "");
+  EXPECT_EQ(chief_at(1s, 1), "digits-0-0");
+  EXPECT_EQ(chief_at(2s, 2, /*lost=*/1), "digits-1-0");
+  EXPECT_EQ(chief_at(5s, 2), "digits-1-0");
+}
+
 TEST_F(RunSessionTest, TellsEachChangeOnce) {
   RunSession session = Session("");
   JobStats stats = Training(2, 0.1);
