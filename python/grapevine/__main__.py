@@ -26,7 +26,7 @@ def lightning_callbacks() -> list[Any]:
 
 def _program_of(name: str) -> str | None:
     """The program that the name stands for; None if it is a script for this Python. Exits if it is neither."""
-    if os.path.isfile(name) and os.access(name, os.X_OK) and not name.endswith(".py"):
+    if os.path.isfile(name) and os.access(name, os.R_OK) and not name.endswith(".py"):
         with open(name, "rb") as file:
             return name if re.match(rb"\x7fELF|#!.*\b(ba|da|k|z)?sh\b", file.readline(256)) else None
     if os.path.isdir(name):

@@ -86,8 +86,10 @@ class Test(SidecarTest):
 
     def test_errors_name_the_command(self):
         write("bin/broken", "#!/no/such/python\n")
+        write("train.sh", "#!/bin/sh\n", mode=0o644)
         for environment in (self.inside, self.outside):
             for word, message in (("lunch", "'lunch' is neither a script nor a command on the PATH$"),
+                                  ("train.sh", "cannot start train.sh: Permission denied"),
                                   ("broken", r"cannot start \S+/broken: No such file"), ("--help", "^usage")):
                 self.assertRegex(self.run_it(word, environment=environment, status=1), message)
 
