@@ -63,6 +63,18 @@ json ToJson(const Workers& workers) {
                           workers.template_from);
 }
 
+json ToJson(const FailurePolicy& policy) {
+  json result = {{"maxRestarts", policy.max_restarts},
+                 {"rejectLargeUpdates", policy.reject_large_updates}};
+  if (policy.stall_seconds) result["stallSeconds"] = *policy.stall_seconds;
+  return result;
+}
+
+json ToJson(const UnhealthyWorker& worker) {
+  return {{"member", worker.member}, {"pod", worker.pod},         {"node", worker.node},
+          {"reason", worker.reason}, {"message", worker.message}, {"state", worker.state}};
+}
+
 json ToJson(const Condition& condition) {
   return {{"type", condition.type},
           {"status", condition.status},
@@ -297,7 +309,7 @@ json ToJson(const TrainingJobSpec& spec) {
       {"workers", ToJson(spec.workers)},
       {"checkpoint",
        {{"everySeconds", spec.checkpoint.every_seconds}, {"keep", spec.checkpoint.keep}}},
-      {"failurePolicy", {{"maxRestarts", spec.failure_policy.max_restarts}}},
+      {"failurePolicy", ToJson(spec.failure_policy)},
       {"suspend", spec.suspend}};
   if (spec.exchange.encoding) result["exchange"]["encoding"] = ToString(*spec.exchange.encoding);
   if (spec.exchange.per_step) result["exchange"]["perStep"] = *spec.exchange.per_step;
@@ -352,6 +364,9 @@ json ToJson(const TrainingJobStatus& status) {
     result["workerGroups"].push_back(
         {{"name", group.name}, {"desired", group.desired}, {"active", group.active}});
   }
+  for (const UnhealthyWorker& worker : status.unhealthy_workers) {
+    result["unhealthyWorkers"].push_back(ToJson(worker));
+  }
   if (status.exchange) {
     json& exchange = result["exchange"] = {{"encoding", status.exchange->encoding},
                                            {"everySteps", status.exchange->every_steps}};
@@ -402,6 +417,15 @@ TrainingJobStatus StatusFromJson(const json& status) {
     Take(each, "name", group.name);
     Take(each, "desired", group.desired);
     Take(each, "active", group.active);
+  }
+  for (const json& each : At(status, "unhealthyWorkers")) {
+    UnhealthyWorker& worker = result.unhealthy_workers.emplace_back();
+    Take(each, "member", worker.member);
+    Take(each, "pod", worker.pod);
+    Take(each, "node", worker.node);
+    Take(each, "reason", worker.reason);
+    Take(each, "message", worker.message);
+    Take(each, "state", worker.state);
   }
   const json& progress = At(status, "progress");
   Take(progress, "samples", result.progress.samples);

@@ -10,6 +10,7 @@
 #include "api/exchange_spec.h"
 #include "api/object_meta.h"
 #include "api/worker_group.h"
+#include "api/worker_health.h"
 #include "nlohmann/json.hpp"
 
 namespace grapevine::api {
@@ -115,12 +116,6 @@ struct CheckpointSpec {
   bool operator==(const CheckpointSpec&) const = default;
 };
 
-struct FailurePolicy {
-  int32_t max_restarts = 10;  // only failures count, not disruptions or scale-in
-
-  bool operator==(const FailurePolicy&) const = default;
-};
-
 // Overrides of the options that a training script passes to `grapevine.join`.
 struct ScriptSpec {
   std::optional<LearningRateScaling> learning_rate_scaling;
@@ -219,6 +214,7 @@ struct TrainingJobStatus {
   std::vector<Condition> conditions;
   WorkersStatus workers;
   std::vector<WorkerGroupStatus> worker_groups;
+  std::vector<UnhealthyWorker> unhealthy_workers;  // oldest first
   ProgressStatus progress;
   std::optional<ExchangeStatus> exchange;
   GraphStatus graph;

@@ -266,6 +266,14 @@ void ReadWorkers(FieldReader reader, Workers& workers, Violations* violations) {
   reader.Finish();
 }
 
+void ReadFailurePolicy(FieldReader policy, FailurePolicy& result) {
+  policy.Integer("maxRestarts", result.max_restarts, 0, 1'000'000);
+  policy.Boolean("rejectLargeUpdates", result.reject_large_updates);
+  int32_t seconds = 0;
+  if (policy.Integer("stallSeconds", seconds, 1, kMaxSeconds)) result.stall_seconds = seconds;
+  policy.Finish();
+}
+
 void ReadCheckpoint(FieldReader reader, CheckpointSpec& checkpoint) {
   reader.String("path", checkpoint.path, kMaxPath);
   reader.Integer("everySeconds", checkpoint.every_seconds, 1, kMaxSeconds);
@@ -405,9 +413,7 @@ void ReadSpec(FieldReader spec, std::optional<std::string_view> job, TrainingJob
     ReadGroup(value, path, job.value_or(""), result, violations);
   });
   ReadCheckpoint(spec.Child("checkpoint"), result.checkpoint);
-  FieldReader failure_policy = spec.Child("failurePolicy");
-  failure_policy.Integer("maxRestarts", result.failure_policy.max_restarts, 0, 1'000'000);
-  failure_policy.Finish();
+  ReadFailurePolicy(spec.Child("failurePolicy"), result.failure_policy);
   spec.Boolean("suspend", result.suspend);
   int64_t seconds = 0;
   if (spec.Integer("activeDeadlineSeconds", seconds, 1, kMaxSeconds)) {

@@ -13,6 +13,7 @@
 #include "api/topology.pb.h"
 #include "base/clock.h"
 #include "operator/coordinator/directives.h"
+#include "operator/coordinator/health_log.h"
 #include "operator/coordinator/job_config.h"
 #include "operator/coordinator/job_ending.h"
 #include "operator/coordinator/job_record.h"
@@ -135,6 +136,7 @@ class Job {
   bool stopped_ = false;
   std::map<std::string, Snapshot::Warning> warnings_;  // by reason
   std::optional<Snapshot::Unfit> unfit_;
+  HealthLog health_;
 
   // The roster and its graph.
   MemberId next_member_ = 1;

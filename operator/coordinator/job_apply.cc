@@ -104,6 +104,7 @@ RosterChange Job::Depart(const membership::Removal& removal, bool lost, Time now
   member->standing = Standing::kDeparted;
   --members_;
   aggregator_.Leave(removal.id, lost);
+  health_.Leave(removal.id);
   if (JustTakenOver(now)) left_early_.insert(removal.id);
   if (dispatcher_) dispatcher_->RemoveMember(removal.id);
   GiveUpOn(removal.id, now);

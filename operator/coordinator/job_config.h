@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <string>
 
+#include "api/worker_health.h"
+
 namespace grapevine::coordinator {
 
 struct JobKey {
@@ -27,6 +29,7 @@ struct JobConfig {
   bool averages_at_once = false;  // after each step, over a tree of all members
   bool has_centre = false;        // the lowest member id does not train, if there are others
   double guessing_loss = 0;  // from this loss up, members learned nothing; 0 or infinity: unknown
+  api::FailurePolicy failure_policy;
 };
 
 }  // namespace grapevine::coordinator

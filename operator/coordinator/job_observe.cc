@@ -9,7 +9,8 @@
 namespace grapevine::coordinator {
 namespace {
 
-void AddRegistrants(const std::map<MemberId, Registrant>& registrants, Snapshot& snapshot) {
+void AddRegistrants(const std::map<MemberId, Registrant>& registrants, const HealthLog& health,
+                    Snapshot& snapshot) {
   for (const auto& [id, registrant] : registrants) {
     if (!registrant.built) continue;
     const bool departed = registrant.standing == Standing::kDeparted;
@@ -23,6 +24,7 @@ void AddRegistrants(const std::map<MemberId, Registrant>& registrants, Snapshot&
     view.address = registrant.address;
     view.connected = registrant.sink != nullptr;
     view.settled = registrant.settled;
+    view.suspect = health.IsSuspect(id);
     if (registrant.standing == Standing::kWaiting) view.transfer = registrant.transfer;
   }
 }
@@ -49,6 +51,7 @@ Snapshot Job::Observe() const {
                     .record_is_old = record_is_old_,
                     .unfit = unfit_,
                     .warnings = warnings_,
+                    .unhealthy = health_.entries(),
                     .used_up_recorded = used_up_recorded_,
                     .samples_per_second = samples_rate_.PerSecond().value_or(0),
                     .guessing_for = loss_monitor_.guessing_for(),
@@ -61,7 +64,7 @@ Snapshot Job::Observe() const {
                     .training_since = training_since_,
                     .leases_recalled_since = leases_recalled_since_,
                     .stopped = stopped_};
-  AddRegistrants(registrants_.by_id, snapshot);
+  AddRegistrants(registrants_.by_id, health_, snapshot);
   int64_t saved = 0;
   if (!saving_.checkpoints().empty()) {
     snapshot.checkpoint = saving_.checkpoints().back().path();
@@ -88,6 +91,7 @@ JobStats Job::Stats() const {
                 : now.ending.finish_since                    ? Stage::kFinishing
                 : members_ > 0                               ? Stage::kTraining
                                                              : Stage::kWaiting;
+  stats.unhealthy = now.unhealthy;
   stats.graph_epoch = epoch_;
   stats.graph_changes = graph_changes_;
   stats.graph_members = graph_->size();

@@ -11,6 +11,7 @@
 #include "api/exchange_spec.h"
 #include "api/meeting.h"
 #include "api/member.h"
+#include "api/worker_health.h"
 #include "base/clock.h"
 #include "operator/coordinator/histogram.h"
 #include "operator/graph/graph.h"
@@ -105,6 +106,7 @@ struct JobStats {
   int64_t left = 0;                  // of these, left in an orderly way
   int64_t lost = 0;                  // of these, left unexpectedly
   MemberId chief = 0;                // of a script; at the end, the member that finalizes; 0: none
+  std::vector<api::UnhealthyWorker> unhealthy;  // see HealthLog
   ExchangeTotals exchanges;
   // Completed ones, recently, or averages of all members if these take their place. nullopt until
   // known.

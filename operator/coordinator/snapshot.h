@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "api/exchange_spec.h"
 #include "api/meeting.h"
+#include "api/worker_health.h"
 #include "operator/graph/graph.h"
 #include "operator/membership/roster.h"
 
@@ -26,6 +27,7 @@ struct RegistrantView {
   bool connected = false;
   bool settled = false;  // has reported since Finish that its model agrees with its neighbours'
   bool awaited = false;  // an earlier leader's member that has not come back yet
+  bool suspect = false;  // see HealthLog::IsSuspect
   std::string transfer;  // the progress of a long state transfer to it, as text; empty for none
 };
 
@@ -130,7 +132,9 @@ struct Snapshot {
     MemberId member = 0;  // the member that reported it
     std::string message;
   };
-  std::map<std::string, Warning> warnings;  // by reason
+  std::map<std::string, Warning> warnings;      // by reason
+  std::vector<api::UnhealthyWorker> unhealthy;  // see HealthLog
+  std::string diverged;  // why all workers together have diverged; empty if they have not
 
   int64_t samples = 0;
   int64_t samples_total = 0;     // 0 until a worker has reported the size of the training set

@@ -56,7 +56,8 @@ coordinator::JobConfig ConfigOf(const api::TrainingJob& job) {
       .scripted = job.spec.scripted,
       .averages_at_once = job.spec.algorithm == api::Algorithm::kAllReduce,
       .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,
-      .guessing_loss = GuessingLoss(job.spec)};
+      .guessing_loss = GuessingLoss(job.spec),
+      .failure_policy = job.spec.failure_policy};
   api::TrainingJobSpec older = job.spec;
   older.script = {};
   older.exchange.per_step = older.exchange.per_step.value_or(1);

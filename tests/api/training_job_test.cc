@@ -39,7 +39,7 @@ TrainingJob FullJob() {
   job.spec.workers.remove_first = {"everything-1-0", "everything-4-2"};
   job.spec.workers.pod_template = {{"spec", {{"containers", json::array({{{"name", "w"}}})}}}};
   job.spec.checkpoint = {.path = "/checkpoints", .every_seconds = 60, .keep = 7};
-  job.spec.failure_policy.max_restarts = 4;
+  job.spec.failure_policy = {.max_restarts = 4, .reject_large_updates = false, .stall_seconds = 90};
   job.spec.suspend = true;
   job.spec.active_deadline_seconds = 3600;
   job.spec.ttl_seconds_after_finished = 0;

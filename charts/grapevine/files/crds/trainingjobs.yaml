@@ -670,7 +670,7 @@ spec:
                 failurePolicy:
                   type: object
                   default: {}
-                  description: When to mark the job as failed.
+                  description: How the job deals with workers that fail or are unhealthy.
                   properties:
                     maxRestarts:
                       type: integer
@@ -681,6 +681,20 @@ spec:
                       description: >-
                         Number of worker failures that the job tolerates. Evictions, lost nodes and scaling do not
                         count.
+                    rejectLargeUpdates:
+                      type: boolean
+                      default: true
+                      description: >-
+                        If true, an update that is far larger than the worker's earlier ones is discarded before other
+                        workers get it. Updates that are not finite are always discarded.
+                    stallSeconds:
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 2147483647
+                      description: >-
+                        Seconds after which a worker that has work but makes no progress is replaced, also during an
+                        evaluation. If unset, such a worker is reported but not replaced.
                 suspend:
                   type: boolean
                   default: false
@@ -836,6 +850,41 @@ spec:
                         minimum: 0
                         maximum: 1000000
                         description: Number of the group's pods that have not finished and are not being deleted.
+                unhealthyWorkers:
+                  type: array
+                  maxItems: 32
+                  x-kubernetes-list-type: atomic
+                  description: The latest problems of single workers, oldest first.
+                  items:
+                    type: object
+                    description: One problem of one worker.
+                    properties:
+                      member:
+                        type: integer
+                        format: int64
+                        minimum: 0
+                        maximum: 9007199254740991
+                        description: Id of the worker.
+                      pod:
+                        type: string
+                        maxLength: 253
+                        description: Name of its pod.
+                      node:
+                        type: string
+                        maxLength: 253
+                        description: Name of its node, or empty if that is unknown.
+                      reason:
+                        type: string
+                        maxLength: 64
+                        description: NotFinite, UpdateRejected, UpdatesTooLarge or Stalled.
+                      message:
+                        type: string
+                        maxLength: 1024
+                        description: The cause.
+                      state:
+                        type: string
+                        maxLength: 64
+                        description: Suspect, Recovered, Replaced or Left.
                 progress:
                   type: object
                   description: Progress of the training.
