@@ -25,7 +25,7 @@ namespace grapevine::script {
 //   assigned   sidecar  member, job
 //   model      script   memory: see ScriptModel; the buffer           box, once it is a member
 //   box        sidecar  hands back the buffer: add, members, plan;    post, at a later step
-//                       memory: a state
+//                       discarded: the update was; memory: a state
 //   post       script   hands over the buffer: steps, step_seconds,   box
 //                       learning_rate, loss; copy_seconds; due: as
 //                       planned, so exchanges follow; waits: for
@@ -38,7 +38,8 @@ namespace grapevine::script {
 //                       plan; speaks, said, inherited_turn: see Chief
 //   say        script   text: the chief's message
 //   state      sidecar  whole: with the weights; stored: see          state: whole, frozen; memory:
-//                       ScriptStates; memory: digests to leave out    see SavedState
+//                       ScriptStates; memory: digests to leave out    see SavedState. Or: error.
+//                                                                     resets: of its optimisers
 //   frozen     script   memory: its digests, which have changed
 //   load       sidecar  memory: such a state                          loaded
 //   status     script                                                 status: see the options

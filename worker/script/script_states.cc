@@ -18,6 +18,12 @@ bool HasFiles(const Message& message) {
   return !message.files.empty() && std::ranges::count(message.files, nullptr) == 0;
 }
 
+// Why the script sends no state.
+std::optional<std::string> ErrorIn(const Message& message) {
+  const json error = message.body.value("error", json());
+  return error.is_string() ? std::optional(error.get<std::string>()) : std::nullopt;
+}
+
 gossip::SharedBytes BytesOf(const std::shared_ptr<MappedFile>& file) {
   return {.bytes = file->bytes(), .owner = file};
 }
@@ -85,6 +91,8 @@ void ScriptStates::OnState(const Message& message) {
   MutexLock lock(mutex_);
   const std::optional<gossip::Digests> asked = std::exchange(asked_, std::nullopt);
   if (!asked) return;
+  if (const auto error = ErrorIn(message))
+    return LogError("cannot serve a state transfer: {}", *error);
   if (!HasFiles(message)) return LogError("cannot serve a state transfer: {}", kNoMemory);
   // The script has reported before this which tensors have changed, and they are in the state.
   recent_[Common(frozen_, *asked)] = {.state = BytesOf(message.files[0]), .at = clock_.Now()};
@@ -94,6 +102,7 @@ void ScriptStates::OnSaved(const Message& message) {
   if (saves_.empty()) return;
   const Saved done = std::move(saves_.front());
   saves_.pop_front();
+  if (const auto error = ErrorIn(message)) return done(absl::DataLossError(*error));
   if (!HasFiles(message)) return done(absl::ResourceExhaustedError(kNoMemory));
   SavedState saved{.state = BytesOf(message.files[0])};
   if (const json name = message.body.value("frozen", json()); name.is_string()) {

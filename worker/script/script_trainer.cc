@@ -348,6 +348,7 @@ void ScriptTrainer::NoteWork(const json& body) {
   unmerged_steps_ += CountIn(body, "steps");
   MutexLock lock(mutex_);
   progress_meter_.counts.steps += CountIn(body, "steps");
+  progress_meter_.counts.skipped_steps += CountIn(body, "resets");
   if (const auto step = NumberIn(body, "step_seconds"))
     planner_.NoteSteps(CountIn(body, "steps"), *step);
   if (const auto loss = NumberIn(body, "loss")) progress_meter_.counts.loss = *loss;
@@ -408,8 +409,9 @@ void ScriptTrainer::HandBack() {
   const bool mixed = std::exchange(mixes_, mixes) != mixes;
   if (new_weights_ || !buffer_.update().finite) {
     buffer_.WriteWeights();
+    SendBuffer(/*adds=*/false);
     new_weights_ = false;
-    return SendBuffer(/*adds=*/false);
+    return;
   }
   const float lookahead =
       mixed && last_hand_over_.due && !finished_ ? Lookahead(Members(), buffer_.update().steps) : 0;
@@ -426,8 +428,9 @@ void ScriptTrainer::HandBack() {
 void ScriptTrainer::SendBuffer(bool adds) {
   begun_ = true;
   buffer_.Release();
-  link_.Send({{"kind", "box"}, {"add", adds}, {"members", Members()}, {"plan", Plan()}},
-             std::exchange(donated_, nullptr));
+  json box{{"kind", "box"}, {"add", adds}, {"members", Members()}, {"plan", Plan()}};
+  if (!adds && !new_weights_) box["discarded"] = true;
+  link_.Send(box, std::exchange(donated_, nullptr));
 }
 
 // Adds the script's update to the store.

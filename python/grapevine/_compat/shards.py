@@ -31,6 +31,12 @@ def local(tensor: torch.Tensor) -> torch.Tensor:
     return part.data
 
 
+def is_plain(tensor: torch.Tensor) -> bool:
+    """Whether the values of this rank's part are simply the bytes of its memory."""
+    part = local(tensor)
+    return type(part) is torch.Tensor and part.layout == torch.strided and not part.is_meta
+
+
 def part_of(full: torch.Tensor, like: Any) -> torch.Tensor:
     """The view of a full tensor that this rank has of `like`."""
     if not is_sharded(like):

@@ -16,14 +16,17 @@ from .._compat.torch import batch_norms
 from .._data.batches import Batches
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Message
+from .._weights.health import are_finite
 from .._weights.replica import Replica
+from .recovery import Recovery
 
 _STATISTICS_BATCHES = 100  # that normalisation statistics are estimated from
 
 
 class Ending:
-    def __init__(self, connection: Connection, replica: Replica, batches: Batches) -> None:
+    def __init__(self, connection: Connection, replica: Replica, batches: Batches, recovery: Recovery) -> None:
         self._connection, self._group, self._replica, self._batches = connection, connection.group, replica, batches
+        self._recovery = recovery
         self._finished = self._submitted = self._exiting = False
         self._handles_sigterm = (threading.current_thread() is threading.main_thread()
                                  and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL)
@@ -37,6 +40,7 @@ class Ending:
         self._batches.finish()
         self._group.wait_for("finalize")
         self._replica.sync.buffer.take()
+        self._recovery.repair()  # the last update may have been discarded
 
     def restore_average(self) -> None:
         self._replica.sync.buffer.take(again=True)
@@ -53,6 +57,10 @@ class Ending:
             print_result(result)
 
     def _submit(self, result: Message) -> None:
+        if not self._recovery.has_finite_weights():
+            self.restore_average()
+            warnings.warn("the evaluation has left weights that are not finite, so the final model is the one from "
+                          "before it", stacklevel=2)
         self._replica.sync.write(final=True)
         self._submitted = True
         self._group.send({"kind": "finalized", **result})
@@ -108,6 +116,10 @@ class Statistics:
                 restore()
                 warnings.warn("BatchNorm statistics are averaged over the workers and not estimated again, because the "
                               f"model cannot be called with the loader's batches ({error!r})", stacklevel=2)
+            if not are_finite(each for layer in layers for each in layer.buffers()):
+                restore()
+                warnings.warn("BatchNorm statistics are averaged over the workers, because their new estimate is not "
+                              "finite", stacklevel=2)
 
     @staticmethod
     @torch.no_grad()

@@ -20,6 +20,7 @@ from .._weights.frozen import FrozenTensors, address
 from .._weights.replica import Replica
 from .._weights.schedule_free import PROGRESS
 from .._weights.state import load_models, load_optimizer, parameter_types, read_state, settings_for, write_state
+from .recovery import Recovery
 from .schedules import follow
 
 _LEAST_FILE_BYTES = 16 << 20  # with fewer frozen tensors, each checkpoint has them itself
@@ -38,7 +39,7 @@ class StateTransfer:
         self._loaded: list[Any] | None = None  # `_before` of the state that was loaded
         self._exchange_frozen = False
         self._frozen = FrozenTensors(self._group)
-        connection.on("state", self._send)
+        self.recovery = Recovery(connection, replica, self._send)
         connection.on("box", self._load_attached)  # before the replica takes the weights that come with it
         connection.on("load", self._replace)
 
@@ -70,7 +71,7 @@ class StateTransfer:
             each.close()
 
     def _send(self, message: Message) -> None:
-        answer = {"kind": "state", "whole": message["whole"]}
+        answer = {"kind": "state", "whole": message["whole"], **self.recovery.report()}
         left_out: dict[str, int] = {}
         files = []
         if "file" in message:  # the digests of a new worker
@@ -152,6 +153,7 @@ class StateTransfer:
                 follow(own, min(state["last_epoch"], objects["data_epoch"]))  # right for one that counts epochs
             elif state != {}:  # that of a disabled GradScaler, as on a CPU
                 own.load_state_dict(copy.deepcopy(state))  # which may keep tensors of it
+        self.recovery.repair_numbers()
         for name in sorted(self.extras.keys() & objects.get("extras", {}).keys()):
             self.extras[name].load_state_dict(objects["extras"][name])
         if replica.sync.outer is not None:

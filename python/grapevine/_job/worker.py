@@ -37,7 +37,7 @@ class Worker:
         self.replica = Replica(self.connection)
         self.batches = Batches(self.connection, self.replica)
         self.transfer = StateTransfer(self.connection, self.replica, self.batches, self._on_load)
-        self.ending = Ending(self.connection, self.replica, self.batches)
+        self.ending = Ending(self.connection, self.replica, self.batches, self.transfer.recovery)
         self._training_set: Iterable[Any] | None = None
         self._statistics = Statistics([])
         self._schedules: BatchSchedules | None = None
@@ -92,8 +92,11 @@ class Worker:
             self.connection.wait_for_id()  # some ranks may have waited for it already
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
-        data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
+        recovery = self.transfer.recovery
+        recovery.begin(self.transfer.carry, self.transfer.extras)
+        data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen(), "has_nan": recovery.has_nan}
         replica.begin(plan.batch_size * plan.parts, data)
+        recovery.watch()
         self._statistics = Statistics(replica.models)
         if group.ranks.size > 1:
             group.ask({"kind": "status"})

@@ -27,9 +27,7 @@ def address(tensor: torch.Tensor) -> tuple[int, torch.Size]:
 
 
 def _is_plain(tensor: torch.Tensor) -> bool:
-    """Whether its values are simply the bytes of its memory."""
-    part = shards.local(tensor)
-    return type(part) is torch.Tensor and part.layout == torch.strided and not part.is_meta and part.dtype in TYPES
+    return shards.is_plain(tensor) and tensor.dtype in TYPES
 
 
 def _checksum(tensor: torch.Tensor) -> int:

@@ -33,6 +33,7 @@ class OptimizerWeights:
                 raise undoes_exchanges(each.optimizer.base)
         self._steps = dict.fromkeys(map(id, optimizers), 0)
         self._loaded = False  # a state, whose weights have not come yet
+        self._discarded = False  # the weights, and the job's have not come yet
 
     def before_step(self, optimizer: Any) -> None:
         self._loaded = False
@@ -65,7 +66,7 @@ class OptimizerWeights:
         """`tensors`, which are this rank's parts of the parameters, with master weights in place of their own."""
         if not self.has_masters:
             return tensors
-        masters = self._masters()
+        masters = self.masters()
         return [shards.local(masters[each]) if each in masters else own
                 for each, own in zip(parameters, tensors, strict=True)]
 
@@ -94,12 +95,13 @@ class OptimizerWeights:
                 each.note_written()
         if self.has_masters:
             apply_pairs("copy_", [(shards.local(each), shards.local(master))
-                                  for each, master in self._masters().items()])
+                                  for each, master in self.masters().items()])
 
     @contextlib.contextmanager
     def replacing(self) -> Iterator[None]:
         """As `writing`, for any change of `exact`: `scaled` follows by itself, unless it was just loaded."""
         loaded, self._loaded = self._loaded, False
+        discarded, self._discarded = self._discarded, False
         with self.writing():
             moved = [(z, shards.local(each), factor) for optimizer in self._schedule_free if not loaded
                      for factor, tensors in optimizer.factors() for each, z in tensors.items()]
@@ -109,7 +111,17 @@ class OptimizerWeights:
             for z, weights, factor in moved:
                 z.add_(weights, alpha=factor)
             for each in self._schedule_free:
-                each.repair()
+                each.restart() if discarded else each.repair()
+
+    def keys_in_state(self, optimizer: Any) -> list[Any]:
+        """Of the copies of the weights in each parameter's state."""
+        return [self._in_state[id(optimizer)].key] if id(optimizer) in self._in_state else ["x", "y", "z"]
+
+    def restart(self, discarded: bool) -> None:
+        """Schedule-free optimisers begin again from the model. `discarded`: as the next `replacing` leaves it."""
+        self._discarded = discarded
+        for each in self._schedule_free:
+            each.restart()
 
     def state_dict(self, with_weights: bool) -> dict[str, Any]:
         """What the optimisers' own `state_dict` lacks."""
@@ -137,7 +149,8 @@ class OptimizerWeights:
                 shards.local(master).copy_(shards.local(parameter))
         self._loaded = True
 
-    def _masters(self) -> dict[torch.Tensor, torch.Tensor]:
+    def masters(self) -> dict[torch.Tensor, torch.Tensor]:
+        """By parameter."""
         return self._separate | {each: master for found in self._in_state.values() for each, master in found.pairs()}
 
     def _of_model(self, tensors: dict[torch.Tensor, torch.Tensor]) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:

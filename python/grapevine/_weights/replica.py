@@ -16,6 +16,8 @@ from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
 from .optimizer_weights import OptimizerWeights
+from .probe import parameters
+from .reset import OptimizerReset
 from .schedule_free import is_wrapper
 from .steps import ScaledRates, UnreportedSteps, is_capturing, rate_factor
 from .sync import ExchangePlan, WeightSync
@@ -35,6 +37,7 @@ class Replica:
         self._lr_scale = ""  # the job's, which overrides that of the options
         self._sync: WeightSync | None = None
         self._unreported = UnreportedSteps([])
+        self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._parameters: set[int] = set()  # their id()
         self._groups = 0  # of parameters, when training began
         self._steps = self._reported_steps = 0
@@ -90,6 +93,7 @@ class Replica:
         """Describes the model and the `data` to the job, and waits for the job's weights."""
         shards.reshard(shards.fsdp_modules(self.models))
         self.optimizer_weights = OptimizerWeights(self.models, self.optimizers)
+        self._resets = [OptimizerReset(each) for each in self.optimizers]
         connection, group = self._connection, self._connection.group
         self._groups = sum(len(each.param_groups) for each in self.optimizers)
         buffer = SharedBuffer(self.models, step_samples, self._options.exchange_frozen, group, self.optimizer_weights)
@@ -112,6 +116,22 @@ class Replica:
         plan = message["plan"]
         self._lr_scale = plan["lr_scale"]
         self.sync.follow(ExchangePlan(plan["every"], plan["fetches"], plan["wait"]))
+
+    def reset_optimizers(self, discarded: bool = False) -> None:
+        """`discarded`: the sidecar's weights are about to replace the model's."""
+        for optimizer, each in zip(self.optimizers, self._resets, strict=True):
+            each.reset(self.optimizer_weights.keys_in_state(optimizer))
+        self.optimizer_weights.restart(discarded)
+        if self.sync.outer is not None:
+            self.sync.outer.load_state_dict(None)
+
+    def discard_steps(self) -> None:
+        """The sidecar has discarded an update. Drops all that was computed from those weights."""
+        self.reset_optimizers(discarded=True)
+        self.sync.discard_steps()
+        for owned in (*(each.parameters() for each in self.models), *map(parameters, self.optimizers)):
+            for gradient in (each.grad for each in owned if each.grad is not None):  # which the script may accumulate
+                gradient.detach().zero_()
 
     def note_batch(self) -> None:
         """The script gets a batch."""

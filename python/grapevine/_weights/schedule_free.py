@@ -90,6 +90,12 @@ class ScheduleFree:
         for _, weights, state in self._tensors():
             state["z"].copy_(state["z"].where(state["z"].isfinite(), weights))
 
+    def restart(self) -> None:
+        """All three sets of weights become those that the model holds."""
+        for _, weights, state in self._tensors():
+            for each in state.values():
+                each.copy_(weights)
+
     def _beta(self, group: dict[str, Any]) -> float:
         if is_wrapper(self.optimizer):
             return float(self.optimizer.momentum)

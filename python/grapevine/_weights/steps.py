@@ -66,7 +66,7 @@ class OuterStep:
             # The caller adds what peers change.
             self.anchors = [each.to(torch.promote_types(each.dtype, torch.float32) if precise else each.dtype,
                                     copy=True) for each in self._weights()]
-        self._momentum = [torch.zeros_like(tensor) for tensor in self.anchors]
+        self.momentum = [torch.zeros_like(tensor) for tensor in self.anchors]
 
     @classmethod
     def of(cls, options: Options, slots: Iterable[Slot], optimizer_weights: OptimizerWeights) -> "OuterStep | None":
@@ -90,7 +90,7 @@ class OuterStep:
         self._steps = 0
         lr, kept = self._rule.lr, self._rule.momentum
         with self._optimizer_weights.replacing():
-            for weights, anchor, momentum in zip(self._weights(), self.anchors, self._momentum, strict=True):
+            for weights, anchor, momentum in zip(self._weights(), self.anchors, self.momentum, strict=True):
                 progress = anchor.neg_().add_(weights)  # in the anchor's memory
                 momentum.mul_(kept).add_(progress)
                 weights.add_(progress, alpha=lr - 1).add_(momentum, alpha=lr * kept)
@@ -102,20 +102,20 @@ class OuterStep:
         """The weights were replaced: there is no progress yet. The finite values of the momentum stay."""
         self._steps = 0
         with self._optimizer_weights.reading():
-            for weights, anchor, momentum in zip(self._weights(), self.anchors, self._momentum, strict=True):
+            for weights, anchor, momentum in zip(self._weights(), self.anchors, self.momentum, strict=True):
                 anchor.copy_(weights)
                 momentum.nan_to_num_(0, 0, 0)
 
     def state_dict(self) -> dict[str, Any]:
         """For a worker that joins or resumes from a checkpoint. Its anchor is the weights that it gets."""
         return {"momentum": {slot.name: shards.as_part(momentum, slot.full())
-                             for slot, momentum in zip(self._slots, self._momentum, strict=True)}}
+                             for slot, momentum in zip(self._slots, self.momentum, strict=True)}}
 
     @torch.no_grad()
     def load_state_dict(self, state: dict[str, Any] | None) -> None:
         """None: that worker took no outer steps."""
         found = state["momentum"] if state is not None else {}
-        for slot, momentum in zip(self._slots, self._momentum, strict=True):
+        for slot, momentum in zip(self._slots, self.momentum, strict=True):
             if slot.name in found:
                 momentum.copy_(shards.part_of(found[slot.name], slot.full()))
             else:

@@ -79,6 +79,10 @@ class WeightSync:
             if self.outer is not None:
                 self.outer.restart()
 
+    def discard_steps(self) -> None:
+        """The steps since the last hand-over are lost with the weights, so there is nothing to hand over yet."""
+        self._steps, self._stepped_outer = 0, False
+
     def note_mixed(self) -> None:
         """An exchange has changed the sidecar's weights since it handed over the buffer."""
         self._mixed = True

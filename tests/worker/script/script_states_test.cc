@@ -71,6 +71,22 @@ TEST_F(ScriptStatesTest, ACheckpointGetsTheFrozenTensorsBesideTheState) {
   EXPECT_EQ(saved->frozen.bytes.size(), 7u);
 }
 
+TEST_F(ScriptStatesTest, AScriptMayAnswerWithAnError) {
+  For({});
+  EXPECT_EQ(script_.Receive()["kind"], "state");
+  states_.OnState({.body = {{"whole", false}, {"error", "not finite"}}, .files = {}});
+  EXPECT_EQ(For({}), 0u);
+  Answer("123");
+  EXPECT_EQ(For({}), 3u);
+
+  absl::Status status;
+  states_.Save(std::nullopt, [&](const auto& state) { status = state.status(); });
+  script_.link->Do([&] {
+    states_.OnState({.body = {{"whole", true}, {"error", "not finite"}}, .files = {}});
+  });
+  EXPECT_EQ(status, absl::DataLossError("not finite"));
+}
+
 TEST_F(ScriptStatesTest, StopCancelsEarlierAndLaterCheckpoints) {
   int cancelled = 0;
   const auto count = [&](const auto& state) { cancelled += absl::IsCancelled(state.status()); };

@@ -237,7 +237,9 @@ TEST_F(ScriptTrainerTest, TellsAScriptThatListensOfAnExchangeOnceAndItsFetchOwes
 TEST_F(ScriptTrainerTest, KeepsSoundWeightsFromAScriptThatHasLostIts) {
   Begin();
   SetBuffer({1, std::numeric_limits<float>::quiet_NaN(), 3});
-  EXPECT_EQ(Ask({{"kind", "post"}, {"due", true}})["add"], false);
+  nlohmann::json answer = Ask({{"kind", "post"}, {"due", true}});
+  EXPECT_EQ(answer["add"], false);
+  EXPECT_EQ(answer["discarded"], true);
   EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
   EXPECT_THAT(Buffer(), ElementsAre(1, 2, 3));
   EXPECT_EQ(steps_, 0);
@@ -248,6 +250,12 @@ TEST_F(ScriptTrainerTest, KeepsSoundWeightsFromAScriptThatHasLostIts) {
     Ask({{"kind", "post"}});
   }
   EXPECT_FALSE(failure_.ok());
+}
+
+TEST_F(ScriptTrainerTest, AResetOfTheOptimiserCountsAsASkippedStep) {
+  Begin();
+  EXPECT_FALSE(Ask({{"kind", "post"}, {"resets", 1}}).contains("discarded"));
+  EXPECT_EQ(trainer_->counts().skipped_steps, 1);
 }
 
 TEST_F(ScriptTrainerTest, NamesTheSamplesOfEachBatch) {
