@@ -22,6 +22,11 @@ class Test(RunTest):
             self.assertIn("optimizers.0.state.0.exp_avg", tensors)
             self.assertTrue(all(each.isfinite().all() for each in tensors.values()), file)
 
+    def test_the_job_resumes_from_an_older_checkpoint_if_the_newest_has_a_nan(self):
+        report = self.run_script("nan_gradient.py", *OPTIONS, "--set", "failurePolicy.maxRestarts=1", LEAVE_NAN="1")
+        self.assertGreater(report["accuracy"], 0.9)
+        self.assertRegex((self.folder / "output").read_text(), "an older one is tried: .*exp_avg_sq.* is not finite")
+
 
 if __name__ == "__main__":
     unittest.main()

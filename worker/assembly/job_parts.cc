@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/worker_health.h"
 #include "base/text.h"
 #include "fmt/format.h"
 #include "worker/assembly/compute_choice.h"
@@ -144,6 +145,11 @@ std::vector<dataset::Warning> JobParts::Warnings() const {
   std::vector<dataset::Warning> warnings;
   if (dataset != nullptr) warnings = dataset->Warnings();
   if (!gpu_unused.empty()) warnings.push_back({.reason = "GpuUnused", .message = gpu_unused});
+  if (rejected_donor) {
+    warnings.push_back({.reason = api::kNotFinite,
+                        .message = "a new worker rejected a state that was not finite and asked "
+                                   "another worker; its log names the sender"});
+  }
   if (std::string rare = script_trainer != nullptr ? script_trainer->RareExchangesWarning() : "";
       !rare.empty()) {
     warnings.push_back({.reason = "RareExchanges", .message = std::move(rare)});
@@ -202,6 +208,12 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
               return job.script_trainer->states().ForJoiner(has);
             },
         .allocate = [&job](size_t bytes) { return job.script_trainer->AllocateState(bytes); },
+        .check =
+            [&job](std::span<const std::byte> state) {
+              absl::Status status = job.MakeFiniteCheck().OfState(state);
+              if (!status.ok()) job.rejected_donor = true;
+              return status;
+            },
         .take = [&job] { job.script_trainer->TakeState(); }};
   }
   job.driver = std::make_unique<gossip::Driver>(driver, *options.transport, *job.store,

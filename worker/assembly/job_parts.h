@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,7 @@
 #include "worker/builtin/nn/model.h"
 #include "worker/builtin/train/compute.h"
 #include "worker/builtin/train/network_trainer.h"
+#include "worker/checkpoint/finite_check.h"
 #include "worker/checkpoint/frozen_files.h"
 #include "worker/driver/driver.h"
 #include "worker/links/link_maker.h"
@@ -43,7 +45,9 @@ struct JobParts {
   std::string gpu_unused;  // see ComputeChoice
   Partners partners;       // as the gossip thread notes them
   TransferProgress transfer;
-  checkpoint::FrozenFiles frozen_files;  // used only by tasks
+  checkpoint::FrozenFiles frozen_files;      // used only by tasks
+  std::set<std::string> finite_checkpoints;  // written or checked here; used only by tasks
+  std::atomic<bool> rejected_donor = false;  // its script's state was not finite
   // Null where a script trains.
   std::unique_ptr<const dataset::Dataset> dataset;
   std::unique_ptr<train::Compute> compute;
@@ -62,6 +66,7 @@ struct JobParts {
 
   // What the job's user should know of, as the reports tell it to the coordinator.
   std::vector<dataset::Warning> Warnings() const;
+  checkpoint::FiniteCheck MakeFiniteCheck() const { return {layout, script && script->has_nan}; }
 };
 
 // Why a job can never run here, as the Unfit message tells the coordinator.

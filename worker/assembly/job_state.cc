@@ -75,6 +75,13 @@ proto::Checkpoint Describe(const checkpoint::Found& found) {
 
 namespace {
 
+absl::Status CheckOnce(JobParts& job, const std::string& file) {
+  if (job.finite_checkpoints.contains(file)) return absl::OkStatus();
+  absl::Status status = job.MakeFiniteCheck().OfFile(file);
+  if (status.ok()) job.finite_checkpoints.insert(file);
+  return status;
+}
+
 absl::Status LoadBuiltIn(const proto::Start& start, JobParts& job) {
   switch (start.from()) {
     case proto::Start::FROM_SEED: {
@@ -108,6 +115,10 @@ void LoadStart(const proto::Start& start, JobParts& job, std::function<void(absl
     return state ? state->bytes() : std::span<std::byte>();
   });
   if (!status.ok()) return done(status);
+  if (const absl::Status found = job.MakeFiniteCheck().OfState(state->bytes()); !found.ok()) {
+    return done(absl::DataLossError(
+        fmt::format("{}: {}", start.checkpoint_path(), std::string(found.message()))));
+  }
   job.script_trainer->Restore(std::move(state), std::move(done));
 }
 
@@ -130,6 +141,7 @@ absl::Status WriteCheckpoint(JobParts& job, const std::string& path,
   }
   if (status.ok()) {
     LogInfo("checkpoint {}", path);
+    job.finite_checkpoints.insert(path);
   } else {
     LogError("checkpoint {}: {}", path, std::string(status.message()));
   }
@@ -137,7 +149,8 @@ absl::Status WriteCheckpoint(JobParts& job, const std::string& path,
   // and a writer that died may have left half a file.
   if (status.ok() || absl::IsResourceExhausted(status)) {
     checkpoint::Retain(job.spec.checkpoint.path, job.uid, job.checkpoints_kept,
-                       status.ok() ? path : "", unreadable);
+                       status.ok() ? path : "", unreadable,
+                       [&job](const std::string& file) { return CheckOnce(job, file); });
   }
   return status;
 }

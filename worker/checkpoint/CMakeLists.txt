@@ -1,4 +1,4 @@
 grapevine_library(worker_checkpoint
-  SOURCES checkpoint.cc file.cc frozen_files.cc retention.cc safetensors.cc
+  SOURCES checkpoint.cc file.cc finite_check.cc frozen_files.cc retention.cc safetensors.cc
   DEPS worker_store api base absl::status absl::statusor
-  PRIVATE_DEPS worker_wire fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE_DEPS worker_train worker_wire fmt::fmt nlohmann_json::nlohmann_json)

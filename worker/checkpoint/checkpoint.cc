@@ -19,6 +19,7 @@
 #include "worker/checkpoint/frozen_files.h"
 #include "worker/checkpoint/json_count.h"
 #include "worker/checkpoint/safetensors.h"
+#include "worker/train/finite.h"
 
 namespace grapevine::checkpoint {
 namespace {
@@ -34,7 +35,6 @@ constexpr int kFormat = 1;
 constexpr int kScriptFormat = 2;
 constexpr int kReferringFormat = 3;  // a script's, whose frozen tensors are in another file
 constexpr std::string_view kFormatPrefix = "grapevine checkpoint ";
-constexpr const char* kMomentumPrefix = "momentum.";
 // Limit for done ranges: bounds what the JSON can make a reader allocate.
 constexpr size_t kMaxRanges = 1 << 20;
 
@@ -142,6 +142,9 @@ absl::Status WriteContents(const File& file, const Manifest& manifest,
   std::vector<float> values(store.ChunkElements(0));
   // The layout has no gaps, so the flat vectors are the tensors in a row.
   const auto write_first = [&](size_t elements) {
+    if (!train::AllFinite(std::span(values).first(elements))) {
+      return absl::DataLossError("the weights or their momentum are not finite");
+    }
     const auto bytes = std::as_bytes(std::span(values).first(elements));
     return file.Write({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
   };
@@ -225,7 +228,8 @@ absl::StatusOr<Placement> Match(const FileHeader& header, const store::Parameter
 }
 
 // Reads the part of the flat vector that begins at `offset`; entries without a tensor are zero.
-absl::Status ReadPart(const File& file, uint64_t tensors_at, const store::ParameterLayout& layout,
+absl::Status ReadPart(const std::string& path, const File& file, uint64_t tensors_at,
+                      const store::ParameterLayout& layout,
                       const std::vector<const TensorEntry*>& tensors, size_t offset,
                       std::span<float> out) {
   std::fill(out.begin(), out.end(), 0.0f);
@@ -239,6 +243,10 @@ absl::Status ReadPart(const File& file, uint64_t tensors_at, const store::Parame
     if (auto status = file.Read(at, {reinterpret_cast<char*>(values.data()), values.size_bytes()});
         !status.ok()) {
       return status;
+    }
+    if (!train::AllFinite(values)) {
+      return absl::DataLossError(
+          fmt::format("{}: tensor {:?} is not finite", path, tensors[i]->name));
     }
   }
   return absl::OkStatus();
@@ -321,10 +329,11 @@ absl::StatusOr<Manifest> Load(const std::string& path, const store::ParameterLay
   for (uint32_t chunk = 0; chunk < store.chunks(); ++chunk) {
     const std::span<float> part = std::span(values).first(store.ChunkElements(chunk));
     const size_t offset = store.ChunkOffset(chunk);
-    auto status = ReadPart(file, opened->tensors_at, layout, placement->weights, offset, part);
+    auto status =
+        ReadPart(path, file, opened->tensors_at, layout, placement->weights, offset, part);
     if (!status.ok()) return status;
     store.LoadWeights(chunk, part);
-    status = ReadPart(file, opened->tensors_at, layout, placement->momentum, offset, part);
+    status = ReadPart(path, file, opened->tensors_at, layout, placement->momentum, offset, part);
     if (!status.ok()) return status;
     store.LoadMomentum(chunk, part);
   }

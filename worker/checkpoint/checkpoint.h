@@ -32,13 +32,14 @@ struct Manifest {
 // tensors, all F32, under their names in the layout, and after them the momentum of each trained
 // one as "momentum.<name>"; "__metadata__" carries the manifest. Any reader of safetensors opens
 // it.
+inline constexpr char kMomentumPrefix[] = "momentum.";
 
 // Writes the contents of the store to a temporary file beside `file`, flushes it, renames it and
 // flushes the folder, which is created if missing. Training may go on, since it reads chunk by
 // chunk. On failure the temporary file is removed and `file` stays whole. The message does not name
 // the file, so that it is the same for each attempt. ResourceExhausted: the disk or a quota is
 // full; PermissionDenied: the disk is read-only, or this user may not write there; NotFound: the
-// volume is gone. Costs a chunk of memory.
+// volume is gone; DataLoss: a value is not finite. Costs a chunk of memory.
 //
 // Where files cannot be renamed, as on object storage, it writes `file` itself. An earlier file of
 // that name is then lost on failure.
@@ -51,7 +52,8 @@ absl::StatusOr<Manifest> ReadManifest(const std::string& file);
 
 // Fills weights and momentum of the store, by name; momentum that is not in the file is zero.
 // Besides ReadManifest's errors: FailedPrecondition if the tensors are not those of the layout, and
-// DataLoss if the file could not be read to its end. Only DataLoss may leave the store changed.
+// DataLoss if the file could not be read to its end or has a value that is not finite. Only
+// DataLoss may leave the store changed, and it never gets such a value.
 absl::StatusOr<Manifest> Load(const std::string& file, const store::ParameterLayout& layout,
                               store::ParameterStore& store);
 
@@ -62,7 +64,7 @@ absl::Status WriteScript(const std::string& file, const Manifest& manifest,
                          std::span<const std::byte> state);
 // Reads the file and its frozen tensors, as one safetensors file, into the memory that `allocate`
 // returns for that size. Errors are those of Load, and ResourceExhausted if that memory is too
-// small.
+// small. The values are not checked: see FiniteCheck.
 absl::Status LoadScript(const std::string& file,
                         const std::function<std::span<std::byte>(size_t bytes)>& allocate);
 

@@ -109,16 +109,29 @@ std::optional<Found> FindNewest(const std::string& path, const std::string& job_
 }
 
 void Retain(const std::string& path, const std::string& job_uid, int32_t keep,
-            const std::string& written, const std::set<std::string>& unreadable) {
+            const std::string& written, const std::set<std::string>& unreadable,
+            const std::function<absl::Status(const std::string& file)>& check) {
   auto whole = WholeOnes(path, job_uid);
   std::erase_if(whole, [&](const Found& found) { return unreadable.contains(found.file); });
   std::error_code ignored;
   // First `written`: if the job's progress was set back, it has fewer samples than older files.
-  std::stable_partition(whole.begin(), whole.end(), [&](const Found& found) {
+  const auto is_written = [&](const Found& found) {
     return fs::equivalent(found.file, written, ignored);
-  });
-  for (size_t i = static_cast<size_t>(std::max(keep, 1)); i < whole.size(); ++i) {
-    fs::remove(whole[i].file, ignored);
+  };
+  std::stable_partition(whole.begin(), whole.end(), is_written);
+  int32_t missing = std::max(keep, 1);
+  const bool checks = check && std::ssize(whole) > missing;
+  for (const Found& found : whole) {
+    if (missing == 0) {
+      fs::remove(found.file, ignored);
+      continue;
+    }
+    const absl::Status status = checks && !is_written(found) ? check(found.file) : absl::OkStatus();
+    if (status.ok()) {
+      --missing;
+    } else {
+      LogWarn("checkpoint ignored: {}: {}", found.file, std::string(status.message()));
+    }
   }
   const fs::path folder = fs::path(path) / job_uid;
   DeleteAbandoned(folder);

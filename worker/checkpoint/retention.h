@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -23,8 +24,10 @@ std::optional<Found> FindNewest(const std::string& path, const std::string& job_
 // `written`, the latest (empty: none was), and then those with the most samples. Also deletes
 // temporary files that dead writers have left, and files of frozen tensors that no checkpoint
 // refers to or is about to. Neither deletes nor counts what it cannot read, nor
-// those in `unreadable`.
+// those in `unreadable`. Before it deletes any, it calls `check` for those that it would keep
+// besides `written`, and does not count the ones that fail.
 void Retain(const std::string& path, const std::string& job_uid, int32_t keep,
-            const std::string& written, const std::set<std::string>& unreadable = {});
+            const std::string& written, const std::set<std::string>& unreadable = {},
+            const std::function<absl::Status(const std::string& file)>& check = nullptr);
 
 }  // namespace grapevine::checkpoint

@@ -7,6 +7,8 @@
 #include <span>
 #include <vector>
 
+#include "absl/status/status.h"
+
 namespace grapevine::gossip {
 
 // Bytes that do not change while somebody holds `owner`.
@@ -29,7 +31,10 @@ struct ScriptState {
   // Memory for a donor's state, in which the script will read it. It lasts until the next call of
   // this or of `take`. Empty if there is none.
   std::function<std::span<std::byte>(size_t bytes)> allocate;
-  // All of a donor's state is in that memory.
+  // All of a donor's state is in that memory. After an error the next donor is asked.
+  std::function<absl::Status(std::span<const std::byte> state)> check =
+      [](std::span<const std::byte>) { return absl::OkStatus(); };
+  // That state has passed the check.
   std::function<void()> take;
 };
 

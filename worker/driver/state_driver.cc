@@ -4,8 +4,18 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/log.h"
 
 namespace grapevine::gossip {
+namespace {
+
+constexpr char kNotFinite[] = "the weights or their momentum are not finite";
+
+void LogRejected(MemberId donor, std::string_view why) {
+  LogWarn("rejecting the state of member {} and asking the next worker: {}", donor, why);
+}
+
+}  // namespace
 
 StateDriver::StateDriver(transport::Transport& transport, const store::ParameterStore& store,
                          std::optional<ScriptState> script,
@@ -86,8 +96,9 @@ void StateDriver::Do(Time now, const Effects& effects, const transport::Payload&
     if (effect.kind == Effect::Kind::kSendState) {
       SendChunk(effect.peer, effect.header);
     } else if (effect.kind == Effect::Kind::kLoad) {
-      const bool sound = IsOfScript(effect.header) ? LoadScriptState(effect.header, arrived)
-                                                   : LoadValues(effect.header, arrived.pieces);
+      const bool sound = IsOfScript(effect.header)
+                             ? LoadScriptState(effect.peer, effect.header, arrived)
+                             : LoadValues(effect.peer, effect.header, arrived.pieces);
       if (!sound) ++rejected_;
       NoteReceived(effect.header.payload_bytes);
       Effects next;
@@ -179,19 +190,27 @@ void StateDriver::SendChunk(MemberId joiner, Header header) {
     chunk = {.bytes = std::as_bytes(values), .owner = std::move(block)};
   }
   header.crc32c = wire::Crc32c(chunk.bytes);
+  if (!IsOfScript(header) &&
+      wire::Verify(Encoding::kFloat32, chunk.bytes.size() / sizeof(float), header.crc32c,
+                   {&chunk.bytes, 1}) == wire::Soundness::kNotFinite) {
+    LogWarn("refusing a state transfer to member {}: {}", joiner, kNotFinite);
+    header = {.kind = Kind::kStateRefuse, .exchange = header.exchange};
+    transport_.Send(joiner, {.header = header, .payload = {}});
+    return;
+  }
   transport_.Send(joiner, {.header = header,
                            .payload = {.pieces = {chunk.bytes}, .owner = std::move(chunk.owner)}});
 }
 
 // A chunk of weights or momentum.
-bool StateDriver::LoadValues(const Header& header, wire::Pieces pieces) {
+bool StateDriver::LoadValues(MemberId donor, const Header& header, wire::Pieces pieces) {
   if (header.chunk >= 2 * grid_.chunks()) return false;
   const uint32_t chunk = header.chunk % grid_.chunks();
   const std::span<float> values = std::span(gathered_).first(grid_.ElementsOf(chunk));
-  if (wire::Verify(Encoding::kFloat32, values.size(), header.crc32c, pieces) !=
-      wire::Soundness::kSound) {
-    return false;
-  }
+  const wire::Soundness found =
+      wire::Verify(Encoding::kFloat32, values.size(), header.crc32c, pieces);
+  if (found == wire::Soundness::kNotFinite) LogRejected(donor, kNotFinite);
+  if (found != wire::Soundness::kSound) return false;
   wire::Gather(pieces, std::as_writable_bytes(values));
   if (header.chunk < grid_.chunks()) {
     copy_into_->LoadWeights(chunk, values);
@@ -201,7 +220,8 @@ bool StateDriver::LoadValues(const Header& header, wire::Pieces pieces) {
   return true;
 }
 
-bool StateDriver::LoadScriptState(const Header& header, const transport::Payload& payload) {
+bool StateDriver::LoadScriptState(MemberId donor, const Header& header,
+                                  const transport::Payload& payload) {
   const size_t first = (header.chunk - grid_.chunks()) * wire::kChunkBytes;
   const size_t bytes = payload.size();
   if (bytes == 0 || wire::ChecksumOf(payload.pieces) != header.crc32c) return false;
@@ -210,7 +230,10 @@ bool StateDriver::LoadScriptState(const Header& header, const transport::Payload
   }
   if (first + bytes > script_state_.size()) return false;
   wire::Gather(payload.pieces, script_state_.subspan(first, bytes));
-  return true;
+  if (header.chunk + 1 < joiner_.chunks()) return true;
+  const absl::Status status = script_->check(script_state_.first(first + bytes));
+  if (!status.ok()) LogRejected(donor, std::string(status.message()));
+  return status.ok();
 }
 
 }  // namespace grapevine::gossip

@@ -49,8 +49,8 @@ class StateDriver {
   void NoteReceived(size_t bytes);
   bool IsOfScript(const Header& header) const { return script_ && header.chunk >= grid_.chunks(); }
   void SendChunk(MemberId joiner, Header header);
-  bool LoadValues(const Header& header, wire::Pieces pieces);
-  bool LoadScriptState(const Header& header, const transport::Payload& payload);
+  bool LoadValues(MemberId donor, const Header& header, wire::Pieces pieces);
+  bool LoadScriptState(MemberId donor, const Header& header, const transport::Payload& payload);
 
   transport::Transport& transport_;
   const store::ParameterStore& store_;

@@ -1,4 +1,5 @@
 #include <atomic>
+#include <cmath>
 
 #include "gtest/gtest.h"
 #include "tests/worker/driver/member_threads.h"
@@ -101,6 +102,8 @@ TEST(StateDriver, AfterACopyTheStreamsToDonorsCloseExceptToNeighbours) {
   }
 }
 
+constexpr std::byte kNotFinite{0xff};
+
 // A member whose script has these frozen tensors, and a state of one byte.
 struct ScriptMember {
   ScriptMember(transport::Switch& network, MemberId id, const Digests& frozen)
@@ -116,6 +119,12 @@ struct ScriptMember {
                                             return SharedBytes{.bytes = std::span(state).first(1)};
                                           },
                                       .allocate = [this](size_t) { return std::span(state); },
+                                      .check =
+                                          [](std::span<const std::byte> got) {
+                                            return got.size() == 1 && got[0] != kNotFinite
+                                                       ? absl::OkStatus()
+                                                       : absl::DataLossError("not finite");
+                                          },
                                       .take = [] {}}},
                transport, store, link_maker, clock) {
     driver.SetIdentity({.job_uid = "job", .member = id, .layout_hash = 1});
@@ -148,6 +157,45 @@ TEST(StateDriver, TheDonorLearnsWhichFrozenTensorsTheJoinerHas) {
     EXPECT_EQ(donor.driver.counts().rejected + joiner.driver.counts().rejected, 0);
     EXPECT_EQ(joiner.received, (std::vector<uint64_t>{0, 40, 80, 81}));
   }
+}
+
+TEST(StateDriver, AScriptsStateThatFailsTheCheckIsReplacedByThatOfTheNextDonor) {
+  transport::Switch network;
+  ScriptMember bad(network, 1, {}), good(network, 2, {}), joiner(network, 3, {});
+  bad.state[0] = kNotFinite;
+  good.state[0] = std::byte{7};
+  ASSERT_TRUE(Eventually(
+      [&] { return bad.driver.counts().view_epoch == 1 && good.driver.counts().view_epoch == 1; }));
+  std::atomic<bool> copied = false;
+  joiner.driver.CopyState({{.member = 1, .address = bad.transport.address()},
+                           {.member = 2, .address = good.transport.address()}},
+                          joiner.store, [&](const absl::Status& status) { copied = status.ok(); });
+  ASSERT_TRUE(Eventually([&] { return copied.load(); }));
+  for (ScriptMember* each : {&bad, &good, &joiner}) each->driver.Stop(RealNow());
+  EXPECT_TRUE(bad.joiner_has.has_value());
+  EXPECT_EQ(joiner.state, good.state);
+}
+
+TEST(StateDriver, ADonorDoesNotSendMomentumThatIsNotFinite) {
+  transport::Switch network;
+  Members members = Make(network, 3, {.elements = 100, .chunk_elements = 10});
+  Fill(*members[0], 1);
+  Fill(*members[1], 2);
+  members[0]->store.LoadMomentum(3, std::vector<float>(10, INFINITY));
+  StartAll(members);
+  for (size_t i : {0, 1}) {
+    members[i]->driver.SetView({.epoch = 1, .side = Side::kPassive, .neighbours = {}});
+    ASSERT_TRUE(Eventually([&] { return members[i]->driver.counts().view_epoch == 1; }));
+  }
+  std::atomic<bool> copied = false;
+  members[2]->driver.CopyState({members[0]->as_neighbour(), members[1]->as_neighbour()},
+                               members[2]->store,
+                               [&](const absl::Status& status) { copied = status.ok(); });
+  ASSERT_TRUE(Eventually([&] { return copied.load(); }));
+  StopAll(members);
+  EXPECT_EQ(members[2]->Weights(), members[1]->Weights());
+  EXPECT_EQ(Momentum(*members[2]), Momentum(*members[1]));
+  EXPECT_EQ(members[2]->driver.counts().rejected, 0);
 }
 
 TEST(StateDriver, StoppingEndsACopyUnderWay) {

@@ -1,0 +1,105 @@
+#include "worker/checkpoint/finite_check.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <compare>
+#include <cstdint>
+#include <cstring>
+#include <limits>
+#include <vector>
+
+#include "base/text.h"
+#include "worker/checkpoint/checkpoint.h"
+#include "worker/checkpoint/file.h"
+
+namespace grapevine::checkpoint {
+namespace {
+
+constexpr uint64_t kCheckedAtOnce = 1 << 20;  // bytes
+constexpr size_t kLongestName = 200;          // bytes of a tensor's name
+
+// Without its sign, a NaN has larger bits than infinity, and a finite number has smaller ones.
+template <typename Bits>
+std::strong_ordering CompareLargest(std::span<const std::byte> values, Bits infinity) {
+  Bits largest = 0;
+  for (size_t i = 0; i < values.size() / sizeof(Bits); ++i) {
+    Bits bits;
+    std::memcpy(&bits, values.data() + i * sizeof bits, sizeof bits);
+    largest = std::max<Bits>(largest, bits & (std::numeric_limits<Bits>::max() >> 1));
+  }
+  return largest <=> infinity;
+}
+
+std::strong_ordering CompareWithInfinity(const std::string& type,
+                                         std::span<const std::byte> values) {
+  if (type == "F32") return CompareLargest<uint32_t>(values, 0x7f800000);
+  if (type == "F64") return CompareLargest<uint64_t>(values, 0x7ff0000000000000);
+  if (type == "F16") return CompareLargest<uint16_t>(values, 0x7c00);
+  if (type == "BF16") return CompareLargest<uint16_t>(values, 0x7f80);
+  return std::strong_ordering::less;
+}
+
+}  // namespace
+
+FiniteCheck::FiniteCheck(const store::ParameterLayout& layout, bool allows_nan)
+    : allows_nan_(allows_nan) {
+  for (const store::ParameterEntry& entry : layout.entries) {
+    averaged_.insert({entry.name, kMomentumPrefix + entry.name});
+  }
+}
+
+FiniteCheck::Allowed FiniteCheck::AllowedIn(const TensorEntry& tensor) const {
+  const std::string& name = tensor.name;
+  if (averaged_.contains(name) || name.starts_with("outer.momentum.") ||
+      name.starts_with("optimizer_weights.masters.")) {
+    return Allowed::kOnlyFinite;
+  }
+  if (name.starts_with("optimizers.") && name.find(".state.") != std::string::npos) {
+    const bool single = std::ranges::all_of(tensor.shape, [](int64_t size) { return size == 1; });
+    return single && !name.ends_with("_sq") ? Allowed::kInfinities : Allowed::kOnlyFinite;
+  }
+  // The state of a stream may contain samples.
+  return allows_nan_ || name.starts_with("stream.") ? Allowed::kAnything : Allowed::kInfinities;
+}
+
+absl::Status FiniteCheck::OfValues(const TensorEntry& tensor,
+                                   std::span<const std::byte> values) const {
+  const Allowed allowed = AllowedIn(tensor);
+  if (allowed == Allowed::kAnything) return absl::OkStatus();
+  const std::strong_ordering order = CompareWithInfinity(tensor.type, values);
+  if (allowed == Allowed::kInfinities ? std::is_lteq(order) : std::is_lt(order)) {
+    return absl::OkStatus();
+  }
+  return absl::DataLossError(
+      fmt::format("tensor {:?} is not finite", Beginning(tensor.name, kLongestName)));
+}
+
+absl::Status FiniteCheck::OfState(std::span<const std::byte> state) const {
+  const auto contents = ContentsOf(state);
+  if (!contents.ok()) return absl::OkStatus();
+  for (const TensorEntry& tensor : contents->header.tensors) {
+    const auto values = state.subspan(contents->tensors_at + tensor.offset, tensor.bytes);
+    if (auto status = OfValues(tensor, values); !status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status FiniteCheck::OfFile(const std::string& path) const {
+  const File file(path, O_RDONLY | O_NONBLOCK);
+  const auto contents = ReadContents(path, file);
+  if (!contents.ok()) return contents.status();
+  std::vector<char> memory(kCheckedAtOnce);
+  for (const TensorEntry& tensor : contents->header.tensors) {
+    for (uint64_t done = 0; done < tensor.bytes; done += kCheckedAtOnce) {
+      const auto piece = std::span(memory).first(std::min(kCheckedAtOnce, tensor.bytes - done));
+      absl::Status status = file.Read(contents->tensors_at + tensor.offset + done, piece);
+      if (status.ok()) status = OfValues(tensor, std::as_bytes(piece));
+      if (!status.ok()) return status;
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace grapevine::checkpoint

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <cstddef>
+#include <set>
+#include <span>
+#include <string>
+
+#include "absl/status/status.h"
+#include "worker/checkpoint/safetensors.h"
+#include "worker/store/parameter_layout.h"
+
+namespace grapevine::checkpoint {
+
+// Finds values that must not be loaded, in a checkpoint or in a script's state. Workers of 0.3
+// write and serve them. python/grapevine/_weights/health.py has the same rules for what a script
+// sends:
+//
+//   - The tensors that workers average, master weights and the optimisers' state must be finite.
+//     An optimiser's single number may be infinite, unless it is an average of squares.
+//   - Other tensors may have infinities, as masks do, but no NaN.
+//
+// Immutable.
+class FiniteCheck {
+ public:
+  // `allows_nan`: in those other tensors, because the script begins with some.
+  FiniteCheck(const store::ParameterLayout& layout, bool allows_nan);
+
+  // Both return DataLoss with the name of the first such tensor.
+  // A state that cannot be decoded passes: the script reports what is wrong with it.
+  absl::Status OfState(std::span<const std::byte> state) const;
+  // Also returns the errors of reading. Costs a chunk of memory.
+  absl::Status OfFile(const std::string& path) const;
+
+ private:
+  enum class Allowed { kOnlyFinite, kInfinities, kAnything };
+
+  Allowed AllowedIn(const TensorEntry& tensor) const;
+  absl::Status OfValues(const TensorEntry& tensor, std::span<const std::byte> values) const;
+
+  std::set<std::string> averaged_;  // and their momentum
+  bool allows_nan_;
+};
+
+}  // namespace grapevine::checkpoint
