@@ -92,6 +92,11 @@ def held_out_loss(model: Gpt) -> float:
     return sum(float(model(batch)) for batch in batches) / len(batches)
 
 
+def rate_factor(step: float, steps: int) -> float:
+    """A warm-up, then a cosine."""
+    return min((step + 1) / (0.05 * steps), 0.5 + 0.5 * math.cos(math.pi * step / steps))
+
+
 class Learner:
     """One process's part of a training."""
 
@@ -100,8 +105,8 @@ class Learner:
         self.model = Gpt()
         self.optimizer = torch.optim.AdamW(self.model.parameters(), lr=RATE, betas=(0.9, 0.95), weight_decay=0.1,
                                            fused=True)
-        self.schedule = torch.optim.lr_scheduler.LambdaLR(self.optimizer, lambda step: min(
-            (step + 1) / (0.05 * schedule_steps), 0.5 + 0.5 * math.cos(math.pi * step / schedule_steps)))
+        self.schedule = torch.optim.lr_scheduler.LambdaLR(self.optimizer,
+                                                          lambda step: rate_factor(step, schedule_steps))
         self.samples = samples(training.workers * training.steps * BATCH, training.seed)
         self.began = 0.0
         self._sleep = training.sleep * (training.slowdown if rank == training.workers - 1 else 1)
