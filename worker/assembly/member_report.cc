@@ -23,6 +23,20 @@ void FillTraining(const train::TrainerCounts& trainer, const proto::Report& base
   report.set_staleness_sum(trainer.staleness_sum - baseline.staleness_sum());
 }
 
+void FillUpdates(const train::TrainerCounts& trainer, const proto::Updates& baseline,
+                 proto::Updates& updates) {
+  const train::UpdateCounts& counts = trainer.updates;
+  updates.set_healthy(counts.healthy - baseline.healthy());
+  updates.set_healthy_in_a_row(counts.healthy_in_a_row);
+  updates.set_not_finite(trainer.skipped_steps - baseline.not_finite());
+  updates.set_rejected(counts.rejected - baseline.rejected());
+  updates.set_accepted_large(counts.accepted_large - baseline.accepted_large());
+  updates.set_large_ratio(counts.large_ratio);
+  updates.set_median_size(counts.median_size);
+  updates.set_scale_length(counts.scale.length);
+  updates.set_scale_size(counts.scale.size);
+}
+
 void FillExchanges(const gossip::GossipCounts& gossip, const proto::Report& baseline,
                    proto::Report& report) {
   const proto::ExchangeCounts& before = baseline.exchanges();
@@ -57,6 +71,7 @@ void FillExchanges(const gossip::GossipCounts& gossip, const proto::Report& base
 
 void FillReport(const PartCounts& counts, const proto::Report& baseline, proto::Report& report) {
   FillTraining(counts.trainer, baseline, report);
+  FillUpdates(counts.trainer, baseline.updates(), *report.mutable_updates());
   FillExchanges(counts.gossip, baseline, report);
   report.set_bytes_sent(counts.traffic.bytes_sent - baseline.bytes_sent());
   report.set_bytes_received(counts.traffic.bytes_received - baseline.bytes_received());

@@ -234,6 +234,8 @@ void Worker::SetView(const gossip::View& view) {
 
 void Worker::SetProgress(const proto::Progress& progress) {
   job_->trainer->SetProgress(progress.members(), progress.data_epochs());
+  job_->trainer->SetGuard({.rejects = progress.reject_large_updates(),
+                           .peers = {progress.peers_scale_length(), progress.peers_scale_size()}});
   if (job_->script_trainer == nullptr) return;
   // Operators of 0.2 name no chief. With them, only the first member is ever the chief.
   const uint64_t chief = progress.speaker() != 0 ? progress.speaker() : 1;
@@ -408,6 +410,10 @@ void Worker::Shutdown(Time deadline) {
     job_->driver->Stop(deadline);
     job_->trainer->Stop();
     const train::TrainerCounts counts = job_->trainer->counts();
+    if (counts.updates.largest_ratio > 0) {
+      LogInfo("the largest update was {:.3g} times as large as usual; {} rejected",
+              counts.updates.largest_ratio, Counted(counts.updates.rejected, "update"));
+    }
     LogInfo(
         "trained on {} samples in {} steps; {} of these samples were not assigned by the "
         "coordinator",

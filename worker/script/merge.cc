@@ -1,24 +1,73 @@
 #include "worker/script/merge.h"
 
 #include <algorithm>
-#include <atomic>
+#include <array>
+#include <cmath>
+#include <limits>
 
+#include "base/mutex.h"
 #include "worker/train/finite.h"
+#include "worker/wire/kernel.h"
 
 namespace grapevine::script {
+namespace {
 
-bool AddUpdate(store::HostStore& store, std::span<const float> buffer) {
-  std::atomic<bool> finite = true;
-  store.ApplyInParallel([&](size_t offset, std::span<float> weights, std::span<float> base) {
-    const size_t elements = weights.size();
-    if (!train::AllFinite(buffer.subspan(offset, elements))) finite = false;
-    if (!finite) return;
-    float* __restrict const x = weights.data();
-    const float* __restrict const b = base.data();
-    const float* __restrict const p = buffer.data() + offset;
-    for (size_t i = 0; i < elements; ++i) x[i] += p[i] - b[i];
+constexpr size_t kLanes = 32;  // separate sums, so that the loop becomes vector instructions
+
+// Returns the squares of the norms.
+GRAPEVINE_CLONED UpdateNorms SumSquares(const float* p, const float* b, size_t elements) {
+  std::array<float, kLanes> update{}, weights{};
+  const size_t whole = elements / kLanes * kLanes;
+  for (size_t i = 0; i < whole; i += kLanes) {
+    for (size_t lane = 0; lane < kLanes; ++lane) {
+      const float change = p[i + lane] - b[i + lane];
+      update[lane] += change * change;
+      weights[lane] += b[i + lane] * b[i + lane];
+    }
+  }
+  UpdateNorms sums;
+  for (size_t i = whole; i < elements; ++i) {
+    sums.update += (p[i] - b[i]) * (p[i] - b[i]);
+    sums.weights += b[i] * b[i];
+  }
+  for (size_t lane = 0; lane < kLanes; ++lane) {
+    sums.update += update[lane];
+    sums.weights += weights[lane];
+  }
+  return sums;
+}
+
+GRAPEVINE_CLONED void AddDifference(float* __restrict x, const float* __restrict p,
+                                    const float* __restrict b, size_t elements) {
+  for (size_t i = 0; i < elements; ++i) x[i] += p[i] - b[i];
+}
+
+}  // namespace
+
+UpdateNorms MeasureUpdate(store::HostStore& store, std::span<const float> buffer, size_t trained) {
+  Mutex mutex;
+  UpdateNorms total;
+  store.ApplyInParallel([&](size_t offset, std::span<float>, std::span<float> base) {
+    const std::span<const float> own = buffer.subspan(offset, base.size());
+    const size_t parameters = std::min(own.size(), trained - std::min(trained, offset));
+    UpdateNorms sums = SumSquares(own.data(), base.data(), parameters);
+    // A finite sum has only finite terms. One that is not may just have overflowed.
+    const bool summed = std::isfinite(sums.update);
+    if (!summed) sums.update = std::numeric_limits<float>::max();
+    if (!train::AllFinite(own.subspan(summed ? parameters : 0))) {
+      sums.update = std::numeric_limits<double>::quiet_NaN();
+    }
+    MutexLock lock(mutex);
+    total.update += sums.update;
+    total.weights += sums.weights;
   });
-  return finite;
+  return {.update = std::sqrt(total.update), .weights = std::sqrt(total.weights)};
+}
+
+void AddUpdate(store::HostStore& store, std::span<const float> buffer) {
+  store.ApplyInParallel([buffer](size_t offset, std::span<float> weights, std::span<float> base) {
+    AddDifference(weights.data(), buffer.data() + offset, base.data(), weights.size());
+  });
 }
 
 void WriteChanges(store::HostStore& store, std::span<float> buffer, float lookahead,

@@ -11,9 +11,18 @@ namespace grapevine::script {
 // with this process. `base` is what the script got last, and is kept where the store has momentum.
 // They use the store's threads, and may run during an exchange.
 
-// The buffer has the script's weights: x += buffer - base. False if they are not finite. Chunks
-// with such values are then left out, and the script has to take the store's weights.
-bool AddUpdate(store::HostStore& store, std::span<const float> buffer);
+// L2 norms over the trained elements.
+struct UpdateNorms {
+  double update = 0;   // of buffer - base; NaN if any element of the buffer is not finite
+  double weights = 0;  // of base
+};
+
+// The buffer has the script's weights, of which the first `trained` are parameters. Changes
+// nothing: an exchange may send any part of x at any time, so an update cannot be taken back.
+UpdateNorms MeasureUpdate(store::HostStore& store, std::span<const float> buffer, size_t trained);
+
+// The buffer has the script's weights: x += buffer - base.
+void AddUpdate(store::HostStore& store, std::span<const float> buffer);
 
 // After AddUpdate: base = x + lookahead * (buffer - base) are the script's next weights, and buffer
 // becomes what it has to add to get them. Only the first `trained` elements get a lookahead: the

@@ -29,7 +29,8 @@ namespace grapevine::script {
 //   post       script   hands over the buffer: steps, step_seconds,   box
 //                       learning_rate, loss; copy_seconds; due: as
 //                       planned, so exchanges follow; waits: for
-//                       them; listens: it wants `mixed`
+//                       them; listens: it wants `mixed`; rate_sum,
+//                       training_changed: see train::UpdateGuard
 //   box        script   it cannot wait for exchanges                  box, if the sidecar owns it
 //   mixed      sidecar  an exchange has changed the store since `box` post, at a later step
 //   post       sidecar  requests the buffer                           post, if the script owns it

@@ -12,6 +12,8 @@ using nlohmann::json;
 
 constexpr double kMostThreads = 8;  // more do not get more out of the memory
 constexpr int kMostNotFinite = 20;  // times in a row
+// Of the weights' norm. Rounding them to bfloat16 changes them by up to 1/256.
+constexpr double kHarmlessShare = 0.005;
 
 std::optional<double> NumberIn(const json& body, const char* name) {
   const auto found = body.find(name);
@@ -142,6 +144,11 @@ void ScriptTrainer::SetProgress(uint32_t members, double epochs) {
   states_.DropOld();
   MutexLock lock(mutex_);
   progress_meter_.SetProgress(members, epochs);
+}
+
+void ScriptTrainer::SetGuard(const train::GuardSettings& settings) {
+  MutexLock lock(mutex_);
+  progress_meter_.guard.Set(settings);
 }
 
 void ScriptTrainer::SetBatching(const api::Batching& job) {
@@ -346,7 +353,9 @@ void ScriptTrainer::NoteWork(const json& body) {
   }
   NoteSamples(work, seconds);
   unmerged_steps_ += CountIn(body, "steps");
+  unmerged_rate_ += NumberIn(body, "rate_sum").value_or(0);
   MutexLock lock(mutex_);
+  if (body.value("training_changed", json(false)) == true) progress_meter_.guard.Restart();
   progress_meter_.counts.steps += CountIn(body, "steps");
   progress_meter_.counts.skipped_steps += CountIn(body, "resets");
   if (const auto step = NumberIn(body, "step_seconds"))
@@ -407,7 +416,7 @@ void ScriptTrainer::HandBack() {
   tells_mixed_ = last_hand_over_.listens;
   const uint64_t mixes = store_.mixes();
   const bool mixed = std::exchange(mixes_, mixes) != mixes;
-  if (new_weights_ || !buffer_.update().finite) {
+  if (new_weights_ || buffer_.update().discarded) {
     buffer_.WriteWeights();
     SendBuffer(/*adds=*/false);
     new_weights_ = false;
@@ -439,21 +448,37 @@ void ScriptTrainer::Merge() {
   // A member that is alone gains nothing from a faster pass.
   const double most_threads = Members() > 1 ? kMostThreads : 1;
   store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, most_threads)));
-  buffer_.Merge(std::exchange(unmerged_steps_, 0), [this] { NoteMerged(); });
+  const double rate = std::exchange(unmerged_rate_, 0);
+  buffer_.Merge(
+      std::exchange(unmerged_steps_, 0),
+      [this, rate](const UpdateNorms& norms) { return Accepts(norms, rate); },
+      [this] { NoteMerged(); });
+}
+
+// On the thread of the pass.
+bool ScriptTrainer::Accepts(const UpdateNorms& norms, double rate) {
+  using Verdict = train::UpdateGuard::Verdict;
+  MutexLock lock(mutex_);
+  const Verdict verdict = progress_meter_.Judge(
+      {.length = norms.update, .rate = rate, .harmless = kHarmlessShare * norms.weights});
+  const bool counts = verdict == Verdict::kNotFinite && !progress_meter_.guard.rejects();
+  not_finite_ = counts ? not_finite_ + 1 : 0;
+  return verdict == Verdict::kAccepted;
 }
 
 void ScriptTrainer::NoteMerged() {
-  const bool finite = buffer_.update().finite;
+  bool diverged = false;
   const uint64_t staleness = store_.mixes() - mixes_;
   {
     MutexLock lock(mutex_);
     progress_meter_.counts.staleness_sum += static_cast<double>(staleness);
-    if (!finite) ++progress_meter_.counts.skipped_steps;
+    diverged = not_finite_ == kMostNotFinite;
   }
-  if (finite) {
-    not_finite_ = 0;
+  if (!buffer_.update().discarded) {
     if (last_hand_over_.due && !finished_ && !at_end_ && !paused_) AwaitExchanges();
-  } else if (++not_finite_ == kMostNotFinite) {
+  } else if (!diverged) {
+    options_.on_report_due();
+  } else {
     options_.on_failure(absl::InternalError(
         "training diverged: the model's weights are no longer finite, even after repeated resets "
         "to the last finite weights; try a lower learning rate or gradient clipping"));

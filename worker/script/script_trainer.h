@@ -35,7 +35,8 @@ struct ScriptTrainerOptions {
   std::function<nlohmann::json()> status = [] { return nlohmann::json::object(); };
   // The script cannot go on: its weights are not finite any more. Called once.
   std::function<void(absl::Status)> on_failure = [](const absl::Status&) {};
-  std::function<void()> on_report_due = [] {};  // chief_message() has changed
+  // chief_message() has changed, or an update was discarded.
+  std::function<void()> on_report_due = [] {};
 };
 
 // What the job sets, in place of what its script does.
@@ -86,6 +87,7 @@ class ScriptTrainer final : public train::Trainer {
   void TakeWeights() override;
   void Finish() override;
   void SetProgress(uint32_t members, double epochs) override;
+  void SetGuard(const train::GuardSettings& settings) override;
   // See ScriptBatches::SetBatching. REQUIRES: paused.
   void SetBatching(const api::Batching& job);
   // Both from any thread.
@@ -142,6 +144,7 @@ class ScriptTrainer final : public train::Trainer {
   void HandBack();
   void SendBuffer(bool adds);
   void Merge();
+  bool Accepts(const UpdateNorms& norms, double rate);
   void NoteMerged();
   nlohmann::json Plan() const;
   void AnswerNext();
@@ -175,10 +178,10 @@ class ScriptTrainer final : public train::Trainer {
     bool listens = false;  // the script wants a message after the next exchange
   } last_hand_over_;
   int64_t unmerged_steps_ = 0;
+  double unmerged_rate_ = 0;  // the sum of their learning rates
   uint64_t hand_overs_ = 0;
   IdleCores cores_;
   SharedBuffer buffer_;
-  int not_finite_ = 0;  // times in a row
   uint64_t mixes_ = 0;  // of the store, at the last hand back
   ScriptBatches batches_;
   std::optional<ScriptBatches::Request> request_;  // the script waits for the answer
@@ -190,6 +193,7 @@ class ScriptTrainer final : public train::Trainer {
   std::function<void(absl::Status)> restored_;
 
   mutable Mutex mutex_;
+  int not_finite_ ABSL_GUARDED_BY(mutex_) = 0;  // updates in a row
   Chief chief_ ABSL_GUARDED_BY(mutex_);
   ExchangePlanner planner_ ABSL_GUARDED_BY(mutex_);
   std::string lr_scale_ ABSL_GUARDED_BY(mutex_);

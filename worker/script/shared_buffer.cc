@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "worker/script/idle_cores.h"
-#include "worker/script/merge.h"
 
 namespace grapevine::script {
 
@@ -31,11 +30,17 @@ void SharedBuffer::Release() {
   if (owned()) state_ = State::kWithScript;
 }
 
-void SharedBuffer::Merge(int64_t steps, std::function<void()> then) {
+void SharedBuffer::Merge(int64_t steps, std::function<bool(const UpdateNorms&)> accepts,
+                         std::function<void()> then) {
   GRAPEVINE_CHECK(state_ == State::kReceived);
   update_ = {.steps = steps};
   StartPass(
-      State::kMerging, [this] { update_.finite = AddUpdate(store_, weights_); }, std::move(then));
+      State::kMerging,
+      [this, accepts = std::move(accepts)] {
+        update_.discarded = !accepts(MeasureUpdate(store_, weights_, trained_));
+        if (!update_.discarded) AddUpdate(store_, weights_);
+      },
+      std::move(then));
 }
 
 void SharedBuffer::AwaitExchanges() {

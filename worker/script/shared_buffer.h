@@ -5,6 +5,7 @@
 #include <span>
 
 #include "worker/script/background_pass.h"
+#include "worker/script/merge.h"
 #include "worker/store/host_store.h"
 
 namespace grapevine::script {
@@ -34,7 +35,7 @@ class SharedBuffer {
   // The update that was merged last.
   struct Update {
     int64_t steps = 0;
-    bool finite = true;
+    bool discarded = false;  // none of it is in the store
     double seconds = 0;      // of its passes
     double cpu_seconds = 0;  // of its passes
   };
@@ -60,9 +61,10 @@ class SharedBuffer {
   // The script owns it from now on. REQUIRES: !busy().
   void Release();
 
-  // Starts to add the script's update of `steps` steps to the store. `then` is called in kMerged.
-  // REQUIRES: kReceived.
-  void Merge(int64_t steps, std::function<void()> then);
+  // Starts to add the script's update of `steps` steps to the store, if `accepts` returns true.
+  // That is called on the thread of the pass, and `then` in kMerged. REQUIRES: kReceived.
+  void Merge(int64_t steps, std::function<bool(const UpdateNorms&)> accepts,
+             std::function<void()> then);
   // REQUIRES: kMerged.
   void AwaitExchanges();
   // Does nothing unless it awaits exchanges.

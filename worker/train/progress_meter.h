@@ -35,7 +35,15 @@ class ProgressMeter {
     if (rate_seconds_ > 0) counts.samples_per_second = rate_samples_ / rate_seconds_;
   }
 
+  UpdateGuard::Verdict Judge(const Update& update) {
+    const UpdateGuard::Verdict verdict = guard.Judge(update);
+    counts.updates = guard.counts();
+    if (verdict == UpdateGuard::Verdict::kNotFinite) ++counts.skipped_steps;
+    return verdict;
+  }
+
   TrainerCounts counts;
+  UpdateGuard guard;
 
  private:
   // Weight left in the measured rate to what is a second old. A number of steps would not do: many

@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "api/exchange_histogram.h"
 #include "base/clock.h"
+#include "worker/train/update_guard.h"
 
 namespace grapevine::train {
 
@@ -32,6 +33,7 @@ struct TrainerCounts {
   double staleness_sum = 0;       // over steps
   std::array<uint64_t, kStalenessBuckets> staleness{};
   api::ExchangeBuckets step_seconds{};
+  UpdateCounts updates;
 };
 
 // What the trainer thread has spent some time on.
@@ -87,6 +89,7 @@ class Trainer {
   // Where the job is: the size of its roster (1 until told), and the epochs done by all
   // members together (0 until told).
   virtual void SetProgress(uint32_t members, double epochs) = 0;
+  virtual void SetGuard(const GuardSettings& settings) = 0;
 
   // Re-estimates the normalisation statistics in the store. No exchange may run meanwhile.
   virtual void Finalize(std::function<void(absl::StatusOr<Finalized>)> done) = 0;

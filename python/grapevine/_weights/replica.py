@@ -18,6 +18,7 @@ from .buffer import SharedBuffer
 from .optimizer_weights import OptimizerWeights
 from .probe import parameters
 from .reset import OptimizerReset
+from .rates import StepRates
 from .schedule_free import is_wrapper
 from .steps import ScaledRates, UnreportedSteps, is_capturing, rate_factor
 from .sync import ExchangePlan, WeightSync
@@ -38,6 +39,7 @@ class Replica:
         self._sync: WeightSync | None = None
         self._unreported = UnreportedSteps([])
         self._resets: list[OptimizerReset] = []  # one for each optimiser
+        self._rates = StepRates([])
         self._parameters: set[int] = set()  # their id()
         self._groups = 0  # of parameters, when training began
         self._steps = self._reported_steps = 0
@@ -61,6 +63,7 @@ class Replica:
         self.models, self.optimizers, self._options = models, optimizers, options
         self._parameters = {id(each) for model in models for each in model.parameters()}
         self._unreported = UnreportedSteps(optimizers)
+        self._rates = StepRates(optimizers)
         until_job_ends(register_optimizer_step_post_hook(self._reject_other_optimizer))
         for optimizer in optimizers:
             ScaledRates(optimizer, factor)
@@ -145,6 +148,9 @@ class Replica:
             raise Unsupported("a parameter group was added after the first epoch began, so workers that join later "
                               "would not have it; create all groups before join(), and freeze them until needed")
         self._unreported.note_step()
+        self._rates.note_step(rate_factor(self._lr_scale or self._options.lr_scale, self._connection.workers))
+        if (outer := self.sync.outer) is not None and outer.is_next:
+            self._rates.note_outer_step(outer.every)
         self._steps += 1
         if self._steps == _FIRST_STEPS * len(self.optimizers):
             self.sync.buffer.enlarge()
@@ -158,7 +164,7 @@ class Replica:
     def report(self) -> Message:
         """What has happened since the last call."""
         steps, self._reported_steps = self._steps - self._reported_steps, self._steps
-        report: Message = {"steps": steps, "step_seconds": self.sync.step_seconds,
+        report: Message = {"steps": steps, "step_seconds": self.sync.step_seconds, **self._rates.report(),
                            "learning_rate": float(self.optimizers[0].param_groups[0]["lr"])}
         now = time.monotonic()
         if self._loss is not None and now - self._loss_reported_at >= _LOSS_SECONDS:

@@ -77,6 +77,11 @@ class OuterStep:
     def set_every(self, every: int) -> None:
         self.every = every
 
+    @property
+    def is_next(self) -> bool:
+        """Whether the next call of `note_step` makes an outer step."""
+        return self._steps + 1 >= self.every
+
     def _weights(self) -> list[torch.Tensor]:
         return self._optimizer_weights.exact((slot.full() for slot in self._slots),
                                              [slot.tensor() for slot in self._slots])

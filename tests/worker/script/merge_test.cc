@@ -39,7 +39,7 @@ TEST(MergeTest, CountsEachChangeOnceWheneverAPeerMakesIt) {
       AddToAll(script, 1);
       peer_adds(2);
       std::vector<float> buffer = script;
-      ASSERT_TRUE(AddUpdate(store, buffer));
+      AddUpdate(store, buffer);
       peer_adds(4);
       WriteChanges(store, buffer, 0, kMergedElements);
       EXPECT_EQ(buffer, std::vector<float>(kMergedElements, 6));
@@ -58,7 +58,7 @@ TEST(MergeTest, TheLookaheadReachesOnlyTrainedWeightsOfTheScriptAndNeverTheStore
   const auto step = [&](float update, float lookahead) {
     AddToAll(script, update);
     std::vector<float> buffer = script;
-    ASSERT_TRUE(AddUpdate(store, buffer));
+    AddUpdate(store, buffer);
     WriteChanges(store, buffer, lookahead, 3);
     for (size_t i = 0; i < buffer.size(); ++i) script[i] += buffer[i];
   };
@@ -71,13 +71,32 @@ TEST(MergeTest, TheLookaheadReachesOnlyTrainedWeightsOfTheScriptAndNeverTheStore
   EXPECT_EQ(WeightsIn(store), script);
 }
 
-TEST(MergeTest, AddsNothingThatIsNotFinite) {
-  store::HostStore store(kMergedElements, 10);
+TEST(MergeTest, MeasuresTheTrainedWeightsAndChangesNothing) {
+  store::HostStore store(kMergedElements, 70);
   store.SetThreads(3);
-  std::vector<float> buffer(kMergedElements, 1);
-  buffer.back() = std::numeric_limits<float>::infinity();
-  EXPECT_FALSE(AddUpdate(store, buffer));
-  for (const float weight : WeightsIn(store)) ASSERT_TRUE(std::isfinite(weight));
+  store.Load(std::vector<float>(kMergedElements, 2));
+  std::vector<float> buffer(kMergedElements);
+  WriteWeights(store, buffer);
+  AddToAll(buffer, 3);
+  const UpdateNorms norms = MeasureUpdate(store, buffer, 900);
+  EXPECT_EQ(norms.update, 90);
+  EXPECT_EQ(norms.weights, 60);
+  EXPECT_EQ(WeightsIn(store), std::vector<float>(kMergedElements, 2));
+}
+
+TEST(MergeTest, TellsValuesThatAreNotFiniteFromLargeOnes) {
+  store::HostStore store(kMergedElements, 70);
+  for (const size_t at : {0, 69, 899, 900, 1002}) {
+    std::vector<float> buffer(kMergedElements, 1);
+    for (const float value : {INFINITY, -INFINITY, NAN}) {
+      buffer[at] = value;
+      EXPECT_TRUE(std::isnan(MeasureUpdate(store, buffer, 900).update)) << at;
+    }
+    buffer[at] = std::numeric_limits<float>::max();
+    const double norm = MeasureUpdate(store, buffer, 900).update;
+    EXPECT_TRUE(std::isfinite(norm)) << at;
+    EXPECT_EQ(norm > 1e19, at < 900) << at;
+  }
 }
 
 }  // namespace

@@ -258,6 +258,52 @@ TEST_F(ScriptTrainerTest, AResetOfTheOptimiserCountsAsASkippedStep) {
   EXPECT_EQ(trainer_->counts().skipped_steps, 1);
 }
 
+TEST_F(ScriptTrainerTest, AddsNoChunkOfAnUpdateThatIsNotFinite) {
+  Begin();
+  SetBuffer({5, 5, std::numeric_limits<float>::quiet_NaN()});
+  EXPECT_EQ(Ask({{"kind", "post"}})["discarded"], true);
+  EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
+}
+
+TEST_F(ScriptTrainerTest, DoesNotGiveUpWhileTheCoordinatorWouldReplaceIt) {
+  trainer_->SetGuard({.rejects = true});
+  Begin();
+  for (int i = 0; i < 30; ++i) {
+    SetBuffer({std::numeric_limits<float>::infinity(), 0, 0});
+    Ask({{"kind", "post"}});
+  }
+  EXPECT_TRUE(failure_.ok());
+  EXPECT_EQ(trainer_->counts().skipped_steps, 30);
+}
+
+TEST_F(ScriptTrainerTest, RejectsALargeUpdateUnlessTheScriptExplainsIt) {
+  trainer_->SetGuard({.rejects = true, .peers = {.length = 1, .size = 1}});
+  Begin();
+  SetBuffer({1001, 2, 3});
+  const json back = Ask({{"kind", "post"}, {"due", true}, {"rate_sum", 2}});
+  EXPECT_EQ(back["add"], false);
+  EXPECT_EQ(back["discarded"], true);
+  EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
+  EXPECT_THAT(Buffer(), ElementsAre(1, 2, 3));
+  EXPECT_EQ(steps_, 0);
+  EXPECT_EQ(trainer_->counts().updates.large_ratio, 500);
+  EXPECT_EQ(trainer_->counts().skipped_steps, 0);
+
+  SetBuffer({1001, 2, 3});
+  Ask({{"kind", "next"}, {"want", 1}, {"rate_sum", 6}});
+  EXPECT_FALSE(Ask({{"kind", "post"}, {"rate_sum", 6}}).contains("discarded"));
+  SetBuffer({2001, 2, 3});
+  EXPECT_EQ(Ask({{"kind", "post"}, {"rate_sum", 1}, {"training_changed", true}})["add"], true);
+  EXPECT_THAT(Store(), ElementsAre(2001, 2, 3));
+}
+
+TEST_F(ScriptTrainerTest, NeverRejectsAChangeOfTheSizeOfRoundingToBFloat16) {
+  trainer_->SetGuard({.rejects = true, .peers = {.length = 1e-9, .size = 1e-9}});
+  Begin();
+  SetBuffer({1 + 1.0f / 256, 2 + 2.0f / 256, 3 + 3.0f / 256});
+  EXPECT_EQ(Ask({{"kind", "post"}, {"rate_sum", 1}})["add"], true);
+}
+
 TEST_F(ScriptTrainerTest, NamesTheSamplesOfEachBatch) {
   Begin();
   ASSERT_TRUE(leases_.Add(1, {{.data_epoch = 1, .first_batch = 1, .end_batch = 3}}).ok());

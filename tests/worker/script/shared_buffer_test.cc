@@ -1,5 +1,6 @@
 #include "worker/script/shared_buffer.h"
 
+#include <cmath>
 #include <future>
 #include <limits>
 #include <vector>
@@ -10,6 +11,8 @@ namespace grapevine::script {
 namespace {
 
 using State = SharedBuffer::State;
+
+bool IsFinite(const UpdateNorms& norms) { return std::isfinite(norms.update); }
 
 // All weights are 1, in the store and in the script, which owns the buffer.
 class SharedBufferTest : public testing::Test {
@@ -39,7 +42,7 @@ TEST_F(SharedBufferTest, AHandOverGoesThroughTheStatesInOrder) {
   EXPECT_TRUE(buffer_.owned());
   EXPECT_FALSE(buffer_.merged());
 
-  buffer_.Merge(3, [this] { buffer_.AwaitExchanges(); });
+  buffer_.Merge(3, IsFinite, [this] { buffer_.AwaitExchanges(); });
   EXPECT_EQ(buffer_.state(), State::kAwaitsExchanges);
   EXPECT_EQ(buffer_.update().steps, 3);
   EXPECT_EQ(FirstInStore(), 4);
@@ -67,16 +70,16 @@ TEST_F(SharedBufferTest, LateMessagesDoNotChangeTheState) {
   buffer_.EndWait();
   EXPECT_EQ(buffer_.state(), State::kWithScript);
   buffer_.Receive();
-  buffer_.Merge(1, [] {});
+  buffer_.Merge(1, IsFinite, [] {});
   buffer_.Receive();
   EXPECT_EQ(buffer_.state(), State::kMerged) << "the update must not be merged twice";
 }
 
-TEST_F(SharedBufferTest, ReportsAnUpdateThatIsNotFinite) {
+TEST_F(SharedBufferTest, DiscardsAnUpdateThatIsNotAccepted) {
   weights_[0] = std::numeric_limits<float>::quiet_NaN();
   buffer_.Receive();
-  buffer_.Merge(1, [] {});
-  EXPECT_FALSE(buffer_.update().finite);
+  buffer_.Merge(1, IsFinite, [] {});
+  EXPECT_TRUE(buffer_.update().discarded);
   buffer_.WriteWeights();
   EXPECT_EQ(weights_, (std::vector<float>{1, 1}));
 }
@@ -90,7 +93,7 @@ TEST_F(LargeSharedBufferTest, IsBusyUntilItsOwnerFinishesThePass) {
   weights_[0] = 4;
   buffer_.Receive();
   int calls = 0;
-  buffer_.Merge(1, [&] { ++calls; });
+  buffer_.Merge(1, IsFinite, [&] { ++calls; });
   pass_done_.get_future().wait();
   EXPECT_EQ(buffer_.state(), State::kMerging);
   EXPECT_EQ(calls, 0);

@@ -2,6 +2,7 @@
 
 #include <cmath>
 #include <cstdint>
+#include <limits>
 #include <span>
 
 #include "worker/train/finite.h"
@@ -31,8 +32,12 @@ StepOutcome HostLearner::Learn(const TrainingBatch& batch, double learning_rate)
   if (!std::isfinite(result.loss) || !AllFinite(gradient_) || !AllFinite(statistics_)) {
     return {.loss = result.loss};
   }
-  if (options_.max_gradient_norm) optimizer::ClipToNorm(gradient_, *options_.max_gradient_norm);
-  if (options_.relative_limit) relative_limit_.Clip(gradient_, learning_rate);
+  optimizer::RelativeLimit limit = relative_limit_;  // a rejected gradient must not raise it
+  const double most = options_.max_gradient_norm.value_or(std::numeric_limits<double>::infinity());
+  const double norm = options_.relative_limit ? limit.Clip(gradient_, learning_rate)
+                                              : optimizer::ClipToNorm(gradient_, most);
+  if (!accepts_(learning_rate * norm, learning_rate)) return {.loss = result.loss};
+  relative_limit_ = limit;
   const uint64_t staleness = step_.OnGradient(gradient_, statistics_, learning_rate);
   return {.loss = result.loss,
           .applied = true,

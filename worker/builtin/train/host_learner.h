@@ -16,6 +16,7 @@ namespace grapevine::train {
 class HostLearner final : public Learner {
  public:
   HostLearner(const LearnerOptions& options, nn::Model& model, store::HostStore& store);
+  void SetCheck(const Check& accepts) override { accepts_ = accepts; }
   void Begin(const TrainingBatch& batch, double learning_rate) override;
   StepOutcome End() override { return outcome_; }
 
@@ -25,6 +26,7 @@ class HostLearner final : public Learner {
   const LearnerOptions options_;
   nn::Model& model_;
   store::HostStore& store_;
+  Check accepts_ = [](double, double) { return true; };
   SgdStep step_;
   optimizer::RelativeLimit relative_limit_;
   std::vector<float> weights_;

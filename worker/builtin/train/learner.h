@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 
@@ -35,8 +36,8 @@ struct TrainingBatch {
 
 struct StepOutcome {
   double loss = 0;  // mean over the batch
-  // False when the loss, the gradient or the normalisation statistics were not finite: the weights
-  // are then as they were.
+  // False when the loss, the gradient or the normalisation statistics were not finite, or the check
+  // has rejected the gradient: weights and momentum are then as they were.
   bool applied = false;
   uint64_t staleness = 0;  // exchanges mixed in between the reading of the weights and the update
   Duration blocked{};      // waiting for locks of the store
@@ -54,6 +55,11 @@ class Learner {
 
   // Whether a step may begin while another one is under way.
   virtual bool works_ahead() const { return false; }
+
+  // Sets what decides whether a finite gradient is applied. It gets the gradient's norm before
+  // clipping, times the learning rate. A learner on a GPU only clips, and never calls it.
+  using Check = std::function<bool(double length, double learning_rate)>;
+  virtual void SetCheck(const Check& /*accepts*/) {}
 
   // Begins a step; `batch` is not read afterwards. REQUIRES: none is under way, or at most one if
   // it works ahead; 2 <= batch.n() <= the job's batch size.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <bit>
 #include <deque>
+#include <limits>
 #include <stop_token>
 #include <thread>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "base/check.h"
 #include "base/mutex.h"
 #include "worker/builtin/dataset/prefetch.h"
+#include "worker/builtin/optimizer/clip.h"
 #include "worker/train/progress_meter.h"
 
 namespace grapevine::train {
@@ -45,7 +47,12 @@ class NetworkTrainer::Loop {
                    .seed = options_.seed,
                    .threads = options_.prefetch_threads,
                    .placements = options_.placements},
-                  dataset, [&leases] { return leases.Next(); }) {}
+                  dataset, [&leases] { return leases.Next(); }) {
+    learner_.SetCheck([this](double length, double rate) {
+      checked_ = true;
+      return Accepts(length, rate);
+    });
+  }
 
   void Start() {
     prefetch_.Start();
@@ -83,6 +90,11 @@ class NetworkTrainer::Loop {
   void SetProgress(uint32_t members, double epochs) {
     MutexLock lock(mutex_);
     progress_meter_.SetProgress(members, epochs);
+  }
+
+  void SetGuard(const GuardSettings& settings) {
+    MutexLock lock(mutex_);
+    progress_meter_.guard.Set(settings);
   }
 
   void AddJob(std::function<void(bool cancelled)> job) {
@@ -270,10 +282,20 @@ class NetworkTrainer::Loop {
     leases_.Done(step.draw);
   }
 
+  bool Accepts(double length, double rate) {
+    const Update update{length, rate, /*harmless=*/optimizer::RelativeLimit::kHarmlessStep};
+    MutexLock lock(mutex_);
+    return progress_meter_.Judge(update) == UpdateGuard::Verdict::kAccepted;
+  }
+
   void Note(const BegunStep& step, const StepOutcome& outcome, Time begun) {
     Tell(Activity::Kind::kStep, begun, outcome.blocked);
+    const bool checked = std::exchange(checked_, false);
+    if (!checked) {  // the guard still counts it
+      Accepts(outcome.applied ? 0 : std::numeric_limits<double>::quiet_NaN(), step.learning_rate);
+    }
     if (!outcome.applied) {
-      Skip(step);
+      Skip(step, /*finite=*/checked);
       return;
     }
     skipped_in_a_row_ = 0;
@@ -326,11 +348,11 @@ class NetworkTrainer::Loop {
 
   // Leaves the weights as they are. One bad batch, or one bad exchange that later ones average out,
   // must not end a job; many bad steps in a row mean that the weights themselves are bad.
-  void Skip(const BegunStep& step) {
+  void Skip(const BegunStep& step, bool finite) {
     {
       MutexLock lock(mutex_);
-      ++progress_meter_.counts.skipped_steps;
       progress_meter_.AddSamples(step.samples, step.draw.leased() ? 0 : step.samples);
+      if (finite || progress_meter_.guard.rejects()) return;
     }
     if (++skipped_in_a_row_ != kMaxSkippedInARow) return;
     Fail(absl::InternalError(
@@ -370,6 +392,7 @@ class NetworkTrainer::Loop {
   std::deque<BegunStep> begun_;  // at most two
   Time ended_ = Time::min();     // the last one that has ended
   int skipped_in_a_row_ = 0;
+  bool checked_ = false;  // the learner has called the check in the step under way
   bool failed_ = false;
 
   dataset::Prefetch prefetch_;
@@ -399,6 +422,7 @@ void NetworkTrainer::Resume() { loop_->Resume(); }
 void NetworkTrainer::SetProgress(uint32_t members, double epochs) {
   loop_->SetProgress(members, epochs);
 }
+void NetworkTrainer::SetGuard(const GuardSettings& settings) { loop_->SetGuard(settings); }
 TrainerCounts NetworkTrainer::counts() const { return loop_->counts(); }
 
 void NetworkTrainer::Evaluate(std::function<void(absl::StatusOr<Evaluation>)> done) {

@@ -58,6 +58,7 @@ class NetworkTrainer final : public Trainer {
   // The learning rate follows the job's epochs. Between calls the trainer estimates them as if
   // all members were as fast as itself. The estimate never decreases between two pauses.
   void SetProgress(uint32_t members, double epochs) override;
+  void SetGuard(const GuardSettings& settings) override;
   void Finalize(std::function<void(absl::StatusOr<Finalized>)> done) override;
   TrainerCounts counts() const override;
 

@@ -284,6 +284,32 @@ TEST(Trainer, BadWeightsAreReportedAndNothingIsApplied) {
   EXPECT_EQ(rig.trainer->counts().skipped_steps, 20);
 }
 
+TEST(Trainer, RejectedGradientsChangeNeitherWeightsNorMomentum) {
+  std::promise<void> done;
+  int steps = 0;
+  auto options = Small();
+  options.learning_rate = 1000;
+  options.on_step = [] { ADD_FAILURE() << "a step was applied"; };
+  options.on_failure = [](absl::Status) { ADD_FAILURE() << "the gradients are finite"; };
+  options.on_activity = [&](const Activity& activity) {
+    if (activity.kind == Activity::Kind::kStep && ++steps == 30) done.set_value();
+  };
+  TrainingRig rig(options);
+  const std::vector<float> before = rig.Weights();
+  rig.trainer->SetGuard({.rejects = true, .peers = {.length = 1e-6, .size = 1e-6}});
+  rig.GrantEpochs(10);
+  rig.trainer->Start();
+  rig.trainer->Resume();
+  done.get_future().wait();
+  rig.trainer->Pause();
+  EXPECT_EQ(rig.trainer->counts().updates.rejected, steps);
+  EXPECT_EQ(rig.trainer->counts().skipped_steps, 0);
+  EXPECT_EQ(rig.Weights(), before);
+  std::vector<float> momentum(rig.store->ChunkElements(0));
+  rig.store->SnapshotMomentum(0, momentum);
+  EXPECT_THAT(momentum, testing::Each(0));
+}
+
 // Files of MNIST's format, whose images are cut off once they are open.
 class LostFilesTest : public testing::Test {
  protected:

@@ -1,0 +1,76 @@
+#include "worker/train/update_guard.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+
+namespace grapevine::train {
+namespace {
+
+double MedianOf(const std::deque<UpdateScale>& updates, double UpdateScale::*field) {
+  std::array<double, UpdateGuard::kMostUpdates> values{};
+  const auto end = std::ranges::transform(updates, values.begin(), field).out;
+  const auto middle = values.begin() + updates.size() / 2;
+  std::nth_element(values.begin(), middle, end);
+  return *middle;
+}
+
+}  // namespace
+
+void UpdateGuard::Restart() {
+  restarted_ = true;
+  recent_.clear();
+  counts_.median_size = 0;
+  counts_.scale = {};
+}
+
+UpdateGuard::Verdict UpdateGuard::Judge(const Update& update) {
+  if (!std::isfinite(update.length)) {
+    counts_.healthy_in_a_row = 0;
+    return Verdict::kNotFinite;
+  }
+  if (!std::isfinite(update.rate) || update.rate <= 0) return Verdict::kAccepted;
+  if (IsLarge(update)) {
+    counts_.healthy_in_a_row = 0;
+    if (settings_.rejects) {
+      ++counts_.rejected;
+      return Verdict::kRejected;
+    }
+    ++counts_.accepted_large;
+  } else {
+    ++counts_.healthy;
+    ++counts_.healthy_in_a_row;
+  }
+  if (update.length > 0) Remember(update);  // with 16-bit weights, many round to 0
+  return Verdict::kAccepted;
+}
+
+bool UpdateGuard::IsLarge(const Update& update) {
+  const UpdateScale scale = counts_.scale.size > 0 || restarted_ ? counts_.scale : settings_.peers;
+  if (scale.size <= 0) return false;
+  const double ratio = update.length / update.rate / scale.size;
+  counts_.largest_ratio = std::max(counts_.largest_ratio, ratio);
+  if (ratio <= kLargeRatio || update.length <= kOverLength * scale.length ||
+      update.length <= update.harmless) {
+    return false;
+  }
+  counts_.large_ratio = ratio;
+  return true;
+}
+
+void UpdateGuard::Remember(const Update& update) {
+  if (recent_.size() == kMostUpdates) recent_.pop_front();
+  recent_.push_back({.length = update.length, .size = update.length / update.rate});
+  if (recent_.size() < kLeastUpdates) return;
+  counts_.median_size = MedianOf(recent_, &UpdateScale::size);
+  // A worker that joins late has not seen the job's highest median. If its peers' scale is far
+  // above its own median, it comes from that.
+  if (least_size_ == 0 && settings_.peers.size > 2 * counts_.median_size) {
+    least_size_ = settings_.peers.size;
+  }
+  least_size_ = std::max(least_size_, counts_.median_size * kOverHighest / kLargeRatio);
+  counts_.scale = {.length = MedianOf(recent_, &UpdateScale::length),
+                   .size = std::max(counts_.median_size, least_size_)};
+}
+
+}  // namespace grapevine::train

@@ -1,0 +1,80 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+
+namespace grapevine::train {
+
+// The change that one or more steps have made to the trained weights.
+struct Update {
+  double length = 0;    // its L2 norm; NaN if the weights are not finite
+  double rate = 0;      // the sum of the steps' learning rates; 0: only NaN is discarded
+  double harmless = 0;  // up to this length it is never large
+};
+
+// What an update is compared with. An update's size is its length divided by its rate.
+struct UpdateScale {
+  double length = 0;  // 0: unknown
+  double size = 0;
+};
+
+// What the coordinator sets.
+struct GuardSettings {
+  bool rejects = false;  // otherwise large updates are only counted
+  UpdateScale peers;     // used until this worker has a scale of its own
+};
+
+// Totals since the start, and the latest value of everything else.
+struct UpdateCounts {
+  int64_t healthy = 0;
+  int64_t healthy_in_a_row = 0;
+  int64_t rejected = 0;
+  int64_t accepted_large = 0;
+  double large_ratio = 0;    // size of the last large update, over that of the scale
+  double largest_ratio = 0;  // of all updates that were compared
+  double median_size = 0;    // of recent updates that were accepted; 0: too few
+  UpdateScale scale;
+};
+
+// Decides whether a worker's update may change the weights that other workers see. An update is
+// large if all of these hold:
+//
+// - Its size is kLargeRatio times the median of the recent ones that were accepted.
+// - Its size is kOverHighest times the highest such median so far. Gradients vanish once a model
+//   fits its data, and return with a batch that it does not fit.
+// - Its length is kOverLength times their median. Not every change shrinks with the learning rate
+//   or with the number of steps.
+// - It is longer than Update::harmless.
+//
+// Thread-compatible.
+class UpdateGuard {
+ public:
+  enum class Verdict : uint8_t { kAccepted, kRejected, kNotFinite };
+
+  static constexpr double kLargeRatio = 100, kOverHighest = 20, kOverLength = 10;
+  static constexpr size_t kLeastUpdates = 8, kMostUpdates = 32;  // of a median
+
+  void Set(const GuardSettings& settings) { settings_ = settings; }
+  // Earlier updates say nothing about the next ones, for instance since more layers are trained.
+  // Those are accepted until there is a new median.
+  void Restart();
+  Verdict Judge(const Update& update);
+
+  // While this holds, the coordinator replaces a worker whose updates keep being discarded.
+  // Otherwise one whose updates are never finite has to give up by itself.
+  bool rejects() const { return settings_.rejects; }
+  const UpdateCounts& counts() const { return counts_; }
+
+ private:
+  bool IsLarge(const Update& update);
+  void Remember(const Update& update);
+
+  GuardSettings settings_;
+  bool restarted_ = false;
+  std::deque<UpdateScale> recent_;
+  double least_size_ = 0;  // of the scale, from the highest median
+  UpdateCounts counts_;
+};
+
+}  // namespace grapevine::train
