@@ -393,6 +393,10 @@ bool Job::OnReport(Registrant& registrant, const topology::v1::Report& report, T
   if (dispatcher_) dispatcher_->OnReport(registrant.id, report, now);
   registrant.last_report = report.number();
   bool changed = ProgressChanged();
+  if (registrant.standing == Standing::kMember) {
+    changed |= update_monitor_.OnReport(registrant.id, registrant.rules.pod, report,
+                                        config_.failure_policy.reject_large_updates, now);
+  }
   for (const topology::v1::Warning& warning : report.warnings())
     changed |= NoteWarning(registrant.id, warning);
   if (registrant.id == Speaker()) Hear(report.says(), now);
@@ -482,6 +486,7 @@ void Job::BroadcastProgress(Time now) {
   progress_told_ = now;
   HubMessage message;
   topology::v1::Progress& progress = *message.mutable_progress();
+  update_monitor_.Fill(config_.failure_policy.reject_large_updates, progress);
   progress.set_members(static_cast<uint32_t>(members_));
   progress.set_speaker(Speaker());
   if (dispatcher_) {

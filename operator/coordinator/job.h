@@ -26,6 +26,7 @@
 #include "operator/coordinator/sink.h"
 #include "operator/coordinator/snapshot.h"
 #include "operator/coordinator/stats_aggregator.h"
+#include "operator/coordinator/update_monitor.h"
 
 namespace grapevine::coordinator {
 
@@ -195,6 +196,7 @@ class Job {
   RateWindow samples_rate_;
   RateWindow exchanges_rate_;
   LossMonitor loss_monitor_;
+  UpdateMonitor update_monitor_{health_};
   std::optional<Time> rates_noted_;
   std::optional<Time> progress_told_;  // it is also sent with each change of the roster
   int64_t notified_data_epochs_ = 0;

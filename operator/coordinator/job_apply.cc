@@ -103,6 +103,7 @@ RosterChange Job::Depart(const membership::Removal& removal, bool lost, Time now
   change.pod = member->rules.pod;
   member->standing = Standing::kDeparted;
   --members_;
+  update_monitor_.Leave(removal.id);
   aggregator_.Leave(removal.id, lost);
   health_.Leave(removal.id);
   if (JustTakenOver(now)) left_early_.insert(removal.id);
@@ -123,6 +124,7 @@ std::optional<RosterChange> Job::Admit(MemberId id) {
   ++members_;
   aggregator_.Admit(id, registrant->rules.pod, registrant->copy_seconds);
   aggregator_.SetDevice(id, registrant->device);
+  update_monitor_.Admit(id);
   std::string how(membership::RoleName(registrant->rules.assigned));
   LogInfo("member {} of pod {} joined (start: {})", id, registrant->rules.pod, how);
   return RosterChange{

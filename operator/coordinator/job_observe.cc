@@ -52,6 +52,7 @@ Snapshot Job::Observe() const {
                     .unfit = unfit_,
                     .warnings = warnings_,
                     .unhealthy = health_.entries(),
+                    .diverged = update_monitor_.diverged(),
                     .used_up_recorded = used_up_recorded_,
                     .samples_per_second = samples_rate_.PerSecond().value_or(0),
                     .guessing_for = loss_monitor_.guessing_for(),
