@@ -24,7 +24,6 @@ constexpr size_t kLongestReason = 64;
 constexpr size_t kLongestMessage = 4096;
 constexpr size_t kLongestWarning = 1000;
 constexpr size_t kMostWarnings = 8;
-constexpr size_t kMostSaid = 16 << 10;  // it goes to each member
 
 // True if the API server accepts `text` as the reason of a condition.
 bool IsReason(const std::string& text) {
@@ -130,6 +129,7 @@ Job::Job(const JobConfig& config, const JobRecord& before, uint64_t first_reques
       graph_(std::make_shared<const graph::Graph>()),
       made_at_(now) {
   TakeOver(before, now);
+  UpdateChief();
 }
 
 void Job::SetConfig(const JobConfig& config) {
@@ -210,6 +210,7 @@ absl::Status Job::Resume(Registrant& member, const topology::v1::Register& regis
     LogInfo("member {} of pod {} has reconnected", member.id, member.rules.pod);
     if (absl::Status status = TakeBuilt(member, registration.built()); !status.ok()) return status;
     if (dispatcher_) dispatcher_->Adopt(member.id, registration);
+    chief_.Inherit(registration.chief());
   }
   member.averages_at_once = AveragesAtOnce(registration, config_);
   member.has_heard = false;
@@ -399,7 +400,7 @@ bool Job::OnReport(Registrant& registrant, const topology::v1::Report& report, T
   }
   for (const topology::v1::Warning& warning : report.warnings())
     changed |= NoteWarning(registrant.id, warning);
-  if (registrant.id == Speaker()) Hear(report.says(), now);
+  changed |= NoteActivity(registrant, report, now);
   if (ending_.state().finish_since && registrant.standing == Standing::kMember) {
     const bool equal = report.equal_members() == 0 || report.equal_members() >= members_;
     changed |= report.settled() && equal && !registrant.settled;
@@ -457,54 +458,6 @@ bool Job::OnEvaluated(const Registrant& registrant, const topology::v1::Evaluate
   return true;
 }
 
-void Job::Hear(const std::string& words, Time now) {
-  if (words.empty() || words == said_) return;
-  if (words.size() > kMostSaid) {
-    LogWarn("the chief's message is dropped: it must have at most {} bytes, got {}", kMostSaid,
-            words.size());
-    return;
-  }
-  said_ = words;
-  for (auto& [id, registrant] : registrants_.by_id) registrant.has_heard = false;
-  BroadcastProgress(now);
-}
-
-// The member with the lowest id, which is also the one that finalizes. The next one follows when it
-// leaves the roster. Members that see the checkpoints come first: a script saves beside them.
-MemberId Job::Speaker() const {
-  if (!config_.scripted) return 0;
-  MemberId first = 0;
-  for (const auto& [id, registrant] : registrants_.by_id) {
-    if (registrant.standing != Standing::kMember) continue;
-    if (!registrant.rules.lacks_checkpoints) return id;
-    if (first == 0) first = id;
-  }
-  return first;
-}
-
-void Job::BroadcastProgress(Time now) {
-  progress_told_ = now;
-  HubMessage message;
-  topology::v1::Progress& progress = *message.mutable_progress();
-  update_monitor_.Fill(config_.failure_policy.reject_large_updates, progress);
-  progress.set_members(static_cast<uint32_t>(members_));
-  progress.set_speaker(Speaker());
-  if (dispatcher_) {
-    progress.set_data_epochs(dispatcher_->ledger().ScheduleFraction());
-    progress.set_fraction(dispatcher_->ledger().percent() / 100);
-    const auto [opener, data_epoch] = dispatcher_->opened();
-    const Registrant* const has_turn = registrants_.Find(opener);
-    const bool lost = has_turn == nullptr || has_turn->standing != Standing::kMember;
-    if (config_.scripted && opener != 0 && lost) progress.set_inherited_turn(data_epoch + 1);
-  }
-  for (auto& [id, registrant] : registrants_.by_id) {
-    if (registrant.standing != Standing::kMember) continue;
-    progress.set_recorded_report(registrant.recorded_report);
-    progress.set_said(std::exchange(registrant.has_heard, true) ? "" : said_);
-    Send(registrant, message);
-  }
-}
-
 void Job::Tick(Time now) {
   AwaitMembers(now);
   if (members_ > 0) had_members_at_ = now;
@@ -520,12 +473,15 @@ void Job::Tick(Time now) {
                          dispatcher_->ledger().samples_done());
     }
   }
-  if (!progress_told_ || now - *progress_told_ >= kProgressInterval) BroadcastProgress(now);
+  if (UpdateChief() || !progress_told_ || now - *progress_told_ >= kProgressInterval) {
+    BroadcastProgress(now);
+  }
 }
 
 void Job::Forgive(Duration pause) {
   for (auto& [id, registrant] : registrants_.by_id) {
     registrant.rules.last_report += pause;
+    registrant.stalls.Forgive(pause);
     if (registrant.rules.broken_since) *registrant.rules.broken_since += pause;
   }
   Postpone(evaluation_.request, pause);

@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "api/topology.pb.h"
 #include "base/clock.h"
+#include "operator/coordinator/chief_role.h"
 #include "operator/coordinator/directives.h"
 #include "operator/coordinator/health_log.h"
 #include "operator/coordinator/job_config.h"
@@ -80,9 +81,6 @@ class Job {
  private:
   double DataEpochs() const { return dispatcher_ ? dispatcher_->ledger().ScheduleFraction() : 0; }
   void SendView(Registrant& registrant);
-  void BroadcastProgress(Time now);
-  MemberId Speaker() const;  // see topology::v1::Progress; 0: none
-  void Hear(const std::string& words, Time now);
   void SendAssign(Registrant& registrant, const topology::v1::Register& registration);
   absl::Status Resume(Registrant& member, const topology::v1::Register& registration, Time now);
   void SendPending(Registrant& member);
@@ -115,10 +113,20 @@ class Job {
   void RecallLeases(Time now);
   void SendFinish(Time now);
   void AskToFinalize(const Directives::ToMember& asked, Time now);
+  void AskToSave(const Directives::ToMember& asked, Time now);
   void AskToEvaluate(MemberId member, Time now);
   void NoteUnanswered(const Pending& request, Time now);
   // `member` is gone: drops the requests that it has not answered.
   void GiveUpOn(MemberId member, Time now);
+
+  // --- stalls and the chief (job_progress.cc) ---
+
+  // These three return true if something has changed.
+  bool NoteActivity(Registrant& member, const topology::v1::Report& report, Time now);
+  bool JudgeStall(Registrant& member, const topology::v1::Report& report, Time now);
+  bool UpdateChief();
+  void Hear(const std::string& words, Time now);
+  void BroadcastProgress(Time now);
 
   // --- from an earlier coordinator (job_takeover.cc) ---
 
@@ -142,6 +150,7 @@ class Job {
   // The roster and its graph.
   MemberId next_member_ = 1;
   Registrants registrants_;
+  ChiefRole chief_{registrants_, health_};
   size_t members_ = 0;
   std::optional<Time> had_members_at_;  // the last Tick with members, or the takeover
   std::optional<Time> training_since_;

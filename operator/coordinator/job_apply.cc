@@ -52,8 +52,7 @@ uint64_t Job::Apply(const Directives& directives, const Clock& clock) {
   if (directives.settled) ending_.SetSettled(*directives.settled, now);
   if (directives.finalize) AskToFinalize(*directives.finalize, now);
   if (directives.evaluate) AskToEvaluate(*directives.evaluate, now);
-  if (directives.write_checkpoint)
-    saving_.Ask(*directives.write_checkpoint, /*is_final=*/false, now);
+  if (directives.write_checkpoint) AskToSave(*directives.write_checkpoint, now);
   if (directives.stop) StopEveryone(*directives.stop);
   return epoch_;
 }
@@ -122,6 +121,7 @@ std::optional<RosterChange> Job::Admit(MemberId id) {
   if (registrant == nullptr || registrant->standing != Standing::kWaiting) return std::nullopt;
   registrant->standing = Standing::kMember;
   ++members_;
+  chief_.OnAdmitted(id);
   aggregator_.Admit(id, registrant->rules.pod, registrant->copy_seconds);
   aggregator_.SetDevice(id, registrant->device);
   update_monitor_.Admit(id);
@@ -152,6 +152,7 @@ void Job::Publish(const Publication& publication, const Clock& clock) {
   const Time published = clock.Now();
   graph_edits_.Add(static_cast<double>(publication.edits));
   publish_seconds_.Add(ToSeconds(published - publication.noticed));
+  UpdateChief();
   BroadcastProgress(published);
   if (dispatcher_ && config_.has_centre)
     dispatcher_->SetCentre(graph::CentreOf(*graph_), published);
@@ -232,6 +233,11 @@ void Job::AddDonors(MemberId joiner, topology::v1::Start& start) const {
     const bool answers = registrant.sink && !registrant.address.empty();
     if (id != joiner && answers && (member || waits_with_state)) donors.push_back(&registrant);
   }
+  const auto avoid = [&donors](const auto& unhealthy) {
+    if (!std::ranges::all_of(donors, unhealthy)) std::erase_if(donors, unhealthy);
+  };
+  avoid([](const Registrant* donor) { return donor->stalled; });
+  avoid([this](const Registrant* donor) { return health_.IsSuspect(donor->id); });
   for (size_t i = 0; i < std::min(donors.size(), kMostDonors); ++i) {
     const Registrant& donor = *donors[(joiner + i) % donors.size()];
     topology::v1::Peer& peer = *start.add_donors();
@@ -279,8 +285,16 @@ void Job::NoteUnanswered(const Pending& request, Time now) {
 
 void Job::AskToFinalize(const Directives::ToMember& asked, Time now) {
   const std::optional<Pending>& before = ending_.state().finalize;
+  if (before && config_.scripted) ending_.OnGone(before->member);  // it has resigned as the chief
   if (before && !saving_.state().request) NoteUnanswered(*before, now);
   ending_.AskToFinalize(asked, now);
+}
+
+void Job::AskToSave(const Directives::ToMember& asked, Time now) {
+  const std::optional<Pending>& before = saving_.state().request;
+  const Registrant* late = before ? registrants_.Find(before->member) : nullptr;
+  if (late != nullptr && late->stalled) saving_.Drop();  // its volume is not the cause
+  saving_.Ask(asked, /*is_final=*/false, now);
 }
 
 void Job::AskToEvaluate(MemberId member, Time now) {

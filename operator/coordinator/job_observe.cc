@@ -25,6 +25,7 @@ void AddRegistrants(const std::map<MemberId, Registrant>& registrants, const Hea
     view.connected = registrant.sink != nullptr;
     view.settled = registrant.settled;
     view.suspect = health.IsSuspect(id);
+    view.stalled = registrant.stalled;
     if (registrant.standing == Standing::kWaiting) view.transfer = registrant.transfer;
   }
 }
@@ -45,6 +46,8 @@ Snapshot Job::Observe() const {
   Snapshot snapshot{.known = true,
                     .had_registrants = next_member_ > 1,
                     .graph = graph_,
+                    .chief = chief_.chief(),
+                    .chief_resigns = chief_.resigns(),
                     .epoch = epoch_,
                     .views_unknown = epoch_ != graph_epoch_,
                     .taken_over_at = taken_over_at_,
@@ -116,7 +119,7 @@ JobStats Job::Stats() const {
   stats.result = ending_.result();
   stats.chief = now.ending.finalize ? now.ending.finalize->member
                 : stats.result      ? stats.result->member
-                                    : Speaker();
+                                    : now.chief;
   if (now.ending.final_result) stats.final_checkpoint = now.ending.final_result->checkpoint;
   stats.meeting = now.ending.meeting;
   return stats;

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "operator/coordinator/sink.h"
+#include "operator/coordinator/stall_detector.h"
 #include "operator/membership/roster.h"
 
 namespace grapevine::coordinator {
@@ -63,6 +64,9 @@ struct Registrant {
   bool has_heard = false;  // what the job's speaker said last
   bool awaited =
       false;  // a member from an earlier coordinator that has not registered with this one yet
+  StallDetector stalls;
+  bool stalled = false;        // by that, or by failurePolicy.stallSeconds
+  Duration described_pause{};  // in the health log; it is updated when the pause has doubled
   double copy_seconds = 0;
   std::string transfer;                   // see RegistrantView
   std::optional<std::string> unreadable;  // why it could not load its assigned checkpoint

@@ -28,6 +28,7 @@ struct RegistrantView {
   bool settled = false;  // has reported since Finish that its model agrees with its neighbours'
   bool awaited = false;  // an earlier leader's member that has not come back yet
   bool suspect = false;  // see HealthLog::IsSuspect
+  bool stalled = false;  // it makes no progress, so it is also suspect
   std::string transfer;  // the progress of a long state transfer to it, as text; empty for none
 };
 
@@ -108,6 +109,8 @@ struct Snapshot {
   std::vector<RegistrantView> departed;       // left the roster, but their streams are still open
   bool had_registrants = false;               // any worker has ever registered with the job
   std::shared_ptr<const graph::Graph> graph;  // never null
+  MemberId chief = 0;                         // of a script's job; 0: none
+  bool chief_resigns = false;                 // see ChiefRole::resigns
   uint64_t epoch = 0;
   // Members have views of this epoch from an earlier coordinator, and this coordinator lacks the
   // graph: the next one must go to all members.

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "operator/training_job/policy/completion.h"
+#include "operator/training_job/policy/stalls.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -35,11 +36,21 @@ Duration WriteLimit(const Observed& observed) {
   return observed.pausing() ? kSuspendLimit : kCheckpointLimit;
 }
 
-// nullopt while a member writes one and is not late.
+// Whether the member that was asked is stalled, and one of `members` is not.
+bool WriterIsStalled(const coordinator::Snapshot& coordinator,
+                     const std::vector<MemberId>& members) {
+  return IsStalled(coordinator, coordinator.saving.request->member) &&
+         !IsStalled(coordinator, Healthiest(coordinator, members).front());
+}
+
+// nullopt while a member writes one and is neither late nor stalled.
 std::optional<MemberId> CheckpointWriterNow(const Observed& observed,
-                                            const std::vector<MemberId>& members) {
+                                            const std::vector<MemberId>& candidates) {
+  const std::vector<MemberId> members = Healthiest(observed.coordinator, candidates);
   const std::optional<coordinator::Pending>& pending = observed.coordinator.saving.request;
-  if (!pending) return CheckpointWriter(observed.coordinator, members);
+  if (!pending || WriterIsStalled(observed.coordinator, members)) {
+    return CheckpointWriter(observed.coordinator, members);
+  }
   return WhoInstead(*pending, WriteLimit(observed), members, observed.now);
 }
 
@@ -141,7 +152,7 @@ bool ReadyToSuspend(const Observed& observed, coordinator::Directives& directive
     const bool hangs = observed.now - coordinator.saving.request->since >= kSuspendLimit;
     const bool last =
         TriesInVain(coordinator) + 1 >= std::min<int64_t>(kMostTries, std::ssize(members));
-    if (hangs && last) return true;
+    if (hangs && last && !WriterIsStalled(coordinator, members)) return true;
   } else if (coordinator.saving.unwritten) {
     if (coordinator.saving.unwritten->tries >= kMostTries) return true;
   } else if (coordinator.saving.tried_at >= recalled && LastIsWritten(coordinator)) {

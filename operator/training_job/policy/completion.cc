@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "operator/training_job/policy/checkpoint_policy.h"
+#include "operator/training_job/policy/stalls.h"
 #include "operator/training_job/status/unconnected_scripts.h"
 
 namespace grapevine::training_job {
@@ -54,12 +55,10 @@ std::string Unsaved(const Observed& observed, const api::ResultStatus& result) {
                      problem && !problem->message.empty() ? ": " + problem->message : "");
 }
 
-// Picks another member after an error, since the cause may be the last one's disk. For scripts it
-// starts with the first member, so that a new leader asks the same one as its predecessor.
+// Picks another member after an error, since the cause may be the last one's disk.
 MemberId NextFinalizer(const Observed& observed, const std::vector<MemberId>& connected) {
   const coordinator::Snapshot& coordinator = observed.coordinator;
-  const MemberId writer =
-      observed.job.spec.scripted ? connected.front() : CheckpointWriter(coordinator, connected);
+  const MemberId writer = CheckpointWriter(coordinator, connected);
   const auto first = std::ranges::find(connected, writer) - connected.begin();
   return connected[static_cast<size_t>(first + coordinator.ending.finalize_errors) %
                    connected.size()];
@@ -68,9 +67,13 @@ MemberId NextFinalizer(const Observed& observed, const std::vector<MemberId>& co
 // Asks again for a finalize if the answer is late, or the final checkpoint.
 void FinalizeAnew(const Observed& observed, const std::vector<MemberId>& connected,
                   const std::string& path, coordinator::Directives& directives) {
-  // Only activeDeadlineSeconds limits how long a script may take.
-  if (observed.job.spec.scripted) return;
   const coordinator::Snapshot& coordinator = observed.coordinator;
+  if (observed.job.spec.scripted) {  // a script may take any time, as long as it is the chief
+    if (coordinator.ending.finalize->member != coordinator.chief) {
+      directives.finalize = {.member = coordinator.chief, .path = path};
+    }
+    return;
+  }
   const bool disk_hangs = coordinator.saving.request.has_value();
   const coordinator::Pending& late =
       disk_hangs ? *coordinator.saving.request : *coordinator.ending.finalize;
@@ -178,6 +181,10 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
                   fmt::format("the job ran longer than activeDeadlineSeconds ({})",
                               *observed.job.spec.active_deadline_seconds)};
   }
+  if (const auto pod = StopsWithout(observed)) {
+    return Ending{false, "Stopped",
+                  fmt::format("stopped by the user, without waiting for the stalled pod {}", *pod)};
+  }
   if (StopRequested(observed) && Members(observed).empty() && !script_runs_on) {
     return Ending{false, "Stopped", "stopped by the user"};
   }
@@ -196,12 +203,16 @@ std::optional<Duration> WindUp(const Observed& observed, coordinator::Directives
   const bool has_result = FinalResult(observed).has_value();
   if (members.empty() || (has_result && coordinator.ending.idle)) return std::nullopt;
   std::vector<MemberId> connected = Candidates(coordinator, directives);
+  if (observed.job.spec.scripted) {  // another script would write while the chief may do so
+    std::erase_if(connected, [&](MemberId id) { return id != coordinator.chief; });
+  }
   if (connected.empty()) return 100ms;
   const std::vector<MemberId> writers = CheckpointWriters(coordinator, connected);
-  if (!writers.empty()) connected = writers;
+  connected = Healthiest(coordinator, writers.empty() ? connected : writers);
   const std::string path = writers.empty() ? "" : FinalCheckpointPath(observed);
   if (coordinator.ending.finalize) {
     FinalizeAnew(observed, connected, path, directives);
+    SaveBeforeStop(observed, directives);
     return std::nullopt;
   }
   if (!coordinator.ending.idle) {

@@ -40,8 +40,8 @@ bool StopRequested(const Observed& observed);
 
 // Takes a job through its end. Sends `finish` once the record says that the samples are used up
 // (see coordinator/job_record.h) or the user asks to stop. Once the models agree, sends `idle` to
-// all and `finalize` to one. Adds to `directives`, which must already say who leaves; returns when
-// to look again. REQUIRES: not ended. Pure.
+// all and `finalize` to one, which for a script is the chief. Adds to `directives`, which must
+// already say who leaves; returns when to look again. REQUIRES: not ended. Pure.
 std::optional<Duration> WindUp(const Observed& observed, coordinator::Directives& directives);
 
 // At least twice as long as the last evaluation took. If a member did not answer in time, the time

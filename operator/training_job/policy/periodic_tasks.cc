@@ -5,6 +5,7 @@
 
 #include "operator/training_job/policy/checkpoint_policy.h"
 #include "operator/training_job/policy/completion.h"
+#include "operator/training_job/policy/stalls.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -40,7 +41,7 @@ std::optional<Duration> SchedulePeriodicTasks(const Observed& observed,
   if (members.empty() || observed.pausing() || coordinator.ending.finish_since ||
       coordinator.samples_used_up)
     return std::nullopt;
-  const auto evaluation = Evaluate(observed, members, directives);
+  const auto evaluation = Evaluate(observed, Healthiest(coordinator, members), directives);
   const auto checkpoint = SaveWhileTraining(observed, members, directives);
   if (!evaluation) return checkpoint;
   return checkpoint ? std::min(*evaluation, *checkpoint) : evaluation;

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "api/topology.pb.h"
+#include "base/clock.h"
+
+namespace grapevine::coordinator {
+
+// Measures the pauses of one member, from the activity in its reports. A pause is a time in which
+// the member has work and makes no progress. Thread-compatible.
+class StallDetector {
+ public:
+  // A member is stalled once its pause is kFactor times as long as its longest earlier one in the
+  // same place, and at least as long as one of the two minimums.
+  static constexpr int kFactor = 5;
+  static constexpr Duration kMinimumInSteps = 30s;  // in its loader or its step
+  static constexpr Duration kMinimum = 120s;        // elsewhere, and in its first steps
+  static constexpr int64_t kFirstSteps = 3;         // that may compile the model
+
+  void OnReport(const topology::v1::Report& report, Time now);
+  void Forgive(Duration pause) { since_ += pause; }
+
+  // All as of the last report.
+  bool known() const { return activity_.has_value(); }  // workers of 0.3 report no activity
+  // Whether it evaluates or saves as the chief, or runs the code after finish().
+  bool may_be_writing() const;
+  Duration pause() const { return pause_; }
+  bool stalled() const;
+  // For the user: the length and place of the pause. REQUIRES: known().
+  std::string Describe() const;
+
+ private:
+  std::optional<topology::v1::Activity> activity_;
+  int64_t steps_ = 0;
+  Time since_{};  // the first report with this activity
+  Duration pause_{};
+  std::map<topology::v1::Activity::Place, Duration> longest_;  // of the pauses that have ended
+};
+
+}  // namespace grapevine::coordinator
