@@ -81,6 +81,7 @@ void MakeLeases(uint64_t own_seed, int64_t batch_size, const JobPartsOptions& op
       .batches_per_epoch = train::BatchesPerEpoch(job.samples, batch_size),
       .seed = own_seed,
       .on_starved = [&job, on_report_due = options.on_report_due](bool starved) {
+        job.starved = starved;
         job.driver->SetStarved(starved);
         if (starved) return on_report_due();
         if (job.script_trainer != nullptr) job.script_trainer->Wake();
@@ -100,10 +101,18 @@ void MakeTraining(const JobPartsOptions& options, JobParts& job) {
   if (!job.compute->device().empty()) trainer.prefetch_threads = options.threads;
   trainer.placements = TableForGpu(job) != nullptr;
   trainer.on_step = [driver] { driver->NoteStep(); };
-  if (TrainerWaits(job)) trainer.await_exchanges = [driver] { driver->AwaitExchanges(); };
-  if (ExchangePolicyOf(job.spec).pace != wire::Pace::kFree) {
-    trainer.on_rest = [driver](bool rests) { driver->SetResting(rests); };
+  if (TrainerWaits(job)) {
+    trainer.await_exchanges = [&job] {
+      job.awaits_exchanges = true;
+      job.driver->AwaitExchanges();
+      job.awaits_exchanges = false;
+    };
   }
+  const bool paced = ExchangePolicyOf(job.spec).pace != wire::Pace::kFree;
+  trainer.on_rest = [&job, paced](bool rests) {
+    job.rests = rests;
+    if (paced) job.driver->SetResting(rests);
+  };
   trainer.on_failure = options.on_failure;
   if (metrics::Profile* const profile = options.profile) {
     trainer.on_activity = [profile](const train::Activity& each) { profile->OnActivity(each); };
@@ -155,6 +164,20 @@ std::vector<dataset::Warning> JobParts::Warnings() const {
     warnings.push_back({.reason = "RareExchanges", .message = std::move(rare)});
   }
   return warnings;
+}
+
+void JobParts::FillActivity(topology::v1::Report& report) const {
+  using topology::v1::Activity;
+  if (script_trainer == nullptr) {
+    const train::TrainerCounts counts = trainer->counts();
+    const bool waits = starved || rests || awaits_exchanges;
+    report.mutable_activity()->set_place(waits ? Activity::PLACE_WAITING : Activity::PLACE_STEP);
+    report.mutable_activity()->set_count(counts.steps + counts.skipped_steps);
+  } else if (const auto& activity = script_trainer->activity(); activity.memory()) {
+    report.mutable_activity()->set_place(static_cast<Activity::Place>(activity.place()));
+    report.mutable_activity()->set_count(activity.count());
+    report.set_resigned(activity.Resigned());
+  }
 }
 
 std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,

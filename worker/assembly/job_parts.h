@@ -48,6 +48,10 @@ struct JobParts {
   checkpoint::FrozenFiles frozen_files;      // used only by tasks
   std::set<std::string> finite_checkpoints;  // written or checked here; used only by tasks
   std::atomic<bool> rejected_donor = false;  // its script's state was not finite
+  // Why the trainer of a built-in model makes no steps.
+  std::atomic<bool> starved = true;
+  std::atomic<bool> rests = false;  // it is paused or evaluates
+  std::atomic<bool> awaits_exchanges = false;
   // Null where a script trains.
   std::unique_ptr<const dataset::Dataset> dataset;
   std::unique_ptr<train::Compute> compute;
@@ -67,6 +71,8 @@ struct JobParts {
   // What the job's user should know of, as the reports tell it to the coordinator.
   std::vector<dataset::Warning> Warnings() const;
   checkpoint::FiniteCheck MakeFiniteCheck() const { return {layout, script && script->has_nan}; }
+  // Sets `activity` and `resigned`.
+  void FillActivity(topology::v1::Report& report) const;
 };
 
 // Why a job can never run here, as the Unfit message tells the coordinator.

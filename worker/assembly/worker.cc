@@ -136,6 +136,9 @@ void Worker::OnBuilt(const std::shared_ptr<JobParts>& job, const proto::Built& b
   job->driver->SetStarved(true);  // until the first lease
   job->driver->Start();
   job->trainer->Start();
+  if (job->script_trainer != nullptr && job->script_trainer->activity().memory()) {
+    options_.script->Send({{"kind", "activity"}}, job->script_trainer->activity().memory());
+  }
   SetJob(job);
   session.OnBuilt(job->uid, built);
 }
@@ -241,7 +244,9 @@ void Worker::SetProgress(const proto::Progress& progress) {
   const uint64_t chief = progress.speaker() != 0 ? progress.speaker() : 1;
   job_->script_trainer->SetChief({.is_chief = chief == job_->member,
                                   .message = progress.said(),
-                                  .inherited_turn = progress.inherited_turn() - 1});
+                                  .inherited_turn = progress.inherited_turn() - 1,
+                                  .resign = progress.resign()});
+  job_->script_trainer->SetStalled(progress.stalled());
 }
 
 void Worker::Train() {
@@ -347,6 +352,7 @@ void Worker::EvaluateSlice(const proto::EvaluateSlice& request) {
 void Worker::FillReport(proto::Report& report) {
   if (!job_) return;
   worker::FillReport(CountsOf(*job_), baseline_, report);
+  job_->FillActivity(report);
   if (job_->script_trainer != nullptr) report.set_says(job_->script_trainer->chief_message());
   job_->transfer.Fill(report);
   *report.mutable_partners() = job_->partners.Take();

@@ -97,6 +97,7 @@ void Session::OnConnected() {
   registration.set_address(options_.address);
   registration.set_member(member_);
   registration.set_job_uid(job_uid_);
+  registration.set_chief(chief_);
   registration.set_holds_state(holds_state_);
   registration.set_averages_at_once(true);
   registration.set_awaits_script(true);
@@ -164,6 +165,7 @@ void Session::OnDirective(const proto::HubMessage& message) {
       return OnView(message.view());
     case proto::HubMessage::kProgress:
       parts_.leases()->Forget(message.progress().recorded_report());
+      chief_ = message.progress().speaker();
       return parts_.SetProgress(message.progress());
     case proto::HubMessage::kLease:
       return OnLease(message.lease());

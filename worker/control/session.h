@@ -167,6 +167,7 @@ class Session {
   bool registered_ = false;  // on this stream
   bool left_ = false;
   uint64_t member_ = 0;
+  uint64_t chief_ = 0;  // as last named
   std::string job_uid_;
   std::string spec_json_;      // the newest
   bool spec_changed_ = false;  // since the parts were told of it

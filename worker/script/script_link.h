@@ -24,6 +24,7 @@ namespace grapevine::script {
 //   log        sidecar  memory: the last line of its log, always
 //   assigned   sidecar  member, job
 //   model      script   memory: see ScriptModel; the buffer           box, once it is a member
+//   activity   sidecar  memory: see ScriptActivity
 //   box        sidecar  hands back the buffer: add, members, plan;    post, at a later step
 //                       discarded: the update was; memory: a state
 //   post       script   hands over the buffer: steps, step_seconds,   box
@@ -36,7 +37,8 @@ namespace grapevine::script {
 //   post       sidecar  requests the buffer                           post, if the script owns it
 //   next       script   want, start, wait, skip, done; as post        next: see ScriptBatches
 //   next       sidecar  drawn, started, over, members, data_epochs;
-//                       plan; speaks, said, inherited_turn: see Chief
+//                       plan; speaks, said, inherited_turn: see Chief;
+//                       term: see ScriptActivity
 //   say        script   text: the chief's message
 //   state      sidecar  whole: with the weights; stored: see          state: whole, frozen; memory:
 //                       ScriptStates; memory: digests to leave out    see SavedState. Or: error.
@@ -45,7 +47,7 @@ namespace grapevine::script {
 //   load       sidecar  memory: such a state                          loaded
 //   status     script                                                 status: see the options
 //   finish     script   done; as post                                 finalize, on one member
-//   finalize   sidecar  speaks, said, inherited_turn                  finalized
+//   finalize   sidecar  speaks, said, inherited_turn, term            finalized
 //   finalized  script   loss, accuracy, metrics                       saved
 //   again      sidecar  the job goes back, and this script cannot
 //   leave      script   done; reason, for the job's event

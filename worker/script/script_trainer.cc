@@ -50,7 +50,13 @@ ScriptTrainer::ScriptTrainer(ScriptTrainerOptions options, ScriptLink& link,
 ScriptTrainer::~ScriptTrainer() { Stop(); }
 
 void ScriptTrainer::Start() {
-  link_.Do([this] { link_.SetReceiver([this](const Message& message) { On(message); }); });
+  link_.Do([this] {
+    link_.SetReceiver([this](const Message& message) {
+      activity_.NoteMessage();
+      On(message);
+      NoteWaiting();
+    });
+  });
 }
 
 void ScriptTrainer::Stop() {
@@ -156,9 +162,26 @@ void ScriptTrainer::SetBatching(const api::Batching& job) {
 }
 
 void ScriptTrainer::SetChief(Chief chief) {
+  const bool was_chief = activity_.role().is_chief;
+  activity_.SetRole(chief.is_chief, chief.resign);
+  if (!was_chief && activity_.role().is_chief) link_.Post([this] { AskToFinalize(); });
   MutexLock lock(mutex_);
+  if (!chief.is_chief) chief_message_.clear();  // it would be outdated if the role came back
   if (chief.message.empty()) chief.message = std::move(chief_.message);
   chief_ = std::move(chief);
+}
+
+void ScriptTrainer::SetStalled(bool stalled) {
+  link_.Post([this, stalled] {
+    NoteWaiting();  // the coordinator calls each second, so the end of a wait is noted here
+    if (!std::exchange(stalled_, stalled) && stalled) activity_.PrintStacks();
+    if (stalled && finished_ && !at_end_) options_.on_last_step();
+  });
+}
+
+void ScriptTrainer::NoteWaiting() {
+  activity_.SetWaiting(activity_.has_final_model() ? finalized_ && saves_
+                                                   : paused_ || request_ || at_end_);
 }
 
 void ScriptTrainer::SetOverrides(const ScriptOverrides& overrides) {
@@ -191,8 +214,10 @@ std::string ScriptTrainer::chief_message() const {
 
 // Adds the chief's message only if the script does not have it yet.
 void ScriptTrainer::AddChief(json& message) {
+  const ScriptActivity::Role role = activity_.role();
   MutexLock lock(mutex_);
-  message["speaks"] = chief_.is_chief;
+  message["speaks"] = role.is_chief;
+  message["term"] = role.term;
   message["inherited_turn"] = chief_.inherited_turn;
   if (chief_.message == forwarded_message_) return;
   forwarded_message_ = chief_.message;
@@ -254,7 +279,7 @@ void ScriptTrainer::Finalize(std::function<void(absl::StatusOr<train::Finalized>
 void ScriptTrainer::AskToFinalize() {
   if (!finalize_ || !at_end_) return;
   if (result_) return std::exchange(finalize_, nullptr)(train::Finalized{.result = result_});
-  if (!buffer_.owned()) return;
+  if (!buffer_.owned() || !activity_.BeginFinalEvaluation()) return;
   buffer_.WriteWeights();
   buffer_.Release();
   json request{{"kind", "finalize"}};
@@ -513,6 +538,7 @@ void ScriptTrainer::OnFinalized(const json& body) {
   }
   result_ = result;
   finalized_ = true;
+  activity_.NoteResult();
   done(train::Finalized{.result = std::move(result)});
   if (!saves_) link_.Send({{"kind", "saved"}});
 }

@@ -13,6 +13,7 @@
 #include "worker/gossip/hand_over.h"
 #include "worker/script/exchange_planner.h"
 #include "worker/script/idle_cores.h"
+#include "worker/script/script_activity.h"
 #include "worker/script/script_batches.h"
 #include "worker/script/script_link.h"
 #include "worker/script/script_model.h"
@@ -50,6 +51,7 @@ struct Chief {
   bool is_chief = false;        // whether this worker is the chief
   std::string message;          // the chief's last one to all workers; empty: unchanged
   int64_t inherited_turn = -1;  // the epoch whose grapevine.turn() it has from a lost worker
+  uint64_t resign = 0;          // the id of a request to give up the role; 0: none
 };
 
 // Trains through a script, which computes in a process of its own. Script and sidecar share
@@ -90,8 +92,9 @@ class ScriptTrainer final : public train::Trainer {
   void SetGuard(const train::GuardSettings& settings) override;
   // See ScriptBatches::SetBatching. REQUIRES: paused.
   void SetBatching(const api::Batching& job);
-  // Both from any thread.
+  // All three from any thread.
   void SetChief(Chief chief);
+  void SetStalled(bool stalled);  // see topology::v1::Progress
   void SetOverrides(const ScriptOverrides& overrides);
   // The script's last message as the chief, for the next report. From any thread.
   std::string chief_message() const;
@@ -104,6 +107,7 @@ class ScriptTrainer final : public train::Trainer {
   // trained, since they are gone then. REQUIRES: paused.
   void LoadOwnStart();
 
+  const ScriptActivity& activity() const { return activity_; }
   ScriptStates& states() { return states_; }
   // See gossip::ScriptState. The script gets a donor's state with the next weights. Both from one
   // thread.
@@ -139,6 +143,7 @@ class ScriptTrainer final : public train::Trainer {
   double Epochs() const;
   uint32_t Members() const;
   void AddChief(nlohmann::json& message);
+  void NoteWaiting();
   void Serve();
   void AwaitExchanges();
   void HandBack();
@@ -160,6 +165,7 @@ class ScriptTrainer final : public train::Trainer {
   std::atomic<bool> tells_mixed_ = false;  // the script wants a message after the next exchange
   store::HostStore& store_;
   train::LeaseQueue& leases_;
+  ScriptActivity activity_;
   ScriptStates states_{link_, clock_, model_->frozen};
 
   std::shared_ptr<MappedFile> donor_buffer_;  // used only on the thread that copies a donor's state
@@ -170,6 +176,7 @@ class ScriptTrainer final : public train::Trainer {
   bool finished_ = false;     // the job has no more batches
   bool at_end_ = false;       // the script has called finish()
   bool saves_ = false;        // a checkpoint of its final weights follows
+  bool stalled_ = false;      // as the coordinator has judged
   bool begun_ = false;        // the script has had the store's weights
   bool new_weights_ = false;  // the store's weights replace the script's at the next hand back
   struct {

@@ -386,6 +386,29 @@ TEST_F(ScriptTrainerTest, TellsTheScriptWhetherItIsTheChiefAndForwardsEachMessag
   EXPECT_EQ(trainer_->chief_message(), "loss 0.5");
 }
 
+TEST_F(ScriptTrainerTest, TheFinalAverageDoesNotWaitForAStalledScript) {
+  Begin();
+  trainer_->SetStalled(true);
+  script_.link->Do([this] { EXPECT_THAT(last_steps_, IsEmpty()); });
+  EXPECT_EQ(trainer_->activity().place(), ScriptActivity::Place::kOther);
+  trainer_->Finish();
+  trainer_->SetStalled(true);
+  script_.link->Do([this] { EXPECT_THAT(last_steps_, ElementsAre(ElementsAre(1, 2, 3))); });
+}
+
+TEST_F(ScriptTrainerTest, AChiefThatHasResignedFinalizesOnlyIfItIsNamedAgain) {
+  Begin();
+  trainer_->SetChief({.is_chief = true});
+  trainer_->Finalize([](const absl::StatusOr<train::Finalized>&) {});
+  trainer_->SetChief({.is_chief = true, .resign = 7});
+  EXPECT_EQ(Ask({{"kind", "finish"}})["kind"], "post");
+  script_.Send({{"kind", "post"}});
+  EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status");
+  EXPECT_EQ(trainer_->activity().place(), ScriptActivity::Place::kWaiting);
+  trainer_->SetChief({.is_chief = true});
+  EXPECT_EQ(script_.Receive()["kind"], "finalize");
+}
+
 TEST_F(ScriptTrainerTest, TakesTheFinalWeightsFromTheScriptThatEvaluates) {
   Begin();
   trainer_->Finish();
