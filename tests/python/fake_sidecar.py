@@ -13,7 +13,7 @@ from unittest import mock
 
 from grapevine import _job
 from grapevine._compat import undo_patches
-from grapevine._sidecar.protocol import MOST_DRAWS
+from grapevine._sidecar.protocol import MOST_DRAWS, Memory
 
 STOPPED = {"kind": "stopped", "how": "over", "reason": "the job needs no new members"}
 _PLAN = {"members": 3, "plan": {"every": 10**6, "fetches": 0, "wait": 0, "lr_scale": "none"}}
@@ -51,11 +51,22 @@ class FakeSidecar:
         self._member, self._buffer = member, None
         self.donated = self.checkpoint = None  # a state from `donate`, with which the worker starts
         self.left = None  # its message, if it has left the job
+        self._activity = None
+
+    def place(self):
+        return self._activity[1] % 256
+
+    def end_term(self):
+        """The worker loses the role of the chief, of which the script gets no message."""
+        self._activity[0] += 1
 
     def send(self, message, files=()):
         kind = message["kind"]
         if kind == "model":
             self.model, self._buffer = json.loads(mmap.mmap(files[0], 0)[:]), mmap.mmap(files[1], 0)
+            memory = Memory.make(4096)
+            self._activity = memoryview(memory.map).cast("I")
+            self._answers.append({"kind": "activity", "file": memory.file})
             if self.checkpoint is not None:
                 self._answers.append({"kind": "load", "file": os.dup(self.checkpoint.file)})
         if kind in ("model", "post"):

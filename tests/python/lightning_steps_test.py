@@ -145,6 +145,14 @@ class Test(SidecarTest):
         self.assertEqual((self.trainer.global_step, self.trainer.current_epoch, self.scheduled()), (40, 2, 40))
         self.assertEqual(sidecar.result, {"loss": 9, "accuracy": 0.5, "metrics": {"train_loss": 1}})
 
+    def test_a_chief_that_loses_its_role_in_a_step_saves_no_more(self):
+        stalls = callbacks.LambdaCallback(
+            on_after_backward=lambda trainer, _: sidecar.end_term() if trainer.global_step == 5 else None)
+        with self.job(batches(0, 4, 7, 12), batches(23, chief=False), end(40, chief=False, finalizes=False)) as sidecar:
+            with self.assertRaises(SystemExit):
+                self.fit(others=[stalls], val_check_interval=5)
+        self.assertEqual((self.module.validated, kept()), ([(0, 5)], [(0, 5)]))
+
     def test_a_multiple_that_passes_before_the_chief_begins_its_epoch_is_not_skipped(self):
         with self.job(batches(0, 11, 33, 34), end(40)):
             self.assertEqual(self.fit(val_check_interval=0.5).validated, [(0, 10), (0, 20), (1, 30), (1, 40)])

@@ -126,6 +126,14 @@ class Test(SidecarTest):
         self.assertEqual((trainer.state.global_step, trainer.state.epoch, trainer.lr_scheduler.last_epoch), (40, 2, 40))
         self.assertEqual(sidecar.result, {"loss": 1, "metrics": {"eval_score": 9}})
 
+    def test_a_chief_that_loses_its_role_in_a_step_saves_no_more(self):
+        stalls = transformers.TrainerCallback()
+        stalls.on_optimizer_step = lambda args, state, *_, **__: sidecar.end_term() if state.global_step == 5 else None
+        with self.job(batches(0, 4, 7, 12), batches(23, chief=False), end(40, chief=False, finalizes=False)) as sidecar:
+            with self.assertRaises(SystemExit):
+                self.train([stalls], **STEPS)
+        self.assertEqual((evaluated(self.trainer), saved()), ([5], [5]))
+
     def test_evaluations_and_checkpoints_have_their_own_intervals(self):
         with self.job(batches(0, 13, 14, 22, 25, 31), end(40)):
             trainer = self.train(eval_strategy="steps", eval_steps=10, save_steps=12)

@@ -75,7 +75,7 @@ class Batches:
 
     def __init__(self, connection: Connection, replica: Replica) -> None:
         self._connection, self._group, self._replica = connection, connection.group, replica
-        self.ranks = connection.group.ranks
+        self.ranks, self._activity = connection.group.ranks, connection.activity
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.order: Order | None = None  # of the script's own sampler
         self.stream: Stream | None = None
@@ -170,11 +170,11 @@ class Batches:
         self.in_pass, self.passes = True, self.passes + 1
         try:
             while (draw := self.peek(wait=True)) is not None and draw.epoch <= self.epoch:
-                yield from available()
+                yield from self._activity.watch(available)
             if self.needs_batch:
                 self.needs_batch, self.extra = False, True
                 self._extra_draws = [self.plan.extra_draw(self.epoch, self.passes)]
-                yield from available()
+                yield from self._activity.watch(available)
             self.training = False
         finally:
             self.in_pass = False

@@ -5,6 +5,7 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
+from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .clock import Clock
 
@@ -25,12 +26,15 @@ class Chief:
         self.step = clock.step  # the step number that the script sees
         self._before = self._done = clock.step  # up to which all is done: before `step`, and with it
         self._published = clock.step  # the same, as far as all workers know
+        self._term = 0  # in which it has become active
         self._text = ""  # of the state that was loaded last
         self._wait_until = time.monotonic() + _START_SECONDS
 
     def update(self) -> None:
         """Loads the chief's state, takes or gives up the role, and publishes."""
         connection = self._connection
+        if self.active and self._term != connection.activity.term:  # another worker may have had the role meanwhile
+            self._change_role(False)
         if not self.active and connection.chief_state != self._text:
             self._text = connection.chief_state
             state = json.loads(self._text)
@@ -42,9 +46,32 @@ class Chief:
         if active and not (self.active or connection.member == 1 or self._text or self._clock.over):
             active = connection.group.agree(time.monotonic() >= self._wait_until)
         if active != self.active:
-            self.set_role(active)
-            self.active, self._changed, self._done = active, True, self._published
+            self._change_role(active)
         self.publish()
+
+    def _change_role(self, active: bool) -> None:
+        self.set_role(active)
+        self.active, self._changed, self._done = active, True, self._published
+        self._term = self._connection.activity.term
+
+    def keep_role(self) -> None:
+        """All ranks call it before the chief may write. It then keeps its role until it takes its next batch.
+
+        A chief that has lost its role while it was stalled has got no message yet, and gives the role up here.
+        """
+        connection = self._connection
+        if not self.active:
+            return
+        if connection.group.agree(connection.activity.begin_evaluation()):
+            connection.activity.enter(Place.EVALUATION)
+        else:
+            connection.is_chief = False
+            self._change_role(False)
+
+    def check_role(self) -> None:
+        """Like `keep_role`, for the start of a step, during which the chief can lose its role."""
+        self.keep_role()
+        self._connection.activity.enter(Place.STEP)
 
     def note_change(self) -> None:
         """The next `publish` is to send the state."""
@@ -63,6 +90,10 @@ class Chief:
         the previous call, `step` is the earliest of them, so that each gets a step with its own number.
         """
         self.update()
+        self.keep_role()
+        return self._move(stops)
+
+    def _move(self, stops: Iterable[int]) -> int:
         now, over = self._clock.step, self._clock.over
         self._before = min(self._done, now - 1) if over else self._done  # no earlier chief had the final model
         self.step = min((each for each in stops if each > self._before and not over), default=now)

@@ -14,6 +14,7 @@ from .._checks import as_result, check_finish, print_result
 from .._compat import undo_patches
 from .._compat.torch import batch_norms
 from .._data.batches import Batches
+from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Message
 from .._weights.health import are_finite
@@ -37,6 +38,7 @@ class Ending:
         """Ends training. Returns on one worker, which then has the average of all models and is the chief."""
         check_finish(self._replica.began, self._finished)
         self._finished = True
+        self._connection.activity.enter(Place.OTHER)
         self._batches.finish()
         self._group.wait_for("finalize")
         self._replica.sync.buffer.take()

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from .._data.batches import Batches
+from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._weights.replica import Replica
 from .clock import Clock, Steps
@@ -78,14 +79,17 @@ class EpochLoop:
         asked, answer = group.agree([self._asked, self._answer])
         chief.takes_turns |= bool(asked)
         self._all_ranks_ask = group.meet(self._asked)
+        chief.keep_role()
         if chief.active and chief.turn == epoch and answer is not False:
             chief.end_turn()
         chief.update()
+        self._connection.activity.enter(Place.OTHER)
         self._transfer.turn = chief.turn
 
     def turn(self) -> bool:
         self._asked = True
-        self._answer = bool(self.chief.active) and self._connection.is_chief and self.chief.turn == self.epoch
+        self._answer = (bool(self.chief.active) and self._connection.is_chief and self.chief.turn == self.epoch
+                        and self._connection.activity.begin_evaluation())
         return self._answer
 
     def is_last_turn(self) -> bool:

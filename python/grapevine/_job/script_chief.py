@@ -45,8 +45,9 @@ class ScriptChief(Chief):
         self._inherited: dict[str, Any] = {}  # by the index in `carry`
 
     def next_step(self) -> int:
-        """Like `advance`, with the intervals that the script has asked for."""
-        return self.advance(last_multiple(self._clock.step, every) for every in self._intervals)
+        """Like `advance`, with the intervals that the script has asked for. It writes only once one is due."""
+        self.update()
+        return self._move(last_multiple(self._clock.step, every) for every in self._intervals)
 
     def has_work(self) -> bool:
         """Whether any of these intervals is due."""
@@ -54,7 +55,7 @@ class ScriptChief(Chief):
 
     def interval_due(self, every: int) -> bool:
         self._intervals.add(every)
-        if due := self.due(last_multiple(self.step, every)):
+        if due := self.due(last_multiple(self.step, every)) and self._connection.activity.begin_evaluation():
             self.note_change()
         return due
 

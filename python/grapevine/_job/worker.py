@@ -163,7 +163,7 @@ class Worker:
         loop = self._loop
         checks.check_turn(isinstance(loop, StepLoop) and loop.running)
         if not isinstance(loop, EpochLoop) or not loop.running:
-            return self.connection.is_chief
+            return self.connection.is_chief and self.connection.activity.begin_evaluation()
         turn = loop.turn()
         if loop.is_last_turn() and not self._averaged:
             self._average_for_last_turn()

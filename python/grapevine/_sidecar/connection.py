@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 
 from .._types import Error, Unsupported
+from .activity import Activity
 from .group import open_group
 from .protocol import Message
 
@@ -15,6 +16,7 @@ class Connection:
 
     def __init__(self) -> None:
         self.group = open_group(self._receive)
+        self.activity = Activity(self.group.ranks)
         self.member = 0  # this worker's id, once the job has assigned one
         self.job = ""  # its uid
         self.workers = 1
@@ -37,6 +39,8 @@ class Connection:
                 raise Error("the job resumes from an earlier checkpoint, but this script has already left its loop")
             if kind == "assigned":
                 self.member, self.job = message["member"], message["job"]
+            if kind == "activity":
+                self.activity.attach(message["file"])
             if kind == "status":
                 self._status = message
             if kind in ("box", "next"):
@@ -44,6 +48,8 @@ class Connection:
             if kind in ("next", "finalize"):
                 self.is_chief = message["speaks"] or kind == "finalize"
                 self.chief_state = message.get("said", self.chief_state)
+                self.activity.term = message.get("term", 0)
+                self.activity.has_final_model |= kind == "finalize"
             for handler in self._handlers[kind]:
                 handler(message)
 

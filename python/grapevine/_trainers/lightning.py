@@ -115,6 +115,7 @@ class Fit(pl.Callback):
         if self._estimating:
             return self._fit.begin_batch(last=False)  # so that no optimiser steps
         self._chief.publish()
+        self._chief.check_role()
         self._chief.find_plateaus()
         self._schedulers.begin_batch()
         self._request_validation(False)
@@ -135,6 +136,8 @@ class Fit(pl.Callback):
             self._optimizer_steps += made
             self._own += 1
             self._end_step(self._last or self._loop.ends_epoch())
+        else:
+            self._chief.keep_role()  # checkpoints may be due by time
 
     def _end_step(self, last: bool) -> None:
         """Moves the Trainer to its next step. That is in an earlier epoch if the chief has to make up for one."""
@@ -194,6 +197,7 @@ class Fit(pl.Callback):
         trainer, chief = self._trainer, self._chief
         if self._estimating:
             return self._set_step(self._validated, self._validated)
+        chief.keep_role()
         if not self._ended and not self._fit.stops_early():  # other workers have made the remaining steps
             self._end_step(last=True)
             self._fit.validate_if_due()

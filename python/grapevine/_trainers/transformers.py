@@ -79,6 +79,7 @@ class Training(TrainerCallback):
         control, loop = self._control, self._loop
         if self._finished:
             return
+        self._chief.keep_role()
         if self._own_in_epoch == 0:  # the Trainer takes that for the end of the data
             control.should_training_stop = False
         if control.should_training_stop and not loop.over:  # a callback stops early

@@ -1,0 +1,90 @@
+"""Shows the sidecar what this rank is doing, in shared memory: worker/script/script_activity.h has the layout."""
+
+import atexit
+import enum
+import faulthandler
+import mmap
+import os
+import signal
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from .protocol import MOST_RANKS
+from .ranks import Ranks
+
+_WORDS_OF_RANK = 3
+
+
+class Place(enum.IntEnum):
+    LOADER = 1
+    STEP = 2
+    EVALUATION = 3  # the chief evaluates or saves, and keeps its role
+    OTHER = 4
+
+
+def _register_stack_signal() -> int:
+    """Makes a signal that the script does not use print all stacks, even in C code. Returns it; 0 if none is free."""
+    for number in range(signal.SIGRTMAX - 4, signal.SIGRTMIN, -1):  # some tools use the last ones
+        if signal.getsignal(number) == signal.SIG_DFL:
+            faulthandler.register(number, file=2, all_threads=True)
+            return number
+    return 0
+
+
+class Activity:
+    """No method communicates, so a rank may call one that the others do not."""
+
+    def __init__(self, ranks: Ranks) -> None:
+        self.term = 0  # in which this worker last was the chief
+        self.has_final_model = False  # it then stays the chief
+        self._rank, self._ranks = ranks.rank, min(ranks.size, MOST_RANKS)
+        self._words = memoryview(bytearray(4 * (1 + _WORDS_OF_RANK * MOST_RANKS))).cast("I")  # until `attach`
+        self._own = 1 + _WORDS_OF_RANK * (ranks.rank % MOST_RANKS)
+        self._place, self._count = Place.OTHER, 0
+
+    def attach(self, file: int) -> None:
+        """Takes ownership of the sidecar's file."""
+        self._words = memoryview(mmap.mmap(file, 0)).cast("I")
+        os.close(file)
+        self.enter(self._place)
+        if self._rank < MOST_RANKS and (number := _register_stack_signal()):
+            self._words[self._own + 2] = number
+            self._words[self._own + 1] = os.getpid()
+            atexit.register(self._detach)
+
+    def _detach(self) -> None:
+        """The signal would kill a Python that is shutting down, or the next process with this id."""
+        if self._words[self._own + 1] == os.getpid():
+            self._words[self._own] = self._words[self._own + 1] = 0
+
+    def enter(self, place: Place) -> None:
+        self._place, self._count = place, (self._count + 1) % 2**24
+        self._words[self._own] = self._count << 8 | place
+
+    def watch(self, load: Callable[[], Iterable[Any]]) -> Iterator[Any]:
+        """Yields the batches of `load`. The script is in its step while it has one."""
+        self.enter(Place.LOADER)
+        for batch in load():
+            self.enter(Place.STEP)
+            yield batch
+            self.enter(Place.LOADER)
+        self.enter(Place.OTHER)
+
+    def begin_evaluation(self) -> bool:
+        """For the chief, before it writes. False if it has lost its role; otherwise it keeps that until `enter`."""
+        if self.has_final_model or self._place is Place.EVALUATION:
+            return True
+        if not self._has_role():
+            return False
+        before = self._place
+        self.enter(Place.EVALUATION)
+        if self._has_role():  # the sidecar may have taken it between the last two lines
+            return True
+        self.enter(before)
+        return False
+
+    def _has_role(self) -> bool:
+        """The worker also has it while another rank evaluates."""
+        places = range(1, 1 + _WORDS_OF_RANK * self._ranks, _WORDS_OF_RANK)
+        return self._words[0] == self.term or any(self._words[each] % 256 == Place.EVALUATION
+                                                  for each in places if each != self._own)
