@@ -47,7 +47,7 @@ bool Job::JudgeStall(Registrant& member, const topology::v1::Report& report, Tim
     health_.Recover(member.id, api::kStalled);
   }
   if (changed) {
-    LogWarn("member {} of pod {}: {}", member.id, pod,
+    LogInfo("member {} of pod {}: {}", member.id, pod,
             member.stalled ? member.stalls.Describe() : "it makes progress again");
   }
   return changed;
