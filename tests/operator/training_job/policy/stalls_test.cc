@@ -32,7 +32,7 @@ Observed Finalizing(size_t stalled, bool stopped) {
   observed.coordinator.ending.finish_since = observed.now;
   observed.coordinator.ending.idle = true;
   observed.coordinator.ending.finalize = coordinator::Pending{.member = 1, .since = observed.now};
-  observed.now += 1h;
+  observed.now += 3600s;
   return observed;
 }
 
