@@ -30,8 +30,7 @@ bool IsBadInput(std::string_view reason) {
 }
 
 bool IsWarning(const api::Condition& condition) {
-  return condition.reason == api::kNotLearning || condition.reason == api::kNotSaved ||
-         condition.reason == api::kModelsApart;
+  return condition.reason == api::kNotLearning || condition.reason == api::kModelsApart;
 }
 
 }  // namespace

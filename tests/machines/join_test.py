@@ -145,8 +145,9 @@ class JoinTest(LabTest):
         lacking = self.join(second)
         lacking.ends_with(2)
         self.assertIn("does not contain the job's data set", lacking.said())
-        self.join(second, "--dataset-path", mnist).ends_with(0)
-        run.ends_with(0)
+        self.join(second, "--dataset-path", mnist).ends_with(1)
+        run.ends_with(1)  # no worker can access the head's checkpoint folder
+        self.assertIn("the final model is not saved", run.said())
         self.assertIn("no checkpoint is written", run.said())
         self.assertGreater(self.first.report()["accuracy"], 0.9)
 

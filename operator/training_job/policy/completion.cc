@@ -139,9 +139,10 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
   const bool script_runs_on = ScriptRunsOn(observed);
   if (const auto result = FinalResult(observed); result && !script_runs_on) {
     const std::string unsaved = Unsaved(observed, *result);
-    if (!AllIsTrained(observed)) return Ending{false, "Stopped", "stopped by the user" + unsaved};
-    return Ending{true, unsaved.empty() ? "Completed" : api::kNotSaved,
-                  "training is complete" + unsaved};
+    const bool complete = AllIsTrained(observed);
+    const std::string message = complete ? "training is complete" : "stopped by the user";
+    if (!unsaved.empty()) return Ending{false, api::kNotSaved, message + unsaved};
+    return Ending{complete, complete ? "Completed" : "Stopped", message};
   }
   if (coordinator.ending.finalize_errors >= kMostFinalizeErrors) {
     return Ending{false, "FinalizeFailed", coordinator.ending.final_result->error};

@@ -55,7 +55,7 @@ groups:
           summary: Job {{ $labels.namespace }}/{{ $labels.name }} cannot write checkpoints
           description: >-
             No worker has been able to write a checkpoint for 5 minutes. Training continues, but if all pods are lost,
-            so is the progress since the last checkpoint.
+            so is the progress since the last checkpoint. The job fails if it cannot save its final model.
           runbook: >-
             `kubectl describe tj {{ $labels.name }} -n {{ $labels.namespace }}` shows the pod, the directory and the
             error. If the volume is full, expand its claim or lower checkpoint.keep, which frees space at the next

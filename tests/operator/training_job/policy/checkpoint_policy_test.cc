@@ -176,9 +176,8 @@ class CheckpointingJob : public ::testing::Test {
     rig_->job.spec.checkpoint.path = "/c";
     for (auto& worker : rig_->workers) worker->disk = disk;
   }
-  bool Succeeds(Duration limit) {
-    return rig_->RunUntil(
-        limit, [&] { return api::IsTrue(rig_->job.status.conditions, api::kSucceeded); });
+  bool Becomes(const char* type, Duration limit) {
+    return rig_->RunUntil(limit, [&] { return api::IsTrue(rig_->job.status.conditions, type); });
   }
   const api::Condition& Condition(const char* type) {
     return *api::FindCondition(rig_->job.status.conditions, type);
@@ -195,7 +194,7 @@ class CheckpointingJob : public ::testing::Test {
 TEST_F(CheckpointingJob, TheFinalModelIsSavedByWhoeverCan) {
   Start(3, absl::PermissionDeniedError("read-only"));
   rig_->workers[2]->disk = absl::OkStatus();
-  ASSERT_TRUE(Succeeds(20s));
+  ASSERT_TRUE(Becomes(api::kSucceeded, 20s));
   EXPECT_EQ(Condition(api::kSucceeded).reason, "Completed");
   EXPECT_EQ(Condition(api::kCheckpointFailing).status, "False");
   EXPECT_EQ(rig_->job.status.result->checkpoint, rig_->workers[2]->checkpoints.back().path());
@@ -203,21 +202,30 @@ TEST_F(CheckpointingJob, TheFinalModelIsSavedByWhoeverCan) {
   EXPECT_EQ(rig_->job.status.result->samples, FakeWorker::kTestSamples);
 }
 
-TEST_F(CheckpointingJob, AResultThatCannotBeSavedIsAResult) {
+TEST_F(CheckpointingJob, FailsButKeepsItsResultIfTheFinalModelCannotBeSaved) {
   Start(2, absl::ResourceExhaustedError("no room"));
-  ASSERT_TRUE(Succeeds(20s));
+  ASSERT_TRUE(Becomes(api::kFailed, 20s));
   EXPECT_EQ(Finalized(), kMostTries + 1u);
-  EXPECT_EQ(Condition(api::kSucceeded).reason, api::kNotSaved);
-  EXPECT_THAT(Condition(api::kSucceeded).message, HasSubstr("could not write a checkpoint to /c"));
+  EXPECT_EQ(Condition(api::kFailed).reason, api::kNotSaved);
+  EXPECT_THAT(Condition(api::kFailed).message, HasSubstr("could not write a checkpoint to /c"));
   EXPECT_EQ(Condition(api::kCheckpointFailing).reason, "VolumeFull");
   EXPECT_EQ(rig_->job.status.result->checkpoint, "");
   EXPECT_EQ(rig_->job.status.result->accuracy, 0.97);
   EXPECT_EQ(std::ranges::count(rig_->events, api::kCheckpointFailing), 1);
 }
 
+TEST_F(CheckpointingJob, AStopThatSavesNothingIsReportedAsNotSaved) {
+  Start(2, absl::ResourceExhaustedError("no room"), 1000);
+  ASSERT_TRUE(rig_->RunUntil(20s, [&] { return rig_->Stats().samples > 0; }));
+  rig_->job.metadata.annotations[api::kStopRequestedAnnotation] = "true";
+  ASSERT_TRUE(Becomes(api::kFailed, 40s));
+  EXPECT_EQ(Condition(api::kFailed).reason, api::kNotSaved);
+  EXPECT_THAT(Condition(api::kFailed).message, HasSubstr("stopped by the user; the final model"));
+}
+
 TEST_F(CheckpointingJob, ADiskThatHangsHoldsUpTheEndButOnce) {
   Start(1, absl::DeadlineExceededError("hangs"));
-  ASSERT_TRUE(Succeeds(kCheckpointLimit + 20s));
+  ASSERT_TRUE(Becomes(api::kFailed, kCheckpointLimit + 20s));
   EXPECT_EQ(Finalized(), 2u);
   EXPECT_EQ(Condition(api::kCheckpointFailing).reason, "NoAnswer");
 }
@@ -239,7 +247,7 @@ TEST_F(CheckpointingJob, NothingIsLostByASuspension) {
 TEST_F(CheckpointingJob, NoCheckpointIsMissedWhereNoneIsWanted) {
   Start(1, absl::UnavailableError("broken"));
   rig_->job.spec.checkpoint.path = "";
-  ASSERT_TRUE(Succeeds(20s));
+  ASSERT_TRUE(Becomes(api::kSucceeded, 20s));
   EXPECT_EQ(Condition(api::kSucceeded).reason, "Completed");
   EXPECT_EQ(Condition(api::kCheckpointFailing).status, "False");
   EXPECT_THAT(rig_->workers[0]->checkpoints, IsEmpty());
