@@ -70,6 +70,7 @@ struct WorkerPod {
   std::string template_hash;
   std::string pod_group;  // the PodGroup that it names; empty: none
   std::string finished;   // RFC 3339; empty until then, or if unknown
+  uint64_t version = 0;   // its resourceVersion: orders pods that finished in the same second
   // Why it ended, in words, without details that differ between pods (times, members): "exit code
   // 1: loss not finite". Empty until then, and if it succeeded.
   std::string cause;

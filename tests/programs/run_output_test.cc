@@ -114,7 +114,7 @@ TEST_F(RunOutput, OneScriptThatFailsAtTheStartDoesNotEndTheRun) {
 
 TEST_F(RunOutput, TheLastPrintOfAKilledScriptIsNotItsCause) {
   Shell("$grapevine run -- sh -c 'echo step 7; kill -9 $$' >out 2>err", 1);
-  EXPECT_THAT(File("out"), HasSubstr("exit code 137\n"));
+  EXPECT_THAT(File("out"), HasSubstr("exit code 137 (SIGKILL)\n"));
   EXPECT_THAT(File("out"), Not(HasSubstr("step 7")));
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdlib>
 #include <string_view>
 
 #include "api/labels.h"
@@ -268,6 +269,19 @@ void TrimContainer(json& container) {
   if (!words.empty()) (*terminated)["message"] = words;
 }
 
+// "exit code 139 (SIGSEGV)". A process that a signal ends has the code 128 + the signal's number,
+// here that of Linux.
+std::string DescribeExit(int64_t code) {
+  constexpr std::pair<int, const char*> kSignals[] = {
+      {1, "SIGHUP"},   {2, "SIGINT"},   {3, "SIGQUIT"}, {4, "SIGILL"},
+      {6, "SIGABRT"},  {7, "SIGBUS"},   {8, "SIGFPE"},  {9, "SIGKILL"},
+      {11, "SIGSEGV"}, {13, "SIGPIPE"}, {15, "SIGTERM"}};
+  for (const auto& [signal, name] : kSignals) {
+    if (code == 128 + signal) return fmt::format("exit code {} ({})", code, name);
+  }
+  return fmt::format("exit code {}", code);
+}
+
 std::string CauseOf(const json& pod) {
   const json& terminated = Terminated(pod);
   std::string cause;
@@ -277,7 +291,7 @@ std::string CauseOf(const json& pod) {
   add(ReasonOf(pod));  // Evicted, NodeLost
   if (const std::string reason = api::Text(terminated, "reason"); reason != "Error") add(reason);
   const json& code = api::Child(terminated, "exitCode");
-  if (code.is_number_integer()) add(fmt::format("exit code {}", code.get<int64_t>()));
+  if (code.is_number_integer()) add(DescribeExit(code.get<int64_t>()));
   add(LastWords(api::Text(terminated, "message")));
   return cause;
 }
@@ -317,6 +331,8 @@ std::optional<WorkerPod> ReadWorkerPod(const json& object, const std::string& jo
   const json& running = api::Child(api::Child(WorkerContainer(object), "state"), "running");
   pod.running_since = api::ParseWallTime(api::Text(running, "startedAt"));
   if (pod.finished_by_itself()) pod.finished = EndOf(object);
+  const std::string version = api::Text(api::Child(object, "metadata"), "resourceVersion");
+  pod.version = std::strtoull(version.c_str(), nullptr, 10);
   if (pod.state == WorkerPod::State::kPending) pod.problem = ReadPodProblem(status);
   if (pod.state == WorkerPod::State::kFailed) {
     pod.cause = CauseOf(object);

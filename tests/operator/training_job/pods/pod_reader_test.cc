@@ -178,7 +178,8 @@ TEST(ReadWorkerPod, TheCauseOfAFailureIsTheLastThingThatItSaid) {
   EXPECT_EQ(cause(EndedPod("first\nno such file\n\n")), "exit code 1: no such file");
   EXPECT_EQ(cause(EndedPod("KeyError: 'x'\n2026-05-01T12:00:00.123Z info  trained on 7 samples\n")),
             "exit code 1: KeyError: 'x'");
-  EXPECT_EQ(cause(EndedPod("2026-05-01T12:00:00.123Z info  training\n", 137)), "exit code 137");
+  EXPECT_EQ(cause(EndedPod("2026-05-01T12:00:00.123Z info  training\n", 137)),
+            "exit code 137 (SIGKILL)");
   EXPECT_EQ(cause(EndedPod("2026-05-01T12:00:01.123Z error refused job=a/b member=3\n"
                            "Traceback (most recent call last):\n"
                            "  File \"train.py\", line 3, in <module>\n"
@@ -196,6 +197,7 @@ TEST(ReadWorkerPod, TheCauseOfAFailureIsTheLastThingThatItSaid) {
                            "logger: find this run's files in ./runs\n")),
             "exit code 1: ValueError: expected 3 channels, found 4");
   EXPECT_EQ(cause(EndedPod("")), "exit code 1");
+  EXPECT_EQ(cause(EndedPod("", 139)), "exit code 139 (SIGSEGV)");
   EXPECT_EQ(cause(EndedPod(std::string(10'000, 'x'))), "exit code 1: " + std::string(400, 'x'));
   std::string euros;
   for (int i = 0; i < 200; ++i) euros += "\xE2\x82\xAC";
@@ -203,11 +205,11 @@ TEST(ReadWorkerPod, TheCauseOfAFailureIsTheLastThingThatItSaid) {
   EXPECT_EQ(cause(EndedPod("gone", 0)), "");
   json pod = EndedPod("", 137);
   pod["status"]["containerStatuses"][0]["state"]["terminated"]["reason"] = "OOMKilled";
-  EXPECT_EQ(cause(pod), "OOMKilled: exit code 137");
+  EXPECT_EQ(cause(pod), "OOMKilled: exit code 137 (SIGKILL)");
   json& containers = pod["status"]["containerStatuses"];
   containers.insert(containers.begin(), {{"state", {{"running", {}}}}});
   containers.insert(containers.begin(), {{"state", {{"terminated", {{"exitCode", 0}}}}}});
-  EXPECT_EQ(cause(pod), "OOMKilled: exit code 137");
+  EXPECT_EQ(cause(pod), "OOMKilled: exit code 137 (SIGKILL)");
   pod["status"]["reason"] = "Evicted";
   pod["status"]["containerStatuses"] = json::array();
   EXPECT_EQ(cause(pod), "Evicted");
