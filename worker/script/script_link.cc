@@ -136,10 +136,11 @@ void ScriptLink::Receive() {
   header.msg_control = space.bytes.data();
   header.msg_controllen = space.bytes.size();
   const ssize_t got = recvmsg(socket_, &header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-  if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
+  // ECONNRESET comes once, before the messages that are left.
+  if (got < 0 && (errno == EAGAIN || errno == EINTR || errno == ECONNRESET)) return;
   if (got <= 0) {
-    return EndWith(
-        {.reason = raised_.empty() ? "its script has ended" : api::kScriptFailed + raised_});
+    if (!raised_.empty()) return EndWith({.reason = api::kScriptFailed + raised_});
+    return EndWith({.reason = exits_ ? api::kScriptEnded : api::kScriptKilled});
   }
   Message message;
   TakeFiles(header, message);
@@ -152,6 +153,10 @@ void ScriptLink::Receive() {
   if (message.body["kind"] == "raised") {
     const nlohmann::json& error = message.body["error"];
     if (error.is_string()) raised_ = error.get<std::string>();
+    return;
+  }
+  if (message.body["kind"] == "exit") {
+    exits_ = true;
     return;
   }
   const bool leaves = message.body["kind"] == "leave";

@@ -52,6 +52,7 @@ namespace grapevine::script {
 //   again      sidecar  the job goes back, and this script cannot
 //   leave      script   done; reason, for the job's event
 //   raised     script   error: what ends the script
+//   exit       script   it exits by itself, so it was not killed
 //   stopped    sidecar  how, reason; its last message
 // clang-format on
 struct Message {
@@ -111,6 +112,7 @@ class ScriptLink {
   std::function<void(const Message&)> receiver_;
   std::deque<Message> received_;
   std::string raised_;  // what ended the script, if it reported that
+  bool exits_ = false;  // the script has sent "exit"
   bool gone_ = false;
 
   std::thread thread_;

@@ -85,6 +85,7 @@ class Ending:
 
     def _on_sigterm(self, *_: object) -> None:
         if self._submitted:  # the code after finish() has not completed, so another worker has to run it
+            self._group.send_at_once({"kind": "raised", "error": "it got SIGTERM"})  # a wrapper may hide the status
             raise SystemExit(128 + signal.SIGTERM)
         if self._group.ranks.size > 1 and self._replica.began:
             self._group.ask_to_end()  # all ranks exit at the same point

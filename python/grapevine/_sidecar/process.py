@@ -13,6 +13,7 @@ import sys
 import time
 import traceback
 from collections.abc import Sequence
+from typing import NoReturn
 
 from .._types import Error
 from . import protocol
@@ -24,8 +25,10 @@ _MOST_ERROR = 200  # characters
 
 def last_error() -> str:
     """The error that ends this process; empty if there is none."""
-    error = getattr(sys, "last_value", None)
-    return "".join(traceback.format_exception_only(type(error), error)).strip()[:_MOST_ERROR] if error else ""
+    error, frames = getattr(sys, "last_value", None), getattr(sys, "last_traceback", None)
+    if error is None or frames is None or frames.tb_frame.f_back:  # an extension may print an error and go on
+        return ""
+    return "".join(traceback.format_exception_only(type(error), error)).strip()[:_MOST_ERROR]
 
 
 def under_torchrun() -> bool:
@@ -62,6 +65,8 @@ class Sidecar:
                 raise Error(f"cannot start {command[0]}: {error.strerror}") from error
         self._own = os.getpid()
         atexit.register(self.close)
+        self._os_exit = os._exit
+        os._exit = self._close_and_exit  # it skips atexit, so the sidecar would report that the script was killed
         protocol.close_in_children(self._socket)
 
     def fileno(self) -> int:
@@ -85,8 +90,8 @@ class Sidecar:
         if os.getpid() != self._own:
             return
         atexit.unregister(self.close)
-        if error := last_error():
-            self.send({"kind": "raised", "error": error})
+        error = last_error()
+        self.send({"kind": "raised", "error": error} if error else {"kind": "exit"})
         with contextlib.suppress(OSError):
             self._socket.shutdown(socket.SHUT_WR)
         try:
@@ -95,6 +100,13 @@ class Sidecar:
             self._process.kill()
             self._process.wait()
         self._socket.close()
+
+    def _close_and_exit(self, status: int) -> NoReturn:
+        try:
+            if status == 0:
+                self.close()
+        finally:
+            self._os_exit(status)
 
     def _exit_error(self) -> Error:
         try:

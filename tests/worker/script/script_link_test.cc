@@ -45,7 +45,17 @@ TEST(ScriptLink, TellsAScriptThatLeavesFromOneThatDies) {
   victim.Close();
   const ScriptLink::Farewell death = victim.Farewell();
   EXPECT_FALSE(death.left);
-  EXPECT_EQ(death.reason, "its script has ended");
+  EXPECT_EQ(death.reason, "its script was killed or has crashed");
+}
+
+TEST(ScriptLink, ReportsANormalExitEvenIfTheScriptHasUnreadMessages) {
+  ImitatedScript script;
+  script.link->Do([&] {
+    script.link->Send({{"kind", "unread"}});
+    script.Send({{"kind", "exit"}});
+    script.Close();
+  });
+  EXPECT_EQ(script.Farewell().reason, "its script has ended");
 }
 
 TEST(ScriptLink, TellsWhatAScriptFailedWith) {
