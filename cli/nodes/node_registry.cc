@@ -1,6 +1,7 @@
 #include "cli/nodes/node_registry.h"
 
 #include <algorithm>
+#include <chrono>
 #include <set>
 #include <utility>
 
@@ -31,6 +32,11 @@ constexpr Duration kSweepPeriod = 1s;
 
 std::string PhaseIn(const json& status) { return api::Text(status, "phase"); }
 std::string NodeOf(const json& pod) { return api::Text(api::Child(pod, "spec"), "nodeName"); }
+
+bool GracePeriodIsOver(const json& pod) {
+  const auto end = api::ParseWallTime(api::Text(api::Child(pod, "metadata"), "deletionTimestamp"));
+  return end && std::chrono::system_clock::now() >= *end;
+}
 
 // The first label of a hostname, in a form that can be part of a pod's name.
 std::string ToNodeName(const std::string& hostname) {
@@ -164,7 +170,8 @@ absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
     const std::string uid = UidOf(pod);
     const bool deleted = pod["metadata"].contains("deletionTimestamp");
     const auto its = std::ranges::find(state.pods(), uid, &v1::State::Pod::uid);
-    if (its == state.pods().end() && (deleted || PhaseIn(pod["status"]) == "Running")) {
+    const bool gone = its == state.pods().end() && (deleted || PhaseIn(pod["status"]) == "Running");
+    if (gone || GracePeriodIsOver(pod)) {  // the node kills a worker that its orders lack
       Remove(pod);
       ++revision_;
       continue;

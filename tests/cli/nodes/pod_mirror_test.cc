@@ -1,5 +1,7 @@
 #include "cli/nodes/pod_mirror.h"
 
+#include <thread>
+
 #include "tests/cli/nodes/node_registry_fixture.h"
 
 namespace grapevine::nodes {
@@ -30,6 +32,14 @@ TEST_F(PodMirrorTest, ADeletedPodEndsInOrderAndThenGoesFromTheHead) {
   ASSERT_TRUE(node_.Delete(controller::kPods, "default", "a", {.grace_period_seconds = 0}).ok());
   ASSERT_TRUE(Sync().ok());
   EXPECT_EQ(PhaseOn(head_, "a"), "gone");
+}
+
+TEST_F(PodMirrorTest, ADeletedPodIsKilledAfterTheHeadsGracePeriod) {
+  ASSERT_TRUE(head_.Delete(controller::kPods, "default", "a", {.grace_period_seconds = 1}).ok());
+  std::this_thread::sleep_for(1s);  // the API server has no fake clock
+  ASSERT_TRUE(Sync().ok());
+  EXPECT_EQ(PhaseOn(head_, "a"), "gone");
+  EXPECT_EQ(PhaseOn(node_, "a"), "gone");
 }
 
 TEST_F(PodMirrorTest, APodOfTheSameNameReplacesTheOldOne) {
