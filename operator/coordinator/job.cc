@@ -154,6 +154,7 @@ absl::StatusOr<MemberId> Job::OnRegister(const topology::v1::Register& registrat
     epoch_ = std::max(epoch_, registration.view().epoch());
     record_is_old_ |= registration.view().epoch() > epoch_before_ && taken_over_at_;
   }
+  ending_.OnRegister(registration);
   if (IsNewerThanRecord(registration, now)) AddMissing(registration, now);
   if (Registrant* known = registrants_.Find(registration.member())) {
     if (MayResume(*known, registration, config_.uid)) {
@@ -286,7 +287,7 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
       return ending_.OnSliceEvaluated(*registrant, message.slice_evaluated(), now);
     case WorkerMessage::kLeave:
       registrant->rules.leaving = std::string(Beginning(message.leave().reason(), kLongestMessage));
-      if (message.leave().script_left()) ending_.ReleaseScript(registrant->rules.pod);
+      ending_.OnLeave(*registrant, message.leave().script_left());
       return true;
     case WorkerMessage::KIND_NOT_SET:
       return false;  // from a newer worker, of an unknown kind

@@ -69,6 +69,19 @@ void Ending::Forgive(Duration pause) {
   state_.weights_moved_at = std::max(state_.weights_moved_at, *state_.finish_since) + pause;
 }
 
+void Ending::OnRegister(const topology::v1::Register& registration) {
+  if (config_.scripted) state_.scripts[registration.pod()] = {.pod_uid = registration.pod_uid()};
+}
+
+void Ending::OnLeave(const Registrant& registrant, bool script_left) {
+  const std::string& pod = registrant.rules.pod;
+  if (script_left) ReleaseScript(pod);
+  const auto script = state_.scripts.find(pod);
+  if (script != state_.scripts.end() && script->second.pod_uid == registrant.pod_uid) {
+    script->second.leave_reason = registrant.rules.leaving;
+  }
+}
+
 void Ending::SendIdle() {
   if (std::exchange(state_.idle, true)) return;
   for (auto& [id, registrant] : registrants_.by_id) {

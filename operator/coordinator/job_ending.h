@@ -36,6 +36,8 @@ class Ending {
   void NoteReceived(MemberId member, int64_t bytes, int64_t parameters, Time now);
   void SendIdle();
   void SetSettled(bool settled, Time now);
+  void OnRegister(const topology::v1::Register& registration);
+  void OnLeave(const Registrant& registrant, bool script_left);
   void ReleaseScript(const std::string& pod) { state_.scripts_released.insert(pod); }
   void AskToFinalize(const Directives::ToMember& asked, Time now);
   bool OnFinalized(const Registrant& registrant, const topology::v1::Finalized& finalized,

@@ -67,6 +67,11 @@ struct EndState {
   std::set<std::string> script_finalizers;  // pods whose script was told that training is over
   // Pods whose script may end before the job does: it called leave(), or was told to stop.
   std::set<std::string> scripts_released;
+  struct Script {
+    std::string pod_uid;
+    std::optional<std::string> leave_reason;  // nullopt: its worker has not sent Leave
+  };
+  std::map<std::string, Script> scripts;  // that have registered with this coordinator, by pod
 };
 
 // Evaluation while training.

@@ -18,6 +18,9 @@ namespace {
 
 using nlohmann::json;
 
+// Not 0, which would remove the pod's object while its processes may still run.
+constexpr int kShortGraceSeconds = 1;
+
 struct Outcome {
   absl::Status status;
   // The name belongs to someone else's pod (FailedPrecondition) or to one that is being deleted
@@ -134,6 +137,7 @@ CreatedPods CreatePods(controller::ApiClient& client, const api::TrainingJob& jo
 absl::Status DeletePod(controller::ApiClient& client, const std::string& name_space,
                        const PodToDelete& pod) {
   controller::DeleteOptions options{.uid = pod.uid};
+  if (pod.short_grace) options.grace_period_seconds = kShortGraceSeconds;
   if (pod.at_once) options.grace_period_seconds = 0;
   const absl::Status status = client.Delete(kPods, name_space, pod.name, options);
   // Aborted: the name belongs to a pod with another uid, so the one to delete is gone.

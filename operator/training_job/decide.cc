@@ -7,6 +7,7 @@
 #include <set>
 #include <string_view>
 
+#include "api/leave_reason.h"
 #include "base/text.h"
 #include "fmt/format.h"
 #include "operator/graph/planner.h"
@@ -18,16 +19,17 @@
 #include "operator/training_job/policy/failure_policy.h"
 #include "operator/training_job/policy/gang_admission.h"
 #include "operator/training_job/policy/periodic_tasks.h"
+#include "operator/training_job/policy/replacement.h"
 #include "operator/training_job/status/job_status.h"
 #include "operator/training_job/status/unconnected_scripts.h"
 
 namespace grapevine::training_job {
 namespace {
 
-constexpr Duration kRefresh = 2s;        // of the status, while members train
-constexpr Duration kReturning = 100ms;   // between checks who has come back to a new leader
-constexpr Duration kStopGrace = 10s;     // from Stop to deletion, at the end
-constexpr Duration kEndWritten = 100ms;  // until the cache shows the final status
+constexpr Duration kRefresh = 2s;       // of the status, while members train
+constexpr Duration kReturning = 100ms;  // between checks who has come back to a new leader
+constexpr Duration kStopGrace = 10s;    // from Stop to deletion, at the end
+constexpr Duration kWritten = 100ms;    // until the cache shows a new status
 
 void LookAgain(Decision& decision, std::optional<Duration> after) {
   if (!after) return;
@@ -88,8 +90,8 @@ graph::Policy PolicyOf(const api::TrainingJobSpec& spec) {
 
 uint64_t SeedOf(const std::string& uid, uint64_t epoch) { return Fnv1a(uid, Fnv1a("") ^ epoch); }
 
-// Members that left unexpectedly: they did not announce it, and nobody deleted or evicted their
-// pods.
+// Members that left unexpectedly: they did not announce it or their scripts were killed, and
+// nobody deleted or evicted their pods.
 std::vector<MemberId> LostOnes(const Observed& observed,
                                const std::vector<membership::Removal>& removed) {
   std::map<std::string_view, const WorkerPod*> pods;
@@ -101,7 +103,8 @@ std::vector<MemberId> LostOnes(const Observed& observed,
         pod == pods.end() || pod->second->state == WorkerPod::State::kTerminating ||
         pod->second->state == WorkerPod::State::kSucceeded || pod->second->disrupted;
     const bool done = view.rules.dials_only && ScriptRunsOn(observed);  // goes with the finalizer
-    if (view.rules.leaving || deleted || done) in_order.insert(view.rules.id);
+    const bool killed = view.rules.leaving == api::kScriptKilled;
+    if ((view.rules.leaving && !killed) || deleted || done) in_order.insert(view.rules.id);
   }
   std::vector<MemberId> lost;
   for (const membership::Removal& removal : removed) {
@@ -219,6 +222,11 @@ void DecideLostPods(const Observed& observed, Decision& decision) {
   }
 }
 
+void DecideUnhealthyPods(const Observed& observed, Decision& decision) {
+  for (PodToDelete& pod : PodsToReplace(observed)) decision.remove.push_back(std::move(pod));
+  if (!NewReplacements(observed).empty()) LookAgain(decision, kWritten);
+}
+
 // If the worker has ended, other containers that still run would keep the pod's resources.
 void DecideLingeringPods(const Observed& observed, Decision& decision) {
   for (const WorkerPod& pod : observed.pods) {
@@ -270,6 +278,7 @@ void DecideGroup(const Observed& observed, const Standing& standing, const std::
   if (!claims.missing.empty()) return LookAgain(decision, ClaimReader::kClaimsWait);
   for (PodToCreate& pod : changes.create) {
     pod.one_node_claim = claims.one_node;
+    pod.avoided_nodes = NodesToAvoid(observed);
     const auto wait = standing.failures.waits.find({group, pod.slot});
     if (wait == standing.failures.waits.end()) {
       decision.create.push_back(pod);
@@ -316,6 +325,7 @@ Decision CleanUp(const Observed& observed) {
   CountPods(observed, decision.status);
   DecideLostPods(observed, decision);
   DecideLingeringPods(observed, decision);
+  for (PodToDelete& pod : PodsToReplace(observed)) decision.remove.push_back(std::move(pod));
   if (!observed.coordinator.stopped) {
     decision.directives.stop = api::IsTrue(observed.job.status.conditions, api::kSucceeded)
                                    ? "the job has succeeded"
@@ -347,7 +357,7 @@ void DecideEnd(const Standing& standing, Decision& decision) {
   decision.reason = fmt::format("{}: {}", standing.ending->reason, standing.ending->message);
   // Workers are told to stop only after the end is written. Otherwise a new leader could find ended
   // pods of an unfinished job, and start it again.
-  LookAgain(decision, kEndWritten);
+  LookAgain(decision, kWritten);
 }
 
 }  // namespace
@@ -363,6 +373,7 @@ Decision Decide(const Observed& observed) {
   if (standing.ending) {
     DecideEnd(standing, decision);
     FillStatus(observed, standing, decision);
+    RecordReplacements(observed, decision.status);
     return decision;
   }
   const api::TrainingJobSpec& spec = observed.job.spec;
@@ -379,6 +390,7 @@ Decision Decide(const Observed& observed) {
   DecideLostPods(observed, decision);
   DecideLingeringPods(observed, decision);
   DecideRefusedPods(observed, decision);
+  DecideUnhealthyPods(observed, decision);
   DecidePods(observed, standing, decision);
   if (spec.active_deadline_seconds || standing.members > 0) LookAgain(decision, kRefresh);
   LookAgain(decision, CheckUnconnectedScripts(observed).due_in);
@@ -389,6 +401,7 @@ Decision Decide(const Observed& observed) {
   }
   standing.suspended = spec.suspend && standing.members == 0;
   FillStatus(observed, standing, decision);
+  RecordReplacements(observed, decision.status);
   return decision;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,15 +18,17 @@ struct PodToCreate {
   std::string group;  // empty: of spec.workers
   // A claim that only one node can mount: place the pod beside the job's other pods that have it.
   std::string one_node_claim;
-  std::string pod_group;  // set once the PodGroup exists; empty: none
+  std::string pod_group;                // set once the PodGroup exists; empty: none
+  std::set<std::string> avoided_nodes;  // prefer other nodes: workers were unhealthy on these
 };
 
 struct PodToDelete {
   std::string name;
   std::string uid;  // precondition
   std::string reason;
-  bool at_once = false;   // without a grace period, since its node is gone
-  bool no_event = false;  // without an event
+  bool at_once = false;      // without a grace period, since its node is gone
+  bool no_event = false;     // without an event
+  bool short_grace = false;  // its worker may ignore SIGTERM, and has nothing to save
 };
 
 struct JobEvent {

@@ -13,6 +13,7 @@
 #include "operator/graph/planner.h"
 #include "operator/training_job/pods/lost_nodes.h"
 #include "operator/training_job/pods/pod_reader.h"
+#include "operator/training_job/policy/failure_policy.h"
 #include "operator/training_job/policy/gang_admission.h"
 #include "operator/training_job/status/learning.h"
 
@@ -185,6 +186,7 @@ Observed ViewReconciler::Observe(api::TrainingJob job, JobMemory& memory) {
   // Read after the snapshot, so that no report is later than `now`.
   observed.now = parts_.clock->Now();
   observed.wall = parts_.wall();
+  MarkHiddenFailures(observed);
   for (const auto& [group, pause] : memory.pauses) {
     const auto refusal = pause.At(observed.job.metadata.generation, observed.now);
     if (refusal) observed.refusals[group] = *refusal;

@@ -24,7 +24,7 @@ int main(int argc, char** argv) {
   std::printf("GRAPEVINE_PROFILE=%s\n", Variable("GRAPEVINE_PROFILE").c_str());
   std::printf("CUDA_VISIBLE_DEVICES=%s\n", Variable("CUDA_VISIBLE_DEVICES").c_str());
   for (int i = 1; i < argc; ++i) std::printf("argument %s\n", argv[i]);
-  const grapevine::programs::StreamedWorker worker(
+  grapevine::programs::StreamedWorker worker(
       {.name_space = Variable("GRAPEVINE_NAMESPACE"),
        .job = Variable("GRAPEVINE_JOB"),
        .name = Variable("GRAPEVINE_POD"),
@@ -36,6 +36,7 @@ int main(int argc, char** argv) {
   if (worker.finalized()) {
     std::this_thread::sleep_for(1s);
     std::printf("saved\n");
+    worker.EndScript();
   }
   return 0;
 }

@@ -28,8 +28,10 @@ StreamedWorker::StreamedWorker(simulation::ImitatedWorker::Pod pod,
       worker_(std::move(pod)),
       thread_([this](const std::stop_token& stop) { Run(stop); }) {}
 
-StreamedWorker::~StreamedWorker() {
-  thread_.request_stop();
+StreamedWorker::~StreamedWorker() = default;
+
+void StreamedWorker::EndScript() {
+  script_ends_ = true;
   thread_.join();
 }
 
@@ -44,7 +46,7 @@ bool StreamedWorker::finalized() const {
 }
 
 void StreamedWorker::Run(const std::stop_token& stop) {
-  while (!stop.stop_requested() && !stopped()) {
+  while (!stop.stop_requested() && !stopped() && !script_ends_) {
     if (const CoordinatorPlace place = place_(); !place.address.empty()) Session(place, stop);
     std::this_thread::sleep_for(kReconnect);
   }
@@ -65,18 +67,25 @@ void StreamedWorker::Session(const CoordinatorPlace& place, const std::stop_toke
     HubMessage message;
     while (stream->Read(&message)) {
       MutexLock lock(mutex_);
+      if (script_ends_) continue;
       for (const WorkerMessage& answer : worker_.OnMessage(message)) stream->Write(answer);
     }
     broken = true;
   });
+  bool left = false;
   while (!broken && !stop.stop_requested()) {
     std::this_thread::sleep_for(kReport);
     MutexLock lock(mutex_);
     if (worker_.stopped()) break;
+    if (script_ends_) {
+      stream->WriteLast(worker_.ScriptEnded(), {});
+      left = true;
+      break;
+    }
     if (may_train_()) worker_.Train(1);
     if (const auto report = worker_.Report()) stream->Write(*report);
   }
-  call.TryCancel();
+  if (!left) call.TryCancel();
   reader.join();
 }
 

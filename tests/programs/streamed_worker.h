@@ -33,6 +33,8 @@ class StreamedWorker {
   bool stopped() const;
   // Its script has the final result, and the coordinator was told.
   bool finalized() const;
+  // Its script exits normally. Returns once the coordinator knows that.
+  void EndScript();
 
  private:
   void Run(const std::stop_token& stop);
@@ -40,6 +42,7 @@ class StreamedWorker {
 
   const std::function<CoordinatorPlace()> place_;
   const std::function<bool()> may_train_;
+  std::atomic<bool> script_ends_ = false;
   mutable Mutex mutex_;
   simulation::ImitatedWorker worker_ ABSL_GUARDED_BY(mutex_);
   std::jthread thread_;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "api/leave_reason.h"
+
 namespace grapevine::simulation {
 namespace {
 
@@ -206,6 +208,12 @@ std::optional<WorkerMessage> ImitatedWorker::Report() {
     lease.set_batches_done(held.done);
     if (held.done >= held.batches && held.finished_in == 0) held.finished_in = reports_;
   }
+  return message;
+}
+
+WorkerMessage ImitatedWorker::ScriptEnded() const {
+  WorkerMessage message;
+  message.mutable_leave()->set_reason(api::kScriptEnded);
   return message;
 }
 

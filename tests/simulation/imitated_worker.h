@@ -53,6 +53,7 @@ class ImitatedWorker {
   // nullopt while it has no id.
   std::optional<topology::v1::WorkerMessage> Report();
   topology::v1::WorkerMessage Leave(bool script_left = false) const;
+  topology::v1::WorkerMessage ScriptEnded() const;  // the Leave of one whose script exits normally
 
   // --- how it fares; may change at any time ---
 

@@ -280,10 +280,14 @@ void OperatorWorld::StepPod(const std::string& name, Pod& pod) {
   }
   const auto worker = workers_.find(pod.uid);
   if (worker != workers_.end()) {
-    const ImitatedWorker& imitated = worker->second->imitated;
+    InProcessWorker& imitated = worker->second->imitated;
     std::optional<Time>& ends_at = worker->second->ends_at;
     if (imitated.finalized() && !ends_at) ends_at = clock_.Now() + Milliseconds(Draw(5000));
     if (!imitated.stopped() && !(ends_at && clock_.Now() >= *ends_at)) return;
+    if (scripted_ && !imitated.stopped() && operator_ != nullptr && worker->second->life == life_) {
+      if (worker->second->cut_off || !imitated.connected() || imitated.closed()) return;
+      imitated.Say(operator_->coordinator, imitated.ScriptEnded());
+    }
     Disconnect(*worker->second);
     workers_.erase(worker);
     return WriteStatus(name,

@@ -246,6 +246,9 @@ void ScriptedCluster::Meet(const Fate& fate, const json& pod, Pod& own) {
     const json bound = Bound(pod);
     WriteStatus(bound, {{"phase", "Failed"}, {"reason", fate.reason}, {"message", fate.message}});
   } else if (fate.state == "failed") {
+    if (fate.exit_code == 0 && own.worker && own.worker->connected() && operator_) {
+      own.worker->Say(operator_->coordinator, own.worker->ScriptEnded());
+    }
     End(own);
     WriteStatus(pod, local::ExitedStatus(pod, {.code = fate.exit_code}, fate.message, Wall()));
   } else if (fate.state == "left") {

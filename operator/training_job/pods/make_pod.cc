@@ -131,6 +131,19 @@ void KeepBeside(const json& selector, json& spec) {
       .push_back({{"topologyKey", kHostname}, {"labelSelector", selector}});
 }
 
+// Only a preference, since the job may have no other node.
+void AvoidNodes(const std::set<std::string>& nodes, json& spec) {
+  constexpr int kHighestWeight = 100;
+  json fields = json::array();
+  for (const std::string& node : nodes) {  // a requirement on a field takes only one value
+    fields.push_back(
+        {{"key", "metadata.name"}, {"operator", "NotIn"}, {"values", json::array({node})}});
+  }
+  List(Mapping(Mapping(spec, "affinity"), "nodeAffinity"),
+       "preferredDuringSchedulingIgnoredDuringExecution")
+      .push_back({{"weight", kHighestWeight}, {"preference", {{"matchFields", fields}}}});
+}
+
 constexpr char kTokenVolume[] = "grapevine-token";
 constexpr char kTokenFolder[] = "/var/run/secrets/grapevine.dev";
 constexpr char kTokenFile[] = "token";
@@ -337,6 +350,7 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
     // The node's own DNS does not know the coordinator's name.
     if (IsOnHostNetwork(spec)) spec.emplace("dnsPolicy", "ClusterFirstWithHostNet");
     if (!pod.one_node_claim.empty()) KeepBeside(PodsWithClaim(job, pod.one_node_claim), spec);
+    if (!pod.avoided_nodes.empty()) AvoidNodes(pod.avoided_nodes, spec);
     if (job.spec.scripted) {
       AddSharedMemory(spec, containers[0]);
       json& variables = List(containers[0], "env");  // to the front: the template may say otherwise

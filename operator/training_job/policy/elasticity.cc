@@ -7,6 +7,8 @@
 
 #include "base/text.h"
 #include "fmt/format.h"
+#include "operator/training_job/pods/make_pod.h"
+#include "operator/training_job/policy/replacement.h"
 #include "operator/training_job/status/pod_problems.h"
 
 namespace grapevine::training_job {
@@ -29,9 +31,13 @@ void AddMissing(const Observed& observed, const std::string& group,
     int32_t& next = next_incarnation[pod.group_slot()];
     next = std::max(next, pod.incarnation + 1);
   }
+  std::set<std::string> replaced;
+  for (const api::UnhealthyWorker& worker : Replacements(observed)) replaced.insert(worker.pod);
   for (int32_t slot = 0; changes.create.size() < std::min(count, kMostCreations); ++slot) {
     if (taken.contains(slot)) continue;
-    changes.create.push_back({slot, next_incarnation[{group, slot}], group});
+    PodToCreate pod{slot, next_incarnation[{group, slot}], group};
+    while (replaced.contains(PodName(observed.job.metadata.name, pod))) ++pod.incarnation;
+    changes.create.push_back(std::move(pod));
   }
 }
 

@@ -3,8 +3,12 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
+#include <set>
+#include <tuple>
 
+#include "api/leave_reason.h"
 #include "operator/training_job/policy/completion.h"
+#include "operator/training_job/policy/replacement.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -92,7 +96,10 @@ void FindCause(const Observed& observed, Failures& failures) {
     restarted = restarted || pod.incarnation > 0;
     failures.alike = failures.alike && SaysWhy(pod) && EndedAtOnce(pod, short_life) &&
                      (last == nullptr || WithoutDigits(pod.cause) == WithoutDigits(last->cause));
-    if (last == nullptr || pod.finished >= last->finished) last = &pod;
+    if (last == nullptr ||
+        std::tie(pod.finished, pod.version) >= std::tie(last->finished, last->version)) {
+      last = &pod;
+    }
   }
   failures.alike = failures.alike && restarted && !works && failed >= kAlike;
   if (last != nullptr && !last->cause.empty()) failures.last = last->name + ", " + last->cause;
@@ -121,24 +128,86 @@ std::string FindEndedEarly(const Observed& observed) {
   return "";
 }
 
+// How the script of a pod that exited with 0 has failed; empty if it has not, or that is unknown.
+std::string HiddenFailure(const Observed& observed, const WorkerPod& pod) {
+  const coordinator::EndState& ending = observed.coordinator.ending;
+  if (ending.scripts_released.contains(pod.name)) return "";
+  const auto script = ending.scripts.find(pod.name);
+  if (script == ending.scripts.end() || script->second.pod_uid != pod.uid) {
+    // Other scripts have connected, so the command is right.
+    const auto& result = observed.job.status.result;
+    const bool failed = observed.coordinator.had_registrants &&
+                        EndedUnderThisLeader(observed, pod) && !(result && result->pod == pod.name);
+    return failed ? "its script ended before it connected to the job" : "";
+  }
+  // A script that exits by itself waits until its sidecar has sent Leave.
+  const std::string reason =
+      script->second.leave_reason.value_or("its script was killed or has failed");
+  return reason == api::kScriptEnded ? "" : reason;
+}
+
+// The pod may be gone, so its name tells its group: see PodName.
+bool ReplacementCounts(const api::TrainingJob& job, const std::string& pod) {
+  const std::string prefix = pod.substr(0, pod.rfind('-', pod.rfind('-') - 1));
+  return prefix == job.metadata.name ||
+         std::ranges::any_of(job.spec.worker_groups, [&](const api::WorkerGroup& group) {
+           return !group.may_fail && prefix == job.metadata.name + "-" + group.name;
+         });
+}
+
+// The pods that count as restarts, as far as they or their replacements are still known.
+int32_t KnownRestarts(const Observed& observed) {
+  std::set<std::string> pods;
+  for (const WorkerPod& pod : observed.pods) {
+    const bool failed = observed.job.spec.scripted ? pod.state == WorkerPod::State::kFailed
+                                                   : pod.finished_by_itself();
+    if (failed && FailureCounts(observed, pod)) pods.insert(pod.name);
+  }
+  const auto add = [&](const std::vector<api::UnhealthyWorker>& workers) {
+    for (const api::UnhealthyWorker& worker : workers) {
+      if (worker.state == api::kReplaced && ReplacementCounts(observed.job, worker.pod)) {
+        pods.insert(worker.pod);
+      }
+    }
+  };
+  add(observed.job.status.unhealthy_workers);
+  add(NewReplacements(observed));
+  return static_cast<int32_t>(pods.size());
+}
+
 }  // namespace
+
+void MarkHiddenFailures(Observed& observed) {
+  if (!observed.job.spec.scripted) return;
+  for (WorkerPod& pod : observed.pods) {
+    if (pod.state != WorkerPod::State::kSucceeded || pod.disrupted) continue;
+    const std::string failure = HiddenFailure(observed, pod);
+    if (failure.empty()) continue;
+    pod.state = WorkerPod::State::kFailed;
+    pod.cause = "exit code 0, but " + failure;
+  }
+}
 
 Failures JudgeFailures(const Observed& observed) {
   const api::WorkersStatus& before = observed.job.status.workers;
   Failures failures{.restarts = before.restarts,
                     .disrupted = std::max(before.disrupted, observed.disrupted)};
-  const bool scripted = observed.job.spec.scripted;
-  const auto ended = std::ranges::count_if(observed.pods, [&](const WorkerPod& pod) {
-    const bool failed =
-        scripted ? pod.state == WorkerPod::State::kFailed : pod.finished_by_itself();
-    return failed && FailureCounts(observed, pod);
-  });
   failures.ended_early = FindEndedEarly(observed);
   FindCause(observed, failures);
-  if (observed.coordinator.ending.finish_since || ScriptRunsOn(observed)) return failures;
-  failures.restarts = std::max(failures.restarts, static_cast<int32_t>(ended));
+  for (const api::UnhealthyWorker& worker : NewReplacements(observed)) {
+    if (!ReplacementCounts(observed.job, worker.pod)) continue;
+    ++failures.restarts;
+    failures.last = worker.pod + ", " + CauseOfReplacement(worker);
+  }
+  if (const auto all = Replacements(observed); failures.last.empty() && !all.empty()) {
+    failures.last = all.back().pod + ", " + CauseOfReplacement(all.back());
+  }
+  if (ScriptRunsOn(observed)) return failures;
+  if (!observed.coordinator.ending.finish_since) {
+    failures.restarts = std::max(failures.restarts, KnownRestarts(observed));
+    failures.waits = Waits(observed);
+  }
   failures.too_many = failures.restarts > observed.job.spec.failure_policy.max_restarts;
-  failures.waits = Waits(observed);
   return failures;
 }
 

@@ -14,7 +14,7 @@ inline constexpr Duration kLongestWait = 30s;
 inline constexpr int kMostRefused = 3;  // pods of a slot that kubelets refused; older ones go
 
 struct Failures {
-  int32_t restarts = 0;   // pods that ended by themselves, so far
+  int32_t restarts = 0;   // pods that ended by themselves or were unhealthy, so far
   int32_t disrupted = 0;  // pods that the cluster took, so far
   bool too_many = false;  // more than maxRestarts
   bool alike = false;     // all failed soon after their start for one cause, and none works
@@ -27,7 +27,8 @@ struct Failures {
 // Counts pods that ended by themselves while the job needed them. Pods that the operator deleted,
 // that the cluster took, or that ended after `finish` do not count. Finished pods stay until the
 // job ends, for their logs and for this count. If the cluster removes them, the count does not
-// fall.
+// fall. The pod of an unhealthy worker counts although the operator deletes it, also after
+// `finish`.
 //
 // A script that ends without an error has not failed. Either it called leave(), or it never called
 // finish(); then another try would end the same way.
@@ -37,5 +38,9 @@ struct Failures {
 // most kLongestWait. This includes pods that the cluster takes or refuses right after their
 // creation, also refused ones that are deleted by now. Pure.
 Failures JudgeFailures(const Observed& observed);
+
+// Marks pods as failed that exited with 0 although their script was killed or raised an error. A
+// wrapper such as `python train.py | tee log` hides the script's exit status. Pure.
+void MarkHiddenFailures(Observed& observed);
 
 }  // namespace grapevine::training_job

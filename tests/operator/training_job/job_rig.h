@@ -6,10 +6,12 @@
 #include <string>
 #include <vector>
 
+#include "api/leave_reason.h"
 #include "operator/coordinator/coordinator.h"
 #include "operator/graph/invariants.h"
 #include "operator/training_job/decide.h"
 #include "operator/training_job/pods/make_pod.h"
+#include "operator/training_job/policy/failure_policy.h"
 #include "operator/training_job/status/learning.h"
 #include "tests/manual_clock.h"
 #include "tests/simulation/in_process_worker.h"
@@ -80,7 +82,9 @@ class JobRig {
     Observed observed{
         .job = job, .coordinator = coordinator.Observe(key()), .now = clock.Now(), .wall = wall};
     observed.gives_way_to = gives_way_to;
+    for (const auto& worker : unhealthy) observed.coordinator.unhealthy.push_back(worker);
     for (auto& [name, pod] : pods) observed.pods.push_back(pod);
+    MarkHiddenFailures(observed);
     return observed;
   }
 
@@ -136,8 +140,15 @@ class JobRig {
     worker.paused = true;
   }
 
+  void Leave(FakeWorker& worker, const std::string& reason) {
+    proto::WorkerMessage message;
+    message.mutable_leave()->set_reason(reason);
+    if (worker.connected()) worker.Say(coordinator, message);
+  }
+
   // Its program ends by itself.
   void End(FakeWorker& worker, WorkerPod::State how = WorkerPod::State::kSucceeded) {
+    if (job.spec.scripted && how == WorkerPod::State::kSucceeded) Leave(worker, api::kScriptEnded);
     Kill(worker);
     pods[worker.pod().name].state = how;
   }
@@ -187,6 +198,7 @@ class JobRig {
   std::vector<std::unique_ptr<FakeWorker>> workers;
   bool starts_workers = true;
   std::optional<controller::Request> gives_way_to;
+  std::vector<api::UnhealthyWorker> unhealthy;  // added to the coordinator's
   Decision last;
   std::vector<std::string> events;
   std::vector<std::string> problems;  // rules that were broken on the way

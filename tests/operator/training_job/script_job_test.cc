@@ -69,6 +69,7 @@ TEST(ScriptJob, IsOverOnceTheScriptThatHasTheResultHasEnded) {
 TEST(ScriptJob, OfOneWorkerEndsWithIt) {
   JobRig rig(1, 2, /*scripted=*/true);
   ASSERT_TRUE(rig.RunUntil(20s, [&] { return Finalizer(rig) != nullptr; }));
+  rig.Leave(*Finalizer(rig), api::kScriptEnded);
   Finalizer(rig)->Disconnect(&rig.coordinator);  // its worker ends before the script
   rig.workers[0]->paused = true;
   rig.Run(20s);
@@ -126,6 +127,56 @@ TEST(ScriptJob, FailsWhenAScriptEndsWithoutAResult) {
   EXPECT_EQ(failed->reason, "ScriptEnded");
   EXPECT_THAT(failed->message, ::testing::HasSubstr("the script of pod digits-1-0 ended"));
   EXPECT_THAT(failed->message, ::testing::HasSubstr("grapevine.finish()"));
+}
+
+// Its pod exits with 0. `reason`: that of its sidecar's Leave; empty if that is killed first.
+void EndBehindWrapper(JobRig& rig, FakeWorker& worker, const std::string& reason) {
+  if (!reason.empty()) {
+    rig.Leave(worker, reason);
+    rig.Reconcile();
+  }
+  rig.Kill(worker);
+  rig.pods[worker.pod().name].state = WorkerPod::State::kSucceeded;
+}
+
+TEST(ScriptJob, AScriptThatIsKilledBehindAWrapperIsLostAndReplaced) {
+  for (const char* reason : {api::kScriptKilled, ""}) {
+    JobRig rig(2, 10'000, /*scripted=*/true);
+    ASSERT_TRUE(rig.RunUntil(5s, [&] { return rig.Members().size() == 2; }));
+    EndBehindWrapper(rig, *rig.workers[0], reason);
+    rig.Run(2s);
+    EXPECT_FALSE(api::IsTrue(rig.job.status.conditions, api::kFailed)) << reason;
+    EXPECT_THAT(rig.Members(), SizeIs(2));
+    EXPECT_EQ(rig.job.status.workers.restarts, 1);
+    EXPECT_EQ(rig.Stats().lost, 1);
+    EXPECT_EQ(rig.Stats().left, 0);
+  }
+}
+
+TEST(ScriptJob, AScriptThatDiesBehindAWrapperBeforeItConnectsIsReplaced) {
+  JobRig rig(1, 10'000, /*scripted=*/true);
+  ASSERT_TRUE(rig.RunUntil(5s, [&] { return rig.Members().size() == 1; }));
+  rig.starts_workers = false;
+  rig.job.spec.workers.replicas = 2;
+  rig.Reconcile();
+  rig.pods.at("digits-1-0").state = WorkerPod::State::kSucceeded;
+  rig.Reconcile();
+  EXPECT_EQ(rig.job.status.workers.restarts, 1);
+  EXPECT_TRUE(rig.pods.contains("digits-1-1"));
+}
+
+TEST(ScriptJob, FailsWhenScriptsRaiseBehindAWrapperAfterTheirResults) {
+  JobRig rig(1, 2, /*scripted=*/true);
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_TRUE(rig.RunUntil(30s, [&] { return Finalizer(rig) != nullptr; })) << i;
+    EndBehindWrapper(rig, *Finalizer(rig), std::string(api::kScriptFailed) + "OSError: full");
+    rig.Run(100ms);
+  }
+  const api::Condition* failed = api::FindCondition(rig.job.status.conditions, api::kFailed);
+  EXPECT_EQ(failed->reason, "FinalizeFailed");
+  EXPECT_THAT(failed->message,
+              ::testing::EndsWith("exit code 0, but its script has failed: OSError: full"));
+  EXPECT_FALSE(rig.job.status.result);
 }
 
 TEST(ScriptJob, AScriptThatLeavesIsReplaced) {

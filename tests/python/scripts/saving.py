@@ -7,7 +7,6 @@ import json
 import os
 import pathlib
 import signal
-import sys
 import time
 
 import torch
@@ -42,8 +41,6 @@ def die_once():
     except FileExistsError:
         return
     time.sleep(0.5)  # for the coordinator to learn of the previous save
-    # With the sidecar, as when a node is lost. Otherwise that may report that the worker has left.
-    os.kill(sys.modules["grapevine"]._here().connection.group._sidecar._process.pid, signal.SIGKILL)
     os.kill(os.getpid(), signal.SIGKILL)
 
 

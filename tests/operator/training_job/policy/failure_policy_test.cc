@@ -43,6 +43,15 @@ TEST(FailurePolicy, NeverForgetsAndNeverCountsTheEndOfAJob) {
   EXPECT_EQ(JudgeFailures(observed).restarts, 4);
 }
 
+TEST(FailurePolicy, NamesTheLaterOfTwoPodsThatFailedInOneSecond) {
+  Observed observed = JobOf(2);
+  observed.pods = {Pod(0, 0, WorkerPod::State::kFailed), Pod(1, 0, WorkerPod::State::kFailed)};
+  for (WorkerPod& pod : observed.pods) pod.cause = "exit code 1";
+  observed.pods[0].version = 10;
+  observed.pods[1].version = 9;
+  EXPECT_EQ(JudgeFailures(observed).last, "job-0-0, exit code 1");
+}
+
 // Its pods, each made when the one before had ended.
 void AddLives(Observed& observed, int slot, const std::vector<int>& seconds) {
   int total = 0;
