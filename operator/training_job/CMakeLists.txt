@@ -5,6 +5,7 @@ grapevine_library(operator_training_job
     policy/gang_admission.cc policy/gang_queue.cc policy/checkpoint_policy.cc policy/periodic_tasks.cc
     policy/replacement.cc policy/stalls.cc status/convergence.cc
     status/graph_record.cc status/job_events.cc status/job_status.cc status/learning.cc status/pod_problems.cc
+    status/health_reports.cc status/unhealthy_workers.cc
     status/unconnected_scripts.cc training_job_reconciler.cc view_reconciler.cc
   DEPS base api operator_graph operator_membership operator_controller operator_coordinator
   PRIVATE_DEPS fmt::fmt)

@@ -33,6 +33,7 @@ def reasons_in_sources():
     files = [file for pattern in SOURCES for file in ROOT.glob(pattern) if file.name not in OTHERS]
     named = {word for file in files for word in re.findall(r'"((?:[A-Z][a-z]+)+)"', file.read_text())}
     types = re.findall(r'constexpr char k\w+\[\] = "(\w+)"', (ROOT / "api/training_job.h").read_text())
+    types += re.findall(r'constexpr char k\w+\[\] = "(\w+)"', (ROOT / "api/worker_health.h").read_text())
     return named.union(types) - {"True", "False", "Auto"}
 
 

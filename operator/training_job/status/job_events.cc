@@ -54,6 +54,7 @@ void JobEvents::Note(const Observed& observed, const Decision& decision) {
   NoteTemplates(observed);
   NoteClaims(observed);
   NoteWarnings(observed);
+  NoteHealth(observed, decision);
   NoteTransfers(observed);
   NoteLife(observed, decision);
   begun_ = true;
@@ -174,6 +175,14 @@ void JobEvents::NoteWarnings(const Observed& observed) {
     Add({true, "CheckpointUnreadable",
          fmt::format("a checkpoint cannot be loaded, so an older one is tried: {}",
                      unreadable[unreadable_].reason)});
+  }
+}
+
+void JobEvents::NoteHealth(const Observed& observed, const Decision& decision) {
+  // An earlier leader has reported what is in the status.
+  if (!begun_) health_.Update(observed.job.status.unhealthy_workers, observed.now);
+  for (auto& report : health_.Update(decision.status.unhealthy_workers, observed.now)) {
+    Add({report.warning, std::move(report.reason), std::move(report.text)});
   }
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "operator/training_job/decide.h"
+#include "operator/training_job/status/health_reports.h"
 
 namespace grapevine::training_job {
 
@@ -21,9 +22,9 @@ class JobEvents {
   static constexpr size_t kMaxPending = 50;  // when full, new ones are dropped
 
   // Adds the events of a decision that is being applied: workers that join and leave, pod problems,
-  // refused pods, orphans, PodTemplates, limits of claims, workers' warnings, long state transfers,
-  // checkpoints and lifecycle changes. The first call does not report the last checkpoint, which
-  // may be old.
+  // refused pods, orphans, PodTemplates, limits of claims, workers' warnings and health, long state
+  // transfers, checkpoints and lifecycle changes. The first call does not report the last
+  // checkpoint, which may be old.
   void Note(const Observed& observed, const Decision& decision);
   // `pods` has their names.
   void NoteCreated(const std::vector<std::string>& pods);
@@ -41,10 +42,12 @@ class JobEvents {
   void NoteTemplates(const Observed& observed);
   void NoteClaims(const Observed& observed);
   void NoteWarnings(const Observed& observed);
+  void NoteHealth(const Observed& observed, const Decision& decision);
   void NoteTransfers(const Observed& observed);
   void NoteLife(const Observed& observed, const Decision& decision);
 
   std::vector<JobEvent> pending_;
+  HealthReports health_;
   bool begun_ = false;
   bool resumed_ = false;  // already reported, though the status may still say that it is suspended
   bool gives_way_ = false;  // already reported

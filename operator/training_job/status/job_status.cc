@@ -13,9 +13,11 @@
 #include "operator/training_job/policy/checkpoint_policy.h"
 #include "operator/training_job/policy/gang_admission.h"
 #include "operator/training_job/status/convergence.h"
+#include "operator/training_job/status/health_reports.h"
 #include "operator/training_job/status/learning.h"
 #include "operator/training_job/status/pod_problems.h"
 #include "operator/training_job/status/unconnected_scripts.h"
+#include "operator/training_job/status/unhealthy_workers.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -37,7 +39,8 @@ class Conditions {
                       observed_.wall);
     if (!on || was) return;
     const std::string_view name = type;
-    const bool warning = name == api::kFailed || name == api::kDegraded || reason == api::kNotSaved;
+    const bool warning = name == api::kFailed || name == api::kDegraded || name == api::kDiverged ||
+                         reason == api::kNotSaved;
     decision_.events.push_back({warning, type, message.empty() ? reason : message});
   }
 
@@ -108,15 +111,31 @@ void SetUnconnected(const Observed& observed, bool over, Decision& decision) {
 
 // A new coordinator does not know the warnings yet: then the status keeps the old ones.
 void SetWarnings(const Observed& observed, Decision& decision) {
-  const auto& warnings = observed.coordinator.warnings;
-  if (warnings.empty()) return;
+  auto& conditions = decision.status.conditions;
+  std::string reason;
   std::vector<std::string> messages;
-  messages.reserve(warnings.size());
-  for (const auto& [reason, warning] : warnings) messages.push_back(warning.message);
-  api::SetCondition(decision.status.conditions,
+  for (const auto& [name, warning] : observed.coordinator.warnings) {
+    if (messages.empty()) reason = name;
+    messages.push_back(warning.message);
+  }
+  const api::Condition* was = api::FindCondition(conditions, api::kWorkerWarning);
+  if (std::string old = was == nullptr ? "" : WithoutUnhealthyWorkers(was->message);
+      messages.empty() && !old.empty()) {
+    reason = was->reason;
+    messages.push_back(std::move(old));
+  }
+  if (const auto unhealthy = WarnOfUnhealthyWorkers(decision.status.unhealthy_workers)) {
+    if (messages.empty()) reason = unhealthy->reason;
+    messages.push_back(unhealthy->message);
+  }
+  if (messages.empty()) {
+    std::erase_if(conditions, [](const auto& each) { return each.type == api::kWorkerWarning; });
+    return;
+  }
+  api::SetCondition(conditions,
                     {.type = api::kWorkerWarning,
                      .status = "True",
-                     .reason = warnings.begin()->first,
+                     .reason = reason,
                      .message = fmt::format("{}", fmt::join(messages, "; ")),
                      .observed_generation = observed.job.metadata.generation},
                     observed.wall);
@@ -143,6 +162,16 @@ void SetModelsApart(const Observed& observed, const std::optional<ConvergenceWar
                     observed.wall);
 }
 
+void SetDiverged(const Observed& observed, const std::optional<std::string>& message,
+                 Decision& decision) {
+  auto& conditions = decision.status.conditions;
+  if (!message) {
+    std::erase_if(conditions, [](const auto& each) { return each.type == api::kDiverged; });
+    return;
+  }
+  Conditions(observed, decision).Set(api::kDiverged, true, api::kDiverged, *message);
+}
+
 void FillConditions(const Observed& observed, const Standing& standing, Decision& decision) {
   const auto members = static_cast<int32_t>(standing.members);
   const api::TrainingJobSpec& spec = observed.job.spec;
@@ -157,12 +186,14 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   const std::string count = fmt::format("{}, {} needed{}{}", Counted(members, "ready worker"),
                                         wanted, problems.empty() ? "" : "; ", problems);
   const bool succeeded = over && standing.ending->succeeded;
-  const std::optional<std::string> doubt = JudgeLearning(observed);
+  const std::optional<std::string> diverged = FindDivergence(observed, over);
+  const std::optional<std::string> doubt = diverged ? diverged : JudgeLearning(observed);
+  const char* doubt_reason = diverged ? api::kDiverged : api::kNotLearning;
   const std::string doubtful = doubt ? "; " + *doubt : "";
   const std::optional<ConvergenceWarning> apart = CheckConvergence(observed);
   std::string reason = over ? standing.ending->reason : "NotOver";
   if (succeeded && apart) reason = api::kModelsApart;
-  if (succeeded && doubt) reason = api::kNotLearning;
+  if (succeeded && doubt) reason = doubt_reason;
   const std::string message =
       over ? standing.ending->message + (apart ? "; " + apart->message : "") + doubtful : "";
   // The order matters: a list of jobs shows the first condition that is true.
@@ -193,7 +224,7 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   const bool running = !over && !standing.suspended && members > 0 &&
                        (enough || observed.coordinator.ending.finish_since.has_value());
   conditions.Set(api::kRunning, running,
-                 running && doubt     ? api::kNotLearning
+                 running && doubt     ? doubt_reason
                  : running            ? "Training"
                  : over               ? "Ended"
                  : standing.suspended ? kSuspendedReason
@@ -218,9 +249,10 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   SetUnconnected(observed, over, decision);
   SetWarnings(observed, decision);
   SetModelsApart(observed, apart, decision);
+  SetDiverged(observed, diverged, decision);
   const api::Condition* was = api::FindCondition(observed.job.status.conditions, api::kRunning);
   const bool told = was != nullptr && was->reason == api::kNotLearning;
-  if (doubt && (running || over) && !told) {
+  if (doubt && !diverged && (running || over) && !told) {
     decision.events.push_back({true, api::kNotLearning, *doubt});
   }
 }
@@ -325,6 +357,7 @@ void FillStatus(const Observed& observed, const Standing& standing, Decision& de
   status.graph.epoch = standing.epoch;
   status.graph.members = static_cast<int32_t>(standing.members);
   status.graph.edges = static_cast<int32_t>(standing.edges);
+  status.unhealthy_workers = ListUnhealthyWorkers(observed, standing.ending.has_value());
   FillProgress(observed.coordinator, standing.returning, status.progress);
   if (observed.coordinator.exchange) status.exchange = observed.coordinator.exchange;
   status.result = FinalResult(observed);

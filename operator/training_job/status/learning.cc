@@ -25,6 +25,12 @@ bool PatienceIsOver(const Observed& observed) {
              kGraceShare * static_cast<double>(coordinator.samples_total);
 }
 
+bool IsFromEarlierLeader(const Observed& observed, const api::Condition& condition) {
+  const std::optional<Time>& taken_over_at = observed.coordinator.taken_over_at;
+  const auto since = api::ParseWallTime(condition.last_transition_time);
+  return taken_over_at && since && observed.wall - *since >= observed.now - *taken_over_at;
+}
+
 }  // namespace
 
 double GuessingLoss(const api::TrainingJobSpec& spec) {
@@ -51,6 +57,20 @@ std::optional<std::string> JudgeLearning(const Observed& observed) {
   if (!guessing) return std::nullopt;
   return fmt::format("the loss is no better than guessing among {} classes ({:.2f}): {}", classes,
                      std::log(classes), kRemedies);
+}
+
+std::optional<std::string> FindDivergence(const Observed& observed, bool over) {
+  std::string cause = observed.coordinator.diverged;
+  const auto& result = observed.coordinator.ending.final_result;
+  if (observed.job.spec.scripted && result && result->loss && !std::isfinite(*result->loss)) {
+    cause = "the final loss is not a finite number";
+  }
+  const api::Condition* was = api::FindCondition(observed.job.status.conditions, api::kDiverged);
+  if (was != nullptr && (cause.empty() ? IsFromEarlierLeader(observed, *was) : !over)) {
+    return was->message;
+  }
+  if (cause.empty()) return std::nullopt;
+  return "training has diverged: " + cause;
 }
 
 }  // namespace grapevine::training_job

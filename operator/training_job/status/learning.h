@@ -22,4 +22,9 @@ double GuessingLoss(const api::TrainingJobSpec& spec);
 // high too, because the loss on a test set can also be high if a model is overconfident. Pure.
 std::optional<std::string> JudgeLearning(const Observed& observed);
 
+// A warning if the coordinator says that the job has diverged, or if a script's final loss is not
+// finite. What an earlier leader has written into the condition Diverged stays, since nobody else
+// knows it. Until the job ends (`over`), the text stays that of the condition. Pure.
+std::optional<std::string> FindDivergence(const Observed& observed, bool over);
+
 }  // namespace grapevine::training_job

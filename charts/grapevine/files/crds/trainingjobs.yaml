@@ -748,9 +748,9 @@ spec:
                   description: >-
                     Conditions of the job, in this order: Failed, Succeeded, Suspended, Degraded (too few ready
                     workers), Running, Waiting (its pods do not start), Initialized (pods have been created) and
-                    CheckpointFailing (the last checkpoint could not be written). Two more appear when needed:
-                    WorkerWarning (a problem that does not stop training) and ModelsApart (the workers fail to average
-                    their models).
+                    CheckpointFailing (the last checkpoint could not be written). Three more appear when needed:
+                    WorkerWarning (a problem that does not stop training), ModelsApart (the workers fail to average
+                    their models) and Diverged (the updates of all workers are too large or not finite).
                   items:
                     type: object
                     description: One condition of the job.

@@ -133,5 +133,56 @@ TEST(Learning, DoesNotChangeWhyAJobFailed) {
               HasSubstr("stopped by the user; the loss is no better than guessing"));
 }
 
+TEST(Divergence, IsInTheConditionsAndInOneEventWhileItLasts) {
+  Observed observed = TrainingPair(50'000, 50'000);
+  observed.coordinator.diverged = "updates are 200 times as large";
+  const Decision first = StatusOf(observed, {.members = 2});
+  const api::Condition* running = api::FindCondition(first.status.conditions, api::kRunning);
+  EXPECT_EQ(running->reason, "Diverged");
+  EXPECT_THAT(running->message, HasSubstr("training has diverged: updates are 200 times as large"));
+  EXPECT_THAT(first.events, Contains(::testing::AllOf(Field(&JobEvent::reason, "Diverged"),
+                                                      Field(&JobEvent::warning, true)))
+                                .Times(1));
+  EXPECT_THAT(first.events, Contains(Field(&JobEvent::reason, "NotLearning")).Times(0));
+
+  observed.job.status = first.status;
+  observed.coordinator.diverged = "updates are 300 times as large";
+  const Decision second = StatusOf(observed, {.members = 2});
+  EXPECT_EQ(second.status, first.status);
+  EXPECT_THAT(second.events, ::testing::IsEmpty());
+
+  observed.coordinator.diverged.clear();
+  EXPECT_FALSE(api::IsTrue(StatusOf(observed, {.members = 2}).status.conditions, api::kDiverged));
+}
+
+std::string ReasonOfSuccess(const Observed& observed) {
+  const Decision decision = StatusOf(observed, {.ending = Ending{true, "Completed", "done"}});
+  return api::FindCondition(decision.status.conditions, api::kSucceeded)->reason;
+}
+
+TEST(Divergence, OutlastsARestartOfTheOperator) {
+  Observed observed = TrainingPair(std::nullopt, 50'000);
+  observed.coordinator.diverged = "updates are not finite";
+  observed.job.status = StatusOf(observed, {.members = 2}).status;
+  observed.coordinator.diverged.clear();
+  observed.wall += 100s;
+  observed.now = Time(500s);
+  observed.coordinator.taken_over_at = observed.now - 50s;
+  EXPECT_EQ(ReasonOfSuccess(observed), "Diverged");
+  observed.coordinator.taken_over_at = observed.now - 200s;
+  EXPECT_EQ(ReasonOfSuccess(observed), "Completed") << "this leader has seen it begin and end";
+}
+
+TEST(Divergence, IncludesAScriptWhoseFinalLossIsNotFinite) {
+  Observed observed = TrainingPair(std::nullopt, 100'000);
+  observed.job.spec.scripted = true;
+  auto& loss = observed.coordinator.ending.final_result.emplace().loss;
+  EXPECT_EQ(ReasonOfSuccess(observed), "Completed") << "a script need not report a loss";
+  loss = 1e6;
+  EXPECT_EQ(ReasonOfSuccess(observed), "Completed");
+  loss = kNotANumber;
+  EXPECT_EQ(ReasonOfSuccess(observed), "Diverged");
+}
+
 }  // namespace
 }  // namespace grapevine::training_job
