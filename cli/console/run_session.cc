@@ -30,7 +30,13 @@ bool IsBadInput(std::string_view reason) {
 }
 
 bool IsWarning(const api::Condition& condition) {
-  return condition.reason == api::kNotLearning || condition.reason == api::kModelsApart;
+  return condition.reason == api::kNotLearning || condition.reason == api::kModelsApart ||
+         condition.reason == api::kDiverged;
+}
+
+// Leaves out unhealthy workers, which get their own lines. `condition` may be null.
+std::string WarningOf(const api::Condition* condition) {
+  return condition == nullptr ? "" : training_job::WithoutUnhealthyWorkers(condition->message);
 }
 
 }  // namespace
@@ -56,6 +62,7 @@ void RunSession::Tick(Time now, coordinator::JobStats stats, api::TrainingJobSta
       stats_.left + stats_.lost == 0) {
     stats_.chief = 0;
   }
+  ReportHealth(now);
   ReportChanges(now);
   ReportWarnings(now);
   ReportSlowLink(now);
@@ -229,17 +236,23 @@ void RunSession::ReportChanges(Time now) {
 
 void RunSession::ReportWarnings(Time now) {
   const api::Condition* running = FindTrue(api::kRunning);
-  const bool warns = running != nullptr && IsWarning(*running);
+  const bool warns = running != nullptr && running->reason == api::kNotLearning;
   if (warns && !warning_reported_) Add(now, output::Warning(running->message));
   warning_reported_ = warns;
   const api::Condition* failing = FindTrue(api::kCheckpointFailing);
   if (failing != nullptr && !unsaved_reported_) Add(now, output::Warning(failing->message));
   unsaved_reported_ = failing != nullptr;
-  for (const char* type : {api::kWorkerWarning, api::kModelsApart}) {
-    const api::Condition* warning = FindTrue(type);
-    if (warning == nullptr || warning->message == warnings_reported_[type]) continue;
-    warnings_reported_[type] = warning->message;
-    Add(now, output::Warning(warning->message));
+  for (const char* type : {api::kWorkerWarning, api::kModelsApart, api::kDiverged}) {
+    const std::string warning = WarningOf(FindTrue(type));
+    if (warning.empty() || warning == warnings_reported_[type]) continue;
+    warnings_reported_[type] = warning;
+    Add(now, output::Warning(warning));
+  }
+}
+
+void RunSession::ReportHealth(Time now) {
+  for (const auto& report : health_reports_.Update(status_.unhealthy_workers, now)) {
+    Add(now, report.warning ? output::Warning(report.text) : output::Info(report.text));
   }
 }
 
@@ -296,6 +309,7 @@ std::string RunSession::State() const {
   if (over()) return files::ToString(Result());
   if (stop_requested_) return "Stopping";
   if (stats_.stage == Stage::kFinishing || stats_.stage == Stage::kFinalizing) return "Finishing";
+  if (FindTrue(api::kDiverged) != nullptr) return api::kDiverged;
   if (FindTrue(api::kDegraded) != nullptr) return "Degraded";
   return FindTrue(api::kRunning) != nullptr ? "Running" : "Starting";
 }
@@ -329,14 +343,21 @@ RunView RunSession::View(Time now) const {
   view.spectral_gap = status_.graph.spectral_gap;
   view.desired_workers = desired_ + api::AllReplicas(job_.spec) - job_.spec.workers.replicas +
                          controls_.remote_workers();
+  std::set<api::MemberId> suspect;
+  for (const api::UnhealthyWorker& worker : status_.unhealthy_workers) {
+    if (worker.state != api::kSuspect) continue;
+    suspect.insert(worker.member);
+    view.newest_suspect = training_job::DescribeHealth(worker);
+  }
   for (const coordinator::MemberStats& member : stats_.members) {
     if (!member.alive) continue;
-    const std::string fault = controls_.state(member.pod);
+    std::string state = controls_.state(member.pod);
+    if (state.empty()) state = suspect.contains(member.id) ? "unhealthy" : "training";
     view.members.push_back({.id = member.id,
                             .pod = member.pod,
                             .device = member.device,
                             .side = member.side == api::Side::kActive ? "active" : "passive",
-                            .state = fault.empty() ? "training" : fault,
+                            .state = std::move(state),
                             .steps = member.steps,
                             .samples_per_second = member.samples_per_second,
                             .loss = member.loss,
@@ -358,15 +379,17 @@ files::Outcome RunSession::MakeOutcome(Time now) const {
     outcome.message = failed->message;
   }
   const api::Condition* succeeded = FindTrue(api::kSucceeded);
-  const api::Condition* warning = FindTrue(api::kWorkerWarning);
+  const std::string warning = WarningOf(FindTrue(api::kWorkerWarning));
   std::vector<std::string> warnings;
   if (succeeded != nullptr && IsWarning(*succeeded)) warnings.push_back(succeeded->message);
-  if (warning != nullptr) warnings.push_back(warning->message);
+  if (!warning.empty()) warnings.push_back(warning);
   if (succeeded != nullptr && !failed_script_.empty()) warnings.push_back(failed_script_);
   outcome.warning = absl::StrJoin(warnings, "; ");
   if (first_member_)
     outcome.training_seconds = ToSeconds(training_end_.value_or(now) - *first_member_);
   outcome.events = records_;
+  outcome.unhealthy_workers = status_.unhealthy_workers;
+  outcome.diverged = WarningOf(FindTrue(api::kDiverged));
   outcome.stats = stats_;
   return outcome;
 }

@@ -16,6 +16,7 @@
 #include "cli/files/report.h"
 #include "cli/output/message_format.h"
 #include "operator/coordinator/job_stats.h"
+#include "operator/training_job/status/health_reports.h"
 
 namespace grapevine::console {
 
@@ -84,6 +85,7 @@ class RunSession {
   void MatchToFault(const coordinator::RosterChange& change);
   void ReportChanges(Time now);
   void ReportWarnings(Time now);
+  void ReportHealth(Time now);
   void ReportSlowLink(Time now);
   double Elapsed(Time now) const { return ToSeconds(now - started_); }
   // Stopped also while the job is not over.
@@ -107,6 +109,7 @@ class RunSession {
   size_t evaluations_reported_ = 0;
   double best_accuracy_ = 0;  // the best one reported
   Time next_accuracy_;        // when to report one that is no better
+  training_job::HealthReports health_reports_;
   bool warning_reported_ = false;
   bool unsaved_reported_ = false;
   bool meeting_reported_ = false;

@@ -67,7 +67,7 @@ Line MemberLine(const MemberRow& row, const std::string& job, int pod_width) {
   line.text = fmt::format("{:>4}  {:<{}} {:<7} {:<9.9} {:>7} {:>9.1f} {:>7} {:>5.2f} {:>8}", row.id,
                           pod, pod_width, row.side, row.state, row.steps, row.samples_per_second,
                           Optional(row.loss, "{:.4f}"), row.mean_staleness_steps, row.exchanges);
-  if (row.state == "slowed" || row.state == "paused") line.style = Line::Style::kWarning;
+  if (row.state != "training") line.style = Line::Style::kWarning;
   return line;
 }
 
@@ -132,6 +132,7 @@ std::vector<Line> Render(const RunView& view, int width, int height) {
   lines.push_back(
       {fmt::format("graph version {}  edges {}  spectral gap {:.2f}  {}", view.graph_version,
                    view.edges, view.spectral_gap, Averaging(view))});
+  if (!view.newest_suspect.empty()) lines.push_back({view.newest_suspect, Line::Style::kWarning});
   if (!view.join_command.empty()) lines.push_back({view.join_command, Line::Style::kFaint});
   lines.emplace_back();
   const int fixed = static_cast<int>(lines.size()) + 1 /* heading */ + 2 /* blank, keys */;
@@ -154,6 +155,7 @@ std::vector<std::string> StatusLines(const RunView& view) {
   if (view.loss && std::isfinite(*view.loss)) title += fmt::format("  loss {:.4f}", *view.loss);
   if (view.accuracy) title += "  accuracy " + Percent(view.accuracy);
   std::vector<std::string> lines{"", title + Gpus(view.members), ProgressOf(view)};
+  if (!view.newest_suspect.empty()) lines.push_back(view.newest_suspect);
   if (!view.join_command.empty()) lines.push_back(view.join_command);
   lines.push_back(fmt::format("{}  web UI: {}", kKeys, view.web_ui));
   return lines;

@@ -14,7 +14,7 @@ struct MemberRow {
   std::string pod;
   std::string device;  // a GPU's name and memory; empty for a CPU
   std::string side;    // "active", "passive"
-  std::string state;   // "training", "slowed", "paused"
+  std::string state;   // "training", "slowed", "paused", "unhealthy"
   int64_t steps = 0;
   double samples_per_second = 0;
   std::optional<double> loss;
@@ -42,6 +42,7 @@ struct RunView {
   double spectral_gap = 0;
   int desired_workers = 0;
   std::vector<MemberRow> members;
+  std::string newest_suspect;       // its name, node and cause; empty if no worker is suspect
   std::vector<std::string> events;  // oldest first
   std::string web_ui;               // its URL
   std::string join_command;         // empty without --listen

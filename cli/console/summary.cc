@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "fmt/format.h"
+#include "operator/training_job/status/health_reports.h"
 
 namespace grapevine::console {
 namespace {
@@ -65,6 +66,9 @@ std::string Summary(const files::Outcome& outcome, const files::RunFolder& folde
     text += "--dataset-path DIR names the folder with the data set\n";
   }
   if (!outcome.warning.empty()) text += fmt::format("warning: {}\n", worded(outcome.warning));
+  for (const api::UnhealthyWorker& worker : outcome.unhealthy_workers) {
+    text += fmt::format("warning: worker {}\n", training_job::DescribeHealth(worker));
+  }
   if (!outcome.stats.final_checkpoint.empty()) {
     text += fmt::format("checkpoint {}\n", outcome.stats.final_checkpoint);
   }

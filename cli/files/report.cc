@@ -82,6 +82,19 @@ json Members(const std::vector<coordinator::MemberStats>& members) {
   return list;
 }
 
+json UnhealthyWorkers(const std::vector<api::UnhealthyWorker>& workers) {
+  json list = json::array();
+  for (const api::UnhealthyWorker& worker : workers) {
+    list.push_back({{"member", worker.member},
+                    {"pod", worker.pod},
+                    {"node", worker.node},
+                    {"reason", worker.reason},
+                    {"message", worker.message},
+                    {"state", worker.state}});
+  }
+  return list;
+}
+
 }  // namespace
 
 const char* ToString(JobResult result) {
@@ -113,6 +126,8 @@ json ReportJson(const Outcome& outcome) {
           {"state", ToString(outcome.result)},
           {"message", outcome.message},
           {"warning", outcome.warning},
+          {"diverged", outcome.diverged},
+          {"unhealthy_workers", UnhealthyWorkers(outcome.unhealthy_workers)},
           {"seconds", outcome.seconds},
           {"training_seconds", outcome.training_seconds},
           {"data_epochs", stats.data_epochs},

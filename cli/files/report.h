@@ -34,6 +34,8 @@ struct Outcome {
   double seconds = 0;           // since the job was submitted
   double training_seconds = 0;  // from the first member to the end of the samples
   std::vector<EventRecord> events;
+  std::vector<api::UnhealthyWorker> unhealthy_workers;
+  std::string diverged;  // why; empty if the job has not diverged
   coordinator::JobStats stats;
 };
 

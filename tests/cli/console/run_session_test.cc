@@ -1,5 +1,6 @@
 #include "cli/console/run_session.h"
 
+#include "cli/console/summary.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -10,6 +11,7 @@ using coordinator::JobStats;
 using coordinator::Stage;
 using ::testing::Contains;
 using ::testing::ElementsAre;
+using ::testing::EndsWith;
 using ::testing::HasSubstr;
 using ::testing::Not;
 
@@ -241,6 +243,52 @@ TEST_F(RunSessionTest, TellsWhatWorkersWarnOf) {
                                   }),
             1);
   EXPECT_EQ(session.MakeOutcome(kStart).warning, "1 sample is grey");
+}
+
+TEST_F(RunSessionTest, NamesAnUnhealthyWorkerWhileItRunsAndInTheLastLines) {
+  RunSession session = Session("");
+  const std::string suspect = "digits-1-0 on node b is suspect (Stalled): for 9 s";
+  api::TrainingJobStatus status = With(api::kRunning);
+  status.unhealthy_workers = {{2, "digits-1-0", "b", api::kStalled, "for 9 s"}};
+  status.conditions.push_back({.type = api::kWorkerWarning,
+                               .status = "True",
+                               .message = "1 sample is grey; unhealthy workers: " + suspect});
+  session.Tick(kStart, Training(4, 0.5), status);
+  session.Tick(kStart, Training(4, 0.6), status);
+  EXPECT_THAT(session.TakeLines(output::Style::kPlain),
+              ElementsAre(EndsWith("warning: worker " + suspect), EndsWith("now training"),
+                          EndsWith("warning: 1 sample is grey")));
+  EXPECT_EQ(session.View(kStart).members[1].state, "unhealthy");
+  EXPECT_THAT(StatusLines(session.View(kStart)), Contains(suspect));
+  EXPECT_THAT(Render(session.View(kStart), 100, 30),
+              Contains(::testing::Field(&Line::text, suspect)));
+
+  status.unhealthy_workers[0].state = api::kRecovered;
+  session.Tick(kStart, Training(4, 0.7), status);
+  const std::string recovered = "worker digits-1-0 on node b has recovered (Stalled): for 9 s";
+  EXPECT_THAT(session.TakeLines(output::Style::kTerminal),
+              ElementsAre(EndsWith("s  " + recovered)));
+  EXPECT_EQ(session.View(kStart).members[1].state, "training");
+  EXPECT_EQ(session.View(kStart).newest_suspect, "");
+  EXPECT_THAT(Summary(session.MakeOutcome(kStart), files::RunFolder("none"), output::Style::kPlain),
+              HasSubstr("\nwarning: 1 sample is grey\nwarning: " + recovered + "\n"));
+}
+
+TEST_F(RunSessionTest, SaysThatAJobHasDivergedWhileItRunsAndAtItsEnd) {
+  RunSession session = Session("");
+  api::TrainingJobStatus status = With(api::kRunning, api::kDiverged);
+  status.conditions[0].message = "training has diverged";
+  status.conditions.push_back(
+      {.type = api::kDiverged, .status = "True", .message = "training has diverged"});
+  session.Tick(kStart, Training(4, 0.5), status);
+  session.Tick(kStart, Training(4, 0.6), status);
+  EXPECT_THAT(session.TakeLines(output::Style::kPlain),
+              Contains(EndsWith("warning: training has diverged")).Times(1));
+  EXPECT_EQ(session.View(kStart).state, "Diverged");
+  status.conditions[0].type = api::kSucceeded;
+  session.Tick(kStart, Training(4, 1), status);
+  EXPECT_EQ(session.MakeOutcome(kStart).warning, "training has diverged");
+  EXPECT_EQ(session.MakeOutcome(kStart).diverged, "training has diverged");
 }
 
 TEST_F(RunSessionTest, AJobThatSucceedsStillTellsOfAScriptThatFailed) {

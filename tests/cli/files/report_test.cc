@@ -30,16 +30,27 @@ std::string KeysOf(const nlohmann::json& object) {
   return keys;
 }
 
+TEST(Report, ListsUnhealthyWorkersAndWhyTheJobDiverged) {
+  Outcome outcome = ExampleOutcome();
+  EXPECT_EQ(ReportJson(outcome)["unhealthy_workers"], nlohmann::json::array());
+  outcome.diverged = "why";
+  outcome.unhealthy_workers = {{2, "digits-1-0", "b", api::kStalled, "for 9 s", api::kLeft}};
+  const nlohmann::json report = ReportJson(outcome);
+  EXPECT_EQ(report["diverged"], "why");
+  EXPECT_EQ(report["unhealthy_workers"], nlohmann::json::parse(R"([{"member": 2, "node": "b",
+      "pod": "digits-1-0", "reason": "Stalled", "message": "for 9 s", "state": "Left"}])"));
+}
+
 // Programs read the report, so its keys must not change.
 TEST(Report, HasTheReleasedKeys) {
   Outcome outcome = ExampleOutcome();
   outcome.stats.exchange.emplace();
   const nlohmann::json report = ReportJson(outcome);
   EXPECT_EQ(KeysOf(report),
-            "accuracy algorithm consensus_distance data_epochs events exchange exchanges "
+            "accuracy algorithm consensus_distance data_epochs diverged events exchange exchanges "
             "final_checkpoint graph job loss members message metrics per_member samples "
             "samples_per_second seconds settled settled_by settling_seconds state test_samples "
-            "total_data_epochs training_seconds uid warning");
+            "total_data_epochs training_seconds uid unhealthy_workers warning");
   EXPECT_EQ(KeysOf(report["events"][0]), "at fired noticed_after published_after what");
   EXPECT_EQ(KeysOf(report["exchange"]), "encoding every_steps megabits_per_second");
   EXPECT_EQ(KeysOf(report["exchanges"]),
