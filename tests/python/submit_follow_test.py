@@ -8,6 +8,7 @@ import threading
 import unittest
 import urllib.parse
 
+from grapevine._cli.submit import progress
 from grapevine._cli.submit.follow import MAX_READERS
 from grapevine._cli.submit.logs import Position
 from submitting import PATIENCE, SubmitTest, kubeconfig
@@ -41,6 +42,24 @@ class PositionTest(unittest.TestCase):
         lines = [stamped(1, "10%\r100%\r"), b"2026-01-01T02:00:09+02:00 \xff\n", b"unable to retrieve container logs"]
         self.assertEqual(list(position.new_lines(lines)), ["100%", "\ufffd"])
         self.assertEqual(position.query(), {"sinceTime": "2026-01-01T00:00:08Z"})
+
+
+class UnhealthyWorkersTest(unittest.TestCase):
+    def test_each_state_is_printed_once_and_the_last_one_again_at_the_end(self):
+        worker = {"member": 2, "pod": "job-1-0", "node": "b", "reason": "Stalled", "message": "for 9 s",
+                  "state": "Suspect"}
+        suspect = "job-1-0 on node b is suspect (Stalled): for 9 s"
+        warning = {"type": "WorkerWarning", "status": "True", "message": f"unhealthy workers: {suspect}"}
+        job = {"status": {"conditions": [warning], "unhealthyWorkers": [worker]}}
+        shown = progress.Progress()
+        self.assertEqual(list(shown.of_job(job, 0)), [f"warning: worker {suspect}"])
+        warning["message"] = f"a GPU is unused; {warning['message']}"
+        self.assertEqual(list(shown.of_job(job, 1)), ["warning: a GPU is unused"])
+        worker["state"] = "Replaced"
+        replaced = "warning: worker job-1-0 on node b was replaced (Stalled): for 9 s"
+        self.assertEqual(list(shown.of_job(job, 2)), [replaced])
+        job["status"]["conditions"] = [{"type": "Succeeded", "status": "True", "reason": "Diverged", "message": "why"}]
+        self.assertEqual(list(progress.outcome(job, [])), ["Succeeded (Diverged): why", replaced])
 
 
 class Answer(http.server.BaseHTTPRequestHandler):

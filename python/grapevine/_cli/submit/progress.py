@@ -1,6 +1,7 @@
 """Formats a job's status and its CommunicationGraph for the terminal."""
 
 import datetime
+import re
 from collections.abc import Iterator
 
 from . import storage
@@ -11,11 +12,22 @@ _EVERY_SECONDS = 5  # between two lines of progress, as in `grapevine run`
 _OPERATOR_SECONDS = 10  # a running operator writes a status within this time
 _STATES = ("Suspended", "Degraded", "Running", "Waiting")
 _WARNINGS = ("CheckpointFailing", "WorkerWarning", "ModelsApart")
+_UNHEALTHY_LIST = re.compile(r"(^|; )unhealthy workers: .*", re.DOTALL)  # in WorkerWarning; they get their own lines
+_HEALTH_VERBS = {"Recovered": "has recovered", "Replaced": "was replaced", "Left": "has left"}
 
 
 def _true(job: Object, *types: str) -> list[Object]:
     conditions = at(job, "status", "conditions") or []
     return [each for each in conditions if each["type"] in types and each["status"] == "True"]
+
+
+def _unhealthy_workers(job: Object) -> list[str]:
+    lines = []
+    for worker in at(job, "status", "unhealthyWorkers") or []:
+        node = f" on node {worker['node']}" if worker.get("node") else ""
+        verb = _HEALTH_VERBS.get(worker["state"], "is suspect")
+        lines.append(f"warning: worker {worker['pod']}{node} {verb} ({worker['reason']}): {worker['message']}")
+    return lines
 
 
 def is_over(job: Object) -> bool:
@@ -34,6 +46,7 @@ def outcome(job: Object, pods: list[Object]) -> Iterator[str]:
     """Yields the final lines about a job that has ended."""
     end = _true(job, "Succeeded", "Failed")[0]
     yield f"{end['type']} ({end['reason']}): {end['message']}"
+    yield from _unhealthy_workers(job)
     result = at(job, "status", "result") or {}
     numbers = {name: result[name] for name in ("accuracy", "loss") if name in result} | result.get("metrics", {})
     if numbers:
@@ -75,7 +88,8 @@ class Progress:
 
     def of_job(self, job: Object, now: float) -> Iterator[str]:
         conditions = [f"{each['type']}: {each['message']}" for each in _true(job, *_STATES)[:1]]
-        conditions += [f"warning: {each['message']}" for each in _true(job, *_WARNINGS)]
+        warnings = [_UNHEALTHY_LIST.sub("", each["message"]) for each in _true(job, *_WARNINGS)]
+        conditions += [f"warning: {each}" for each in warnings if each] + _unhealthy_workers(job)
         if not at(job, "status", "conditions") and now >= _OPERATOR_SECONDS:
             conditions.append("the job has no status yet; check that an operator is running and watches this namespace")
         yield from (each for each in conditions if each not in self._conditions)
