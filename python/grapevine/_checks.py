@@ -122,7 +122,7 @@ def as_result(found: Any) -> dict[str, Any]:
             numbers[name] = numbers.pop(f"eval_{name}")
     if 1 < numbers.get("accuracy", 0) <= 100:
         numbers["accuracy"] /= 100  # it was in percent
-    numbers = {name: value for name, value in numbers.items() if math.isfinite(value)}
+    numbers = {name: value for name, value in numbers.items() if math.isfinite(value) or name == "loss"}
     result: dict[str, Any] = {name: numbers.pop(name) for name in ("loss", "accuracy") if name in numbers}
     if len(numbers) > MOST_METRICS:
         warnings.warn(f"evaluate() returned {len(numbers)} metrics; only the first {MOST_METRICS} are kept",

@@ -1,6 +1,7 @@
 #include "worker/script/script_trainer.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "base/log.h"
@@ -532,6 +533,7 @@ void ScriptTrainer::OnFinalized(const json& body) {
   if (!done) return;
   train::ScriptResult result{.loss = NumberIn(body, "loss"),
                              .accuracy = NumberIn(body, "accuracy")};
+  if (body.contains("loss") && !result.loss) result.loss = std::nan("");  // null: not finite
   const json metrics = body.value("metrics", json::object());
   for (const auto& [name, value] : metrics.items()) {
     if (value.is_number()) result.metrics[name] = value.get<double>();

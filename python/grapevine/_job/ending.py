@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import math
 import signal
 import threading
 import warnings
@@ -65,6 +66,8 @@ class Ending:
                           "before it", stacklevel=2)
         self._replica.sync.write(final=True)
         self._submitted = True
+        if not math.isfinite(result.get("loss", 0)):
+            result = {**result, "loss": None}  # JSON has no NaN
         self._group.send({"kind": "finalized", **result})
         try:
             self._group.wait_for("saved")
