@@ -86,7 +86,7 @@ json MembersJson(const JobNow& now) {
     member["side"] = graph::SideName(in_graph->side);
     const bool slow = reported.samples_per_second > 0 && reported.samples_per_second < slow_below;
     const bool slowed = now.slowed ? now.slowed->contains(reported.pod) : slow;
-    member["state"] = slowed ? "slowed" : "training";
+    member["state"] = registrant.suspect ? "unhealthy" : slowed ? "slowed" : "training";
     member["steps"] = reported.steps;
     member["exchanges"] = reported.exchanges;
     Put("samplesPerSecond", reported.samples_per_second, member);
@@ -138,6 +138,9 @@ json JobJson(const JobNow& now) {
   json job = SummaryJson(now);
   const graph::Graph& graph = *now.coordinator.graph;
   job["members"] = MembersJson(now);
+  if (!now.job.status.unhealthy_workers.empty()) {
+    job["unhealthyWorkers"] = api::ToJson(now.job.status)["unhealthyWorkers"];
+  }
   job["dataEpochs"] = now.stats.total_data_epochs;
   Put("dataEpoch", now.stats.data_epochs, job);
   Put("exchangesPerSecond", now.stats.exchanges_per_second, job);

@@ -42,6 +42,7 @@ function showJob(state, first) {
   if (isOver(job)) took ??= age();
   showProgress();
   charts.update(job, took ?? age());
+  showHealth();
   showEvents();
   // Members leave when a job is over: the last ones stay in the picture.
   if (isOver(job) && !first) {
@@ -142,6 +143,16 @@ function fillMember(row, member) {
   const texts = [figure(member.samplesPerSecond), whole(member.steps), figure(member.loss), figure(member.staleness)];
   texts.forEach((text, i) => say(row.cells[i + 1], text));
   row.classList.toggle('chosen', row.dataset.key === graph.chosen);
+}
+
+function showHealth() {
+  const workers = (job.unhealthyWorkers ?? []).toReversed();
+  find('.health').hidden = workers.length === 0;
+  const keys = workers.map(({ member, reason }) => `${member} ${reason}`);
+  rowsFor(find('.health tbody'), keys, () => makeCells(make('tr'), ['', '', '', ''])).forEach((row, i) => {
+    const { pod, node, state, reason, message } = workers[i];
+    [pod, node || '–', state, `${reason}: ${message}`].forEach((text, column) => say(row.cells[column], text));
+  });
 }
 
 function showEvents() {

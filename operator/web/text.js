@@ -42,7 +42,7 @@ export function clock(seconds) {
   return `${hours > 0 ? `${hours}:${two(minutes)}` : minutes}:${two(all % 60)}`;
 }
 
-const COLORS = 'card ink faint line edge glow good training slowed copying starting lost left'.split(' ');
+const COLORS = 'card ink faint line edge glow good training slowed unhealthy copying starting lost left'.split(' ');
 export const colors = {};
 export function readColors() {
   const style = getComputedStyle(document.documentElement);

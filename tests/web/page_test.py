@@ -215,6 +215,17 @@ class PageTest(unittest.TestCase):
         expect(page.locator("#jobs tbody td")).to_have_text(
             ["simulated default", "Running", "", "–", "4/4", "–", re.compile(r"^[\d.]+K$")])
 
+    def test_lists_unhealthy_workers_with_the_newest_first(self) -> None:
+        workers = [{"member": 1, "pod": "a-0-0", "node": "", "reason": "NotFinite", "message": HOSTILE,
+                    "state": "Replaced"},
+                   {"member": 2, "pod": "a-1-0", "node": "gpu-7", "reason": "Stalled", "message": "for 60 s",
+                    "state": "Suspect"}]
+        members = {"2": {"pod": "a-1-0", "state": "unhealthy", "side": "active"}}
+        page = self.open_made_up({**JOB, "members": members, "unhealthyWorkers": workers})
+        expect(page.get_by_label("Unhealthy workers").get_by_role("cell")).to_have_text(
+            ["a-1-0", "gpu-7", "Suspect", "Stalled: for 60 s", "a-0-0", "–", "Replaced", f"NotFinite: {HOSTILE}"])
+        expect(page.locator(".members tbody tr")).to_contain_text("unhealthy")
+
     def test_tells_of_the_member_that_arrow_keys_choose(self) -> None:
         page = self.open(self.simulate(4, 0) + "#/default/simulated")
         self.expect_members(page, 4)

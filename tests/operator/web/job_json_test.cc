@@ -67,6 +67,17 @@ TEST(JobJson, SaysWithWhomAMemberExchangedIfItsWorkerDoes) {
   EXPECT_FALSE(members["3"].contains("exchangedWith"));
 }
 
+TEST(JobJson, ListsUnhealthyWorkers) {
+  JobNow now = Digits();
+  EXPECT_FALSE(JobJson(now).contains("unhealthyWorkers"));
+  now.coordinator.registrants[1].suspect = true;
+  now.job.status.unhealthy_workers = {{2, "digits-2", "b", api::kStalled, "for 9 s"}};
+  const json job = JobJson(now);
+  EXPECT_EQ(job["members"]["2"]["state"], "unhealthy");
+  EXPECT_EQ(job["unhealthyWorkers"], json::parse(R"([{"member": 2, "pod": "digits-2", "node": "b",
+      "reason": "Stalled", "message": "for 9 s", "state": "Suspect"}])"));
+}
+
 TEST(JobJson, SlowedIsLessThanAThirdAsFastAsTheMedian) {
   JobNow now = Digits();
   now.stats.members[2].samples_per_second = 166;
