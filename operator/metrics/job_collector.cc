@@ -1,6 +1,8 @@
 #include "operator/metrics/job_collector.h"
 
+#include <array>
 #include <limits>
+#include <map>
 #include <string>
 
 #include "operator/coordinator/last_evaluation.h"
@@ -63,6 +65,10 @@ constexpr JobMetric kMetrics[] = {
      [](const JobSample& job) { return job.stats.loss; }},
     {"grapevine_job_guessing_loss", "Lowest loss that is no better than guessing",
      MetricType::Gauge, [](const JobSample& job) { return job.guessing_loss; }},
+    {"grapevine_job_diverged", "1 if the job's training has diverged, else 0", MetricType::Gauge,
+     [](const JobSample& job) {
+       return Double(api::IsTrue(job.status.conditions, api::kDiverged));
+     }},
     {"grapevine_job_test_accuracy", "Test accuracy of the last evaluation, 0 to 1",
      MetricType::Gauge,
      [](const JobSample& job) {
@@ -134,6 +140,28 @@ MetricFamily Conditions(const std::vector<JobSample>& jobs) {
   return family;
 }
 
+// At most api::kMostUnhealthyWorkers series for each job. Prometheus sets the label `pod` to the
+// operator's pod, so the worker's is in `worker`.
+MetricFamily UnhealthyWorkers(const std::vector<JobSample>& jobs) {
+  MetricFamily family{.name = "grapevine_job_unhealthy_workers",
+                      .help = "Entries in the job's status.unhealthyWorkers",
+                      .type = MetricType::Gauge};
+  for (const JobSample& job : jobs) {
+    std::map<std::array<std::string, 4>, int> counts;  // a pod can join again under a new id
+    for (const api::UnhealthyWorker& worker : job.status.unhealthy_workers) {
+      ++counts[{worker.pod, worker.node, worker.reason, worker.state}];
+    }
+    for (const auto& [labels, count] : counts) {
+      const auto& [pod, node, reason, state] = labels;
+      prometheus::ClientMetric& sample = family.metric.emplace_back(ForJob(job));
+      sample.label.insert(sample.label.end(),
+                          {{"worker", pod}, {"node", node}, {"reason", reason}, {"state", state}});
+      sample.gauge.value = count;
+    }
+  }
+  return family;
+}
+
 prometheus::ClientMetric::Histogram ToMetric(const coordinator::Histogram& histogram) {
   prometheus::ClientMetric::Histogram metric;
   for (size_t i = 0; i < histogram.counts().size(); ++i) {
@@ -151,7 +179,7 @@ prometheus::ClientMetric::Histogram ToMetric(const coordinator::Histogram& histo
 
 std::vector<MetricFamily> JobCollector::Collect() const {
   const std::vector<JobSample> jobs = jobs_();
-  std::vector<MetricFamily> families = {Algorithms(jobs), Conditions(jobs)};
+  std::vector<MetricFamily> families = {Algorithms(jobs), Conditions(jobs), UnhealthyWorkers(jobs)};
   for (const JobMetric& metric : kMetrics) {
     MetricFamily family{.name = metric.name, .help = metric.help, .type = metric.type};
     for (const JobSample& job : jobs) {

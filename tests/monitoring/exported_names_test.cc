@@ -47,7 +47,11 @@ void Add(const std::string& scrape, Exported& exported) {
 Exported Scraped() {
   Exported exported;
   metrics::OperatorMetrics of_operator({.jobs = [] {
-    return std::vector<metrics::JobSample>{{.name_space = "ml", .name = "digits"}};
+    metrics::JobSample job{.name_space = "ml", .name = "digits"};
+    for (const char* state : {api::kSuspect, api::kReplaced}) {
+      job.status.unhealthy_workers.push_back({1, "digits-0-0", "a", api::kStalled, "", state});
+    }
+    return std::vector{job};
   }});
   of_operator.OnRequest("GET", "10.0.0.1:443", 200, 1s);
   EXPECT_TRUE(of_operator.Serve("127.0.0.1:0").ok());

@@ -49,11 +49,12 @@ TEST(JobCollector, OfANewJobWhatIsCountedIsZeroAndWhatIsUnknownIsNotANumber) {
   }
   EXPECT_THAT(zero, ElementsAre("grapevine_graph_changes_total", "grapevine_graph_edits",
                                 "grapevine_graph_publish_seconds", "grapevine_job_condition",
-                                "grapevine_job_desired_workers", "grapevine_job_epoch",
-                                "grapevine_job_graph_version", "grapevine_job_guessing_loss",
-                                "grapevine_job_joined_total", "grapevine_job_left_total",
-                                "grapevine_job_lost_total", "grapevine_job_members",
-                                "grapevine_job_min_workers", "grapevine_job_samples_total"));
+                                "grapevine_job_desired_workers", "grapevine_job_diverged",
+                                "grapevine_job_epoch", "grapevine_job_graph_version",
+                                "grapevine_job_guessing_loss", "grapevine_job_joined_total",
+                                "grapevine_job_left_total", "grapevine_job_lost_total",
+                                "grapevine_job_members", "grapevine_job_min_workers",
+                                "grapevine_job_samples_total"));
   EXPECT_THAT(unknown,
               ElementsAre("grapevine_job_consensus_distance", "grapevine_job_exchanges_per_second",
                           "grapevine_job_loss", "grapevine_job_progress_ratio",
@@ -99,6 +100,27 @@ TEST(JobCollector, EachConditionIsASeries) {
       {"Failed", 0},  {"Succeeded", 0},   {"Suspended", 0},        {"Degraded", 0},
       {"Running", 1}, {"Initialized", 0}, {"CheckpointFailing", 0}};
   EXPECT_EQ(conditions, expected);
+}
+
+TEST(JobCollector, UnhealthyWorkersAreSeriesWithoutDuplicates) {
+  JobSample job = Job("digits");
+  job.status.conditions = {{.type = api::kDiverged, .status = "True"}};
+  job.status.unhealthy_workers = {{1, "digits-0-0", "a", api::kStalled, "for 9 s", api::kLeft},
+                                  {5, "digits-0-0", "a", api::kStalled, "for 7 s", api::kLeft},
+                                  {2, "digits-1-0", "b", api::kNotFinite, "NaN", api::kSuspect}};
+  const JobCollector collector([&] { return std::vector{job}; });
+  const auto families = collector.Collect();
+  std::map<std::string, double> series;
+  for (const auto& metric : Find(families, "grapevine_job_unhealthy_workers").metric) {
+    std::string labels;
+    for (const auto& label : metric.label) labels += label.name + "=" + label.value + " ";
+    series[labels] = metric.gauge.value;
+  }
+  const std::map<std::string, double> expected = {
+      {"namespace=ml name=digits worker=digits-0-0 node=a reason=Stalled state=Left ", 2},
+      {"namespace=ml name=digits worker=digits-1-0 node=b reason=NotFinite state=Suspect ", 1}};
+  EXPECT_EQ(series, expected);
+  EXPECT_EQ(Find(families, "grapevine_job_diverged").metric.at(0).gauge.value, 1);
 }
 
 TEST(JobCollector, TheResultStandsAboveEarlierEvaluations) {

@@ -30,3 +30,45 @@ groups:
             {{ $labels.namespace }} --type merge -p '{"spec":{"suspend":true}}'`) and start a new one with a lower
             learningRate, a number for maxGradientNorm, learningRateScaling Sqrt or a longer warmup. Also check that the
             labels match the samples.
+
+      - alert: GrapevineDiverged
+        expr: |
+          max by (namespace, name) (grapevine_job_diverged) == 1
+            and on (namespace, name) grapevine_job_condition{condition="Running"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Job {{ $labels.namespace }}/{{ $labels.name }} has diverged
+          description: The updates of all workers are too large or not finite, so the final model is probably useless.
+          runbook: >-
+            `kubectl describe tj {{ $labels.name }} -n {{ $labels.namespace }}` shows the cause. Start a new job with a
+            lower learning rate, gradient clipping or a longer warmup.
+
+      - alert: GrapevineWorkerUnhealthy
+        expr: |
+          max by (namespace, name, worker, node, reason) (grapevine_job_unhealthy_workers{state="Suspect"})
+            unless on (namespace, name) grapevine_job_condition{condition=~"Succeeded|Failed"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Worker {{ $labels.namespace }}/{{ $labels.worker }} on node {{ $labels.node }} is unhealthy
+          description: The worker has been suspect for 5 minutes, with the reason {{ $labels.reason }}.
+          runbook: >-
+            `kubectl describe tj {{ $labels.name }} -n {{ $labels.namespace }}` shows the cause, and the worker's log
+            has the details. To replace the worker, delete its pod. If this happens again on the same node, cordon the
+            node and check its hardware.
+
+      - alert: GrapevineUnhealthyWorkerReplaced
+        expr: |
+          max by (namespace, name, worker, node, reason) (grapevine_job_unhealthy_workers{state="Replaced"})
+            unless max by (namespace, name, worker, node, reason) (
+              max_over_time(grapevine_job_unhealthy_workers{state="Replaced"}[1h] offset 30m))
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Worker {{ $labels.namespace }}/{{ $labels.worker }} on node {{ $labels.node }} was replaced
+          description: The worker was replaced in the last 30 minutes, with the reason {{ $labels.reason }}.
+          runbook: >-
+            `kubectl describe tj {{ $labels.name }} -n {{ $labels.namespace }}` shows the cause. If this happens again
+            on the same node, cordon the node and check its hardware. If it happens on many nodes, check the script and
+            its data.
