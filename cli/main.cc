@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/open_files.h"
 #include "base/program_exit.h"
+#include "base/resource_limits.h"
 #include "cli/nodes/join.h"
 #include "cli/run/demo.h"
 #include "cli/run/run.h"
@@ -308,6 +309,7 @@ bool IsIgnored(int signal) {
 int main(int argc, char** argv) {
   using namespace grapevine;
   OpenClosedStreams();
+  ExplainResourceFailures();
   // A parent may ignore SIGCHLD, and its children inherit that: then no child's end can be seen.
   signal(SIGCHLD, SIG_DFL);
   // Blocked before there are other threads, so in every thread: the main thread waits for them.

@@ -7,12 +7,14 @@
 #include "CLI/CLI.hpp"
 #include "base/log.h"
 #include "base/open_files.h"
+#include "base/resource_limits.h"
 #include "worker/assembly/work.h"
 
 int main(int argc, char** argv) {
   using namespace grapevine;
   // Before any thread is started, so that only the main thread gets them.
   const sigset_t signals = worker::BlockSignals();
+  ExplainResourceFailures();
   CLI::App app(
       "A Grapevine worker: trains one replica of a model, or runs as the sidecar of a training "
       "script, and averages the model with other workers.",
