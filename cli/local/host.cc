@@ -10,20 +10,34 @@
 #include <algorithm>
 #include <climits>
 #include <fstream>
+#include <functional>
 #include <sstream>
+#include <string_view>
 #include <thread>
+#include <tuple>
+#include <utility>
 
 namespace grapevine::local {
 namespace {
 
-std::string InterfaceOfDefaultRoute() {
-  std::ifstream routes("/proc/net/route");
-  for (std::string line; std::getline(routes, line);) {
-    std::string interface, destination;
-    std::istringstream(line) >> interface >> destination;
-    if (destination == "00000000") return interface;
+// The kernel lists the route with the lowest metric first. A VPN's 0.0.0.0/1 has a mask.
+std::string InterfaceOfDefaultRoute(const std::string& routes) {
+  std::istringstream lines(routes);
+  for (std::string line; std::getline(lines, line);) {
+    std::string interface, destination, other, mask;
+    std::istringstream(line) >> interface >> destination >> other >> other >> other >> other >>
+        other >> mask;
+    if (destination == "00000000" && mask == "00000000") return interface;
   }
   return "";
+}
+
+// By the names that Docker, Podman, libvirt, LXC and Kubernetes use.
+bool IsOfContainers(std::string_view interface) {
+  constexpr std::string_view kPrefixes[] = {"docker", "br-",   "podman", "virbr",
+                                            "lxcbr",  "lxdbr", "cni",    "flannel"};
+  return std::ranges::any_of(kPrefixes,
+                             [&](std::string_view each) { return interface.starts_with(each); });
 }
 
 // Empty if it is of no use to other nodes.
@@ -52,23 +66,41 @@ std::string HostName() {
   return name;
 }
 
-std::string OwnAddress() {
+std::vector<std::string> RankAddresses(const std::vector<NetworkAddress>& addresses,
+                                       const std::string& routes) {
+  const std::string preferred = InterfaceOfDefaultRoute(routes);
+  const auto kind = [&](const NetworkAddress& each) {
+    const bool external =
+        each.interface == preferred || (each.connected && !IsOfContainers(each.interface));
+    return std::pair(external, each.host.find(':') == std::string::npos);
+  };
+  std::vector<NetworkAddress> ranked = addresses;
+  std::ranges::stable_sort(ranked, std::greater(), [&](const NetworkAddress& each) {
+    return std::tuple(kind(each), each.interface == preferred, !each.tunnel);
+  });
+  std::vector<std::string> hosts;
+  for (const NetworkAddress& each : ranked) {
+    if (kind(each) == kind(ranked.front())) hosts.push_back(each.host);
+  }
+  return hosts;
+}
+
+std::vector<std::string> OwnAddresses() {
   ifaddrs* first = nullptr;
-  if (getifaddrs(&first) != 0) return "";
-  const std::string preferred = InterfaceOfDefaultRoute();
-  std::string best;
-  int best_rank = -1;
+  if (getifaddrs(&first) != 0) return {};
+  std::vector<NetworkAddress> addresses;
   for (const ifaddrs* each = first; each != nullptr; each = each->ifa_next) {
-    const std::string address = AddressIn(*each);
-    if (address.empty()) continue;
-    const int rank =
-        (each->ifa_addr->sa_family == AF_INET ? 2 : 0) + (each->ifa_name == preferred ? 1 : 0);
-    if (rank <= best_rank) continue;
-    best = address;
-    best_rank = rank;
+    const std::string host = AddressIn(*each);
+    if (host.empty()) continue;
+    addresses.push_back({.interface = each->ifa_name,
+                         .host = host,
+                         .connected = (each->ifa_flags & IFF_RUNNING) != 0,
+                         .tunnel = (each->ifa_flags & IFF_POINTOPOINT) != 0});
   }
   freeifaddrs(first);
-  return best;
+  std::ostringstream routes;
+  routes << std::ifstream("/proc/net/route").rdbuf();
+  return RankAddresses(addresses, routes.str());
 }
 
 }  // namespace grapevine::local

@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "base/secret.h"
 #include "base/tcp_address.h"
 #include "cli/local/host.h"
@@ -198,7 +199,8 @@ void Listener::RestoreNodes() {
 
 void Listener::Announce() {
   const std::string bound = HostIn(listen_);
-  const std::string host = IsEverywhere(bound) ? local::OwnAddress() : bound;
+  const auto hosts = IsEverywhere(bound) ? local::OwnAddresses() : std::vector{bound};
+  const std::string host = hosts.empty() ? "" : hosts.front();
   credentials_ = {.address = HostPort(host.empty() ? "127.0.0.1" : host, engine_->topology_port()),
                   .token = authority_.token};
   SaveState(/*with_nodes=*/true);
@@ -206,6 +208,10 @@ void Listener::Announce() {
   messages_.Put(output::kJoinHint(credentials_.address, credentials_files_.empty()
                                                             ? options_.folder.head_state_file()
                                                             : credentials_files_.front()));
+  if (hosts.size() > 1) {
+    messages_.Put(output::Info(fmt::format("if other nodes cannot reach {}, try {}", host,
+                                           absl::StrJoin(hosts.begin() + 1, hosts.end(), " or "))));
+  }
   messages_.Put(output::kResumeHint(options_.file.job.metadata.uid));
   if (host.empty() || description_.loopback()) {
     messages_.Put(output::kHeadUnreachable(host.empty() ? "it has no network"
