@@ -83,7 +83,7 @@ void AddOutput(CLI::App& command, output::OutputMode& mode) {
           },
           "Which of this node's scripts have their output shown. chief: the chief, and the error "
           "of any worker that fails. all: every worker, with its name before each line. Without a "
-          "terminal, the output goes to standard error. The log files always have all of it. "
+          "terminal, the output goes to standard error. The log files have it in any case. "
           "Default: chief.")
       ->check(CLI::IsMember({"chief", "all", "none"}));
 }

@@ -1,15 +1,12 @@
 #include "cli/local/process_kubelet.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <csignal>
-#include <cstring>
 #include <fstream>
 #include <iterator>
 #include <utility>
@@ -254,20 +251,16 @@ void ProcessKubelet::StartPod(const json& pod) {
 absl::Status ProcessKubelet::StartProcess(const std::string& pod, const Command& command,
                                           Process& process) const {
   const std::string path = fmt::format("{}/{}.log", options_.log_directory, pod);
-  const int log = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-  if (log < 0) return absl::InternalError(fmt::format("{}: {}", path, std::strerror(errno)));
-  if (options_.terminal_columns > 0) {
-    process.terminal = PodTerminal::Open(log, options_.terminal_columns);
-  }
+  auto output = PodOutput::Open(path, options_.terminal_columns);
+  if (!output.ok()) return output.status();
+  process.output = *std::move(output);
   if (options_.script_output != nullptr) options_.script_output->OnStart(pod, path);
-  absl::StatusOr<ChildProcess> child =
-      ChildProcess::Start(command, process.terminal ? process.terminal->output() : log);
-  close(log);
+  absl::StatusOr<ChildProcess> child = ChildProcess::Start(command, process.output->writer());
   if (child.ok()) {
     process.child.emplace(*std::move(child));
     return absl::OkStatus();
   }
-  process.terminal.reset();
+  process.output.reset();
   if (options_.script_output != nullptr) options_.script_output->OnExit(pod, false);
   return child.status();
 }
@@ -291,14 +284,14 @@ void ProcessKubelet::Remove(const json& pod) {
 }
 
 void ProcessKubelet::CopyOutput() {
-  std::vector<PodTerminal*> terminals;  // only this thread destroys them
+  std::vector<PodOutput*> outputs;  // only this thread destroys them
   {
     MutexLock lock(mutex_);
     for (const auto& [key, process] : processes_) {
-      if (process.terminal) terminals.push_back(process.terminal.get());
+      if (process.output) outputs.push_back(process.output.get());
     }
   }
-  for (PodTerminal* terminal : terminals) terminal->Copy();
+  for (PodOutput* each : outputs) each->Copy();
 }
 
 void ProcessKubelet::Reap() {
@@ -315,7 +308,7 @@ void ProcessKubelet::Reap() {
       const std::optional<ExitStatus> exit = process.child->TryWait();
       if (!exit) continue;
       process.child.reset();
-      process.terminal.reset();
+      process.output.reset();
       if (options_.script_output != nullptr) {
         options_.script_output->OnExit(key.name, HasError(*exit) && !process.kill_at);
       }
@@ -350,7 +343,7 @@ void ProcessKubelet::WaitForWork() {
     if (stopped_ || !dirty_.empty()) return;
     for (const auto& [key, process] : processes_) {
       if (!process.child) continue;
-      if (process.terminal) fds.push_back({process.terminal->reader(), POLLIN, 0});
+      if (process.output) fds.push_back({process.output->reader(), POLLIN, 0});
       if (process.child->exit_fd() >= 0) {
         fds.push_back({process.child->exit_fd(), POLLIN, 0});
       } else {

@@ -16,7 +16,7 @@
 #include "base/child_process.h"
 #include "base/clock.h"
 #include "base/mutex.h"
-#include "cli/local/pod_terminal.h"
+#include "cli/local/pod_output.h"
 #include "cli/output/script_output.h"
 #include "nlohmann/json.hpp"
 #include "operator/controller/api_client.h"
@@ -35,7 +35,7 @@ struct ProcessKubeletOptions {
   std::function<absl::Status(const nlohmann::json& pod, Command& command)> mount;
   // Is told when processes start and exit; may be null. Must outlive the kubelet.
   output::ScriptOutput* script_output = nullptr;
-  int terminal_columns = 0;  // processes write to a pseudo-terminal of this width; 0: to their logs
+  int terminal_columns = 0;  // processes write to a pseudo-terminal of this width; 0: to a pipe
 };
 
 // Runs each pod as a child process, as a kubelet would run its container. It starts the process
@@ -63,10 +63,10 @@ class ProcessKubelet {
 
  private:
   struct Process {
-    std::string uid;                        // of the pod
-    std::unique_ptr<PodTerminal> terminal;  // may be null; outlives the child
-    std::optional<ChildProcess> child;      // empty once it has exited, or when it never started
-    std::optional<Time> kill_at;            // set once SIGTERM was sent
+    std::string uid;                    // of the pod
+    std::unique_ptr<PodOutput> output;  // outlives the child; null once that has exited
+    std::optional<ChildProcess> child;  // empty once it has exited, or when it never started
+    std::optional<Time> kill_at;        // set once SIGTERM was sent
     bool killed = false;
   };
 

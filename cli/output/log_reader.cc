@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "cli/output/log_file.h"
 #include "fmt/format.h"
 
 namespace grapevine::output {
@@ -16,11 +17,29 @@ constexpr uintmax_t kMostBehind = 4 << 20;
 // How a line of base/log.h begins; 0 stands for any digit.
 constexpr std::string_view kTime = "0000-00-00T00:00:00.000Z ";
 
-uintmax_t SizeOf(const std::string& path) {
-  std::error_code error;
-  const uintmax_t size = std::filesystem::file_size(path, error);
-  return error ? 0 : size;
-}
+// Positions count all output of the worker, also what LogFile has dropped.
+struct OpenLog {
+  explicit OpenLog(const std::string& path) {
+    std::error_code ignored;
+    if (!std::filesystem::is_regular_file(path, ignored)) return;
+    file.open(path, std::ios::binary);
+    header = ReadLogHeader(file);
+    const std::streamoff size = file.seekg(0, std::ios::end).tellg();
+    if (size > 0) end = header.dropped + static_cast<uintmax_t>(size) - header.size;
+  }
+
+  std::string Read(uintmax_t position, uintmax_t bytes) {
+    std::string text(std::min(bytes, end - position), '\0');
+    file.seekg(static_cast<std::streamoff>(position - header.dropped + header.size));
+    file.read(text.data(), std::ssize(text));
+    text.resize(static_cast<size_t>(file.gcount()));
+    return text;
+  }
+
+  std::ifstream file;
+  LogHeader header;
+  uintmax_t end = 0;
+};
 
 // Also true if `text` ends before the time does.
 bool StartsWithTime(std::string_view text) {
@@ -60,7 +79,7 @@ std::string TakeScriptText(std::string& text) {
 
 }  // namespace
 
-LogReader::LogReader(std::string path) : path_(std::move(path)), offset_(SizeOf(path_)) {}
+LogReader::LogReader(std::string path) : path_(std::move(path)), offset_(OpenLog(path_).end) {}
 
 std::string LogReader::Read() { return ReadAtMost(kMostRead); }
 
@@ -70,20 +89,20 @@ std::string LogReader::ReadToEnd() {
 }
 
 std::string LogReader::ReadAtMost(uintmax_t bytes) {
-  const uintmax_t size = SizeOf(path_);
-  if (size < offset_) offset_ = 0;  // the script has opened /dev/stdout anew, which empties it
-  if (size == offset_) return std::exchange(held_, "");
+  OpenLog log(path_);
+  if (log.end < offset_) offset_ = 0;  // the file was emptied
+  if (log.end == offset_) return std::exchange(held_, "");
   std::string note;
-  if (size - offset_ > kMostBehind) {
-    note = fmt::format("{}\ngrapevine: skipped {} bytes of output, which are in {}\n",
-                       std::exchange(held_, ""), size - kMostRead - offset_, path_);
-    offset_ = size - kMostRead;
+  const uintmax_t next =
+      std::max(log.header.dropped, log.end - offset_ > kMostBehind ? log.end - kMostRead : offset_);
+  if (next > offset_) {
+    note =
+        fmt::format("{}\ngrapevine: skipped {} bytes of output, which {} {}\n",
+                    std::exchange(held_, ""), next - offset_,
+                    offset_ < log.header.dropped ? "exceeded the size limit of" : "are in", path_);
+    offset_ = next;
   }
-  std::ifstream file(path_, std::ios::binary);
-  file.seekg(static_cast<std::streamoff>(offset_));
-  std::string text(std::min(bytes, size - offset_), '\0');
-  file.read(text.data(), std::ssize(text));
-  text.resize(static_cast<size_t>(file.gcount()));
+  const std::string text = log.Read(offset_, bytes);
   offset_ += text.size();
   held_ += text;
   return note + TakeScriptText(held_);
