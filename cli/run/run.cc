@@ -18,6 +18,7 @@
 #include "cli/faults/fault_plan.h"
 #include "cli/files/report.h"
 #include "cli/files/run_folder.h"
+#include "cli/files/run_lock.h"
 #include "cli/local/gpus.h"
 #include "cli/nodes/join.h"
 #include "cli/output/messages.h"
@@ -48,6 +49,7 @@ struct Plan {
   files::JobFile file;
   std::vector<faults::Fault> fault_plan;
   files::RunFolder folder;
+  std::unique_ptr<files::RunLock> lock;
   std::vector<output::Message> warnings;
   nodes::PodSetup pods;
   bool own_workers = true;  // false: --workers 0
@@ -128,6 +130,14 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   auto folder = files::RunFolder::Create(spec.checkpoint.path, *uid);
   if (!folder.ok()) return folder.status();
   plan.folder = *std::move(folder);
+  auto lock = files::RunLock::Acquire(plan.folder);
+  if (!lock.ok()) return lock.status();
+  plan.lock = *std::move(lock);
+  if (!plan.lock->status().ok() && !options.resume.empty()) {
+    plan.warnings.push_back(
+        output::Warning(fmt::format("{}; make sure that the job is not running twice",
+                                    std::string(plan.lock->status().message()))));
+  }
   for (const std::string& warning : plan.file.warnings) {
     plan.warnings.push_back(output::Warning(warning));
   }

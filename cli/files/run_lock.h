@@ -1,0 +1,31 @@
+#pragma once
+
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "cli/files/run_folder.h"
+
+namespace grapevine::files {
+
+// Keeps a second `grapevine run` out of a job's folder. The operating system releases the lock when
+// the process ends, however it ends. Immutable.
+class RunLock {
+ public:
+  // InvalidArgument, with the other process's id and node, if the folder is locked.
+  static absl::StatusOr<std::unique_ptr<RunLock>> Acquire(const RunFolder& folder);
+
+  ~RunLock();
+  RunLock(const RunLock&) = delete;
+  RunLock& operator=(const RunLock&) = delete;
+
+  // Why the folder could not be locked, as on a file system without locks; Ok if it is locked.
+  const absl::Status& status() const { return status_; }
+
+ private:
+  RunLock() = default;
+
+  int fd_ = -1;
+  absl::Status status_;
+};
+
+}  // namespace grapevine::files
