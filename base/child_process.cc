@@ -123,19 +123,45 @@ void TieTo(pid_t parent, int signal) {
   _exit(127);
 }
 
-// Returns when `program` has exited or the keeper is told to end. Collects the orphans that exit
-// meanwhile, but not the program: so its number still names its process group.
-void Keep(pid_t program) {
+// Waits until a child exits. False if the keeper is told to end.
+bool AwaitExit() {
   sigset_t awaited;
   sigemptyset(&awaited);
   sigaddset(&awaited, SIGCHLD);
   sigaddset(&awaited, kEndSignal);
-  while (sigwaitinfo(&awaited, nullptr) != kEndSignal) {
+  return sigwaitinfo(&awaited, nullptr) != kEndSignal;
+}
+
+// Returns true when `program` has exited, and false if the keeper is told to end. Collects the
+// orphans that exit meanwhile, but not the program: so its number still names its process group.
+bool Keep(pid_t program) {
+  while (AwaitExit()) {
     for (siginfo_t exited{};
          waitid(P_ALL, 0, &exited, WEXITED | WNOHANG | WNOWAIT) == 0 && exited.si_pid != 0;) {
-      if (exited.si_pid == program) return;
+      if (exited.si_pid == program) return true;
       waitpid(exited.si_pid, nullptr, 0);
     }
+  }
+  return false;
+}
+
+// True if the keeper has got SIGTERM too: Slurm or a service manager has sent it to every process.
+// It may come a moment after the program has died of it.
+bool AllGotSigterm(pid_t program) {
+  siginfo_t exited{};
+  waitid(P_PID, static_cast<id_t>(program), &exited, WEXITED | WNOWAIT);
+  const bool died_of_it = exited.si_code == CLD_KILLED && exited.si_status == SIGTERM;
+  const timespec wait{.tv_sec = 0, .tv_nsec = died_of_it ? 100'000'000 : 0};
+  sigset_t sigterm;
+  sigemptyset(&sigterm);
+  sigaddset(&sigterm, SIGTERM);
+  return sigtimedwait(&sigterm, nullptr, &wait) == SIGTERM;
+}
+
+// Returns when no child is left, or the keeper is told to end.
+void AwaitOrphans() {
+  for (pid_t exited = 0; (exited = waitpid(-1, nullptr, WNOHANG)) >= 0;) {
+    if (exited == 0 && !AwaitExit()) return;
   }
 }
 
@@ -172,11 +198,15 @@ void Keep(pid_t program) {
     _exit(127);
   }
   closefrom(0);
-  Keep(program);
-  kill(program, SIGKILL);  // it may not have its group yet
-  kill(-program, SIGKILL);
+  // A shell around a script dies of SIGTERM at once, while the script may still save a checkpoint.
+  const bool orphans_go_on = Keep(program) && !prepared.may_leave_daemons && AllGotSigterm(program);
+  if (!orphans_go_on) {
+    kill(program, SIGKILL);  // it may not have its group yet
+    kill(-program, SIGKILL);
+  }
   int status = 0;
   waitpid(program, &status, 0);
+  if (orphans_go_on) AwaitOrphans();
   KillChildren();
   EndLike(status);
 }

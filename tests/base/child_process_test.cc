@@ -201,6 +201,20 @@ TEST(ChildProcessTest, SignalsReachOtherSessionsAndOrphans) {
   }
 }
 
+TEST(ChildProcessTest, AfterSigtermToAllProcessesAScriptOutlivesItsShell) {
+  OutputPipe output;
+  ChildProcess child = Started(
+      {"sh", "-c",
+       "(trap '' TERM; echo ready; while kill -0 $$ 2>/dev/null; do sleep 0.01; done; echo saved) "
+       "& wait"},
+      output.write_fd());
+  EXPECT_EQ(output.ReadLine(), "ready");
+  kill(StateOf(child.pid()).parent, SIGTERM);
+  kill(child.pid(), SIGTERM);
+  EXPECT_EQ(WaitFor(child).signal, SIGTERM);
+  EXPECT_EQ(output.ReadAll(), "saved\n");
+}
+
 TEST(ChildProcessTest, OtherSessionsAreGoneWhenItsExitIsKnown) {
   for (const int signal : {SIGKILL, SIGTERM, SIGUSR2}) {
     OutputPipe output;
