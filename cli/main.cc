@@ -178,6 +178,9 @@ CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
   join->add_option("--dataset-path", options.dataset_path,
                    "The folder with the data set of a built-in model on this node. Default: the "
                    "same path as on the head.");
+  join->add_flag("--wait", options.wait,
+                 "Wait without a time limit for a head that has not started yet. Default: fail at "
+                 "once, or after a minute under Slurm.");
   join->add_option("--ports", options.ports, kPortsHelp);
   AddOutput(*join, options.output);
   return join;
@@ -360,6 +363,10 @@ int main(int argc, char** argv) {
   StartLog({.format = format == "json" ? LogFormat::kJson : LogFormat::kText,
             .level = operate->parsed() ? "info" : "warn"})
       .IgnoreError();
+  // Training goes on if the output is a closed pipe, or a log exceeds `ulimit -f`.
+  if (run->parsed() || join->parsed() || demo->parsed()) {
+    for (const int number : {SIGPIPE, SIGXFSZ}) signal(number, SIG_IGN);
+  }
   if (join->parsed()) return nodes::Join(join_options, signals);
   TakeJobFromListen(run_options);
   if (wait->parsed()) return cli::Wait(wait_options, signals);

@@ -1,9 +1,7 @@
 #include "cli/nodes/join.h"
 
-#include <ctime>
 #include <memory>
 #include <utility>
-#include <vector>
 
 #include "base/program_exit.h"
 #include "base/run_to_end.h"
@@ -11,6 +9,7 @@
 #include "cli/local/api_server.h"
 #include "cli/local/memory_file.h"
 #include "cli/local/process_kubelet.h"
+#include "cli/local/stop_signals.h"
 #include "cli/nodes/joined_run.h"
 #include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_mirror.h"
@@ -21,6 +20,8 @@
 
 namespace grapevine::nodes {
 namespace {
+
+using Request = local::StopSignals::Request;
 
 constexpr Duration kSyncPeriod = 200ms;
 constexpr Duration kSyncTimeout = 3s;
@@ -72,10 +73,9 @@ class NodeAgent {
   int Abort(Session& session, const std::string& why);
   std::optional<JoinCredentials> FindCredentials() const;
   absl::StatusOr<JoinedRun> JoinWithin(Duration timeout);
+  bool CredentialsChangeSoon();
   void PrintJoined(const JoinedRun& run);
   int RunSessions();
-  // False if no signal arrives within `time`.
-  bool AwaitSignal(Duration time);
   // These return the exit status, or kRejoin to join again; nullopt: the session goes on.
   std::optional<int> Tick(Session& session);
   std::optional<int> OnNoAnswer(Session& session);
@@ -85,13 +85,12 @@ class NodeAgent {
   static constexpr int kRejoin = -1;
 
   const JoinOptions options_;
-  const sigset_t& signals_;
+  local::StopSignals signals_;
   const RealClock clock_;
   const Time started_ = clock_.Now();
   JoinCredentials credentials_;
   std::optional<output::Printer> printer_{std::in_place, false};  // with a status during a session
   bool has_joined_ = false;
-  std::vector<int> signals_seen_;
 };
 
 NodeAgent::Session::Session(JoinedRun joined, const std::string& token, output::OutputMode mode,
@@ -146,7 +145,7 @@ std::optional<JoinCredentials> NodeAgent::FindCredentials() const {
 
 // Cancelled by a signal.
 absl::StatusOr<JoinedRun> NodeAgent::JoinWithin(Duration timeout) {
-  const Time deadline = clock_.Now() + timeout;
+  const Time began = clock_.Now();
   for (bool first = true;; first = false) {
     absl::StatusOr<JoinedRun> run = absl::UnavailableError(
         options_.key.empty()
@@ -159,10 +158,19 @@ absl::StatusOr<JoinedRun> NodeAgent::JoinWithin(Duration timeout) {
       credentials_ = *credentials;
       run = JoinRun(credentials_, options_);
     }
-    if (!absl::IsUnavailable(run.status()) || clock_.Now() >= deadline) return run;
+    if (run.ok() || clock_.Now() - began >= timeout) return run;
+    if (!absl::IsUnavailable(run.status()) && !CredentialsChangeSoon()) return run;
     if (first) Print(output::kWaitingForHead());
-    if (AwaitSignal(kSyncPeriod)) return absl::CancelledError("stopped");
+    if (signals_.count() > 0 || signals_.Wait(kSyncPeriod) != Request::kNone)
+      return absl::CancelledError("stopped");
   }
+}
+
+// A new head listens a moment before it replaces the file that a crashed one has left.
+bool NodeAgent::CredentialsChangeSoon() {
+  if (!options_.credentials.address.empty()) return false;
+  signals_.Wait(1s);
+  return FindCredentials() != credentials_;
 }
 
 void NodeAgent::PrintJoined(const JoinedRun& run) {
@@ -173,30 +181,24 @@ void NodeAgent::PrintJoined(const JoinedRun& run) {
   if (!run.welcome.reachable()) Print(output::kOutgoingOnly(run.welcome.host()));
 }
 
-bool NodeAgent::AwaitSignal(Duration time) {
-  const timespec limit{.tv_sec = time / 1s, .tv_nsec = (time % 1s).count()};
-  const int signal = sigtimedwait(&signals_, nullptr, &limit);
-  if (signal > 0) signals_seen_.push_back(signal);
-  return signal > 0;
-}
-
 // Slurm requeues a preempted job only if that still runs at the end of its grace time. Nodes in the
 // same Slurm step as their head do not wait for that: the training would start from the beginning.
 int NodeAgent::Run() {
   const int status = RunSessions();
   const auto slurm = OwnSlurmTask();
-  if (slurm && options_.key.empty() && signals_seen_ == std::vector{SIGTERM} &&
+  if (slurm && options_.key.empty() && signals_.count() == 1 && signals_.first() == SIGTERM &&
       MayBePreempted(*slurm)) {
     Print(output::Info("waiting for Slurm to end this job, so that it is requeued"));
     const Time deadline = clock_.Now() + kOutageTimeout;
-    while (clock_.Now() < deadline && !AwaitSignal(1s)) continue;
+    while (clock_.Now() < deadline && signals_.count() == 1) signals_.Wait(1s);
   }
   return status;
 }
 
 int NodeAgent::RunSessions() {
   int status = kRejoin;
-  for (Duration timeout = OwnSlurmTask() ? kStartTimeout : 0s; status == kRejoin;
+  const Duration start_timeout = OwnSlurmTask() ? kStartTimeout : 0s;
+  for (Duration timeout = options_.wait ? Duration::max() : start_timeout; status == kRejoin;
        timeout = kOutageTimeout) {
     absl::StatusOr<JoinedRun> run = JoinWithin(timeout);
     if (!run.ok()) return absl::IsCancelled(run.status()) ? kStopped : Fail(run.status());
@@ -213,15 +215,16 @@ int NodeAgent::RunSessions() {
 }
 
 std::optional<int> NodeAgent::Tick(Session& session) {
-  const bool signalled = AwaitSignal(kSyncPeriod);
-  if (session.mirror.leaving() && (signalled || session.kubelet.Running().empty())) {
+  const Request request = signals_.Wait(kSyncPeriod);
+  if (session.mirror.leaving() &&
+      (request == Request::kEndAtOnce || session.kubelet.Running().empty())) {
     session.kubelet.Stop();
     SendGone(session);
     FinishScripts(session);
     Print(output::kLeft());
     return kStopped;
   }
-  if (signalled) {
+  if (request == Request::kStop) {
     Print(output::kLeaving());
     session.mirror.Leave();
   }
@@ -277,7 +280,7 @@ std::optional<int> NodeAgent::OnNoAnswer(Session& session) {
 int NodeAgent::End(Session& session, const v1::Orders& orders) {
   const Time deadline = clock_.Now() + kExitGrace;
   while (!session.kubelet.Running().empty() && clock_.Now() < deadline) {
-    if (AwaitSignal(10ms)) break;
+    if (signals_.Wait(10ms) == Request::kEndAtOnce) break;
   }
   SendGone(session);
   FinishScripts(session);

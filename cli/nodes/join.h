@@ -18,11 +18,12 @@ struct JoinOptions {
   std::optional<int> gpus_per_worker;  // nullopt: as in the head's job
   std::string dataset_path;
   std::string ports;
+  bool wait = false;
   output::OutputMode output = output::OutputMode::kChief;
 };
 
 // Adds this node's workers to a job, until it is over. Returns the exit status. REQUIRES: `signals`
-// are blocked in every thread. The first makes the workers leave gracefully, a second kills them.
+// are blocked in every thread. The first makes the workers leave, a second Ctrl-C kills them.
 int Join(const JoinOptions& options, const sigset_t& signals);
 
 }  // namespace grapevine::nodes

@@ -1,8 +1,6 @@
 #include "cli/output/printer.h"
 
-#include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -33,8 +31,7 @@ winsize WindowSize() {
   return size.ws_row > 0 && size.ws_col > 0 ? size : winsize{.ws_row = 24, .ws_col = 80};
 }
 
-// Returns the error number, or 0.
-int WriteAll(int fd, std::string_view text) {
+void WriteAll(int fd, std::string_view text) {
   while (!text.empty()) {
     const ssize_t written = write(fd, text.data(), text.size());
     if (written >= 0) {
@@ -43,28 +40,9 @@ int WriteAll(int fd, std::string_view text) {
       pollfd writable{fd, POLLOUT, 0};
       poll(&writable, 1, -1);
     } else if (errno != EINTR) {
-      return errno;
+      return;
     }
   }
-  return 0;
-}
-
-// If standard error is a pipe whose reader has gone, replaces it with /dev/null, so that neither
-// this write nor a later one ends the process.
-void WriteToStandardError(std::string_view text) {
-  sigset_t broken_pipe;
-  sigset_t before;
-  sigemptyset(&broken_pipe);
-  sigaddset(&broken_pipe, SIGPIPE);
-  pthread_sigmask(SIG_BLOCK, &broken_pipe, &before);
-  if (WriteAll(STDERR_FILENO, text) == EPIPE) {
-    const timespec no_wait{};
-    sigtimedwait(&broken_pipe, nullptr, &no_wait);
-    const int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    dup2(null, STDERR_FILENO);
-    close(null);
-  }
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
 // Draws the lines without wrapping them, and moves the cursor back to the first one. From there
@@ -108,7 +86,7 @@ void Printer::PrintScriptLines(const std::vector<std::string>& lines) {
   if (lines.empty()) return;
   unfinished_since_.reset();
   for (const std::string& line : lines) unwritten_.append(line).append("\n");
-  if (!has_status_) WriteToStandardError(std::exchange(unwritten_, ""));
+  if (!has_status_) WriteAll(STDERR_FILENO, std::exchange(unwritten_, ""));
 }
 
 void Printer::Draw(const std::vector<std::string>& unfinished,

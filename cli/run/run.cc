@@ -1,7 +1,8 @@
 #include "cli/run/run.h"
 
 #include <algorithm>
-#include <ctime>
+#include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <utility>
@@ -14,12 +15,15 @@
 #include "base/program_exit.h"
 #include "cli/console/display.h"
 #include "cli/console/run_session.h"
+#include "cli/console/stop_notice.h"
 #include "cli/console/summary.h"
 #include "cli/faults/fault_plan.h"
 #include "cli/files/report.h"
 #include "cli/files/run_folder.h"
 #include "cli/files/run_lock.h"
 #include "cli/local/gpus.h"
+#include "cli/local/memory_file.h"
+#include "cli/local/stop_signals.h"
 #include "cli/nodes/join.h"
 #include "cli/output/messages.h"
 #include "cli/run/failed_start.h"
@@ -177,29 +181,42 @@ void FailIfStartFailed(LocalOperator& local, api::TrainingJob& job) {
   local.EndAtOnce();
 }
 
-// Shows the job until it is over or a second signal comes.
+// Slurm and service managers send SIGTERM to the workers too, which would all leave the job before
+// one has written the final checkpoint. They stay while this file is not empty.
+void SetStopping(const local::MemoryFile& stop_file, bool stopping) {
+  std::error_code ignored;  // the workers then leave
+  std::filesystem::resize_file(stop_file.path(), stopping ? 1 : 0, ignored);
+}
+
+// Shows the job until it is over or a second Ctrl-C comes.
 void Watch(LocalOperator& local, console::RunSession& session, console::Display& display,
-           bool listens, bool ends_if_start_fails, const sigset_t& signals) {
+           bool listens, bool ends_if_start_fails, const sigset_t& blocked,
+           const local::MemoryFile& stop_file) {
+  using Request = local::StopSignals::Request;
   const RealClock clock;
-  const timespec period{.tv_sec = 0, .tv_nsec = kTickPeriod.count()};
-  bool asked = false;
+  local::StopSignals signals(blocked);
+  console::StopNotice notice;
   while (!session.over()) {
-    const int signal = sigtimedwait(&signals, nullptr, &period);
+    const Request request = signals.Wait(kTickPeriod);
     const Time now = clock.Now();
-    if (signal > 0) {
-      if (asked) return local.EndAtOnce();
-      asked = true;
+    if (request == Request::kEndAtOnce) return local.EndAtOnce();
+    if (request == Request::kStop) {
+      SetStopping(stop_file, signals.first() == SIGTERM);
       session.RequestStop(now);
     }
     for (const ButtonPress& press : local.TakeButtonPresses()) {
       session.OnKey(press.key, now, press.pod);
     }
     absl::StatusOr<api::TrainingJob> job = local.Job();
-    coordinator::JobStats stats = local.Stats();  // if the job is over, these have its result
+    const coordinator::JobStats stats = local.Stats();  // if the job is over, these have its result
     if (ends_if_start_fails && job.ok() && stats.joined == 0) FailIfStartFailed(local, *job);
-    session.Tick(now, std::move(stats), StatusOf(job));
-    const output::Message progress =
-        listens ? console::ProgressLine(session.View(now)) : output::Message();
+    session.Tick(now, stats, StatusOf(job));
+    const console::RunView view = session.View(now);
+    if (view.state == "Stopping") {
+      signals.NoteStop(now);
+      if (const auto message = notice.Tick(stats, now)) session.Add(now, *message);
+    }
+    const output::Message progress = listens ? console::ProgressLine(view) : output::Message();
     for (const output::Message& message : local.Tick(progress, session.chief()))
       session.Add(now, message);
     display.Show(session, now);
@@ -209,7 +226,7 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
 void PrintScriptFilesNode(const coordinator::JobStats& stats) {
   for (const coordinator::MemberStats& member : stats.members) {
     if (!stats.result || member.id != stats.result->member) continue;
-    fmt::print("{}\n", output::kScriptFiles(member.pod).Line(output::StyleOfStdout()));
+    std::puts(output::kScriptFiles(member.pod).Line(output::StyleOfStdout()).c_str());
   }
 }
 
@@ -242,6 +259,8 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   if (!plan.ok()) return Fail(plan.status());
   const auto listener = OpenListener(options, *plan);
   if (!listener.ok()) return Fail(listener.status());
+  const local::MemoryFile stop_file("");
+  plan->pods.variables["GRAPEVINE_STOP_FILE"] = stop_file.path();
   const auto scripts = output::MakeScriptOutput(plan->pods.scripted, options.output);
   LocalOperator local({.metrics_address = options.metrics,
                        .log_folder = plan->folder.logs(),
@@ -260,11 +279,14 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   for (const output::Message& warning : plan->warnings) session.Add(started, warning);
   console::Display display(plan->folder.logs(), local.Url(),
                            *listener ? (*listener)->JoinCommand() : "", scripts.get());
-  Watch(local, session, display, options.listen.has_value(), EndsIfStartFails(*plan), signals);
+  Watch(local, session, display, options.listen.has_value(), EndsIfStartFails(*plan), signals,
+        stop_file);
   const files::Outcome outcome = session.MakeOutcome(clock.Now());
   display.Close(session, clock.Now());
+  SetStopping(stop_file, false);  // the workers that are left must obey SIGTERM again
   local.Stop(outcome.result);
-  fmt::print("{}", console::Summary(outcome, plan->folder, output::StyleOfStdout()));
+  // Not fmt::print, which throws if the terminal is closed.
+  std::fputs(console::Summary(outcome, plan->folder, output::StyleOfStdout()).c_str(), stdout);
   if (*listener && plan->pods.scripted) PrintScriptFilesNode(outcome.stats);
   if (!options.report.empty()) {
     const absl::Status status = files::WriteReport(options.report, files::ReportJson(outcome));

@@ -25,8 +25,7 @@ struct RunOptions {
 };
 
 // Trains the job with processes as workers, and shows it until it is over. Returns the exit status.
-// REQUIRES: `signals` are blocked in every thread. The first one stops the job gracefully, a second
-// one immediately.
+// REQUIRES: `signals` are blocked in every thread. See local::StopSignals for their effect.
 int Run(const RunOptions& options, const sigset_t& signals);
 
 }  // namespace grapevine::cli

@@ -222,9 +222,8 @@ class Run:
         return now, next(worker for worker in self.workers if worker.pod == pod)
 
     def end(self):
-        """Ends the run at once, as two signals do, and returns its report."""
+        """Stops the run and returns its report."""
         self.process.send_signal(signal.SIGINT)
-        self.process.send_signal(signal.SIGTERM)
         status = self.process.wait(timeout=PATIENCE_SECONDS)
         if status != 130:
             sys.exit(f"grapevine run ended with {status}:\n{self.log.read_text()}")

@@ -97,6 +97,26 @@ class SlurmTest(LabTest):
         self.assertEqual(self.finish(), list(range(6400)))
         self.assertIn("JobState=COMPLETED", self.call("scontrol", "show", "job"))
 
+    def test_scancel_and_the_time_limit_leave_a_final_checkpoint(self):
+        script = ONE_JOB.replace("--listen", "--listen --workers 1 --report report.json")
+        report, samples = self.home / "report.json", 0
+        for ending in ("scancel 1", "scontrol update job=2 TimeLimit=0:01"):
+            (self.home / "train.sbatch").write_text(script)
+            self.call("sbatch", "train.sbatch")
+            self.await_output(r"member \d+ \S+ joined", times=4 if samples else 2)
+            self.await_output(r"data epoch \S+  members 2/2", times=self.output().count("members 2/2") + 1)
+            self.call(*ending.split())
+            until(lambda: not self.call("squeue", "-h"), lambda: "the end of the job")
+            self.assertTrue(report.exists(), self.output())
+            result = self.head.report()
+            report.unlink()
+            self.assertEqual((result["state"], result["members"]["lost"]), ("Stopped", 0), self.output())
+            self.assertTrue(result["final_checkpoint"], self.output())
+            self.assertGreater(result["samples"], samples)
+            samples = result["samples"]
+            script = script.replace("--listen", f"--listen --resume {result['uid']}")
+        self.assertIn("DUE TO TIME LIMIT", self.output())
+
     def test_members_are_preempted_and_come_back(self):
         self.call("bash", "-ec", ARRAY)
         self.await_output(r"member \d+ \S+ joined", times=4)

@@ -3,7 +3,7 @@ grapevine_compile_quickly()
 add_executable(imitated-script imitated_script.cc streamed_worker.cc)
 target_link_libraries(imitated-script PRIVATE simulation_imitated_worker api_grpc base gRPC::grpc++)
 
-grapevine_test(programs_run_test SOURCES run_output_test.cc run_process.cc run_test.cc
+grapevine_test(programs_run_test SOURCES run_output_test.cc run_process.cc run_stop_test.cc run_test.cc
   DEPS fmt::fmt nlohmann_json::nlohmann_json PNG::PNG
   LABELS processes TIMEOUT 300)
 target_compile_definitions(programs_run_test PRIVATE GRAPEVINE_SOURCE_DIR="${PROJECT_SOURCE_DIR}"

@@ -123,6 +123,29 @@ TEST_F(RunOutput, AClosedStandardErrorDoesNotEndTheRun) {
   Shell("$grapevine run -- $script >out 2>&-", 0);
 }
 
+TEST_F(RunOutput, AClosedStandardOutputDoesNotEndTheRun) {
+  Shell("$grapevine run --report report -- $script 2>err | true", 0);
+  EXPECT_THAT(File("report"), HasSubstr("Succeeded"));
+}
+
+TEST_F(RunOutput, ALogThatCannotBeWrittenDoesNotEndTheScript) {
+  Shell(
+      "ulimit -f 64; $grapevine run --output none -- sh -ec \"seq 100000; exec $script\" >out "
+      "2>err",
+      0);
+  EXPECT_EQ(Count(File("err"), "the worker keeps running, and its output is dropped"), 1);
+}
+
+TEST_F(RunOutput, ANodeWaitsForAHeadThatHasNotStarted) {
+  Shell(
+      "$grapevine join --wait >node_out 2>&1 & "
+      "until grep -qs 'waiting for the run' node_out; do kill -0 $! || exit; sleep 0.1; done; "
+      "$grapevine run --workers 0 --listen 127.0.0.1:0 --set failurePolicy.maxRestarts=0 "
+      "-- sh fail >out 2>err; wait $!",
+      1);
+  EXPECT_THAT(File("node_out"), HasSubstr("joined sh at 127.0.0.1:"));
+}
+
 TEST_F(RunOutput, ANodeShowsTheOutputOfItsOwnWorkers) {
   Shell(
       "$grapevine run --workers 0 --listen 127.0.0.1:0 --set failurePolicy.maxRestarts=0 "

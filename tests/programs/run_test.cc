@@ -375,14 +375,6 @@ TEST(Run, EveryWorkerThatWasPausedComesBack) {
   EXPECT_EQ(run.Report()["members"]["lost"], 3);
 }
 
-TEST(Run, InterruptTwiceStopsAtOnce) {
-  RunProcess run(Digits(2, 100000));
-  ASSERT_TRUE(run.WaitForOutput("joined")) << run.Output();
-  run.Signal(SIGINT);
-  run.Signal(SIGTERM);
-  EXPECT_EQ(run.Wait(), 130) << run.Output();
-}
-
 // Started by a program that ignores a signal, which exec hands on.
 class IgnoredSignal {
  public:

@@ -25,6 +25,7 @@ absl::StatusOr<Environment> ReadEnvironment() {
                     .token = get("GRAPEVINE_TOKEN", ""),
                     .gpu = get("GRAPEVINE_GPU", ""),
                     .dataset = get("GRAPEVINE_DATASET", ""),
+                    .stop_file = get("GRAPEVINE_STOP_FILE", ""),
                     .dials_only = get("GRAPEVINE_ADVERTISE", "") == "none",
                     .lacks_checkpoints = get("GRAPEVINE_CHECKPOINTS", "") == "none",
                     .joined = !get("GRAPEVINE_MACHINE", "").empty()};

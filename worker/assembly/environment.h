@@ -20,6 +20,7 @@ struct Environment {
   std::string token;        // GRAPEVINE_TOKEN, file; empty: exchanges are in clear
   std::string gpu;          // GRAPEVINE_GPU, the GPU resource that the pod requests; empty: none
   std::string dataset;      // GRAPEVINE_DATASET, its folder on this machine; empty: as in the spec
+  std::string stop_file;    // GRAPEVINE_STOP_FILE, not empty while `grapevine run` stops the job
   bool dials_only = false;  // GRAPEVINE_ADVERTISE is "none": peers cannot connect to it
   bool lacks_checkpoints = false;  // GRAPEVINE_CHECKPOINTS is "none": it does not see their folder
   bool joined = false;             // GRAPEVINE_MACHINE is set: its machine has joined a run

@@ -2,8 +2,11 @@
 
 #include <unistd.h>
 
+#include <cstdlib>
+#include <filesystem>
 #include <memory>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "base/last_message.h"
@@ -55,6 +58,18 @@ sigset_t EndingSignals(const sigset_t& signals, bool has_script) {
   sigaddset(&own, kSignalDone);
   sigaddset(&own, kSignalScriptGone);
   return own;
+}
+
+// True if `grapevine run` has got SIGTERM too, which may reach it a moment later. It then stops the
+// job, and needs this worker for the final checkpoint. See also python/grapevine/_job/ending.py.
+bool WholeJobStops(const std::string& stop_file, const Clock& clock) {
+  if (stop_file.empty()) return false;
+  const Time deadline = clock.Now() + (std::getenv("SLURM_JOB_ID") != nullptr ? 2s : 100ms);
+  for (;; std::this_thread::sleep_for(10ms)) {
+    std::error_code error;
+    if (std::filesystem::file_size(stop_file, error) > 0) return !error;
+    if (clock.Now() >= deadline) return false;
+  }
 }
 
 absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& profile_path,
@@ -109,7 +124,9 @@ absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& pr
   client.Start();
   int signal = 0;
   const sigset_t ending = EndingSignals(signals, script != nullptr);
-  sigwait(&ending, &signal);
+  do {
+    sigwait(&ending, &signal);
+  } while (signal == SIGTERM && WholeJobStops(environment.stop_file, clock));
   if (script == nullptr ? signal != kSignalDone
                         : signal == kSignalScriptGone && script->farewell().left) {
     worker.Part(clock.Now() + kPartLimit);

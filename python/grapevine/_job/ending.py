@@ -3,8 +3,10 @@
 import contextlib
 import itertools
 import math
+import os
 import signal
 import threading
+import time
 import warnings
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -23,6 +25,19 @@ from .._weights.replica import Replica
 from .recovery import Recovery
 
 _STATISTICS_BATCHES = 100  # that normalisation statistics are estimated from
+
+
+def _whole_job_stops() -> bool:
+    """True if `grapevine run` has got SIGTERM too, which may reach it a moment later.
+
+    It then stops the job, and needs this worker for the final checkpoint. See also worker/assembly/work.cc.
+    """
+    deadline = time.monotonic() + (2.0 if "SLURM_JOB_ID" in os.environ else 0.1)
+    with contextlib.suppress(KeyError, OSError):
+        while not (stops := os.path.getsize(os.environ["GRAPEVINE_STOP_FILE"]) > 0) and time.monotonic() < deadline:
+            time.sleep(0.01)
+        return stops
+    return False
 
 
 class Ending:
@@ -87,6 +102,8 @@ class Ending:
             signal.signal(signal.SIGTERM, self._on_sigterm)
 
     def _on_sigterm(self, *_: object) -> None:
+        if _whole_job_stops():
+            return
         if self._submitted:  # the code after finish() has not completed, so another worker has to run it
             self._group.send_at_once({"kind": "raised", "error": "it got SIGTERM"})  # a wrapper may hide the status
             raise SystemExit(128 + signal.SIGTERM)

@@ -2,6 +2,7 @@
 
 import json
 import math
+import os
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -70,7 +71,8 @@ class Fit(pl.Callback):
         self._last = self._ended = self._finished = False  # of the batch, the epoch and the job
         self._estimating = False  # BatchNorm's statistics, in an epoch that a callback has added after the job's last
         self._loader = loader = self._longest_loader()
-        if trainer.world_size > 1:  # Lightning's own handler would end the ranks at different steps
+        # Lightning's own handler would end the ranks at different steps, and all workers at Slurm's time limit.
+        if trainer.world_size > 1 or "SLURM_JOB_ID" in os.environ:
             connect().ending.handle_sigterm()
         stochastic, size = stochastic_averages(trainer), loader.batch_size or 1
         steps = _steps_of(trainer, self._automatic, sum(each.adds_epoch for each in stochastic))

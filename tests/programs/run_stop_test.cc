@@ -1,0 +1,126 @@
+// The ways in which `grapevine run` is stopped, and what must not stop it.
+
+#include <poll.h>
+#include <pty.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "tests/eventually.h"
+#include "tests/process_state.h"
+#include "tests/programs/run_process.h"
+#include "tests/read_file.h"
+#include "tests/temporary_folder.h"
+
+namespace grapevine::programs {
+namespace {
+
+using ::testing::HasSubstr;
+
+constexpr char kDigits[] = GRAPEVINE_SOURCE_DIR "/examples/digits.yaml";
+constexpr char kTraining[] = "at data epoch";
+
+std::vector<std::string> Endless(std::vector<std::string> more = {}) {
+  more.insert(more.begin(), {kDigits, "--workers", "2", "--set", "training.epochs=100000"});
+  return more;
+}
+
+void ExpectFinalCheckpoint(const nlohmann::json& report) {
+  ASSERT_TRUE(report.is_object());
+  EXPECT_EQ(report["state"], "Stopped");
+  EXPECT_EQ(report["members"]["lost"], 0);
+  EXPECT_TRUE(std::filesystem::exists(report["final_checkpoint"].get<std::string>()));
+}
+
+TEST(RunStop, AClosedTerminalLeavesACheckpointAndAReport) {
+  const TemporaryFolder folder;
+  int terminal = -1;
+  const pid_t run = forkpty(&terminal, nullptr, nullptr, nullptr);
+  if (run == 0) {
+    signal(SIGHUP, SIG_DFL);
+    if (chdir(folder.path().c_str()) != 0) _exit(127);
+    execl(GRAPEVINE_BINARY, GRAPEVINE_BINARY, "run", kDigits, "--workers", "2", "--set",
+          "training.epochs=100000", "--set", "checkpoint.everySeconds=1", "--report", "report.json",
+          nullptr);
+    _exit(127);
+  }
+  EXPECT_TRUE(Eventually(
+      [&] {
+        char piece[4096];
+        for (pollfd ready{terminal, POLLIN, 0}; poll(&ready, 1, 0) == 1;) {
+          if (read(terminal, piece, sizeof piece) <= 0) break;
+        }
+        for (const auto& file : std::filesystem::recursive_directory_iterator(folder.path())) {
+          if (file.path().extension() == ".safetensors") return true;
+        }
+        return false;
+      },
+      60s, 20ms));
+  close(terminal);
+  kill(run, SIGHUP);  // as its shell does
+  int status = 0;
+  waitpid(run, &status, 0);
+  EXPECT_EQ(status, W_EXITCODE(130, 0));
+  ExpectFinalCheckpoint(
+      nlohmann::json::parse(ReadFile(folder.path() + "/report.json"), nullptr, false));
+}
+
+TEST(RunStop, ARepeatedSignalLosesNothing) {
+  RunProcess run(Endless());
+  ASSERT_TRUE(run.WaitForOutput(kTraining)) << run.Output();
+  run.Signal(SIGTERM);
+  run.Signal(SIGHUP);
+  ASSERT_EQ(run.Wait(), 130) << run.Output();
+  ExpectFinalCheckpoint(run.Report());
+}
+
+TEST(RunStop, SigtermToAllProcessesLeavesACheckpoint) {
+  setenv("SLURM_JOB_ID", "1", 1);
+  RunProcess run(Endless());
+  unsetenv("SLURM_JOB_ID");
+  ASSERT_TRUE(run.WaitForOutput(kTraining)) << run.Output();
+  for (const pid_t worker : run.Workers()) {
+    kill(StateOf(worker).parent, SIGTERM);
+    kill(worker, SIGTERM);
+  }
+  run.Signal(SIGTERM);
+  ASSERT_EQ(run.Wait(), 130) << run.Output();
+  ExpectFinalCheckpoint(run.Report());
+}
+
+TEST(RunStop, ASlowStopSaysWhatItWaitsForAndASecondCtrlCEndsIt) {
+  RunProcess run({"--", "sh", "-c", GRAPEVINE_IMITATED_SCRIPT "; exec sleep 600"});
+  ASSERT_TRUE(run.WaitForOutput("saved\n")) << run.Output();
+  run.Signal(SIGINT);
+  ASSERT_TRUE(run.WaitForOutput("waiting for the script to exit; a second Ctrl-C")) << run.Output();
+  run.Signal(SIGINT);
+  EXPECT_EQ(run.Wait(), 130) << run.Output();
+  EXPECT_EQ(run.Report()["state"], "Stopped");
+}
+
+TEST(RunStop, AJobIsResumedOnlyOnceItsRunHasEnded) {
+  RunProcess first(Endless());
+  ASSERT_TRUE(first.WaitForOutput(kTraining)) << first.Output();
+  first.Signal(SIGINT);
+  ASSERT_EQ(first.Wait(), 130) << first.Output();
+  const auto resume = Endless(
+      {"--resume", first.Report()["uid"], "--set", "checkpoint.path=" + first.checkpoints()});
+  RunProcess running(resume);
+  ASSERT_TRUE(running.WaitForOutput(" joined")) << running.Output();
+  RunProcess refused(resume);
+  EXPECT_EQ(refused.Wait(), 2);
+  EXPECT_THAT(refused.Output(), HasSubstr("--resume: the job is still running, in process "));
+  running.Signal(SIGKILL);
+  running.Wait();
+  const RunProcess after_crash(resume);
+  EXPECT_TRUE(after_crash.WaitForOutput(" joined")) << after_crash.Output();
+}
+
+}  // namespace
+}  // namespace grapevine::programs
