@@ -17,8 +17,8 @@ from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
 from .optimizer_weights import OptimizerWeights
 from .probe import parameters
-from .reset import OptimizerReset
 from .rates import StepRates
+from .reset import OptimizerReset
 from .schedule_free import is_wrapper
 from .steps import ScaledRates, UnreportedSteps, is_capturing, rate_factor
 from .sync import ExchangePlan, WeightSync
