@@ -25,7 +25,8 @@ class Test(RunTest):
     def test_the_job_resumes_from_an_older_checkpoint_if_the_newest_has_a_nan(self):
         report = self.run_script("nan_gradient.py", *OPTIONS, "--set", "failurePolicy.maxRestarts=1", LEAVE_NAN="1")
         self.assertGreater(report["accuracy"], 0.9)
-        self.assertRegex((self.folder / "output").read_text(), "an older one is tried: .*exp_avg_sq.* is not finite")
+        self.assertRegex((self.folder / "errors").read_text(), "cannot load a checkpoint: .*_sq. is not finite")
+        self.assertIn("joined: checkpoint", (self.folder / "output").read_text())
 
 
 if __name__ == "__main__":
