@@ -83,11 +83,11 @@ TEST_F(JobProgressTest, AStalledMemberIsNamedUntilItGoesOn) {
               ElementsAre("b Stalled Suspect: no progress for 30 s in its data loader"));
   EXPECT_TRUE(ProgressOf(2).stalled());
   EXPECT_FALSE(ProgressOf(3).stalled());
-  Run(970s);
+  Run(170s);
   hung_.clear();
   Run(1s);
   EXPECT_THAT(Unhealthy(),
-              ElementsAre("b Stalled Recovered: no progress for 1000 s in its data loader"));
+              ElementsAre("b Stalled Recovered: no progress for 200 s in its data loader"));
   EXPECT_FALSE(ProgressOf(2).stalled());
 }
 
@@ -112,9 +112,9 @@ TEST_F(JobProgressTest, AStalledChiefHasASuccessorOnceItHasResignedAndDoesNotGet
 TEST_F(JobProgressTest, AChiefThatEvaluatesKeepsItsRole) {
   Start();
   hung_[1] = Activity::PLACE_EVALUATION;
-  Run(1000s);
+  Run(300s);
   EXPECT_THAT(Unhealthy(),
-              ElementsAre("a Stalled Suspect: no progress for 960 s while evaluating or saving"));
+              ElementsAre("a Stalled Suspect: no progress for 240 s while evaluating or saving"));
   EXPECT_EQ(ProgressOf(1).speaker(), 1u);
   EXPECT_EQ(ProgressOf(1).resign(), 0u);
 }
