@@ -96,7 +96,7 @@ class LedgerSuite final : public Suite {
         return fmt::format("refused: {}\n", std::string(status.message()));
       }
     } else if (command.name == "reset") {
-      ledger_->Reset();
+      ledger_->Reset(0);
     } else if (command.name != "show") {
       throw std::runtime_error("unknown command " + command.name);
     }
