@@ -89,10 +89,11 @@ class ArgumentsTest(RunTest):
     def test_an_accuracy_above_1_and_up_to_100_is_a_percentage(self):
         self.assertEqual([as_result(each)["accuracy"] for each in (0.9, 1, 50, 100, 101)], [0.9, 1, 0.5, 1, 101])
 
-    def test_a_final_loss_that_is_not_finite_means_that_the_job_has_diverged(self):
-        report = self.run_script("nan_loss.py", "--workers", "1")
+    def test_a_final_loss_that_is_not_finite_fails_the_job(self):
+        report = self.run_script("nan_loss.py", "--workers", "1", status=1)
+        self.assertEqual(report["state"], "Failed")
         self.assertEqual(report["diverged"], "training has diverged: the final loss is not a finite number")
-        self.assertIn(report["diverged"], report["warning"])
+        self.assertIn(report["diverged"], report["message"])
         self.assertEqual((report["loss"], report["accuracy"], report["unhealthy_workers"]), (None, 0.5, []))
 
     def test_finish(self):

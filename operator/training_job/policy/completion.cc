@@ -5,10 +5,12 @@
 #include <vector>
 
 #include "api/labels.h"
+#include "api/worker_health.h"
 #include "base/text.h"
 #include "fmt/format.h"
 #include "operator/training_job/policy/checkpoint_policy.h"
 #include "operator/training_job/policy/stalls.h"
+#include "operator/training_job/status/learning.h"
 #include "operator/training_job/status/unconnected_scripts.h"
 
 namespace grapevine::training_job {
@@ -53,6 +55,12 @@ std::string Unsaved(const Observed& observed, const api::ResultStatus& result) {
   const auto problem = LastCheckpointProblem(observed);
   return fmt::format("; the final model is not saved{}",
                      problem && !problem->message.empty() ? ": " + problem->message : "");
+}
+
+// Of a script. Other signs of divergence are less certain, and only cause a warning.
+bool FinalLossIsNotFinite(const Observed& observed) {
+  const std::optional<std::string> divergence = FindDivergence(observed, /*over=*/true);
+  return divergence && divergence->ends_with("the final loss is not a finite number");
 }
 
 // Picks another member after an error, since the cause may be the last one's disk.
@@ -142,6 +150,7 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
     const bool complete = AllIsTrained(observed);
     const std::string message = complete ? "training is complete" : "stopped by the user";
     if (!unsaved.empty()) return Ending{false, api::kNotSaved, message + unsaved};
+    if (complete && FinalLossIsNotFinite(observed)) return Ending{false, api::kDiverged, message};
     return Ending{complete, complete ? "Completed" : "Stopped", message};
   }
   if (coordinator.ending.finalize_errors >= kMostFinalizeErrors) {

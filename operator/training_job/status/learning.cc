@@ -14,6 +14,9 @@ constexpr double kMostByGuessing = 1.5;  // times as many right answers as by ch
 constexpr char kRemedies[] =
     "training has diverged or makes no progress; a lower learningRate, a number for "
     "maxGradientNorm, learningRateScaling Sqrt or a longer warm-up may help";
+// JudgeEnding recognises this text.
+constexpr char kFinalLossNotFinite[] =
+    "training has diverged: the final loss is not a finite number";
 
 bool PatienceIsOver(const Observed& observed) {
   const coordinator::Snapshot& coordinator = observed.coordinator;
@@ -60,12 +63,17 @@ std::optional<std::string> JudgeLearning(const Observed& observed) {
 }
 
 std::optional<std::string> FindDivergence(const Observed& observed, bool over) {
-  std::string cause = observed.coordinator.diverged;
   const auto& result = observed.coordinator.ending.final_result;
   if (observed.job.spec.scripted && result && result->loss && !std::isfinite(*result->loss)) {
-    cause = "the final loss is not a finite number";
+    return kFinalLossNotFinite;
   }
   const api::Condition* was = api::FindCondition(observed.job.status.conditions, api::kDiverged);
+  if (was != nullptr && was->message == kFinalLossNotFinite) {
+    // status.result cannot hold such a loss, so a new leader knows it only from the condition.
+    if (!result && observed.job.status.result) return was->message;
+    was = nullptr;  // that result is void
+  }
+  const std::string& cause = observed.coordinator.diverged;
   if (was != nullptr && (cause.empty() ? IsFromEarlierLeader(observed, *was) : !over)) {
     return was->message;
   }

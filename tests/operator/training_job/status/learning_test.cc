@@ -5,6 +5,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "operator/training_job/policy/completion.h"
 #include "operator/training_job/status/job_status.h"
 
 namespace grapevine::training_job {
@@ -173,15 +174,53 @@ TEST(Divergence, OutlastsARestartOfTheOperator) {
   EXPECT_EQ(ReasonOfSuccess(observed), "Completed") << "this leader has seen it begin and end";
 }
 
-TEST(Divergence, IncludesAScriptWhoseFinalLossIsNotFinite) {
+// The script of its only pod has reported the result, and is still running.
+Observed ScriptWithResult(std::optional<double> loss) {
   Observed observed = TrainingPair(std::nullopt, 100'000);
   observed.job.spec.scripted = true;
-  auto& loss = observed.coordinator.ending.final_result.emplace().loss;
-  EXPECT_EQ(ReasonOfSuccess(observed), "Completed") << "a script need not report a loss";
-  loss = 1e6;
-  EXPECT_EQ(ReasonOfSuccess(observed), "Completed");
-  loss = kNotANumber;
-  EXPECT_EQ(ReasonOfSuccess(observed), "Diverged");
+  observed.job.spec.checkpoint.path.clear();
+  observed.coordinator.samples_used_up = true;
+  WorkerPod pod;
+  pod.name = "job-0-0";
+  pod.state = WorkerPod::State::kRunning;
+  observed.pods.push_back(pod);
+  observed.coordinator.ending.final_result =
+      coordinator::EndState::Final{.loss = loss, .pod = pod.name};
+  return observed;
+}
+
+// The job's condition and its reason, once that script has exited.
+std::string EndOfScript(Observed observed) {
+  observed.pods[0].state = WorkerPod::State::kSucceeded;
+  const Decision decision = StatusOf(observed, {.ending = JudgeEnding(observed, Failures())});
+  EXPECT_TRUE(decision.status.result.has_value());
+  const auto& conditions = decision.status.conditions;
+  const std::string type =
+      api::IsTrue(conditions, api::kSucceeded) ? api::kSucceeded : api::kFailed;
+  return type + " " + api::FindCondition(conditions, type)->reason;
+}
+
+TEST(Divergence, FailsAScriptsJobOnlyIfItsFinalLossIsNotFinite) {
+  EXPECT_EQ(EndOfScript(ScriptWithResult(std::nullopt)), "Succeeded Completed");
+  EXPECT_EQ(EndOfScript(ScriptWithResult(kNotANumber)), "Failed Diverged");
+  EXPECT_EQ(EndOfScript(ScriptWithResult(std::numeric_limits<double>::infinity())),
+            "Failed Diverged");
+  Observed observed = ScriptWithResult(1e6);
+  EXPECT_EQ(EndOfScript(observed), "Succeeded Completed");
+  observed.coordinator.diverged = "updates are not finite";
+  EXPECT_EQ(EndOfScript(observed), "Succeeded Diverged");
+}
+
+TEST(Divergence, OfTheFinalLossIsKnownToANewLeaderUntilThereIsAnotherResult) {
+  Observed observed = ScriptWithResult(kNotANumber);
+  observed.job.status.conditions = {
+      {.type = api::kDiverged, .status = "True", .message = "an earlier cause"}};
+  observed.job.status = StatusOf(observed, {.members = 1}).status;
+  observed.coordinator.taken_over_at = observed.now;
+  observed.coordinator.ending.final_result.reset();
+  EXPECT_EQ(EndOfScript(observed), "Failed Diverged");
+  observed.coordinator.ending.final_result = ScriptWithResult(1.0).coordinator.ending.final_result;
+  EXPECT_EQ(EndOfScript(observed), "Succeeded Completed");
 }
 
 }  // namespace
