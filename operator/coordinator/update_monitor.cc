@@ -45,7 +45,10 @@ void UpdateMonitor::Admit(MemberId id) {
 
 bool UpdateMonitor::OnReport(MemberId id, const std::string& pod,
                              const topology::v1::Report& report, bool enabled, Time now) {
-  Admit(id);  // it may be a member from an earlier coordinator
+  if (!members_.contains(id)) {  // an earlier coordinator has judged its updates so far
+    Admit(id);
+    members_[id].updates = report.updates();
+  }
   if (members_[id].replaced) return false;
   const bool had_diverged = !diverged_.empty();
   bool changed = NoteBadUpdates(id, pod, report, enabled, now);

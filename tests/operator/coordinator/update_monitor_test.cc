@@ -82,6 +82,14 @@ TEST_F(UpdateMonitorTest, HealthyMembersAreNotNamed) {
   EXPECT_TRUE(Settings().reject_large_updates());
 }
 
+TEST_F(UpdateMonitorTest, BadUpdatesBeforeATakeoverDoNotCountAgain) {
+  Report(1, {.not_finite = 1, .rejected = 1, .accepted = 1, .healthy = 1000});
+  EXPECT_THAT(States(), IsEmpty());
+  EXPECT_EQ(monitor_.diverged(), "");
+  Report(1, {.not_finite = 1});
+  EXPECT_THAT(States(), ElementsAre("pod-1 NotFinite Suspect"));
+}
+
 TEST_F(UpdateMonitorTest, OneBadUpdateCostsNoRestart) {
   Start(2);
   EXPECT_TRUE(Report(1, {.not_finite = 1}));
