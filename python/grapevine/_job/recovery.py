@@ -133,7 +133,8 @@ class Recovery:
         name = self._tensor_with_nan()
         if not self._group.meet(name is None):
             raise Error(f"{name or 'a tensor of another rank'} has a NaN, and this worker has no good copy of it; its "
-                        "replacement gets the state of another worker or of a checkpoint")
+                        "replacement gets the state of another worker or of a checkpoint. If the NaN is intended, let "
+                        "the tensor have one before training begins")
 
     def _tensor_with_nan(self) -> str | None:
         trained = {name for model in self._replica.models for name, each in model.named_parameters()
