@@ -124,6 +124,15 @@ class RecoveryTest(ExchangeTest):
     def test_huge_momentum_is_dropped(self):
         self.recovers_like_a_new_optimizer(lambda each: torch.optim.SGD(each, 0.1, 0.9), gradient=1e8)
 
+    def test_a_series_of_discarded_updates_causes_one_warning(self):
+        optimizer = torch.optim.SGD((model := network()).parameters(), 0.1)
+        with self.exchanging(3) as sidecar:
+            grapevine.join(model, optimizer)
+            for _ in grapevine.steps(3):
+                step_with(1e8, model, optimizer)
+                worker().connection.group.poll()
+        self.assertEqual((sidecar.discarded, sum("was discarded" in str(each.message) for each in self.warned)), (3, 1))
+
     def test_master_weights_are_replaced(self):
         self.recovers_like_a_new_optimizer(Master, dtype=torch.bfloat16)
 

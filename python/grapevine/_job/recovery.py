@@ -36,6 +36,7 @@ class Recovery:
         self._requests: list[Message] = []  # for the state; they wait while the weights are not finite
         self._waits = 0  # times that they have waited for the buffer
         self._over = False  # the job has no more batches, so the buffer may not come back
+        self._warned: set[str] = set()
         connection.on("box", self._before_weights)
         connection.on("next", self._on_next)
         connection.on("state", self._on_request)
@@ -146,7 +147,9 @@ class Recovery:
         return next((name for name, each in tensors.items() if is_nan(each)), None)
 
     def _warn(self, text: str) -> None:
-        if self._group.ranks.rank == 0:
+        """Once for each text. Python's own filter forgets what it has shown whenever a state is checked."""
+        if self._group.ranks.rank == 0 and text not in self._warned:
+            self._warned.add(text)
             warnings.warn(text, stacklevel=2)
 
 
