@@ -57,12 +57,6 @@ std::string Unsaved(const Observed& observed, const api::ResultStatus& result) {
                      problem && !problem->message.empty() ? ": " + problem->message : "");
 }
 
-// Of a script. Other signs of divergence are less certain, and only cause a warning.
-bool FinalLossIsNotFinite(const Observed& observed) {
-  const std::optional<std::string> divergence = FindDivergence(observed, /*over=*/true);
-  return divergence && divergence->ends_with("the final loss is not a finite number");
-}
-
 // Picks another member after an error, since the cause may be the last one's disk.
 MemberId NextFinalizer(const Observed& observed, const std::vector<MemberId>& connected) {
   const coordinator::Snapshot& coordinator = observed.coordinator;
@@ -150,7 +144,9 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
     const bool complete = AllIsTrained(observed);
     const std::string message = complete ? "training is complete" : "stopped by the user";
     if (!unsaved.empty()) return Ending{false, api::kNotSaved, message + unsaved};
-    if (complete && FinalLossIsNotFinite(observed)) return Ending{false, api::kDiverged, message};
+    if (complete && FindDivergence(observed, /*over=*/true) == kFinalLossNotFinite) {
+      return Ending{false, api::kDiverged, message};
+    }
     return Ending{complete, complete ? "Completed" : "Stopped", message};
   }
   if (coordinator.ending.finalize_errors >= kMostFinalizeErrors) {

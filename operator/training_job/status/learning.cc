@@ -14,9 +14,6 @@ constexpr double kMostByGuessing = 1.5;  // times as many right answers as by ch
 constexpr char kRemedies[] =
     "training has diverged or makes no progress; a lower learningRate, a number for "
     "maxGradientNorm, learningRateScaling Sqrt or a longer warm-up may help";
-// JudgeEnding recognises this text.
-constexpr char kFinalLossNotFinite[] =
-    "training has diverged: the final loss is not a finite number";
 
 bool PatienceIsOver(const Observed& observed) {
   const coordinator::Snapshot& coordinator = observed.coordinator;

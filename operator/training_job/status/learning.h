@@ -27,4 +27,9 @@ std::optional<std::string> JudgeLearning(const Observed& observed);
 // knows it. Until the job ends (`over`), the text stays that of the condition. Pure.
 std::optional<std::string> FindDivergence(const Observed& observed, bool over);
 
+// What FindDivergence returns for a script's final loss. Other signs of divergence are less
+// certain, so only this one fails the job.
+inline constexpr char kFinalLossNotFinite[] =
+    "training has diverged: the final loss is not a finite number";
+
 }  // namespace grapevine::training_job
