@@ -3,4 +3,4 @@ grapevine_library(worker_script
     script_activity.cc
     script_batches.cc script_link.cc script_model.cc script_states.cc script_trainer.cc shared_buffer.cc
   DEPS api worker_driver worker_gossip worker_train worker_store base
-  PRIVATE_DEPS fmt::fmt nlohmann_json::nlohmann_json)
+  PRIVATE_DEPS worker_wire fmt::fmt nlohmann_json::nlohmann_json)
