@@ -25,7 +25,7 @@ enum class OutputMode { kChief, kAll, kNone };
 // one worker while there is no chief, and the error of any worker that fails. Workers mostly print
 // the same, so it shows each error once, and a new chief's earlier lines only if they are new.
 //
-// OnStart and OnExit are thread-safe; the other methods belong to one thread.
+// Thread-compatible, except that any thread may call OnStart and OnExit.
 class ScriptOutput {
  public:
   // REQUIRES: `mode` is not kNone.

@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "operator/coordinator/chief_role.h"
 #include "tests/operator/coordinator/job_fixture.h"
 
 namespace grapevine::coordinator {

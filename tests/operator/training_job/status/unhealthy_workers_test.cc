@@ -2,6 +2,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "operator/training_job/status/health_reports.h"
 #include "operator/training_job/status/job_events.h"
 #include "operator/training_job/status/job_status.h"
 
