@@ -120,7 +120,7 @@ class PatchTest(unittest.TestCase):
         job.batches.set_plan(plan_of(loader, 2, 2))
         lease_in_place(job.batches, loader)
         self.assertIsNot(type(loader), DataLoader)
-        job.replica._sync = mock.Mock()
+        job.replica._sync = mock.Mock(**{"buffer.slots": []})
         job.connection.group._sidecar.read.return_value = {"kind": "saved"}
         job.ending.submit(lambda: None)
         self.assertEqual((type(loader), vars(loader)), (DataLoader, before))
