@@ -16,6 +16,7 @@ EXAMPLES = ROOT / "examples/pytorch"
 class Test(RunTest):
     def load_final_model(self, report, file):
         """What the script has saved, which must be the job's final checkpoint."""
+        self.assertEqual((report["unhealthy_workers"], report["diverged"]), ([], ""))
         saved, checkpoint = torch.load(self.folder / file), load_file(self.folder / report["final_checkpoint"])
         saved = saved.get("model", saved)
         self.assertEqual([name for name, tensor in saved.items() if not tensor.equal(checkpoint[name])], [])
