@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what faults cost a job: workers that are killed, that hang, and that compute wrong values.
 
-usage: ./dev bench storm [PART...] [OPTIONS]    all parts when none is named, which takes about 20 minutes
+usage: ./dev bench storm [PART...] [OPTIONS]    all parts when none is named, which takes about 25 minutes
 
   compare   goodput and final loss with a fault every 15 s, beside torchrun with checkpoints and beside torchft
   single    one fault in one worker: is the loss within 2 % of the undisturbed one, and is that worker named?
