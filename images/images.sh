@@ -49,18 +49,16 @@ programs() {
 # Uses Docker if its daemon is running, and otherwise buildah. That needs root, but no daemon and no registry: the base
 # image is then built here from Debian's packages.
 images() {
-  require_known_system
   local version revision time image names=(grapevine grapevine-worker)
   [[ ${1:-} != cuda ]] || names=(grapevine-worker-cuda)
   version=$(project_version)
   revision=$(git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null) || revision=unknown
   time=$(git log -1 --format=%ct 2>/dev/null) || time=0
   mkdir -p build/images
-  local with=docker missing needed=(python3 binutils)
+  local with=docker needed=(python3 binutils)
   docker info &>/dev/null || with=buildah
   [[ $with == docker ]] || needed+=(buildah mmdebstrap debian-archive-keyring)
-  mapfile -t missing < <(missing_packages "${needed[@]}")
-  ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
+  require_packages "${needed[@]}"
   [[ $with == docker ]] || prepare_buildah
   for image in "${names[@]}"; do
     say "building the image $image:$version with $with"

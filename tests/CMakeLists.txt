@@ -32,6 +32,7 @@ if(GRAPEVINE_GRPC AND NOT GRAPEVINE_SANITIZE)  # nothing compiled is checked tha
   add_subdirectory(python)
 endif()
 add_subdirectory(tidy)
+add_subdirectory(tools)
 if(NOT GRAPEVINE_SANITIZE MATCHES "thread")
   add_subdirectory(bench)
 endif()

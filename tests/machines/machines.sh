@@ -2,11 +2,9 @@
 # Part of ./dev: runs the tests that have several machines.
 
 machines() {
-  local missing kind=test
+  local kind=test
   [[ $* != bench ]] || { kind=bench && shift; }
-  require_known_system
-  mapfile -t missing < <(missing_packages iproute2 iptables munge procps slurm-client slurmctld slurmd)
-  ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
+  require_packages iproute2 iptables munge procps slurm-client slurmctld slurmd
   dependencies "$(preset_of_programs)"
   compile "$(preset_of_programs)" grapevine grapevine-worker
   tools pytorch

@@ -17,10 +17,8 @@ lint() {
 }
 
 lint_texts() {
-  local missing sources
-  require_known_system
-  mapfile -t missing < <(missing_packages clang-format-16 shellcheck)
-  ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
+  local sources
+  require_packages clang-format-16 shellcheck
   tools frameworks lint
   say "checking the format, the scripts, the workflows and the Python code"
   mapfile -t sources < <(find api base cli operator worker tests -name '*.cc' -o -name '*.cu' -o -name '*.h')

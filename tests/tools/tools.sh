@@ -143,16 +143,16 @@ from_archive() {
     actionlint | kube-router | prometheus) return 1 ;; # in no archive
     helm-unittest)
       archive=$tools_archives/helm-unittest-1.1.2-linux-amd64.zst
-      [[ -e $archive ]] && require_package zstd && zstd -dcq "$archive" >"$staging/bin/$1" &&
+      [[ -e $archive ]] && try_package zstd && zstd -dcq "$archive" >"$staging/bin/$1" &&
         chmod 755 "$staging/bin/$1"
       ;;
-    *) [[ -e $archive ]] && require_package zstd && zstd -dcq --long=27 "$archive" | tar -x -C "$staging/bin" "$1" ;;
+    *) [[ -e $archive ]] && try_package zstd && zstd -dcq --long=27 "$archive" | tar -x -C "$staging/bin" "$1" ;;
   esac
 }
 
 # In a subshell, since installing ends the shell where there is no root.
-require_package() (
-  [[ -z $(missing_packages "$1") ]] || install_packages "$1"
+try_package() (
+  require_packages "$1"
 )
 
 # build_tool PROGRAM
@@ -220,7 +220,9 @@ fetch_prometheus() (
   trap 'rm -rf "$staging"' EXIT
   unpacked=$staging
   mkdir "$staging/bin"
-  unpack_program prometheus prometheus && unpack_program promtool prometheus || die "Prometheus could not be installed"
+  package=prometheus
+  ! apt_has promtool || package=promtool # since Debian 13
+  unpack_program prometheus prometheus && unpack_program promtool $package || die "Prometheus could not be installed"
   rm -rf "$prometheus"
   mv "$staging/bin" "$prometheus"
 )
@@ -244,20 +246,20 @@ pytorch_tools() {
 frameworks_tools() {
   pytorch_tools
   environment "$python" "${python_packages[@]}" || die "the frameworks could not be installed"
-  require_package iproute2 || say "tc could not be installed; the tests of slow links will be skipped"
+  try_package iproute2 || say "tc could not be installed; the tests of slow links will be skipped"
 }
 
 python_tools() {
   frameworks_tools
   upon=$python environment "$python-earlier" "${earlier_packages[@]}" ||
     die "the earlier frameworks could not be installed"
-  command -v chromium >/dev/null || (install_chromium) || say "Chromium is missing; the tests of the web UI will be skipped"
+  command -v chromium >/dev/null || install_chromium || say "Chromium is missing; the tests of the web UI will be skipped"
 }
 
 # Ubuntu has it as a snap only.
 install_chromium() {
   # shellcheck source=/dev/null
-  [[ $(. /etc/os-release && printf '%s' "$ID") == debian ]] && install_packages chromium
+  [[ $(. /etc/os-release && printf '%s' "$ID") == debian ]] && try_package chromium
 }
 
 # On Python 3.12 where that is installed, the newest that this PyTorch runs on.
@@ -273,9 +275,8 @@ oldest_tools() {
 environment() {
   [[ "$(cat "$1/packages" 2>/dev/null) " != "${*:2} "* ]] || return 0
   say "fetching into $1: ${*:2}"
-  local missing
-  mapfile -t missing < <(missing_packages python3-venv python3-dev)
-  ((${#missing[@]} == 0)) || install_packages "${missing[@]}" || return
+    require_packages python3-venv python3-dev || return
+
   [[ -x $1/bin/python ]] || "${interpreter:-/usr/bin/python3}" -m venv --clear "$1" || return
   if [[ -v upon ]]; then
     echo "$upon"/lib/python3.*/site-packages >"$(echo "$1"/lib/python3.*/site-packages)/upon.pth" || return
