@@ -22,6 +22,9 @@ else()
   target_compile_options(grapevine_flags INTERFACE -fpch-preprocess
     "SHELL:--param ggc-min-expand=10000" "SHELL:--param ggc-min-heapsize=2000000"
     -Wno-restrict -Wno-array-bounds -Wno-stringop-overflow)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13) # it warns of every lookup whose key is a temporary string
+    target_compile_options(grapevine_flags INTERFACE -Wno-dangling-reference)
+  endif()
 endif()
 if(GRAPEVINE_SANITIZE)
   target_compile_options(grapevine_flags INTERFACE
@@ -115,18 +118,21 @@ if(GRAPEVINE_SANITIZE MATCHES "thread")
 endif()
 
 # Makes the library `messages` of a .proto file, and the library `service` where there is gRPC.
+# It calls protoc itself, because the folder in which protobuf_generate expects the output depends on CMake's version.
 function(grapevine_protocol file messages service)
-  add_library(${messages} STATIC ${file})
+  cmake_path(GET file STEM name)
+  set(stem ${CMAKE_CURRENT_BINARY_DIR}/${name})
+  set(protoc protobuf::protoc -I ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${file})
+  add_custom_command(OUTPUT ${stem}.pb.h ${stem}.pb.cc DEPENDS ${file} protobuf::protoc VERBATIM
+    COMMAND ${protoc} --cpp_out=${PROJECT_BINARY_DIR})
+  add_library(${messages} STATIC ${stem}.pb.cc)
   target_link_libraries(${messages} PUBLIC protobuf::libprotobuf)
   target_include_directories(${messages} SYSTEM PUBLIC ${PROJECT_BINARY_DIR} ${protobuf_headers})
-  protobuf_generate(TARGET ${messages} LANGUAGE cpp IMPORT_DIRS ${PROJECT_SOURCE_DIR}
-    PROTOC_OUT_DIR ${CMAKE_CURRENT_BINARY_DIR})
   if(GRAPEVINE_GRPC)
-    add_library(${service} STATIC ${file})
+    add_custom_command(OUTPUT ${stem}.grpc.pb.h ${stem}.grpc.pb.cc DEPENDS ${file} protobuf::protoc VERBATIM
+      COMMAND ${protoc} --grpc_out=${PROJECT_BINARY_DIR} --plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin>)
+    add_library(${service} STATIC ${stem}.grpc.pb.cc)
     target_link_libraries(${service} PUBLIC ${messages} gRPC::grpc++)
-    protobuf_generate(TARGET ${service} LANGUAGE grpc IMPORT_DIRS ${PROJECT_SOURCE_DIR}
-      PROTOC_OUT_DIR ${CMAKE_CURRENT_BINARY_DIR} GENERATE_EXTENSIONS .grpc.pb.h .grpc.pb.cc
-      PLUGIN "protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin>")
   endif()
 endfunction()
 

@@ -1,10 +1,7 @@
-# python_test(NAME ARGS... [PROCESSORS N] [ENVIRONMENT FOLDER]): ARGS are for the Python of the environment, by default
+# python_test(NAME ARGS... PROCESSORS N [ENVIRONMENT FOLDER]): ARGS are for the Python of the environment, by default
 # that of `./dev tools python`. Skipped where there is none. PROCESSORS: cores that the test keeps busy.
 function(python_test name)
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "PROCESSORS;ENVIRONMENT" "")
-  if(NOT ARG_PROCESSORS)
-    set(ARG_PROCESSORS 1)
-  endif()
   if(NOT ARG_ENVIRONMENT)
     set(ARG_ENVIRONMENT ${GRAPEVINE_PYTHON})
   endif()
@@ -33,21 +30,24 @@ endfunction()
 # Each *_test.py is a test of its own: with the package from the source, and the programs just built. Those that
 # keep several cores busy are named here. Some run again with earlier frameworks, or the oldest PyTorch
 # (`./dev tools oldest`).
-foreach(name churn cuda effective_workers ending ending_trainer examples finetune group learning lightning loops
-    run schedule_free_trainer step_loop thin_links trainer trainer_command trainer_ranks wheel)
-  set(processors_${name}_test 2)
-endforeach()
+set(on_two_cores churn cuda effective_workers ending ending_trainer examples finetune group learning lightning loops
+  run schedule_free_trainer step_loop thin_links trainer trainer_command trainer_ranks wheel)
+list(TRANSFORM on_two_cores APPEND _test)
 file(GLOB files CONFIGURE_DEPENDS *_test.py)
 foreach(file ${files})
   get_filename_component(name ${file} NAME_WE)
-  python_test(${name} ${file} PROCESSORS ${processors_${name}})
+  set(processors 1)
+  if(name IN_LIST on_two_cores)
+    set(processors 2)
+  endif()
+  python_test(${name} ${file} PROCESSORS ${processors})
   set(tests python_${name})
   if(name MATCHES "^(buffer|compat|epochs|frozen|master_weights|run|schedules|state)_test$")
-    python_test(oldest_${name} ${file} PROCESSORS ${processors_${name}} ENVIRONMENT "${GRAPEVINE_PYTHON}-oldest")
+    python_test(oldest_${name} ${file} PROCESSORS ${processors} ENVIRONMENT "${GRAPEVINE_PYTHON}-oldest")
     list(APPEND tests python_oldest_${name})
   endif()
   if(name MATCHES "^(lightning|trainer)(_steps)?_test$")
-    python_test(earlier_${name} ${file} PROCESSORS ${processors_${name}} ENVIRONMENT "${GRAPEVINE_PYTHON}-earlier")
+    python_test(earlier_${name} ${file} PROCESSORS ${processors} ENVIRONMENT "${GRAPEVINE_PYTHON}-earlier")
     list(APPEND tests python_earlier_${name})
   endif()
   set_tests_properties(${tests} PROPERTIES ENVIRONMENT
