@@ -73,11 +73,13 @@ std::unique_ptr<Connection> Connection::Invite(const Options& options, std::stri
 std::unique_ptr<Connection> Connection::Join(const Options& options, std::string_view invitation) {
   const std::vector<std::string> parts = absl::StrSplit(std::string(invitation), ' ');
   if (parts.size() != 3 || parts[0] != kKind || parts[2].size() != 2 * kSecretBytes) return nullptr;
-  const std::string secret = absl::HexStringToBytes(parts[2]);
   const Addresses address = AddressOf(options.host, parts[1]);
   if (address == nullptr) return nullptr;
   std::unique_ptr<Connection> made(new Connection(options));
-  secret.copy(reinterpret_cast<char*>(made->secret_), kSecretBytes);
+  if (OPENSSL_hexstr2buf_ex(reinterpret_cast<unsigned char*>(made->secret_), kSecretBytes, nullptr,
+                            parts[2].c_str(), '\0') != 1) {
+    return nullptr;
+  }
   const int socket = ::socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   const bool dialled =
       socket >= 0 &&

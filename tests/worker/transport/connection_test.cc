@@ -183,9 +183,9 @@ TEST_P(ConnectionTest, NobodyJoinsWithAnotherSecret) {
 
 TEST_P(ConnectionTest, ATextThatIsNoInvitationIsRefused) {
   const std::string secret(32, 'a');
-  for (const std::string& text :
-       std::vector<std::string>{"", "come", "tcp 80", "tcp 80 abc", "tcp http " + secret,
-                                "tcp 80 " + secret + " more", "udp 80 " + secret}) {
+  for (const std::string& text : std::vector<std::string>{
+           "", "come", "tcp 80", "tcp 80 abc", "tcp http " + secret, "tcp 80 " + secret + " more",
+           "udp 80 " + secret, "tcp 80 " + std::string(32, 'x')}) {
     EXPECT_EQ(Connection::Join(As(kJoiner, kInviter), text), nullptr) << text;
   }
   // Of another host, or a name that somebody would have to be asked for.
