@@ -1,0 +1,13 @@
+# The development container: Debian 12 with the build dependencies, and a user who may use sudo.
+# docs/development.md says how to use it.
+
+FROM docker.io/library/debian:bookworm-slim
+ARG UID=1000
+RUN apt-get update && apt-get install -y --no-install-recommends git openssh-client sudo && \
+    useradd --create-home --shell /bin/bash --uid "$UID" --non-unique developer && \
+    echo 'developer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/developer
+USER developer
+ENV LANG=C.UTF-8
+COPY dev /tmp/dev
+RUN /tmp/dev setup programs
+WORKDIR /src
