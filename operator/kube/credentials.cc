@@ -78,6 +78,7 @@ json ExecInfo(const ExecPlugin& plugin, const Access& access, const std::string&
     cluster["server"] = access.server;
     if (!access.tls_server_name.empty()) cluster["tls-server-name"] = access.tls_server_name;
     if (access.insecure) cluster["insecure-skip-tls-verify"] = true;
+    if (!plugin.cluster_config.empty()) cluster["config"] = ParseJson(plugin.cluster_config);
     if (!authority.empty()) {
       cluster["certificate-authority-data"] = absl::Base64Escape(authority);
     }

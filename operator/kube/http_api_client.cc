@@ -120,7 +120,7 @@ std::vector<std::pair<std::string, std::string>> HeadersFor(const Access& access
   for (const std::string& group : as.groups) headers.emplace_back("Impersonate-Group", group);
   for (const auto& [name, values] : as.extra) {
     for (const std::string& value : values) {
-      headers.emplace_back("Impersonate-Extra-" + name, value);
+      headers.emplace_back("Impersonate-Extra-" + EncodeQuery(name), value);
     }
   }
   return headers;

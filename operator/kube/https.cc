@@ -136,7 +136,12 @@ http_client_config MakeConfig(const Access& access, const Identity& identity, Du
 http_request MakeRequest(const HttpRequest& request) {
   http_request result(request.method);
   result.set_request_uri(web::uri(request.target));
-  for (const auto& [name, value] : request.headers) result.headers().add(name, value);
+  for (const auto& [name, value] : request.headers) {
+    // The library would join the values of a repeated header with commas, and the API server would
+    // take two groups for one. So each further value gets a line of its own.
+    const bool repeated = result.headers().has(name);
+    result.headers()[name] += repeated ? fmt::format("\r\n{}: {}", name, value) : value;
+  }
   if (!request.content_type.empty()) {
     // Sets the content type separately: the library would add a charset, and the API server would
     // then reject a patch.

@@ -1,5 +1,6 @@
 #include "operator/kube/kubeconfig.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -265,6 +266,32 @@ std::optional<ExecPlugin> ReadExec(Fields& user) {
   return plugin;
 }
 
+// These texts are sent as headers, where a line break would begin another header.
+void RefuseControlCharacters(Fields& user, const Impersonation& as) {
+  const auto check = [&](const char* name, const std::vector<std::string>& texts) {
+    for (const std::string& text : texts) {
+      if (std::ranges::any_of(text, absl::ascii_iscntrl)) {
+        user.Fail(name, "without control characters");
+      }
+    }
+  };
+  check("as", {as.user});
+  check("as-uid", {as.uid});
+  check("as-groups", as.groups);
+  for (const auto& [name, values] : as.extra) check("as-user-extra", values);
+}
+
+// What the cluster's entry has for credential plugins, as JSON; empty if nothing.
+std::string ReadPluginConfig(Fields cluster) {
+  for (const json& extension : cluster.List("extensions")) {
+    if (extension.contains("name") && extension.contains("extension") &&
+        extension["name"] == "client.authentication.k8s.io/exec") {
+      return extension["extension"].dump(-1, ' ', false, json::error_handler_t::replace);
+    }
+  }
+  return "";
+}
+
 void ReadUser(Fields fields, Access& access, absl::Status& error) {
   access.certificate = fields.PemOrFile("client-certificate");
   access.key = fields.PemOrFile("client-key");
@@ -272,6 +299,8 @@ void ReadUser(Fields fields, Access& access, absl::Status& error) {
   // Here the file takes precedence over the text, since it is renewed.
   if (!access.token.file.empty()) access.token.text.clear();
   access.exec = ReadExec(fields);
+  // As in client-go, a plugin only runs for a user without a token and without a certificate.
+  if (!access.token.empty() || !access.certificate.empty()) access.exec.reset();
   RefuseAuthProvider(fields, access);
   access.impersonate = {.user = fields.Text("as"),
                         .uid = fields.Text("as-uid"),
@@ -285,6 +314,7 @@ void ReadUser(Fields fields, Access& access, absl::Status& error) {
   if (as.user.empty() && !(as.uid.empty() && as.groups.empty() && as.extra.empty())) {
     fields.Fail("as", "set when as-uid, as-groups or as-user-extra is set");
   }
+  RefuseControlCharacters(fields, as);
   if (!fields.Text("username").empty() || !fields.Text("password").empty()) {
     fields.Fail("username", "unset: API servers no longer accept passwords");
   }
@@ -297,6 +327,13 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
   text << file.rdbuf();
   if (!file || !text) return absl::NotFoundError(path + ": cannot be read");
   return std::move(text).str();
+}
+
+bool ExistsButIsUnreadable(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::file_type type = std::filesystem::status(path, error).type();
+  return type == std::filesystem::file_type::directory ||
+         (type != std::filesystem::file_type::not_found && !std::ifstream(path));
 }
 
 std::string FromEnvironment(const char* name) {
@@ -319,6 +356,8 @@ absl::StatusOr<Access> ReadFiles(const std::string& list, const std::string& con
     absl::StatusOr<std::string> text = ReadFile(path);
     if (text.ok()) {
       files.push_back({std::filesystem::absolute(path).string(), *std::move(text)});
+    } else if (ExistsButIsUnreadable(path)) {
+      return text.status();  // the next file may choose another user
     } else {
       missing.Update(text.status());
     }
@@ -364,6 +403,7 @@ absl::StatusOr<Access> ReadKubeconfig(const std::vector<ConfigFile>& files,
     const auto found = Find(merged->users, user, "user", path);
     if (!found.ok()) return found.status();
     ReadUser(Fields(**found), access, error);
+    if (access.exec) access.exec->cluster_config = ReadPluginConfig(Fields(**cluster));
   }
   error.Update(fields.error());
   if (!error.ok()) return error;
@@ -394,7 +434,7 @@ absl::StatusOr<Access> FindAccess(const AccessOptions& options) {
   absl::StatusOr<Access> in_cluster =
       InClusterAccess(FromEnvironment("KUBERNETES_SERVICE_HOST"),
                       FromEnvironment("KUBERNETES_SERVICE_PORT"), kServiceAccount);
-  if (in_cluster.ok()) return in_cluster;
+  if (in_cluster.ok() && options.context.empty()) return in_cluster;
   const std::string home = FromEnvironment("HOME") + "/.kube/config";
   if (std::error_code error; !std::filesystem::exists(home, error)) {
     return absl::NotFoundError(fmt::format(

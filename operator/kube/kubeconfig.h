@@ -27,6 +27,7 @@ struct ExecPlugin {
   std::string api_version;
   std::string install_hint;
   bool provide_cluster = false;  // include the cluster in KUBERNETES_EXEC_INFO
+  std::string cluster_config;    // JSON: the cluster's extension for plugins; empty: none
 
   bool operator==(const ExecPlugin&) const = default;
 };
@@ -72,8 +73,8 @@ struct AccessOptions {
   std::string context;
 };
 
-// Reads the files in `options`; else $KUBECONFIG; else the pod's service account; else
-// ~/.kube/config. NotFound if there is none of these; the error says what to do.
+// Reads the files in `options`; else $KUBECONFIG; else the pod's service account, unless a context
+// is named; else ~/.kube/config. NotFound if there is none of these; the error says what to do.
 absl::StatusOr<Access> FindAccess(const AccessOptions& options);
 
 // The access of a pod: host and port from its environment, the rest from `folder`. NotFound outside
