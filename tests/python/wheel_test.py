@@ -39,11 +39,12 @@ class Installed(unittest.TestCase):
 class SmallWheelTest(Installed):
     install = ("--no-deps", *WHEELS.glob("small/*.whl"))
 
-    def test_it_fits_any_machine_and_brings_the_kubernetes_client(self):
+    def test_it_fits_any_machine_and_brings_the_packages_of_submit(self):
         [wheel] = WHEELS.glob("small/*.whl")
         self.assertRegex(wheel.name, r"^grapevine_train-[\d.]+-py3-none-any\.whl$")
         self.assertLess(wheel.stat().st_size, 300e3)
-        self.assertIn("\nRequires: kubernetes\n", self.run_there("python", "-m", "pip", "show", "grapevine-train"))
+        self.assertIn("\nRequires: certifi, pysocks, pyyaml, urllib3\n",
+                      self.run_there("python", "-m", "pip", "show", "grapevine-train"))
 
     def test_its_description_has_no_relative_link(self):
         [metadata] = self.folder.glob("venv/lib/*/site-packages/grapevine_train-*.dist-info/METADATA")
@@ -79,7 +80,7 @@ class WheelTest(Installed):
     def test_submit_says_which_package_it_needs(self):
         self.assertIn("submit", self.run_there("grapevine", "--help"))
         self.assertIn("--template", self.run_there("grapevine", "submit", "--help"))
-        with self.assertRaisesRegex(AssertionError, "exit status 2\n.*pip install kubernetes"):
+        with self.assertRaisesRegex(AssertionError, "exit status 2\n.*pip install certifi PyYAML 'urllib3>=2'"):
             self.run_there("grapevine", "submit", "--image", "torch", "--", "python", "train.py")
 
     def test_the_program_without_the_package_says_how_to_get_submit(self):

@@ -1,32 +1,24 @@
-"""A client for the Kubernetes API server of a kubeconfig.
-
-The official client reads the kubeconfig, and handles TLS, proxies and authentication. Requests use its connections
-directly, since its generated calls cannot resume a log from a timestamp, and differ between its versions.
-"""
+"""A client for the Kubernetes API server of a kubeconfig."""
 
 import json
-import os
-import pathlib
-import threading
+import ssl
 import time
 import urllib.parse
 from collections.abc import Iterator
-from typing import Any
 
 import urllib3
-import yaml
-from kubernetes import client, config
 
+from .connection.credentials import Credentials
+from .connection.login import LoginError
+from .connection.transport import NETWORK_ERRORS
 from .job import API_VERSION, Object, at
-from .terminal import Problem
+from .terminal import say
 
-_CONNECT_SECONDS = 10
 _RESPONSE_SECONDS = 40  # admission webhooks may take 30
 _IDLE_SECONDS = 70  # a stream is reopened after this long without data, since a laptop may have slept
 _WATCH_SECONDS = _IDLE_SECONDS - 10  # the server ends a watch before the client times out
 _PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 1, 10  # between two watches
-_CONNECTIONS = 32
-_OWN_NAMESPACE = pathlib.Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
+_MAX_WAITS, _MAX_WAIT_SECONDS = 10, 60  # for a busy server, in total for one request
 
 
 class ApiError(Exception):
@@ -38,54 +30,31 @@ class ApiError(Exception):
         self.details = details or {}
 
 
-def _read(file: str) -> Any:
-    with open(file, "rb") as stream:  # in text mode, a YAML error would quote its line, which may hold a token
-        return yaml.safe_load(stream)
-
-
-def _load_files(configuration: Any, files: list[str], context: str | None) -> str:
-    # Chooses the context as kubectl does: the first file that has one wins. The client would take the last file's.
-    contents = {file: content for file in files if (content := _read(file))}
-    context = context or next(filter(None, (each.get("current-context") for each in contents.values())), None)
-    contexts: Object = {}
-    for content in contents.values():
-        for each in content.get("contexts") or []:
-            contexts.setdefault(each["name"], each["context"])
-    if context not in contexts:
-        raise Problem(f"{os.pathsep.join(files)} has no {f'context {context}' if context else 'current context'}; "
-                      f"pass --context with one of its contexts: {', '.join(contexts) or '(none)'}")
-    config.load_kube_config(os.pathsep.join(contents), context, client_configuration=configuration)
-    return str(contexts[context].get("namespace") or "default")
-
-
-def _load(configuration: Any, kubeconfig: str | None, context: str | None) -> str:
-    """Fills in the configuration as kubectl would, and returns the default namespace."""
-    named = kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
-    files = [file for file in map(os.path.expanduser, named.split(os.pathsep)) if os.path.exists(file)]
-    if not files and (kubeconfig or context or "KUBERNETES_SERVICE_HOST" not in os.environ):
-        raise Problem(f"there is no kubeconfig at {named}; pass --kubeconfig or set KUBECONFIG")
+def _error_of(code: int, text: str) -> ApiError:
     try:
-        if files:
-            return _load_files(configuration, files, context)
-        config.load_incluster_config(client_configuration=configuration)
-        return _OWN_NAMESPACE.read_text().strip()
-    except Problem:
-        raise
-    except Exception as error:  # the client passes on whatever its parsers and plugins raise
-        raise Problem(f"{named if files else 'the service account'} cannot be used: {error}") from None
+        status = json.loads(text)
+    except ValueError:
+        status = None
+    return ApiError(code, at(status, "message") or f"HTTP status {code}: {text.strip()[:200]}", at(status, "details"))
+
+
+def _seconds_to_wait(method: str, response: urllib3.BaseHTTPResponse) -> float | None:
+    """None if the request must not be repeated. After a status of 500 or more, a write may have taken effect."""
+    if response.status != 429 and (response.status < 500 or method != "GET"):
+        return None
+    try:
+        return urllib3.Retry().get_retry_after(response)
+    except (urllib3.exceptions.InvalidHeader, ValueError, OverflowError):
+        return None
 
 
 class Cluster:
     """Thread-safe."""
 
     def __init__(self, kubeconfig: str | None, context: str | None, namespace: str | None) -> None:
-        self._configuration = client.Configuration()
-        default_namespace = _load(self._configuration, kubeconfig, context)
-        self.namespace = namespace or default_namespace
-        self._configuration.connection_pool_maxsize = _CONNECTIONS
-        self._connections = client.ApiClient(self._configuration).rest_client.pool_manager
-        self._login = threading.Lock()  # an expired token is renewed once
-        urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)  # only a kubeconfig can ask for that
+        self._credentials = Credentials(kubeconfig, context)
+        self.namespace = namespace or self._credentials.namespace
+        self._rejected_paths: set[str] = set()  # a new login did not help with these, so it is not tried again
 
     def path(self, plural: str, name: str = "", namespace: str = "") -> str:
         """The path of one object or of all of a kind, by default in the job's namespace."""
@@ -110,7 +79,7 @@ class Cluster:
             for chunk in response.stream(2**16):
                 *complete, pending = (pending + chunk).split(b"\n")
                 yield from (line + b"\n" for line in complete)
-        except (urllib3.exceptions.HTTPError, OSError) as error:
+        except NETWORK_ERRORS as error:
             raise self._no_response(error) from None
         finally:
             response.close()
@@ -156,30 +125,44 @@ class Cluster:
             raise self._no_response(error) from None
         return result
 
-    def _open(self, method: str, path: str, query: dict[str, str], body: Object | None, seconds: int) -> Any:
-        with self._login:
-            headers = {each["key"]: each["value"] for each in self._configuration.auth_settings().values()
-                       if each["value"]}
-        headers.update({"Content-Type": "application/json", "User-Agent": "grapevine-submit"})
-        try:
-            response = self._connections.request(
-                method, f"{self._configuration.host}{path}?{urllib.parse.urlencode(query)}", headers=headers,
-                body=None if body is None else json.dumps(body).encode(), preload_content=False, retries=False,
-                timeout=urllib3.Timeout(connect=_CONNECT_SECONDS, read=seconds))
-            if response.status < 300:
-                return response
-            text = response.data.decode(errors="replace")
-        except (urllib3.exceptions.HTTPError, OSError) as error:
-            raise self._no_response(error) from None
-        # If its credential plugin fails, the client sends the request anonymously.
-        if response.status == 401 or response.status == 403 and "system:anonymous" in text:
-            raise ApiError(401, f"{self._configuration.host} rejected the kubeconfig's credentials; log in again")
-        try:
-            status = json.loads(text)
-        except ValueError:
-            status = None
-        raise ApiError(response.status, at(status, "message") or f"HTTP status {response.status}: {text.strip()[:200]}",
-                       at(status, "details"))
+    def _open(self, method: str, path: str, query: dict[str, str], body: Object | None,
+              seconds: int) -> urllib3.BaseHTTPResponse:
+        """Repeats the request once with new credentials if these are rejected, and while the server is busy."""
+        target = f"{path}?{urllib.parse.urlencode(query)}"
+        content = None if body is None else json.dumps(body).encode()
+        rejected, may_log_in = None, path not in self._rejected_paths
+        waits: list[float] = []
+        while True:
+            try:
+                session = self._credentials.session(rejected)
+                response = session.transport.send(
+                    method, target, [*session.headers, ("Content-Type", "application/json")], content, seconds)
+                if response.status < 300:
+                    self._rejected_paths.discard(path)
+                    return response
+                text = response.data.decode(errors="replace")
+            except LoginError as error:
+                raise ApiError(0 if error.is_temporary else 401, str(error)) from None
+            except NETWORK_ERRORS as error:
+                raise self._no_response(error) from None
+            if response.status == 401 or response.status == 403 and "system:anonymous" in text:
+                if not may_log_in:
+                    self._rejected_paths.add(path)
+                    raise ApiError(401, f"{self._credentials.server} rejected the kubeconfig's credentials; "
+                                        "log in again")
+                rejected, may_log_in = session, False
+                continue
+            wait = _seconds_to_wait(method, response)
+            if wait is None or len(waits) == _MAX_WAITS or sum(waits) + wait > _MAX_WAIT_SECONDS:
+                raise _error_of(response.status, text)
+            if not waits and method != "GET":  # the many reads of a running job would repeat this line
+                say(f"{self._credentials.server} is busy; retrying for up to {_MAX_WAIT_SECONDS} seconds")
+            waits.append(wait)
+            time.sleep(wait)
 
     def _no_response(self, error: Exception) -> ApiError:
-        return ApiError(0, f"no response from {self._configuration.host}: {error.__cause__ or error}")
+        message = f"no response from {self._credentials.server}: {error.__cause__ or error}"
+        if any(isinstance(each, ssl.SSLCertVerificationError) for each in error.args):
+            message += ("; the kubeconfig's certificate-authority must be that of this server, and the server's "
+                        "certificate must have its name or address")
+        return ApiError(0, message)

@@ -1,5 +1,6 @@
 """The entry point of `grapevine submit`: checks its dependencies, handles signals and returns the exit status."""
 
+import importlib.metadata
 import importlib.util
 import io
 import os
@@ -20,9 +21,10 @@ def main(arguments: Sequence[str]) -> int:
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")  # logs may have characters that the terminal's encoding lacks
     try:
-        if importlib.util.find_spec("kubernetes") is None:
-            raise Problem(f"submit needs the Kubernetes client: {sys.executable} -m pip install kubernetes")
-        from .submit import submit  # after --help, since importing the client takes a while
+        if (not all(map(importlib.util.find_spec, ("certifi", "urllib3", "yaml")))
+                or importlib.metadata.version("urllib3").startswith("1.")):
+            raise Problem(f"submit needs these packages: {sys.executable} -m pip install certifi PyYAML 'urllib3>=2'")
+        from .submit import submit  # it imports these packages
 
         status = submit(options)
     except Problem as problem:

@@ -1,0 +1,232 @@
+"""Tests how `grapevine submit` logs in again, waits for a busy server, and chooses a proxy."""
+
+import concurrent.futures
+import contextlib
+import io
+import json
+import os
+import pathlib
+import shutil
+import sys
+import tempfile
+import time
+import unittest
+from unittest import mock
+
+import yaml
+
+import api_servers
+from api_servers import JOB, ApiServer, jwt
+from grapevine._cli.submit.cluster import ApiError, Cluster
+from grapevine._cli.submit.connection import kubeconfig as kubeconfigs
+from grapevine._cli.submit.connection import proxy
+from grapevine._cli.submit.terminal import Problem
+from submitting import kubeconfig
+
+PLUGIN = pathlib.Path(__file__).resolve().parent / "scripts/credential_plugin.py"
+PATH = "/apis/grapevine.dev/v1/namespaces/team/trainingjobs/job"
+
+
+def plugin(*arguments):
+    return {"exec": {"apiVersion": "client.authentication.k8s.io/v1", "interactiveMode": "Never",
+                     "command": sys.executable, "args": ["-S", str(PLUGIN), *arguments]}}
+
+
+class ConnectionTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.certificates = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        api_servers.make_certificates(cls.certificates)
+
+    def setUp(self):
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.file, self.authority = self.home / "config", str(self.certificates / "ca.crt")
+        self.server = self.enterContext(ApiServer(self.certificates, "server"))
+        self.enterContext(mock.patch.dict(os.environ, {"HOME": str(self.home)}, clear=True))
+        self.said = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+        self.sleep = self.enterContext(mock.patch("grapevine._cli.submit.cluster.time")).sleep
+
+    def write(self, url=None, **users):
+        cluster = {"server": url or self.server.url, "certificate-authority": self.authority}
+        self.file.write_text(kubeconfig(cluster, users, "team"))
+
+    def connect(self, user):
+        self.write(ann=user)
+        return Cluster(str(self.file), None, None)
+
+    def oidc(self, token):
+        return {"auth-provider": {"name": "oidc", "config": {
+            "idp-issuer-url": f"{self.server.url}/issuer", "idp-certificate-authority": self.authority,
+            "client-id": "cli", "client-secret": "secret", "id-token": token, "refresh-token": "refresh-0"}}}
+
+    def tokens(self):
+        return [each["authorization"].removeprefix("Bearer ") for each in self.server.seen]
+
+    def reject(self):
+        self.server.rejected.add(self.server.seen[-1]["authorization"])
+
+    def runs(self):
+        return len((self.home / "runs").read_text().splitlines())
+
+    def assert_fails(self, code, words, call, *arguments):
+        with self.assertRaisesRegex(ApiError, words) as raised:
+            call(*arguments)
+        self.assertEqual(raised.exception.code, code)
+
+    def test_calls_logs_and_watches_log_in_again(self):
+        cluster = self.connect(plugin("token={run}"))
+        watch = cluster.watch("pods", {})
+        next(watch)  # the list
+        self.reject()
+        self.assertIn(repr(JOB), repr(next(watch)))
+        self.reject()
+        self.assertEqual([json.loads(line) for line in cluster.lines(PATH)], [JOB])
+        self.reject()
+        self.assertEqual(cluster.create("trainingjobs", JOB), JOB)
+        self.assertEqual(self.tokens(), ["1", "1", "2", "2", "3", "3", "4"])
+
+    def test_many_threads_log_in_once(self):
+        cluster = self.connect(plugin("token={run}"))
+        self.server.rejected.add("Bearer 1")
+        with concurrent.futures.ThreadPoolExecutor(16) as threads:
+            self.assertEqual(list(threads.map(cluster.get, [PATH] * 16)), [JOB] * 16)
+        self.assertEqual(self.runs(), 2)
+
+    def test_a_login_that_does_not_help_is_not_repeated(self):
+        cluster = self.connect(plugin("token=rejected"))
+        for _ in range(3):
+            self.assert_fails(401, "log in again", cluster.get, PATH)
+        self.assertEqual(self.runs(), 2)
+
+    def test_a_plugin_that_fails_runs_again_only_after_a_pause(self):
+        cluster = self.connect(plugin("exit=3"))
+        for now, runs in ((0, 1), (1, 1), (60, 2)):
+            with mock.patch("grapevine._cli.submit.connection.credentials.time", **{"monotonic.return_value": now}):
+                self.assert_fails(401, "exit status 3", cluster.get, PATH)
+            self.assertEqual(self.runs(), runs)
+        self.assertEqual(self.server.seen, [])
+
+    def test_an_expired_token_is_not_sent(self):
+        cluster = self.connect(plugin("token={run}", "expirationTimestamp=2096-10-02T09:06:40+02:00"))
+        for now in (4e9 - 2, 4e9 - 1, 4e9):
+            with mock.patch("grapevine._cli.submit.connection.credentials.time", wraps=time) as clock:
+                clock.time.return_value = now
+                cluster.get(PATH)
+        self.assertEqual(self.tokens(), ["1", "1", "2"])
+
+    def test_a_new_certificate_gets_a_new_connection(self):
+        for run, name in enumerate(("ann", "bob"), 1):
+            for kind in ("crt", "key"):
+                shutil.copy(self.certificates / f"{name}.{kind}", self.home / f"{run}.{kind}")
+        cluster = self.connect(plugin(f"clientCertificateData=@{self.home}/{{run}}.crt",
+                                      f"clientKeyData=@{self.home}/{{run}}.key"))
+        self.server.rejected.add("ann")
+        cluster.get(PATH)
+        self.assertEqual([each["certificate"] for each in self.server.seen], ["ann", "bob"])
+
+    def test_the_same_context_is_read_again(self):
+        cluster = self.connect({"token": "rejected"})
+        self.write(bob={"token": "bob"}, ann={"token": "new"})
+        cluster.get(PATH)
+        self.assertEqual(self.tokens(), ["rejected", "new"])
+
+    def test_the_credentials_of_another_server_are_not_sent(self):
+        cluster = self.connect({"token": "rejected"})
+        self.write(f"{self.server.url}/other", ann={"token": "other"})
+        self.assert_fails(401, "log in again", cluster.get, PATH)
+        self.assertEqual(set(self.tokens()), {"rejected"})
+
+    def test_a_plugin_runs_again_when_the_kubeconfig_is_gone(self):
+        cluster = self.connect(plugin("token={run}"))
+        self.file.unlink()
+        self.server.rejected.add("Bearer 1")
+        self.assertEqual(cluster.get(PATH), JOB)
+
+    def test_a_pods_token_is_read_again(self):
+        shutil.copy(self.authority, self.home)
+        (self.home / "namespace").write_text("team")
+        (self.home / "token").write_text("rejected")
+        os.environ["KUBERNETES_SERVICE_HOST"], os.environ["KUBERNETES_SERVICE_PORT"] = self.server.address.split(":")
+        self.enterContext(mock.patch.object(kubeconfigs, "SERVICE_ACCOUNT", self.home))
+        cluster = Cluster(None, None, None)
+        (self.home / "token").write_text("new")
+        cluster.get(PATH)
+        self.assertEqual((cluster.namespace, self.tokens()), ("team", ["rejected", "new"]))
+
+    def test_oidc_tokens_are_renewed_and_saved(self):
+        cluster = self.connect(self.oidc(jwt("ann", 2**32)))
+        self.file.rename(self.home / "real")
+        self.file.symlink_to("real")
+        self.file.chmod(0o600)
+        for _ in range(3):
+            cluster.get(PATH)
+            self.reject()
+        saved = yaml.safe_load((self.home / "real").read_text())["users"][0]["user"]["auth-provider"]["config"]
+        self.assertEqual((saved["id-token"], saved["refresh-token"]), (jwt("renewed-2", 2**32), "refresh-2"))
+        self.assertEqual(self.file.stat().st_mode & 0o777, 0o600)
+        self.assertCountEqual(os.listdir(self.home), ["config", "real"])
+
+    def test_oidc_tokens_that_cannot_be_saved_are_still_used(self):
+        cluster = self.connect(self.oidc(jwt("ann", 1)))
+        before = self.file.read_text()
+        (self.home / "config.lock").touch()
+        for _ in range(3):
+            cluster.get(PATH)
+            self.reject()
+        self.assertEqual((self.server.issued, self.file.read_text()), (3, before))
+        self.assertIn("the renewed tokens were not saved", self.said.getvalue())
+
+    def test_a_busy_server_is_waited_for(self):
+        self.server.refusals = [(429, "2"), (429, "7")]
+        self.assertEqual(self.connect({"token": "ann"}).create("trainingjobs", JOB), JOB)
+        self.assertEqual(self.sleep.call_args_list, [mock.call(2), mock.call(7)])
+        self.assertEqual(self.said.getvalue().count("is busy"), 1)
+
+    def test_waiting_has_limits(self):
+        cluster = self.connect({"token": "ann"})
+        for retry_after, waits in (("1", 10), ("0", 10), ("25", 2), ("3600", 0), ("soon", 0), ("-1", 0), (None, 0)):
+            with self.subTest(retry_after):
+                self.sleep.reset_mock()
+                self.server.refusals = [(429, retry_after)] * 20
+                self.assert_fails(429, "busy", cluster.get, PATH)
+                self.assertEqual(self.sleep.call_count, waits)
+
+    def test_only_a_read_is_repeated_after_an_error_of_the_server(self):
+        cluster = self.connect({"token": "ann"})
+        self.server.refusals = [(504, "1")] * 2
+        self.assert_fails(504, "busy", cluster.create, "trainingjobs", JOB)
+        self.assertEqual(cluster.get(PATH), JOB)
+
+    def test_a_socks_proxy_names_its_package(self):
+        self.file.write_text(kubeconfig({"server": self.server.url, "proxy-url": f"socks5://{self.server.address}"},
+                                        {"ann": {}}, "team"))
+        with mock.patch.dict(sys.modules, socks=None), self.assertRaisesRegex(Problem, "pip install PySocks"):
+            Cluster(str(self.file), None, None)
+
+
+class ProxyChoiceTest(unittest.TestCase):
+    def test_exceptions(self):
+        for server, direct, proxied in (
+                ("https://API.west.example:6443/k8s",
+                 ["*", "api.west.example", "west.example", ".west.example", "*.west.example", "a, EXAMPLE ",
+                  "x,,west.example:6443"],
+                 ["", ",", "st.example", ".api.west.example", "api.west.example:443", "10.0.0.0/8", ":6443"]),
+                ("https://api", ["api:443"], ["api:80"]),
+                ("https://10.1.2.3", ["*", "10.1.2.3", "10.1.2.3:443", "10.9.9.9/8"],
+                 ["10.1.2.30", "11.0.0.0/8", "::/0"]),
+                ("https://[fd00::1]:6443", ["fd00:0::1", "[fd00::1]", "[fd00::1]:6443", "fd00::/8"],
+                 ["fd00::2", "[fd00::1]:1", "fd00::/129", "/8"]),
+                ("https://localhost:1", [""], []), ("https://127.8.9.1", [""], []), ("https://[::1]:1", [""], [])):
+            for exceptions in direct + proxied:
+                with self.subTest(server=server, exceptions=exceptions):
+                    self.assertEqual(proxy.from_environment(server, {"HTTPS_PROXY": "proxy:1", "no_proxy": exceptions}),
+                                     "" if exceptions in direct else "http://proxy:1")
+
+    def test_a_proxy_of_an_unknown_kind_is_ignored_with_a_warning(self):
+        with contextlib.redirect_stderr(io.StringIO()) as said:
+            self.assertEqual(proxy.from_environment("https://api", {"HTTPS_PROXY": "ftp://proxy"}), "")
+        self.assertIn("HTTPS_PROXY is ignored", said.getvalue())
+
+
+if __name__ == "__main__":
+    unittest.main()
