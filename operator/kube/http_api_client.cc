@@ -451,7 +451,8 @@ absl::Status HttpApiClient::TryOnce(const HttpRequest& request, bool watch, cons
                                     Cancellation* cancellation) {
   for (bool again = true;; again = false) {
     absl::StatusOr<Identity> identity = credentials_.Get();
-    if (!identity.ok()) return identity.status();
+    // Not NotFound, which a caller would take to mean that the object does not exist.
+    if (!identity.ok()) return absl::UnauthenticatedError(identity.status().message());
     absl::Status status = SendAs(*identity, request, watch, on_body, cancellation);
     const std::optional<ApiError> error = ApiErrorOf(status);
     const bool refused = error && error->http_status == 401;

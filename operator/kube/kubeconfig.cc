@@ -437,6 +437,9 @@ absl::StatusOr<Access> FindAccess(const AccessOptions& options) {
   if (in_cluster.ok() && options.context.empty()) return in_cluster;
   const std::string home = FromEnvironment("HOME") + "/.kube/config";
   if (std::error_code error; !std::filesystem::exists(home, error)) {
+    if (in_cluster.ok()) {
+      return absl::NotFoundError("--context needs a kubeconfig: set --kubeconfig or KUBECONFIG");
+    }
     return absl::NotFoundError(fmt::format(
         "no API server is known: set --kubeconfig or KUBECONFIG, or run in a pod; there is no {}",
         home));
