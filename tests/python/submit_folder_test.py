@@ -1,5 +1,6 @@
 """Tests what `grapevine submit` packs, and what it does not."""
 
+import base64
 import io
 import os
 import pathlib
@@ -92,6 +93,22 @@ class FolderTest(unittest.TestCase):
         self.write({"venv/pyvenv.cfg": "", "venv/lib/a.py": "", f"{run}/1.safetensors": "", "checkpoints/load.py": ""})
         packed = pack(self.folder, MIB)
         self.assertEqual((packed.names, packed.left_out.keys()), (["checkpoints/load.py"], {"venv", run}))
+
+    def test_private_files_of_runs_are_left_out_at_any_depth(self):
+        uid = "7a2ddaee-2249-41c5-9a65-f562c9b97784"
+        runs = {f"out/{uid}": ["machines.json"], f"a/b/checkpoints/{uid}": [], uid: [".lock"],
+                "out/renamed": [".lock", "logs/grapevine.log"]}
+        self.write({f"{run}/{name}": "" for run, names in runs.items() for name in (*names, "secret")})
+        private = {"copy/machines.json": "", "copy/machines.json.Ab3xYz": "",
+                   **{f"key{kind}.json": base64.b64encode(KEY.replace("OPENSSH ", kind).encode() * 2)
+                      for kind in ("", "EC ", "RSA ")}}
+        self.write({**private, ".grapevine/1a2b": "", "home/.grapevine/1a2b": "", f"data/{uid}/logs/a.txt": ""})
+        packed = pack(self.folder, MIB)
+        self.assertEqual(packed.names, [f"data/{uid}/logs/a.txt"])
+        self.assertEqual(packed.left_out.keys(), {*runs, *private, ".grapevine", "home/.grapevine"})
+        for inside in (*runs, ".grapevine"):
+            with self.assertRaisesRegex(Problem, "private files of grapevine run"):
+                pack(self.folder / inside, MIB)
 
     def test_links_are_kept_only_if_they_lead_to_what_is_packed(self):
         self.write({"lib/a.py": "", ".env": "", "../outside": ""})

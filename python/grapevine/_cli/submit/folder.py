@@ -18,13 +18,15 @@ from .terminal import Problem, size
 _SECRET_NAMES = (".env", ".env.*", "*.env", ".envrc", ".netrc", ".pypirc", ".npmrc", ".git-credentials", ".ssh",
                  ".gnupg", ".aws", ".azure", ".kube", ".docker", "kubeconfig", "*.kubeconfig", "credentials.json",
                  "kaggle.json", "id_rsa", "id_dsa", "id_ecdsa", "id_ed25519", "*.key", "*.p12", "*.pfx", "*.ppk",
-                 "*.jks")
+                 "*.jks",
+                 "machines.json*", ".grapevine")  # a run's token and key, with temporary copies; tokens to join runs
 _SECRET_CONTENT = re.compile(
     rb"-----BEGIN [A-Z ]*PRIVATE KEY( BLOCK)?-----(\s|\\[rn])+[A-Za-z0-9]"  # also as a string in JSON
+    rb"|LS0tLS1CRUdJTiB(QUklWQVRF|FQyBQUklWQVRF|SU0EgUFJJVkFU)[A-Za-z0-9+/]{40}"  # in base64, as in a Secret
     rb"|client-key-data\"?: *\"?[A-Za-z0-9+/]{40}"  # a kubeconfig
     rb"|\b(hf_[A-Za-z0-9]{34}|gh[pousr]_[A-Za-z0-9]{36}|github_pat_\w{82}"  # Hugging Face, GitHub
     rb"|A[KS]IA[A-Z0-9]{16})\b")  # AWS
-_RUN_FOLDER = re.compile(r"checkpoints/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+_UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _MAX_FILE_BYTES = 64 * 2**20  # a larger file is not read, since it is unlikely to fit
 
 
@@ -80,10 +82,19 @@ def _exclusion_by_name(name: str) -> str | None:
     return "may contain secrets" if any(fnmatch.fnmatchcase(name.lower(), each) for each in _SECRET_NAMES) else None
 
 
+def _is_run_folder(path: pathlib.Path) -> bool:
+    """Whether `grapevine run` keeps a job's files here. Other programs name folders by UIDs too."""
+    if os.path.exists(path / "logs/grapevine.log") and os.path.exists(path / ".lock"):
+        return True
+    return _UID.fullmatch(path.name) is not None and (
+        path.parent.name == "checkpoints"
+        or any(os.path.exists(path / each) for each in (".lock", "machines.json", "logs/grapevine.log")))
+
+
 def _exclusion(folder: pathlib.Path, name: str) -> str | None:
     """Returns why the file or folder is left out regardless of its content, or None."""
     path = folder / name
-    if _RUN_FOLDER.fullmatch(name):
+    if _is_run_folder(path):
         return "written by grapevine run"
     if os.path.exists(path / "pyvenv.cfg") or os.path.exists(path / "conda-meta"):
         return "a Python environment"
@@ -138,6 +149,8 @@ def _link(folder: pathlib.Path, name: str, packed: set[str]) -> tarfile.TarInfo 
 def pack(folder: pathlib.Path, max_bytes: int) -> Packed:
     """Raises a Problem if the archive would have more than `max_bytes`."""
     folder = folder.resolve()
+    if _is_run_folder(folder) or ".grapevine" in folder.parts[-2:]:
+        raise Problem(f"{folder} has private files of grapevine run; submit from another folder")
     # These are reported even if git ignores them, since a script may rely on them.
     left_out = {name: reason for name in os.listdir(folder) if (reason := _exclusion_by_name(name))}
     chosen = list(_choose(folder, left_out))
