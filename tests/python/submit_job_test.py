@@ -10,7 +10,7 @@ import sys
 import tempfile
 import unittest
 
-from grapevine._cli.submit import job, storage
+from grapevine._cli.submit import job, progress, storage
 from grapevine._cli.submit.arguments import parse
 from grapevine._cli.submit.terminal import Problem
 
@@ -151,8 +151,15 @@ class StorageTest(unittest.TestCase):
                             "/database": "be lost", "relative": "be lost"}.items():
             self.assertIn(words, storage.arrange({"checkpoint": {"path": path}}, template))
 
-    def test_a_pod_tells_what_an_unreadable_template_did_not(self):
-        made = pod(data=(CLAIM, {}))
+    def test_the_workers_container_of_a_pod_tells_what_an_unreadable_template_did_not(self):
+        spec = pod(data=(CLAIM, {}))
+        spec["containers"] = [{"name": "proxy"}, {"name": "main", **spec["containers"][0]}]
+        made = {"metadata": {"name": "job-0-0", "annotations": {"grapevine.dev/worker-container": "main"}},
+                "spec": spec}
+        ended = {"status": {"result": {"checkpoint": "/data/1"}, "conditions": [
+            {"type": "Succeeded", "status": "True", "reason": "Completed", "message": "done"}]}}
+        self.assertIn("the model is in /data/1, which is 1 on the PersistentVolumeClaim team",
+                      progress.outcome(ended, [made]))
         self.assertIn("--set checkpoint.path=/data/checkpoints", storage.warning_for({}, made))
         self.assertIn("be lost", storage.warning_for({"checkpoint": {"path": "/date"}}, made))
         self.assertIsNone(storage.warning_for({"checkpoint": {"path": "/data"}}, made))

@@ -11,7 +11,8 @@ from collections.abc import Callable
 from . import progress, start, storage
 from .cluster import ApiError, Cluster
 from .job import Object, at
-from .logs import LogReader, worker_state
+from .logs import LogReader
+from .pods import failure_of, has_ended, worker_state
 from .terminal import FAILED, Problem, say
 
 MAX_READERS = 16  # each is a connection to the API server
@@ -20,22 +21,6 @@ _MAX_QUEUED = 1000  # beyond this, a slow terminal blocks the readers
 _TICK_SECONDS = 0.1
 # The sidecar writes to the same log as the script. Its info lines are hidden, and its warnings are shown.
 _SIDECAR_INFO = re.compile(r"\d{4}-[\d:.T-]+Z info  .* job=[\w/-]+( member=\d+)?")
-
-
-def _has_ended(pod: Object) -> bool:
-    return "terminated" in worker_state(pod) or at(pod, "status", "phase") in ("Succeeded", "Failed")
-
-
-def _failure(pod: Object) -> str | None:
-    ended = worker_state(pod).get("terminated") or {}
-    name = pod["metadata"]["name"]
-    if ended.get("reason") in ("StartError", "ContainerCannotRun"):
-        return f"{name} did not start; the image must contain Python and the command: {ended.get('message', '')}"
-    if ended.get("reason") == "OOMKilled":
-        return f"{name} was killed, because it exceeded its memory limit"
-    if at(pod, "status", "phase") == "Failed" and (reason := at(pod, "status", "reason")):
-        return f"{name} was terminated ({reason}): {at(pod, 'status', 'message') or ''}"
-    return f"{name} ended with exit status {ended['exitCode']}" if ended.get("exitCode") else None
 
 
 class Follower:
@@ -135,19 +120,19 @@ class Follower:
 
     def _on_pods(self, pods: list[Object]) -> None:
         for pod in pods:  # worker groups have volumes of their own
-            if warning := storage.warning_for(self._job["spec"], pod["spec"]):
+            if warning := storage.warning_for(self._job["spec"], pod):
                 self._say_once(warning)
         self._pods = pods
         self._start_readers()
-        running = {pod["metadata"]["uid"] for pod in pods if not _has_ended(pod)}
+        running = {pod["metadata"]["uid"] for pod in pods if not has_ended(pod)}
         for uid, reader in self._readers.items():
             if uid not in running:
                 reader.ended.set()
-        for failure in filter(None, map(_failure, pods)):
+        for failure in filter(None, map(failure_of, pods)):
             self._say_once(failure)
 
     def _start_readers(self) -> None:
-        for pod in sorted(self._pods, key=_has_ended):
+        for pod in sorted(self._pods, key=has_ended):
             name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
             # The pod that reports the result prints the script's last lines.
             has_result = name == at(self._job, "status", "result", "pod")
@@ -160,7 +145,7 @@ class Follower:
                 continue
             reader = LogReader(self._cluster, pod, functools.partial(self._later, self._show, name),
                                functools.partial(self._later, self._say_once))
-            if _has_ended(pod):
+            if has_ended(pod):
                 reader.ended.set()
             self._readers[uid] = reader
             reader.start()

@@ -7,7 +7,8 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 
 from .cluster import ApiError, Cluster
-from .job import Object, at
+from .job import Object
+from .pods import worker_name
 
 _STAMP = re.compile(rb"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:\d\d) ")
 _OVERLAP_SECONDS = 1  # lines of standard output and standard error are not strictly ordered by timestamp
@@ -45,17 +46,6 @@ class Position:
             self._seen = {each: hashes for each, hashes in self._seen.items() if each >= oldest}
             # A progress bar redraws itself after a carriage return: only its last state is shown.
             yield line[stamp.end():].rstrip(b"\r\n").rpartition(b"\r")[2].decode(errors="replace")
-
-
-def worker_name(pod: Object) -> str:
-    """The worker's container. A webhook may have put another one before it."""
-    named = at(pod, "metadata", "annotations", "grapevine.dev/worker-container")
-    return str(named or pod["spec"]["containers"][0]["name"])
-
-
-def worker_state(pod: Object) -> Object:
-    statuses = at(pod, "status", "containerStatuses") or []
-    return next((each.get("state") or {} for each in statuses if each["name"] == worker_name(pod)), {})
 
 
 class LogReader(threading.Thread):

@@ -58,7 +58,7 @@ def outcome(job: Object, pods: list[Object]) -> Iterator[str]:
     writers = [pod for pod in pods if pod["metadata"]["name"] == result.get("pod")] or pods
     if not writers:
         yield f"the model is in {file}"
-    elif place := storage.place_of(storage.mounts_of([writers[0]["spec"]]), file):
+    elif place := storage.place_of(storage.mounts_in(writers[0]), file):
         yield f"the model is in {file}, which is {place}"
     else:
         yield f"the model is lost: {file} was not on a persistent volume"

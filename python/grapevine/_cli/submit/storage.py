@@ -5,6 +5,7 @@ import re
 from collections.abc import Sequence
 
 from .job import Object, at, entries, section
+from .pods import worker_name
 
 _EPHEMERAL = {"emptyDir", "ephemeral", "configMap", "secret", "projected", "downwardAPI", "image"}
 _SHARED = {"persistentVolumeClaim", "nfs"}  # only these are chosen by default
@@ -14,11 +15,18 @@ _NOT_PERSISTENT = "warning: the model will be lost, because {} is not on a writa
 Mounts = dict[str, tuple[Object, Object]]  # path: the worker's mount there, and its volume
 
 
-def mounts_of(pods: Sequence[Object]) -> Mounts:
+def _mounts_of(pods: Sequence[Object]) -> Mounts:
     """Later pod specs override earlier ones, in the same way as a job overrides its PodTemplate."""
     volumes = {volume.get("name"): volume for pod in pods for volume in entries(pod, "volumes")}
     return {posixpath.normpath(str(mount.get("mountPath"))): (mount, volumes.get(mount.get("name"), {}))
             for pod in pods for worker in entries(pod, "containers")[:1] for mount in entries(worker, "volumeMounts")}
+
+
+def mounts_in(pod: Object) -> Mounts:
+    """The mounts of the worker in an existing pod, which may have other containers before it."""
+    name = worker_name(pod)
+    return _mounts_of([{**pod["spec"], "containers": [each for each in pod["spec"]["containers"]
+                                                      if each["name"] == name]}])
 
 
 def _persists(mount: Object, volume: Object) -> bool:
@@ -50,7 +58,7 @@ def place_of(mounts: Mounts, path: str) -> str | None:
 
 def arrange(spec: Object, template: Object) -> str:
     """Sets checkpoint.path if it is unset and there is a suitable volume. Returns a message about the model's place."""
-    mounts = mounts_of([template, at(spec, "workers", "template", "spec") or {}])
+    mounts = _mounts_of([template, at(spec, "workers", "template", "spec") or {}])
     path = at(spec, "checkpoint", "path") or _default_path(mounts)
     if not path:
         return ("warning: the model will be lost, because the workers have no writable PersistentVolumeClaim; to keep "
@@ -71,7 +79,7 @@ def message_without_template(spec: Object, why: str) -> str:
 
 def warning_for(spec: Object, pod: Object) -> str | None:
     """Checks the volumes of one of the job's pods. This works even if the user cannot read the template."""
-    mounts = mounts_of([pod])
+    mounts = mounts_in(pod)
     if path := at(spec, "checkpoint", "path"):
         return None if place_of(mounts, path) else _NOT_PERSISTENT.format(path)
     if path := _default_path(mounts):
