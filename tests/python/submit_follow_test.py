@@ -1,14 +1,19 @@
 """Tests `grapevine submit` against a stand-in for the API server, whose pods print and whose connections break."""
 
+import contextlib
 import http.server
+import io
+import itertools
 import json
 import random
 import signal
+import sys
 import threading
 import unittest
 import urllib.parse
+from unittest import mock
 
-from grapevine._cli.submit import progress
+from grapevine._cli.submit import follow, progress
 from grapevine._cli.submit.follow import MAX_READERS
 from grapevine._cli.submit.logs import Position
 from submitting import PATIENCE, SubmitTest, kubeconfig
@@ -31,17 +36,60 @@ class PositionTest(unittest.TestCase):
             for text in texts:
                 now += chance.choice([0, 0, 0.001, 0.4, 3])
                 log.append(stamped(now - chance.choice([0, 0, 0.01]), text))  # some are a little out of order
-            position, shown = Position(), []
+            position, shown = Position(self.fail), []
             for _ in range(chance.randint(0, 20)):
                 shown += position.new_lines(since(log, position.query())[:chance.randint(0, 12)])
             shown += position.new_lines(since(log, position.query()))
             self.assertEqual(shown, texts, f"seed {seed}")
 
     def test_bars_bad_bytes_time_zones_and_the_kubelets_remarks(self):
-        position = Position()
+        position = Position(self.fail)
         lines = [stamped(1, "10%\r100%\r"), b"2026-01-01T02:00:09+02:00 \xff\n", b"unable to retrieve container logs"]
         self.assertEqual(list(position.new_lines(lines)), ["100%", "\ufffd"])
         self.assertEqual(position.query(), {"sinceTime": "2026-01-01T00:00:08Z"})
+
+    def test_a_log_that_was_rotated_between_two_requests_is_reported(self):
+        on_gap = mock.Mock()
+        position = Position(on_gap)
+        self.assertEqual(list(position.new_lines([stamped(1, "a")])), ["a"])
+        self.assertEqual(list(position.new_lines([stamped(8, "c"), stamped(9, "d")])), ["c", "d"])
+        on_gap.assert_called_once()
+
+
+class WorkTest(unittest.TestCase):
+    def calls_to_follow(self, pods):
+        """The number of function calls in the thread that handles the events of this many pods."""
+        job = {"metadata": {"name": "job", "uid": "1"}, "spec": {}}
+        end = {"type": "Succeeded", "status": "True", "reason": "Completed", "message": "done"}
+        states = [{"metadata": {"name": f"job-{slot}-0", "uid": str(slot)}, "spec": {"containers": [{"name": "main"}]},
+                   "status": {"containerStatuses": [{"name": "main", "state": {state: {}}}]}}
+                  for state in ("waiting", "running", "running") for slot in range(pods)]
+        sent, counter = threading.Event(), itertools.count()
+
+        def watch(plural, _):
+            if plural == "pods":
+                yield from (("MODIFIED", [pod]) for pod in states)
+                sent.set()
+            elif plural == "trainingjobs":
+                sent.wait(PATIENCE)
+                yield "MODIFIED", [{**job, "status": {"conditions": [end]}}]
+
+        def count(frame, event, _):
+            if "grapevine/_cli" in frame.f_code.co_filename and event in ("call", "c_call"):
+                next(counter)
+
+        cluster = mock.Mock(watch=watch, get=lambda *_, **__: {"items": []})
+        with mock.patch.object(follow, "LogReader") as reader, contextlib.redirect_stderr(io.StringIO()):
+            reader.return_value.is_alive = lambda: not sent.is_set()
+            sys.setprofile(count)
+            try:
+                self.assertEqual(follow.Follower(cluster, job).follow(), 0)
+            finally:
+                sys.setprofile(None)
+        return next(counter)
+
+    def test_the_work_for_an_event_does_not_grow_with_the_job(self):
+        self.assertIn(self.calls_to_follow(1000) // 3000, range(1, 200))
 
 
 class UnhealthyWorkersTest(unittest.TestCase):

@@ -87,8 +87,8 @@ class Cluster:
         if pending:
             yield pending
 
-    def watch(self, plural: str, selector: dict[str, str]) -> Iterator[list[Object] | ApiError]:
-        """Yields all selected objects whenever one changes, or the error if they cannot be listed. Never ends."""
+    def watch(self, plural: str, selector: dict[str, str]) -> Iterator[tuple[str, list[Object]] | ApiError]:
+        """Yields LISTED with all selected objects, then each event's type with its object, or errors. Never ends."""
         pause = _PAUSE_SECONDS
         while True:
             try:
@@ -99,21 +99,16 @@ class Cluster:
                 pause = min(2 * pause, _MAX_PAUSE_SECONDS)
             time.sleep(pause)
 
-    def _watch_once(self, path: str, selector: dict[str, str]) -> Iterator[list[Object]]:
+    def _watch_once(self, path: str, selector: dict[str, str]) -> Iterator[tuple[str, list[Object]]]:
         listing = self.get(path, **selector)
-        objects = {each["metadata"]["uid"]: each for each in listing["items"]}
-        yield list(objects.values())
+        yield "LISTED", listing["items"]
         try:
             for line in self.lines(path, watch="true", resourceVersion=listing["metadata"]["resourceVersion"],
                                    timeoutSeconds=str(_WATCH_SECONDS), **selector):
                 event = json.loads(line)
                 if event["type"] == "ERROR":
                     return
-                objects[event["object"]["metadata"]["uid"]] = event["object"]
-                if event["type"] == "DELETED":
-                    yield list(objects.values())  # its last state may be new
-                    del objects[event["object"]["metadata"]["uid"]]
-                yield list(objects.values())
+                yield event["type"], [event["object"]]
         except (ApiError, ValueError):
             return  # the next list catches up, or reports the error
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import gc
 import queue
 import re
 import threading
@@ -19,6 +20,8 @@ MAX_READERS = 16  # each is a connection to the API server
 _LAST_LOGS_SECONDS = 15  # the operator deletes pods that still run 10 seconds after their job's end
 _MAX_QUEUED = 1000  # beyond this, a slow terminal blocks the readers
 _TICK_SECONDS = 0.1
+# Pods are large trees without cycles. By default, the garbage collector would spend more time on them than the parser.
+_OBJECTS_BETWEEN_COLLECTIONS = 200_000
 # The sidecar writes to the same log as the script. Its info lines are hidden, and its warnings are shown.
 _SIDECAR_INFO = re.compile(r"\d{4}-[\d:.T-]+Z info  .* job=[\w/-]+( member=\d+)?")
 
@@ -32,14 +35,16 @@ class Follower:
         self._own_pods = {"labelSelector": f"grapevine.dev/job-uid={self._uid}"}
         self._tasks: queue.Queue[Callable[[], None]] = queue.Queue(_MAX_QUEUED)
         self._progress = progress.Progress()
-        self._pods: list[Object] = []
+        self._pods: dict[str, Object] = {}  # by UID
         self._readers: dict[str, LogReader] = {}  # by the pod's UID
+        self._active: list[LogReader] = []  # those that may still be reading
         self._skipped: set[str] = set()  # UIDs of pods for which no reader was free
         self._reported: set[str] = set()
         self._connected = True
 
     def follow(self) -> int:
         """Returns the job's exit status."""
+        gc.set_threshold(_OBJECTS_BETWEEN_COLLECTIONS)
         named = {"fieldSelector": f"metadata.name={self._name}"}
         for plural, selector, callback in (("trainingjobs", named, self._on_jobs),
                                            ("communicationgraphs", named, self._on_graphs),
@@ -51,7 +56,7 @@ class Follower:
                 say(line)
             self._do_task()
         self._show_last_logs()
-        for line in progress.outcome(self._job, self._pods):
+        for line in progress.outcome(self._job, list(self._pods.values())):
             say(line)
         return progress.exit_status(self._job)
 
@@ -66,19 +71,19 @@ class Follower:
         task()
         return True
 
-    def _watch(self, plural: str, selector: dict[str, str], callback: Callable[[list[Object]], None]) -> None:
+    def _watch(self, plural: str, selector: dict[str, str], callback: Callable[[str, list[Object]], None]) -> None:
         for update in self._cluster.watch(plural, selector):
             if isinstance(update, ApiError):
                 self._later(self._on_error, plural, update)
             else:
-                self._later(callback, update)
+                self._later(callback, *update)
 
     def _show_last_logs(self) -> None:
         # The watch of the pods may lag behind that of the job.
         with contextlib.suppress(ApiError):
-            self._on_pods(self._cluster.get(self._cluster.path("pods"), **self._own_pods)["items"])
+            self._on_pods("LISTED", self._cluster.get(self._cluster.path("pods"), **self._own_pods)["items"])
         idle = 0.0  # the time for showing a long log does not count
-        while any(reader.is_alive() for reader in self._readers.values()) or not self._tasks.empty():
+        while any(reader.is_alive() for reader in self._active) or not self._tasks.empty():
             idle += 0 if self._do_task() else _TICK_SECONDS
             if idle > _LAST_LOGS_SECONDS:
                 say("the last log lines of some pods may be missing; use kubectl logs to see them")
@@ -100,55 +105,72 @@ class Follower:
             self._connected = False
             say(f"{error}; the job is not affected, retrying")
 
-    def _on_jobs(self, jobs: list[Object]) -> None:
+    def _on_jobs(self, event: str, jobs: list[Object]) -> None:
         if progress.is_over(self._job):
             return  # its TTL may expire now
         if not self._connected:
             self._connected = True
             say("reconnected to the cluster")
-        if not jobs or jobs[0]["metadata"]["uid"] != self._uid:
+        # The last state of a deleted job may have its result.
+        if (not jobs or jobs[0]["metadata"]["uid"] != self._uid
+                or event == "DELETED" and not progress.is_over(jobs[0])):
             raise Problem(f"the job {self._name} was deleted", FAILED)
         self._job = jobs[0]
-        self._start_readers()
+        if name := at(self._job, "status", "result", "pod"):
+            for pod in self._pods.values():
+                if pod["metadata"]["name"] == name:
+                    self._start_reader(pod)
 
-    def _on_graphs(self, graphs: list[Object]) -> None:
+    def _on_graphs(self, _event: str, graphs: list[Object]) -> None:
         for graph in graphs:
             owners = [owner["uid"] for owner in at(graph, "metadata", "ownerReferences") or []]
             if self._uid in owners and not progress.is_over(self._job):
                 for line in self._progress.of_graph(graph):
                     say(line)
 
-    def _on_pods(self, pods: list[Object]) -> None:
-        for pod in pods:  # worker groups have volumes of their own
-            if warning := storage.warning_for(self._job["spec"], pod):
+    def _on_pods(self, event: str, pods: list[Object]) -> None:
+        """Looks only at the pods of this event, since a job may have thousands."""
+        if event == "LISTED":
+            for uid in self._pods.keys() - {pod["metadata"]["uid"] for pod in pods}:
+                self._forget(uid)
+        for pod in sorted(pods, key=has_ended):
+            uid = pod["metadata"]["uid"]
+            pod["metadata"].pop("managedFields", None)  # half of its memory
+            self._pods[uid] = pod
+            if warning := storage.warning_for(self._job["spec"], pod):  # worker groups have volumes of their own
                 self._say_once(warning)
-        self._pods = pods
-        self._start_readers()
-        running = {pod["metadata"]["uid"] for pod in pods if not has_ended(pod)}
-        for uid, reader in self._readers.items():
-            if uid not in running:
-                reader.ended.set()
-        for failure in filter(None, map(failure_of, pods)):
-            self._say_once(failure)
+            self._start_reader(pod)
+            if uid in self._readers and has_ended(pod):
+                self._readers[uid].ended.set()
+            if failure := failure_of(pod):
+                self._say_once(failure)
+            if event == "DELETED":
+                self._forget(uid)
 
-    def _start_readers(self) -> None:
-        for pod in sorted(self._pods, key=has_ended):
-            name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
-            # The pod that reports the result prints the script's last lines.
-            has_result = name == at(self._job, "status", "result", "pod")
-            started = worker_state(pod).keys() & {"running", "terminated"}
-            if not started or uid in self._readers or uid in self._skipped and not has_result:
-                continue
-            if not has_result and sum(each.is_alive() for each in self._readers.values()) >= MAX_READERS:
-                self._skipped.add(uid)
-                self._say_once(f"only the logs of {MAX_READERS} pods are shown; use kubectl logs for the others")
-                continue
-            reader = LogReader(self._cluster, pod, functools.partial(self._later, self._show, name),
-                               functools.partial(self._later, self._say_once))
-            if has_ended(pod):
-                reader.ended.set()
-            self._readers[uid] = reader
-            reader.start()
+    def _forget(self, uid: str) -> None:
+        del self._pods[uid]
+        if uid in self._readers:
+            self._readers[uid].ended.set()
+
+    def _start_reader(self, pod: Object) -> None:
+        name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
+        # The pod that reports the result prints the script's last lines.
+        has_result = name == at(self._job, "status", "result", "pod")
+        started = worker_state(pod).keys() & {"running", "terminated"}
+        if not started or uid in self._readers or uid in self._skipped and not has_result:
+            return
+        self._active = [each for each in self._active if each.is_alive()]
+        if not has_result and len(self._active) >= MAX_READERS:
+            self._skipped.add(uid)
+            self._say_once(f"only the logs of {MAX_READERS} pods are shown; use kubectl logs for the others")
+            return
+        reader = LogReader(self._cluster, pod, functools.partial(self._later, self._show, name),
+                           functools.partial(self._later, self._say_once))
+        if has_ended(pod):
+            reader.ended.set()
+        self._readers[uid] = reader
+        self._active.append(reader)
+        reader.start()
 
     def _show(self, pod: str, line: str) -> None:
         if line.startswith(start.PREFIX):

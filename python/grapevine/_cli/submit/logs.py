@@ -1,4 +1,4 @@
-"""Reads a pod's log, and delivers each line exactly once even if the stream is interrupted."""
+"""Reads a pod's log, and delivers each line once even if the stream is interrupted."""
 
 import collections
 import datetime
@@ -19,7 +19,9 @@ _LAST_ATTEMPTS = 3  # after the pod has ended
 class Position:
     """How far a log has been read. A log can only be resumed at a whole second, so some lines are sent again."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_gap: Callable[[], None]) -> None:
+        """`on_gap` is called if a resumed log lacks the last lines that were read: the kubelet has rotated it."""
+        self._on_gap = on_gap
         self._seen: dict[int, collections.Counter[int]] = {}  # second: hashes of its lines; only the latest seconds
 
     def query(self) -> dict[str, str]:
@@ -32,10 +34,14 @@ class Position:
     def new_lines(self, lines: Iterable[bytes]) -> Iterator[str]:
         """Takes the response to such a request, and yields the new lines without their timestamps."""
         again = sum(self._seen.values(), collections.Counter[int]())
+        expects_overlap = bool(again)
         for line in lines:
             stamp = _STAMP.match(line)
             if not stamp:
                 continue  # a message from the kubelet, such as that the container is gone
+            if expects_overlap and not again[hash(line)]:
+                self._on_gap()
+            expects_overlap = False
             if again[hash(line)] > 0:
                 again[hash(line)] -= 1
                 continue
@@ -58,7 +64,8 @@ class LogReader(threading.Thread):
         self._pod, self._container = pod["metadata"]["name"], worker_name(pod)
 
     def run(self) -> None:
-        position = Position()
+        position = Position(lambda: self._warn(f"some lines of {self._pod} may be missing, because its node has "
+                                               "rotated the log"))
         attempts = _LAST_ATTEMPTS
         while True:
             # A stream also ends if a proxy closes it. So only one that began after the worker's end is complete.
