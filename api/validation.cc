@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/decimal.h"
+#include "api/field_path.h"
 #include "api/field_reader.h"
 #include "api/labels.h"
 #include "api/object_fields.h"
@@ -515,29 +516,11 @@ absl::Status ApplyOverride(json& object, std::string_view assignment) {
     return absl::InvalidArgumentError(fmt::format("invalid value in \"{}\": {}", assignment,
                                                   std::string(value.status().message())));
   }
-  std::string walked = "spec";
-  std::string rest = "spec." + std::string(assignment.substr(0, equals));
   if (!object.is_object())
     return absl::InvalidArgumentError("the job must be a mapping, got " + Found(object));
-  json* at = &object;
-  while (true) {
-    const size_t dot = rest.find('.');
-    const std::string key = rest.substr(0, dot);
-    if (key.empty()) {
-      return absl::InvalidArgumentError(
-          fmt::format("\"{}\" has an empty field name in its path", assignment));
-    }
-    at = &(*at)[key];
-    if (dot == std::string::npos) break;
-    rest.erase(0, dot + 1);
-    if (at->is_null()) *at = json::object();
-    if (!at->is_object()) {
-      return absl::InvalidArgumentError(
-          fmt::format("\"{}\": {} must be a mapping, got {}", assignment, walked, Found(*at)));
-    }
-    walked += "." + rest.substr(0, rest.find('.'));
-  }
-  *at = *std::move(value);
+  const absl::StatusOr<json*> field = FieldAt(object["spec"], assignment.substr(0, equals));
+  if (!field.ok()) return field.status();
+  **field = *std::move(value);
   return absl::OkStatus();
 }
 
