@@ -16,13 +16,17 @@ import tempfile
 import time
 import unittest
 
-from grapevine._cli.submit.creation import MAX_ARCHIVE_BYTES
+from grapevine._cli.submit.manifests import MAX_ARCHIVE_BYTES
 from submitting import PATIENCE, SubmitTest, kubeconfig
 
 PROGRAMS = pathlib.Path(os.environ["GRAPEVINE_KUBERNETES"])
 CRDS = pathlib.Path(__file__).parents[2] / "crds"
 USERS = {"admin": {"token": "admin"}, "ann": {"token": "ann"}, "expired": {"token": "expired"}}
 SCRIPT = "-- python train.py"
+
+
+def worker_of(job):
+    return job["spec"]["workers"]["template"]["spec"]["containers"][0]
 
 
 class ApiServer:
@@ -184,6 +188,67 @@ class ClusterTest(SubmitTest):
         second = self.home / "second"
         for files, status in ((f"/dev/null:{second}:{self.kubeconfig}", 0), (f"{self.kubeconfig}:{second}", 1)):
             self.assert_ends(self.start(f"--image torch --detach {SCRIPT}", KUBECONFIG=files), status)
+
+    def unpacked(self, job):
+        """Puts the job's ConfigMaps into a folder as a kubelet would, and returns what its start.py unpacks."""
+        [volume] = [each for each in job["spec"]["workers"]["template"]["spec"]["volumes"]
+                    if each["name"] == "grapevine-packed"]
+        packed, work = (pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) for _ in range(2))
+        config_maps = {each["metadata"]["name"]: each for each in self.all("configmaps")}
+        for source in volume["projected"]["sources"] if "projected" in volume else [volume]:
+            config_map = config_maps[source["configMap"]["name"]]
+            for name, text in config_map.get("data", {}).items():
+                (packed / name).write_text(text)
+            for name, text in config_map["binaryData"].items():
+                (packed / name).write_bytes(base64.b64decode(text))
+        subprocess.run([sys.executable, "-B", packed / "start.py", "true"], cwd=work, check=True, capture_output=True)
+        return {each.name: each.read_bytes() for each in work.iterdir()}
+
+    def assert_makes_a_pod(self, job):
+        self.kubectl("create", "--dry-run=server", "-f", "-", given=json.dumps(
+            {"apiVersion": "v1", "kind": "Pod", **job["spec"]["workers"]["template"], "metadata": {"name": "pod"}}))
+
+    def test_dry_run_prints_what_kubectl_can_create_and_apply(self):
+        self.kubeconfig.unlink()
+        line = f"--dry-run --image torch --env A=y --env B=1e3 --env C=0o7 {SCRIPT}"
+        for verb, size in (("create", 10), ("apply", MAX_ARCHIVE_BYTES - 1500)):
+            (self.folder / "noise").write_bytes(random.Random(1).randbytes(size))
+            files = {each.name: each.read_bytes() for each in self.folder.iterdir()}
+            text = self.assert_ends(self.start(line), 0, "packed 2 files").printed
+            self.kubectl(verb, "-f", "-", given=text)
+            [job] = self.all("tj")
+            self.assertEqual(self.unpacked(job), files)
+            self.assert_makes_a_pod(job)
+            self.assertEqual([each["value"] for each in worker_of(job)["env"]], ["y", "1e3", "0o7"])
+            self.kubectl("delete", "-f", "-", given=text)
+            self.assertEqual(self.all("tj") + self.all("configmaps"), [])
+
+    def test_dry_run_changes_only_with_its_input(self):
+        line = f"--dry-run --template gpu --name mine -n {self.namespace} {SCRIPT}"
+        first = self.assert_ends(self.start(line), 0, "--set checkpoint.path=").printed
+        self.assertEqual(self.all("tj"), [])
+        (self.folder / "job.yaml").write_text(first)
+        os.utime(self.folder / "train.py", (1, 1))
+        self.assertEqual(self.assert_ends(self.start(line), 0, "(output of --dry-run): job.yaml").printed, first)
+        self.server.kubectl("apply", "-f", "-", given=first)
+        (self.folder / "train.py").write_text("changed")
+        self.server.kubectl("apply", "-f", "-", given=self.assert_ends(self.start(line), 0).printed)
+        self.assertEqual(self.unpacked(self.all("tj")[0]), {"train.py": b"changed"})
+
+    def test_queue_gpus_and_keys_with_dots_reach_the_job(self):
+        one = {"nvidia.com/gpu": 1}
+        self.add("PodTemplate", "gpu", template={"spec": {"containers": [
+            {"name": "main", "image": "torch", "resources": {"limits": one, "requests": one}}]}})
+        options = "--template gpu --image torch --queue research --gpus-per-worker 2 --detach"
+        self.assert_ends(self.start(f"{options} -- torchrun --nproc-per-node=4 train.py"), 2, "starts 4 processes")
+        self.assert_ends(self.start(rf"{options} --set workers.template.metadata.labels.example\.com/team=a "
+                                    f"--set workers.template.spec.containers.0.resources.limits.cpu=4 {SCRIPT}"), 0)
+        [job] = self.all("tj")
+        self.assertEqual(job["metadata"]["labels"], {"kueue.x-k8s.io/queue-name": "research"})
+        self.assertEqual(job["spec"]["workers"]["template"]["metadata"]["labels"], {"example.com/team": "a"})
+        self.assertEqual(worker_of(job)["resources"],
+                         {"limits": {"cpu": 4, "nvidia.com/gpu": 2}, "requests": {"nvidia.com/gpu": 2}})
+        self.assert_makes_a_pod(job)
 
     def test_a_job_file_needs_no_folder(self):
         self.assert_ends(self.start(f"{CRDS.parent}/examples/digits.yaml --set training.learningRate=0.5 --detach"), 0)

@@ -99,12 +99,14 @@ class FolderTest(unittest.TestCase):
         runs = {f"out/{uid}": ["machines.json"], f"a/b/checkpoints/{uid}": [], uid: [".lock"],
                 "out/renamed": [".lock", "logs/grapevine.log"]}
         self.write({f"{run}/{name}": "" for run, names in runs.items() for name in (*names, "secret")})
-        private = {"copy/machines.json": "", "copy/machines.json.Ab3xYz": "",
+        private = {"copy/machines.json": "", "copy/machines.json.Ab3xYz": "", "token": f"{'k7' * 16}\n",
+                   "join.sh": f"grapevine join head:1 --token {'k7' * 16}",
                    **{f"key{kind}.json": base64.b64encode(KEY.replace("OPENSSH ", kind).encode() * 2)
                       for kind in ("", "EC ", "RSA ")}}
-        self.write({**private, ".grapevine/1a2b": "", "home/.grapevine/1a2b": "", f"data/{uid}/logs/a.txt": ""})
+        harmless = {f"data/{uid}/logs/a.txt": "", "machines.jsonl": "", "md5": "a7" * 16}
+        self.write({**private, **harmless, ".grapevine/1a2b": "", "home/.grapevine/1a2b": ""})
         packed = pack(self.folder, MIB)
-        self.assertEqual(packed.names, [f"data/{uid}/logs/a.txt"])
+        self.assertEqual(packed.names, list(harmless))
         self.assertEqual(packed.left_out.keys(), {*runs, *private, ".grapevine", "home/.grapevine"})
         for inside in (*runs, ".grapevine"):
             with self.assertRaisesRegex(Problem, "private files of grapevine run"):

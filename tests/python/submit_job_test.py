@@ -10,7 +10,7 @@ import sys
 import tempfile
 import unittest
 
-from grapevine._cli.submit import job, progress, storage
+from grapevine._cli.submit import gpu_limit, job, progress, storage, yaml_text
 from grapevine._cli.submit.arguments import parse
 from grapevine._cli.submit.terminal import Problem
 
@@ -20,8 +20,9 @@ EXAMPLES = pathlib.Path(__file__).parents[2] / "examples"
 def described(*arguments):
     options = parse(arguments)
     made = job.describe(options)
+    made["metadata"].setdefault("name", f"{job.stem(options)}-{job.suffix()}")
     if options.command:
-        job.run_in_folder(made, options.command, "packed")
+        job.run_in_folder(made, options.command, ["packed"])
     return made
 
 
@@ -83,21 +84,66 @@ class JobTest(unittest.TestCase):
 
     def test_set_writes_any_value_at_any_path(self):
         values = {"3": 3, "0.025": "0.025", "2.0": 2, "true": True, "'3'": "3", "a=b": "a=b", "": None,
-                  "[1, 2.5]": [1, "2.5"], "{a: /b}": {"a": "/b"}, "2026-01-02": "2026-01-02", ".inf": "Infinity"}
+                  "[1, 2.5]": [1, "2.5"], "{a: /b}": {"a": "/b"}, "2026-01-02": "2026-01-02", ".inf": ".inf",
+                  "1e-3": "0.001"}
         for seed in range(200):
             chance = random.Random(seed)
             path, text = chance.choices("abc", k=chance.randint(1, 4)), chance.choice(list(values))
-            spec = {"other": 1}
-            job.set_field(spec, f"{'.'.join(path)}={text}")
+            spec = described("--image=i", "--set=other=1", f"--set={'.'.join(path)}={text}", "--", "x")["spec"]
             self.assertEqual((job.at(spec, *path), spec["other"]), (values[text], 1))
 
     def test_any_text_in_set_works_or_is_refused_in_words(self):
         words = ["workers", "template", "spec", "containers", "workerGroups", ".", ".", "=", "=", "[", "]", "{", "}",
-                 ": ", "1", "&a ", "*a", "'", "\n---\n", "!!"]
+                 ": ", "1", "&a ", "*a", "'", "\n---\n", "!!", "0", "\\", "<<", "metadata", "labels"]
         for seed in range(2000):
             text = "".join(random.Random(seed).choices(words, k=seed % 9))
             with self.subTest(text=text), contextlib.suppress(Problem):
                 storage.arrange(described("--image", "i", f"--set={text}", "--", "python")["spec"], {})
+
+    def test_a_container_that_set_adds_has_a_name(self):
+        made = described(str(EXAMPLES / "digits.yaml"), "--set=workers.template=",
+                         "--set=workers.template.spec.containers.0.image=mine")
+        self.assertEqual(worker(made["spec"]["workers"]), {"name": "worker", "image": "mine"})
+
+    def test_any_string_that_is_written_is_read_back(self):
+        words = ["y", "N", "1", "e", "0o", "_", ".", "-", "~", "<<", ": ", "#", " ", "\n", "---", "é", "\t", "'", "="]
+        for seed in range(1000):
+            text = "".join(random.Random(seed).choices(words, k=seed % 5))
+            self.assertEqual(yaml_text.read(yaml_text.write([{text: [text]}]), "test"), [{text: [text]}])
+
+    def test_a_pod_template_that_names_another_queue_is_reported(self):
+        label = "kueue.x-k8s.io/queue-name"
+        groups = [{"name": name, "template": {"metadata": {"labels": {label: name}}}} for name in ("a", "b")]
+        made = described("--image=i", "--queue=a", f"--set=workerGroups={json.dumps(groups)}", "--", "x")
+        self.assertEqual(made["metadata"]["labels"], {label: "a"})
+        self.assertEqual(job.other_queues(made, "a", {"metadata": {"labels": {label: "c"}}}), [
+            "warning: --queue does not apply to spec.workers, whose pod template names the queue c",
+            "warning: --queue does not apply to spec.workerGroups[1], whose pod template names the queue b"])
+
+    def test_gpus_per_worker_replaces_the_limit_and_the_request_but_not_in_groups(self):
+        spec = described(str(EXAMPLES / "pytorch/fsdp.yaml"),
+                         "--set=workers.template.spec.containers[0].resources={requests: {nvidia.com/gpu: 2}}")["spec"]
+        gpu_limit.set_limit(spec, 4, {})
+        self.assertEqual(worker(spec["workers"])["resources"],
+                         {"limits": {"nvidia.com/gpu": 4}, "requests": {"nvidia.com/gpu": 4}})
+        self.assertEqual(worker(spec["workerGroups"][0])["resources"]["limits"]["nvidia.com/gpu"], 8)
+        spec = described("--template=amd", "--", "x")["spec"]
+        gpu_limit.set_limit(spec, 2, {"containers": [{"resources": {"limits": {"amd.com/gpu": "1"}}}]})
+        self.assertEqual(worker(spec["workers"])["resources"]["limits"], {"amd.com/gpu": 2})
+
+    def test_gpus_per_worker_has_the_checks_of_run(self):
+        for line in ("torchrun --nproc-per-node=2 a.py", "torchrun --nproc-per-node gpu a.py",
+                     "torchrun a.py --nproc-per-node 3", "python a.py --num_processes 3"):
+            spec = described("--image=i", "--", *line.split())["spec"]
+            gpu_limit.set_limit(spec, 2, {})
+            self.assertEqual(worker(spec["workers"])["resources"], {"limits": {"nvidia.com/gpu": 2}})
+        for arguments, words in (([str(EXAMPLES / "digits.yaml")], "built-in model uses one GPU"),
+                                 (["--env=CUDA_VISIBLE_DEVICES=0", "--", "x"], "also selects GPUs"),
+                                 ("-- /bin/torchrun --nproc_per_node=3 a.py".split(), "starts 3 processes"),
+                                 ("-- python -m torch.distributed.run --nproc-per-node 3".split(), "starts 3"),
+                                 (["--", "sh", "-c", "accelerate launch --num_processes 4 a.py"], "starts 4")):
+            with self.subTest(arguments), self.assertRaisesRegex(Problem, f"--gpus-per-worker 2: .*{words}"):
+                gpu_limit.set_limit(described("--image=i", *arguments)["spec"], 2, {})
 
     def test_jobs_that_cannot_work_are_refused_with_the_remedy(self):
         for arguments, words in ((["--", "python", "a.py"], "pass --template"),
@@ -112,6 +158,8 @@ class JobTest(unittest.TestCase):
         for line, words in {"": "nothing to submit", "python train.py": "come after --", "train.py": "come after --",
                             "--workers 0 -- x": "--workers: must be an integer from 1 to 10000, got '0'",
                             "--env A -- x": "--env: must be NAME=VALUE, got 'A'", "--name A -- x": "lower-case",
+                            "--gpus-per-worker 0 -- x": "from 1 to 1000,", "--queue A -- x": "--queue: must be",
+                            "--attach a --dry-run": "only with",
                             "--attach a --workers 2": "only with", "--events=1 -- x": "unknown arguments"}.items():
             with contextlib.redirect_stderr(io.StringIO()) as said, self.assertRaises(SystemExit) as ended:
                 parse(line.split())

@@ -5,6 +5,7 @@ tests/cli/files/job_file_test.cc runs the same cases through `grapevine run`.
 
 import json
 import pathlib
+import re
 import tempfile
 import unittest
 
@@ -15,12 +16,17 @@ from grapevine._cli.submit.terminal import Problem
 CASES = json.loads((pathlib.Path(__file__).parents[1] / "cli/files/override_cases.json").read_bytes())
 
 
+def at_pointer(value, pointer):
+    for key in pointer.split("/")[1:]:
+        value = value[int(key)] if isinstance(value, list) else job.at(value, key)
+    return value
+
+
 class OverridesTest(unittest.TestCase):
     def test_names(self):
         for case in CASES["names"]:
             with self.subTest(case):
-                name = job.describe(parse(["--image", "any", "--", *case["command"]]))["metadata"]["name"]
-                self.assertEqual(name.rpartition("-")[0], case["name"])  # without the random suffix
+                self.assertEqual(job.stem(parse(["--", *case["command"]])), case["name"])
 
     def test_overrides(self):
         file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "job.yaml")
@@ -30,11 +36,12 @@ class OverridesTest(unittest.TestCase):
             options = parse([str(file), *workers, *(f"--set={each}" for each in case.get("set", []))])
             with self.subTest(case):
                 if "expected" not in case:
-                    self.assertRaises(Problem, job.describe, options)
+                    self.assertRaisesRegex(Problem, re.escape(case.get("error", "")), job.describe, options)
                     continue
                 spec = job.describe(options)["spec"]
-                actual = {path: job.at(spec, *path.split("/")[1:]) for path in case["expected"]}
-                self.assertEqual(actual, case["expected"])
+                actual = {path: at_pointer(spec, path) for path in case["expected"]}
+                # As text, since True equals 1.
+                self.assertEqual(json.dumps(actual, sort_keys=True), json.dumps(case["expected"], sort_keys=True))
 
 
 if __name__ == "__main__":

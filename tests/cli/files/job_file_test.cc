@@ -245,7 +245,7 @@ TEST_F(JobFileTest, AgreesWithSubmitOnOverridesAndNames) {
     const auto file =
         LoadJobFile({.command = each["command"].get<std::vector<std::string>>()}, kWorker);
     ASSERT_TRUE(file.ok()) << each << file.status();
-    EXPECT_EQ(each.value("name_in_run", each["name"]), file->job.metadata.name) << each;
+    EXPECT_EQ(each["name"], file->job.metadata.name) << each;
   }
   for (const json& each : cases["overrides"]) {
     SCOPED_TRACE(each.dump());
@@ -253,6 +253,7 @@ TEST_F(JobFileTest, AgreesWithSubmitOnOverridesAndNames) {
     if (each.contains("workers")) options.workers = each["workers"].get<int>();
     const auto file = Load(cases["job"].dump(), options);
     EXPECT_EQ(file.ok(), each.contains("expected")) << file.status();
+    EXPECT_THAT(std::string(file.status().message()), HasSubstr(each.value("error", "")));
     if (!file.ok() || !each.contains("expected")) continue;
     for (const auto& [path, value] : each["expected"].items()) {
       EXPECT_EQ(file->object["spec"].value(json::json_pointer(path), json()), value) << path;

@@ -3,9 +3,10 @@
 import argparse
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 _MAX_WORKERS = 10000  # as in the TrainingJob's schema
+_MAX_GPUS = 1000  # as in grapevine run
 _DESCRIPTION = """\
 Create a TrainingJob in a Kubernetes cluster, and show its logs and progress until it ends.
 Ctrl-C leaves the job running. A COMMAND runs in each worker, in a copy of the current folder.
@@ -17,10 +18,21 @@ exit status: 0 if the job succeeded or --detach created it, 1 if it failed or th
 accessible, 2 if the input is invalid, 130 if the job was stopped or Ctrl-C was pressed"""
 
 
-def _workers(text: str) -> int:
-    if not text.isdecimal() or not 1 <= int(text) <= _MAX_WORKERS:
-        raise argparse.ArgumentTypeError(f"must be an integer from 1 to {_MAX_WORKERS}, got {text!r}")
-    return int(text)
+def _count(most: int) -> Callable[[str], int]:
+    def parse_count(text: str) -> int:
+        if not text.isdecimal() or not 1 <= int(text) <= most:
+            raise argparse.ArgumentTypeError(f"must be an integer from 1 to {most}, got {text!r}")
+        return int(text)
+
+    return parse_count
+
+
+def _queue(text: str) -> str:
+    part = r"[a-z0-9]([a-z0-9-]*[a-z0-9])?"
+    if len(text) > 63 or not re.fullmatch(rf"{part}(\.{part})*", text):  # an object's name, and a label's value
+        raise argparse.ArgumentTypeError(
+            f"must be 1 to 63 lower-case letters, digits, or inner dashes and dots, got {text!r}")
+    return text
 
 
 def _variable(text: str) -> tuple[str, str]:
@@ -45,15 +57,22 @@ def _parser() -> argparse.ArgumentParser:
     add("--template", metavar="NAME",
         help="the PodTemplate with the workers' image, GPUs and volumes, in the job's or the operator's namespace")
     add("--image", help="the workers' image, with Python, PyTorch and Grapevine's wheel; overrides the template's")
-    add("--workers", type=_workers, metavar="N",
+    add("--workers", type=_count(_MAX_WORKERS), metavar="N",
         help="the number of workers; extends minReplicas and maxReplicas to include it; default: that of JOB, or 1")
+    add("--gpus-per-worker", type=_count(_MAX_GPUS), metavar="N",
+        help="the number of GPUs for each worker, except those of worker groups; default: the template's limit")
+    add("--queue", type=_queue, metavar="NAME", help="the Kueue LocalQueue that admits the job's pods")
     add("--env", type=_variable, action="append", default=[], metavar="NAME=VALUE",
         help="set an environment variable in the workers, visible to all who can read the job; can be repeated")
     add("--set", action="append", default=[], metavar="FIELD=VALUE",
-        help="set a field of the job's spec, such as checkpoint.everySeconds=60; can be repeated")
+        help="set a field of the job's spec, such as checkpoint.everySeconds=60; in FIELD, [0] is a list's first entry "
+             "and \\. is a dot in a key; can be repeated")
     add("--name", type=_job_name, help="the job's name; default: that in JOB, or the script's with a random suffix")
     add("--detach", action="store_true", help="create the job, print its name, and exit")
-    add("--attach", type=_job_name, metavar="NAME", help="follow an existing job, from the start of its logs")
+    add("--dry-run", action="store_true",
+        help="print the job and its ConfigMaps as YAML for kubectl apply, without connecting to a cluster")
+    add("--attach", type=_job_name, metavar="NAME",
+        help="follow an existing job, with the logs that its nodes still serve")
     add("-n", "--namespace", help="the job's namespace; default: that in JOB, or that of the context")
     add("--context", help="the kubeconfig context to use; default: the current context")
     add("--kubeconfig", metavar="FILE",
@@ -72,7 +91,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     if unknown:
         parser.error(f"unknown arguments: {shlex.join(unknown)}; --help lists the options")
     describes_job = any(getattr(options, name) for name in
-                        ("file", "command", "template", "image", "workers", "env", "set", "name", "detach"))
+                        ("file", "command", "template", "image", "workers", "gpus_per_worker", "queue", "env", "set",
+                         "name", "detach", "dry_run"))
     if options.attach and describes_job:
         parser.error("--attach can be combined only with --namespace, --context and --kubeconfig")
     if not (options.attach or options.file or options.command):

@@ -1,16 +1,10 @@
 """Creates a job and the ConfigMap with its folder: both or neither."""
 
-import base64
 import json
-import pathlib
 
-from . import start
 from .cluster import ApiError, Cluster
-from .job import API_VERSION, START, Object
+from .job import API_VERSION, Object
 from .terminal import BAD_INPUT, FAILED, Problem, say
-
-_START_TEXT = pathlib.Path(start.__file__).read_text(encoding="utf-8")
-MAX_ARCHIVE_BYTES = 2**20 - len(_START_TEXT.encode())  # a ConfigMap holds 1 MiB
 
 
 def _refusal(cluster: Cluster, error: ApiError, kind: str) -> Problem:
@@ -50,20 +44,17 @@ def _roll_back(cluster: Cluster, name: str, config_map: str) -> None:
                 f"kubectl delete tj {name} --namespace {cluster.namespace}")
 
 
-def create_with_folder(cluster: Cluster, job: Object, config_map: str, archive: bytes) -> Object:
+def create_with_folder(cluster: Cluster, job: Object, config_map: Object) -> Object:
     """The job comes first, since the ConfigMap names its owner by UID. Pods wait until their ConfigMap exists."""
     name = job["metadata"]["name"]
     created = None
     try:
         created = create(cluster, job)
         owner = {"apiVersion": API_VERSION, "kind": "TrainingJob", "name": name, "uid": created["metadata"]["uid"]}
-        create(cluster, {
-            "apiVersion": "v1", "kind": "ConfigMap", "immutable": True,
-            "metadata": {"name": config_map, "labels": {"grapevine.dev/job-name": name}, "ownerReferences": [owner]},
-            "data": {START: _START_TEXT}, "binaryData": {start.ARCHIVE: base64.b64encode(archive).decode()}})
+        create(cluster, {**config_map, "metadata": {**config_map["metadata"], "ownerReferences": [owner]}})
     except BaseException as error:  # Ctrl-C too
         refused = isinstance(error.__cause__, ApiError) and 400 <= error.__cause__.code < 500
         if created or not refused:
-            _roll_back(cluster, name, config_map)
+            _roll_back(cluster, name, config_map["metadata"]["name"])
         raise
     return created

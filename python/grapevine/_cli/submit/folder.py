@@ -13,20 +13,24 @@ import tarfile
 import tempfile
 from collections.abc import Iterator
 
+from .manifests import HEADER
 from .terminal import Problem, size
 
 _SECRET_NAMES = (".env", ".env.*", "*.env", ".envrc", ".netrc", ".pypirc", ".npmrc", ".git-credentials", ".ssh",
                  ".gnupg", ".aws", ".azure", ".kube", ".docker", "kubeconfig", "*.kubeconfig", "credentials.json",
                  "kaggle.json", "id_rsa", "id_dsa", "id_ecdsa", "id_ed25519", "*.key", "*.p12", "*.pfx", "*.ppk",
                  "*.jks",
-                 "machines.json*", ".grapevine")  # a run's token and key, with temporary copies; tokens to join runs
+                 "machines.json", "machines.json.*", ".grapevine")  # the tokens and keys of grapevine run
 _SECRET_CONTENT = re.compile(
     rb"-----BEGIN [A-Z ]*PRIVATE KEY( BLOCK)?-----(\s|\\[rn])+[A-Za-z0-9]"  # also as a string in JSON
     rb"|LS0tLS1CRUdJTiB(QUklWQVRF|FQyBQUklWQVRF|SU0EgUFJJVkFU)[A-Za-z0-9+/]{40}"  # in base64, as in a Secret
+    rb"|(--token[ =]|GRAPEVINE_JOIN_TOKEN=|\A(?=\w+\s*\Z))[\"']?"  # a run's token: in a command, or the whole file
+    rb"(?![0-9a-f]{32})[0-9a-hjkmnp-tv-z]{32}\b"  # not a checksum
     rb"|client-key-data\"?: *\"?[A-Za-z0-9+/]{40}"  # a kubeconfig
     rb"|\b(hf_[A-Za-z0-9]{34}|gh[pousr]_[A-Za-z0-9]{36}|github_pat_\w{82}"  # Hugging Face, GitHub
     rb"|A[KS]IA[A-Z0-9]{16})\b")  # AWS
 _UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+_FIXED_TIME = 946684800  # the year 2000; not 0, because tools that write zip files reject times before 1980
 _MAX_FILE_BYTES = 64 * 2**20  # a larger file is not read, since it is unlikely to fit
 
 
@@ -146,8 +150,12 @@ def _link(folder: pathlib.Path, name: str, packed: set[str]) -> tarfile.TarInfo 
     return entry
 
 
-def pack(folder: pathlib.Path, max_bytes: int) -> Packed:
-    """Raises a Problem if the archive would have more than `max_bytes`."""
+def pack(folder: pathlib.Path, max_bytes: int, reproducible: bool = False, output: os.stat_result | None = None
+         ) -> Packed:
+    """Raises a Problem if the archive would have more than `max_bytes`.
+
+    A `reproducible` archive does not keep the files' times. `output` is a file that this process is writing.
+    """
     folder = folder.resolve()
     if _is_run_folder(folder) or ".grapevine" in folder.parts[-2:]:
         raise Problem(f"{folder} has private files of grapevine run; submit from another folder")
@@ -158,7 +166,7 @@ def pack(folder: pathlib.Path, max_bytes: int) -> Packed:
     files = [name for name in chosen if name not in links]
     names = []
     buffer = io.BytesIO()
-    with gzip.GzipFile(fileobj=buffer, mode="wb") as zipped, tarfile.open(fileobj=zipped, mode="w") as archive:
+    with gzip.GzipFile(fileobj=buffer, mode="wb", mtime=0) as zipped, tarfile.open(fileobj=zipped, mode="w") as archive:
         for name in files:
             status = (folder / name).stat()
             if status.st_size > _MAX_FILE_BYTES or buffer.tell() > max_bytes:
@@ -168,11 +176,14 @@ def pack(folder: pathlib.Path, max_bytes: int) -> Packed:
             except OSError as error:
                 raise Problem(f"{name} cannot be read: {error.strerror}; fix that, or add it to "
                               ".gitignore") from None
+            if content.startswith(HEADER.encode()) or output and os.path.samestat(status, output):
+                left_out[name] = "output of --dry-run"
+                continue
             if _SECRET_CONTENT.search(content):
                 left_out[name] = "contains a key or a token"
                 continue
             entry = tarfile.TarInfo(name)
-            entry.size, entry.mtime = len(content), int(status.st_mtime)
+            entry.size, entry.mtime = len(content), _FIXED_TIME if reproducible else int(status.st_mtime)
             entry.mode = 0o755 if status.st_mode & 0o100 else 0o644
             archive.addfile(entry, io.BytesIO(content))
             names.append(name)

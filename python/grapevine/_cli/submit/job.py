@@ -1,15 +1,15 @@
 """Builds the TrainingJob that a command line describes."""
 
 import argparse
+import hashlib
 import json
+import os
 import pathlib
 import re
 import secrets
 from typing import Any
 
-import yaml
-
-from . import start
+from . import overrides, start, yaml_text
 from .terminal import Problem
 
 Object = dict[str, Any]  # a Kubernetes object, or a part of one
@@ -19,6 +19,7 @@ WORKING_FOLDER = "/grapevine/work"
 START = "start.py"  # in the ConfigMap
 _PACKED_FOLDER = "/grapevine/packed"
 _MAX_STEM = 40
+_QUEUE_LABEL = "kueue.x-k8s.io/queue-name"
 
 
 def at(value: Any, *path: str) -> Any:
@@ -47,8 +48,28 @@ def entries(parent: Object, key: str) -> list[Object]:
     return found
 
 
-def random_suffix() -> str:
-    return "".join(secrets.choice("bcdfghjklmnpqrstvwxz2456789") for _ in range(5))  # as in Kubernetes
+def suffix(content: bytes | None = None) -> str:
+    """The end of a generated name, as in Kubernetes. It is random, or depends only on `content`."""
+    letters = "bcdfghjklmnpqrstvwxz2456789"
+    chance = secrets.token_bytes(5) if content is None else hashlib.sha256(content).digest()[:5]
+    return "".join(letters[each % len(letters)] for each in chance)
+
+
+def _name_of(command: list[str]) -> str:
+    """The first Python file, or else the last part of the module after -m, or else the program."""
+    if script := next((word for word in command if word.endswith(".py")), None):
+        return pathlib.PurePath(script).stem
+    program = pathlib.PurePath(command[0]).stem
+    if "-m" not in command[:-1] or not (program in ("-m", "torchrun", "accelerate") or program.startswith("python")):
+        return program
+    module, *rest = command[command.index("-m") + 1:]
+    return _name_of(rest) if module == "grapevine" and rest else module.rpartition(".")[2]
+
+
+def stem(options: argparse.Namespace) -> str:
+    """The start of a generated name. For a command, it is the name that `grapevine run` gives its job."""
+    text = pathlib.PurePath(options.file).stem if options.file else _name_of(options.command)
+    return re.sub(rb"[^a-z0-9]", b"-", os.fsencode(text).lower())[:_MAX_STEM].decode().strip("-") or "job"
 
 
 def script_of(command: list[str]) -> str | None:
@@ -61,20 +82,9 @@ def script_of(command: list[str]) -> str | None:
     return None
 
 
-def _documents(text: str | bytes, source: str) -> list[Any]:
-    """Parses YAML. Fractional numbers and dates become strings, as the TrainingJob's schema requires."""
-    try:
-        as_json = json.dumps(list(yaml.safe_load_all(text)), default=str)
-    except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
-        raise Problem(f"{source}: {error}") from None
-    documents: list[Any] = json.loads(
-        as_json, parse_constant=str, parse_float=lambda word: int(float(word)) if float(word).is_integer() else word)
-    return documents
-
-
 def _read(file: str) -> Object:
     try:
-        documents = _documents(pathlib.Path(file).read_bytes(), file)
+        documents = yaml_text.read(pathlib.Path(file).read_bytes(), file)
     except OSError as error:
         raise Problem(f"{file}: {error.strerror}") from None
     objects = [each for document in documents
@@ -91,15 +101,6 @@ def _read(file: str) -> Object:
             "spec": section(jobs[0], "spec")}
 
 
-def set_field(spec: Object, assignment: str) -> None:
-    path, equals, text = assignment.partition("=")
-    *parents, key = keys = path.split(".")
-    values = _documents(text, f"--set {assignment}") or [None]
-    if not equals or not all(keys) or len(values) > 1:
-        raise Problem(f"--set must be FIELD=VALUE, such as checkpoint.everySeconds=60, got {assignment!r}")
-    section(spec, *parents)[key] = values[0]
-
-
 def _set_workers(workers: Object, replicas: int) -> None:
     workers["replicas"] = replicas
     for bound, widen in (("minReplicas", min), ("maxReplicas", max)):
@@ -107,14 +108,35 @@ def _set_workers(workers: Object, replicas: int) -> None:
             workers[bound] = widen(workers[bound], replicas)
 
 
+def _groups(spec: Object) -> dict[str, Object]:
+    """spec.workers and each worker group, by their paths."""
+    groups = {f"spec.workerGroups[{index}]": group for index, group in enumerate(entries(spec, "workerGroups"))}
+    return {"spec.workers": spec.get("workers") or {}, **groups}
+
+
 def _pods(spec: Object) -> list[Object]:
     """The pod specs of spec.workers and of each worker group."""
     return [section(group, "template", "spec") for group in (section(spec, "workers"), *entries(spec, "workerGroups"))]
 
 
-def _worker(pod: Object) -> Object:
-    pod["containers"] = entries(pod, "containers") or [{"name": "worker"}]
-    return entries(pod, "containers")[0]
+def worker_in(pod: Object) -> Object:
+    """The first container of a pod spec, which is added if it is missing."""
+    pod["containers"] = entries(pod, "containers") or [{}]
+    worker = entries(pod, "containers")[0]
+    worker.setdefault("name", "worker")
+    return worker
+
+
+def _check_metadata(path: str, metadata: Any) -> None:
+    """An API server accepts any pod template in a job, but would reject each pod with such metadata."""
+    for field in ("labels", "annotations"):
+        values = at(metadata, field)
+        if not isinstance(values, dict | None):
+            raise Problem(f"{path}.{field} must be a mapping, got {json.dumps(values)}")
+        for key, value in (values or {}).items():
+            if not isinstance(value, str | None):
+                raise Problem(f"{path}.{field}.{key} must be a string, got {json.dumps(value)} "
+                              "(put the value in YAML's quotes)")
 
 
 def _put(parent: Object, key: str, *added: Object) -> None:
@@ -128,42 +150,64 @@ def _literal(text: str) -> str:
 
 
 def describe(options: argparse.Namespace) -> Object:
-    """Returns the job without the command after `--`, which `run_in_folder` adds."""
+    """Returns the job without the command after `--`, which `run_in_folder` adds. It may have no name yet."""
     job = _read(options.file) if options.file else {
         "apiVersion": API_VERSION, "kind": "TrainingJob", "metadata": {}, "spec": {}}
     spec = section(job, "spec")
     metadata = section(job, "metadata")
-    stem = pathlib.PurePath(options.file or script_of(options.command) or options.command[0]).stem
-    stem = re.sub(r"[^a-z0-9]", "-", stem.lower())[:_MAX_STEM].strip("-") or "job"
-    metadata["name"] = options.name or metadata.get("name") or f"{stem}-{random_suffix()}"
+    if options.name:
+        metadata["name"] = options.name
+    if options.namespace:
+        if metadata.get("namespace") not in (None, options.namespace):
+            raise Problem(f"--namespace must be {metadata['namespace']}, as in {options.file}, got {options.namespace}")
+        metadata["namespace"] = options.namespace
+    if options.queue:
+        section(metadata, "labels")[_QUEUE_LABEL] = options.queue
     if options.workers:
         _set_workers(section(spec, "workers"), options.workers)
     if options.template:
         section(spec, "workers")["templateFrom"] = {"name": options.template}
     for assignment in options.set:
-        set_field(spec, assignment)
+        overrides.set_field(spec, assignment)
+    _check_metadata("metadata", metadata)
+    for path, group in _groups(spec).items():
+        _check_metadata(f"{path}.template.metadata", at(group, "template", "metadata"))
+        if at(group, "template", "spec", "containers") and not group.get("templateFrom"):
+            worker_in(group["template"]["spec"])  # --set may have added a container without a name
     if options.image:
         for pod in _pods(spec):
-            _worker(pod)["image"] = options.image
+            worker_in(pod)["image"] = options.image
     if options.env:
         for pod in _pods(spec):
-            _put(_worker(pod), "env", *({"name": name, "value": _literal(value)} for name, value in options.env))
+            _put(worker_in(pod), "env", *({"name": name, "value": _literal(value)} for name, value in options.env))
     if options.command and spec.get("training"):
         raise Problem("spec.training (a built-in model) cannot be combined with a command after --; remove one of them")
-    if options.command and not at(spec, "workers", "templateFrom") and not _worker(_pods(spec)[0]).get("image"):
+    if options.command and not at(spec, "workers", "templateFrom") and not worker_in(_pods(spec)[0]).get("image"):
         raise Problem("the workers have no image: pass --template NAME (kubectl get podtemplates lists them), or an "
                       "--image with PyTorch and Grapevine's wheel")
-    return job
+    with_strings: Object = json.loads(json.dumps(job), parse_float=str)  # the schema has fractions only as strings
+    return with_strings
 
 
-def run_in_folder(job: Object, command: list[str], config_map: str) -> None:
-    """Makes all workers unpack the folder from this ConfigMap, and run the command in it."""
+def other_queues(job: Object, queue: str, template: Object) -> list[str]:
+    """Warns of pod templates that name another queue. `template` is that of the workers' PodTemplate."""
+    warnings = []
+    for path, group in _groups(job["spec"]).items():
+        inherited = at(template, "metadata", "labels", _QUEUE_LABEL) if path == "spec.workers" else None
+        if (own := at(group, "template", "metadata", "labels", _QUEUE_LABEL) or inherited) not in (None, queue):
+            warnings.append(f"warning: --queue does not apply to {path}, whose pod template names the queue {own}")
+    return warnings
+
+
+def run_in_folder(job: Object, command: list[str], config_maps: list[str]) -> None:
+    """Makes all workers unpack the folder from these ConfigMaps, and run the command in it."""
+    sources = [{"configMap": {"name": name}} for name in config_maps]
+    volume = sources[0] if len(sources) == 1 else {"projected": {"sources": sources}}
     python = command[0] if start.is_python(command[0]) else "python3"
     for pod in _pods(job["spec"]):
-        worker = _worker(pod)
+        worker = worker_in(pod)
         worker.update(command=[_literal(python), f"{_PACKED_FOLDER}/{START}"],
                       args=[_literal(word) for word in command], workingDir=WORKING_FOLDER)
         _put(worker, "volumeMounts", {"name": "grapevine-packed", "mountPath": _PACKED_FOLDER, "readOnly": True},
              {"name": "grapevine-work", "mountPath": WORKING_FOLDER})
-        _put(pod, "volumes", {"name": "grapevine-packed", "configMap": {"name": config_map}},
-             {"name": "grapevine-work", "emptyDir": {}})
+        _put(pod, "volumes", {"name": "grapevine-packed", **volume}, {"name": "grapevine-work", "emptyDir": {}})

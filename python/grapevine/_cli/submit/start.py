@@ -11,6 +11,8 @@ from __future__ import annotations
 import importlib
 import importlib.metadata
 import importlib.util
+import io
+import itertools
 import os
 import re
 import signal
@@ -27,6 +29,24 @@ _NAME = re.compile(r"([A-Za-z0-9][\w.-]*)\s*($|[\[(<>=!~;@])")
 
 def is_python(program: str) -> bool:
     return re.fullmatch(r"python[\d.]*", os.path.basename(program)) is not None
+
+
+def part_name(index: int) -> str:
+    """The archive may be split into several files."""
+    return f"{ARCHIVE}.{index}" if index else ARCHIVE
+
+
+def _unpack() -> None:
+    content = b""
+    for index in itertools.count():
+        path = os.path.join(os.path.dirname(__file__), part_name(index))
+        if index and not os.path.exists(path):
+            break
+        with open(path, "rb") as part:
+            content += part.read()
+    with tarfile.open(fileobj=io.BytesIO(content)) as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)
+        archive.extractall()
 
 
 def _say(message: str) -> None:
@@ -84,9 +104,7 @@ def unmet(line: str) -> str | None:
 
 def main() -> None:
     command = sys.argv[1:]
-    with tarfile.open(os.path.join(os.path.dirname(__file__), ARCHIVE)) as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)
-        archive.extractall()
+    _unpack()
     if missing := [each for each in map(unmet, requirements("requirements.txt", set())) if each]:
         _say(f"these packages from requirements.txt are missing in the image: {', '.join(missing)}; submit does not "
              "install packages, so if the script needs them, pass an --image that has them")

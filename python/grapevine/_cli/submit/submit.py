@@ -1,9 +1,12 @@
-"""The steps of `grapevine submit`: build the job, create it, and follow it."""
+"""The steps of `grapevine submit`: build the job, then print it, or create and follow it."""
 
 import argparse
+import json
+import os
 import pathlib
+import sys
 
-from . import creation, folder, job, storage, template
+from . import creation, folder, gpu_limit, job, manifests, storage, template
 from .arguments import cluster_options
 from .cluster import ApiError, Cluster
 from .follow import Follower
@@ -11,10 +14,11 @@ from .job import Object, at
 from .terminal import FAILED, STOPPED, SUCCEEDED, Problem, counted, listed, say, size
 
 
-def _pack(command: list[str]) -> bytes:
+def _pack(options: argparse.Namespace) -> bytes:
     here = pathlib.Path.cwd()
-    packed = folder.pack(here, creation.MAX_ARCHIVE_BYTES)
-    if script := job.script_of(command):
+    packed = folder.pack(here, manifests.MAX_ARCHIVE_BYTES, reproducible=options.dry_run,
+                         output=os.fstat(sys.stdout.fileno()) if options.dry_run else None)
+    if script := job.script_of(options.command):
         folder.check_script(here, packed, script)
     say(f"packed {counted(len(packed.names), 'file')} of {here}: {size(len(packed.archive))}")
     for reason in dict.fromkeys(packed.left_out.values()):
@@ -22,28 +26,51 @@ def _pack(command: list[str]) -> bytes:
     return packed.archive
 
 
-def _arrange_storage(cluster: Cluster, spec: Object) -> str:
-    name = at(spec, "workers", "templateFrom", "name")
+def _complete(options: argparse.Namespace, wanted: Object, cluster: Cluster | None) -> None:
+    """Adds what depends on the PodTemplate. Without a cluster, that cannot be read."""
+    spec = wanted["spec"]
+    found: Object = {}
     try:
-        return storage.arrange(spec, template.pod_spec(cluster, name) if name else {})
+        if name := at(spec, "workers", "templateFrom", "name"):
+            if cluster is None:
+                raise template.Unreadable("--dry-run does not read from the cluster")
+            found = template.find(cluster, name)
+        place = storage.arrange(spec, found.get("spec") or {})
     except template.Unreadable as why:
-        return storage.message_without_template(spec, str(why))
+        place = storage.message_without_template(spec, str(why))
+    if options.gpus_per_worker:
+        gpu_limit.set_limit(spec, options.gpus_per_worker, found.get("spec") or {})
+    for warning in job.other_queues(wanted, options.queue, found) if options.queue else []:
+        say(warning)
+    say(place)
+
+
+def _print(options: argparse.Namespace) -> None:
+    wanted = job.describe(options)
+    archive = _pack(options) if options.command else b""
+    if not wanted["metadata"].get("name"):
+        described = json.dumps([wanted, options.command, options.gpus_per_worker], sort_keys=True).encode()
+        wanted["metadata"]["name"] = f"{job.stem(options)}-{job.suffix(described + archive)}"
+    config_maps = manifests.config_maps_to_apply(wanted, archive)
+    if options.command:
+        job.run_in_folder(wanted, options.command, [each["metadata"]["name"] for each in config_maps])
+    _complete(options, wanted, None)
+    print(manifests.text_of([*config_maps, wanted]), end="", flush=True)
 
 
 def _create(options: argparse.Namespace) -> tuple[Cluster, Object]:
     wanted = job.describe(options)
     metadata = wanted["metadata"]
-    if options.namespace and metadata.get("namespace") not in (None, options.namespace):
-        raise Problem(f"--namespace must be {metadata['namespace']}, as in {options.file}, got {options.namespace}")
-    cluster = Cluster(options.kubeconfig, options.context, options.namespace or metadata.get("namespace"))
-    archive = _pack(options.command) if options.command else None
-    config_map = f"{metadata['name']}-folder-{job.random_suffix()}"  # a deleted job's ConfigMap may still exist
-    if options.command:
-        job.run_in_folder(wanted, options.command, config_map)
-    say(_arrange_storage(cluster, wanted["spec"]))
-    if archive is None:
+    metadata["name"] = metadata.get("name") or f"{job.stem(options)}-{job.suffix()}"
+    cluster = Cluster(options.kubeconfig, options.context, metadata.get("namespace"))
+    if not options.command:
+        _complete(options, wanted, cluster)
         return cluster, creation.create(cluster, wanted)
-    return cluster, creation.create_with_folder(cluster, wanted, config_map, archive)
+    name = f"{metadata['name']}-folder-{job.suffix()}"  # a deleted job's ConfigMap may still exist
+    config_map = manifests.config_map(wanted, name, _pack(options))
+    job.run_in_folder(wanted, options.command, [name])
+    _complete(options, wanted, cluster)
+    return cluster, creation.create_with_folder(cluster, wanted, config_map)
 
 
 def _find(options: argparse.Namespace) -> tuple[Cluster, Object]:
@@ -58,6 +85,9 @@ def _find(options: argparse.Namespace) -> tuple[Cluster, Object]:
 
 def submit(options: argparse.Namespace) -> int:
     """Returns the exit status, or raises a Problem."""
+    if options.dry_run:
+        _print(options)
+        return SUCCEEDED
     try:
         cluster, created = _find(options) if options.attach else _create(options)
     except ApiError as error:

@@ -24,7 +24,7 @@ def _operators_namespace(cluster: Cluster) -> str | None:
 
 def _read(cluster: Cluster, name: str, namespace: str) -> Object | None:
     try:
-        return at(cluster.get(cluster.path("podtemplates", name, namespace)), "template", "spec") or {}
+        return at(cluster.get(cluster.path("podtemplates", name, namespace)), "template") or {}
     except ApiError as error:
         if error.code == 403:
             raise Unreadable(f"you are not allowed to read PodTemplates in namespace {namespace}") from None
@@ -33,8 +33,8 @@ def _read(cluster: Cluster, name: str, namespace: str) -> Object | None:
     return None
 
 
-def pod_spec(cluster: Cluster, name: str) -> Object:
-    """The template's pod spec. Raises a Problem if it is certain that there is no such template."""
+def find(cluster: Cluster, name: str) -> Object:
+    """The PodTemplate's field `template`. Raises a Problem if it is certain that there is no such template."""
     if (found := _read(cluster, name, cluster.namespace)) is not None:
         return found
     operators = _operators_namespace(cluster)

@@ -16,7 +16,7 @@ class Problem(Exception):
 
 
 def say(message: str) -> None:
-    """Writes to standard error: standard output is reserved for the pods' logs."""
+    """Writes to standard error: standard output is for the pods' logs, and for what --detach and --dry-run print."""
     print(f"grapevine: {message}", file=sys.stderr, flush=True)
 
 
