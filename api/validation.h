@@ -49,9 +49,8 @@ std::vector<Violation> FindBadText(const nlohmann::json& object);
 std::string Describe(const std::vector<Violation>& violations);
 
 // Sets one field of a TrainingJob object before it is parsed. `assignment` is a path below spec and
-// a YAML value: "training.epochs=3". InvalidArgument if it has another form or its path leads
-// through a value that is not a mapping. ParseTrainingJob then checks that the field exists and may
-// have the value.
+// a YAML value: "training.epochs=3". InvalidArgument if it has another form or FieldAt rejects its
+// path. ParseTrainingJob then checks that the field exists and may have the value.
 absl::Status ApplyOverride(nlohmann::json& object, std::string_view assignment);
 
 }  // namespace grapevine::api
