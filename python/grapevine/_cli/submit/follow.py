@@ -65,8 +65,9 @@ class Follower:
 
     def _do_task(self) -> bool:
         try:
-            task = self._tasks.get(timeout=_TICK_SECONDS)
+            task = self._tasks.get_nowait()
         except queue.Empty:
+            time.sleep(_TICK_SECONDS)  # costs less than waking up for each task
             return False
         task()
         return True
