@@ -1,5 +1,5 @@
 grapevine_library(base
-  SOURCES child_process.cc http_server.cc last_message.cc log.cc open_files.cc process_tree.cc
+  SOURCES child_process.cc http_server.cc last_message.cc log.cc open_files.cc printable.cc process_tree.cc
     resource_limits.cc run_to_end.cc supervisor.cc tcp_address.cc thread_pool.cc
   DEPS absl::core_headers absl::status absl::statusor absl::synchronization fmt::fmt Threads::Threads
   PRIVATE_DEPS absl::strings nlohmann_json::nlohmann_json spdlog::spdlog)

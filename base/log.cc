@@ -2,11 +2,11 @@
 
 #include <chrono>
 #include <ctime>
-#include <iterator>
 #include <string_view>
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "base/printable.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
 #include "spdlog/formatter.h"
@@ -64,23 +64,6 @@ std::string UtcTime(spdlog::log_clock::time_point at) {
                      since.count() % 1000);
 }
 
-// Text from a peer or a file must not forge a log line or control the terminal.
-std::string OneLine(std::string_view message) {
-  std::string line;
-  line.reserve(message.size());
-  for (const char c : message) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '\n') {
-      line += "\\n";
-    } else if (byte < 0x20 || byte == 0x7f) {
-      fmt::format_to(std::back_inserter(line), "\\x{:02x}", byte);
-    } else {
-      line += c;
-    }
-  }
-  return line;
-}
-
 // Thread-compatible: the sink that owns it calls it under its own lock.
 class LineFormatter final : public spdlog::formatter {
  public:
@@ -101,7 +84,7 @@ class LineFormatter final : public spdlog::formatter {
  private:
   std::string Text(const spdlog::details::log_msg& event, std::string_view message) const {
     std::string line =
-        fmt::format("{} {:<5} {}", UtcTime(event.time), LevelName(event.level), OneLine(message));
+        fmt::format("{} {:<5} {}", UtcTime(event.time), LevelName(event.level), Printable(message));
     if (!options_.job.empty()) line += " job=" + options_.job;
     if (!options_.member.empty()) line += " member=" + options_.member;
     return line;
@@ -112,7 +95,8 @@ class LineFormatter final : public spdlog::formatter {
         {"time", UtcTime(event.time)}, {"level", LevelName(event.level)}, {"message", message}};
     if (!options_.job.empty()) line["job"] = options_.job;
     if (!options_.member.empty()) line["member"] = options_.member;
-    return line.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+    return line.dump(-1, ' ', /*ensure_ascii=*/true,
+                     nlohmann::ordered_json::error_handler_t::replace);
   }
 
   const LogOptions options_;
