@@ -24,6 +24,8 @@ constexpr size_t kLongestReason = 64;
 constexpr size_t kLongestMessage = 4096;
 constexpr size_t kLongestWarning = 1000;
 constexpr size_t kMostWarnings = 8;
+constexpr size_t kLongestAddress = 300;  // a host name and a port
+constexpr size_t kLongestDevice = 200;
 
 // True if the API server accepts `text` as the reason of a condition.
 bool IsReason(const std::string& text) {
@@ -80,6 +82,11 @@ const std::string& SpecFor(const Registrant& registrant, const JobConfig& config
 
 absl::Status CheckClaims(const topology::v1::Register& registration) {
   if (auto version = VersionWith(registration); !version.ok()) return version.status();
+  if (registration.address().size() > kLongestAddress) {
+    return absl::InvalidArgumentError(
+        fmt::format("register.address must have at most {} bytes, got {}", kLongestAddress,
+                    registration.address().size()));
+  }
   const std::pair<const char*, uint64_t> claims[] = {{"member", registration.member()},
                                                      {"view.epoch", registration.view().epoch()}};
   const auto refuse = [](const char* field, uint64_t claimed) {
@@ -321,7 +328,7 @@ absl::Status Job::TakeBuilt(Registrant& registrant, const topology::v1::Built& b
     Send(registrant, RefusedMessage(refusal));
     return absl::FailedPreconditionError(refusal);
   }
-  registrant.device = built.device();
+  registrant.device = Beginning(built.device(), kLongestDevice);
   aggregator_.SetDevice(registrant.id, registrant.device);  // for one that was taken over
   if (!dispatcher_) {
     layout_hash_ = built.layout_hash();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "fmt/format.h"
 
 namespace grapevine::coordinator {
@@ -17,6 +18,7 @@ constexpr int64_t kMostTestSamples = 1'000'000'000;
 // The limits of the job's status.
 constexpr size_t kMostMetrics = 50;
 constexpr size_t kLongestMetricName = 63;
+constexpr size_t kLongestFinalizeError = 4096;
 
 double ValueOr(bool known, double value) {
   return known ? value : std::numeric_limits<double>::quiet_NaN();
@@ -215,7 +217,8 @@ bool Ending::FailFinalize(const std::string& error) {
   LogError("member {} could not finalize: {}", state_.finalize->member, error);
   ForgetFinalize();
   ++state_.finalize_errors;
-  state_.final_result = EndState::Final{.error = error};
+  state_.final_result =
+      EndState::Final{.error = std::string(Beginning(error, kLongestFinalizeError))};
   return true;
 }
 

@@ -57,6 +57,16 @@ TEST_F(CoordinatorTest, ClosesAStreamThatSpeaksBeforeItRegisters) {
   EXPECT_TRUE(sink->closed());
 }
 
+TEST_F(CoordinatorTest, RefusesAnAddressThatIsTooLong) {
+  MakeJob();
+  const auto sink = std::make_shared<NotingSink>();
+  WorkerMessage message = RegisterMessage("a");
+  message.mutable_register_()->set_address(std::string(301, 'a'));
+  coordinator_.OnMessage(coordinator_.Connect(sink), message);
+  EXPECT_EQ(sink->sent().at(0).refused().reason(),
+            "register.address must have at most 300 bytes, got 301");
+}
+
 TEST_F(CoordinatorTest, RefusesIdsAndEpochsThatCannotHaveBeenGiven) {
   MakeJob();
   const auto refusal = [this](uint64_t member, uint64_t epoch) {
