@@ -17,7 +17,7 @@ std::string SerializeHeadState(const HeadState& state) {
                                 {"port", state.port},         {"secret", state.secret},
                                 {"terms", state.config_hash}, {"machines", state.nodes},
                                 {"graph", state.graph}};
-  return saved.dump();
+  return saved.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 std::optional<HeadState> ParseHeadState(const std::string& text) {

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/printable.h"
 #include "base/program_exit.h"
 #include "base/run_to_end.h"
 #include "base/text.h"
@@ -235,7 +236,7 @@ std::optional<int> NodeAgent::Tick(Session& session) {
   const std::string why(orders.status().message());
   if (absl::IsFailedPrecondition(orders.status())) {
     return Abort(session, fmt::format("the head removed this node: {}\nlogs in {}", why,
-                                      session.run.log_folder));
+                                      Printable(session.run.log_folder)));
   }
   if (absl::IsNotFound(orders.status())) {
     Print(output::kRemovedByHead());

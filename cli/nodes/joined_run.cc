@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
-#include "api/validation.h"
+#include "base/printable.h"
 #include "base/tcp_address.h"
 #include "cli/files/run_folder.h"
 #include "cli/local/gpus.h"
@@ -14,6 +14,7 @@
 #include "cli/local/probe_port.h"
 #include "cli/nodes/fingerprints.h"
 #include "cli/nodes/listen_options.h"
+#include "cli/nodes/message_checks.h"
 #include "fmt/format.h"
 #include "operator/authority/authority_record.h"
 
@@ -102,7 +103,7 @@ absl::Status CheckFiles(const api::TrainingJobSpec& spec, const machine::v1::Des
 // Fills all of `joined` that does not depend on the head's answer to the offer.
 absl::Status SetUpNode(const machine::v1::Description& run, const JoinOptions& options,
                        JoinedRun& joined) {
-  const auto job = api::TrainingJobFromJson(nlohmann::json::parse(run.job_json(), nullptr, false));
+  const auto job = ReadDescribedJob(run);
   if (!job.ok()) return job.status();
   const auto worker = FindWorker();
   if (!worker.ok()) return worker.status();
@@ -154,6 +155,7 @@ absl::Status MakeOffer(const machine::v1::Description& run, const std::string& a
       TryToConnect(HostIn(address), static_cast<int>(run.probe_port()), kConnectTimeout).ok());
   auto welcome = joined.client->Join(offer, kCallTimeout);
   if (!welcome.ok()) return ExplainCallError(welcome.status(), address);
+  if (absl::Status status = CheckWelcome(*welcome); !status.ok()) return status;
   joined.welcome = *std::move(welcome);
   const std::string& host = joined.welcome.host();
   const bool is_on_head = host.starts_with("127.") || host == "::1";
@@ -171,13 +173,18 @@ absl::StatusOr<JoinedRun> JoinRun(const JoinCredentials& credentials, const Join
   const std::string& address = credentials.address;
   if (absl::Status status = CheckPort(address); !status.ok()) return status;
   const auto greeting = RunClient::Greet(address, kCallTimeout);
+  if (absl::IsFailedPrecondition(greeting.status())) {  // no head rejects this call
+    return ExplainCallError(absl::UnimplementedError(""), address);
+  }
   if (!greeting.ok()) return ExplainCallError(greeting.status(), address);
   if (absl::Status status = CheckGreeting(*greeting, credentials); !status.ok()) return status;
   JoinedRun joined{
       .client = std::make_unique<RunClient>(address, greeting->authority(), credentials.token)};
   const auto run = joined.client->Describe(kCallTimeout);
   if (!run.ok()) return ExplainCallError(run.status(), address);
-  if (absl::Status status = SetUpNode(*run, options, joined); !status.ok()) return status;
+  if (const absl::Status status = SetUpNode(*run, options, joined); !status.ok()) {
+    return absl::Status(status.code(), Printable(std::string(status.message())));  // quotes `run`
+  }
   if (absl::Status status = MakeOffer(*run, address, joined); !status.ok()) return status;
   return joined;
 }

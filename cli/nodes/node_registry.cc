@@ -2,16 +2,20 @@
 
 #include <algorithm>
 #include <chrono>
+#include <limits>
 #include <set>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "api/labels.h"
 #include "api/object_fields.h"
+#include "api/validation.h"
 #include "base/secret.h"
 #include "base/tcp_address.h"
 #include "base/text.h"
 #include "cli/files/object_name.h"
+#include "cli/nodes/message_checks.h"
 #include "cli/output/messages.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
@@ -25,7 +29,6 @@ using nlohmann::json;
 
 constexpr size_t kLongestName = 20;
 constexpr size_t kKeyLength = 24;
-constexpr size_t kLongestStatus = 64 << 10;
 constexpr size_t kMostQuoted = 300;   // of a pod's last output
 constexpr Duration kMaxTickGap = 5s;  // a longer gap means that this process was suspended
 constexpr Duration kSweepPeriod = 1s;
@@ -85,6 +88,11 @@ absl::Status NodeRegistry::CheckOfferLocked(const v1::Offer& offer, const std::s
     why = "the job has finished";
   } else if (offer.places() < 1 || offer.places() > kMaxWorkers) {
     why = fmt::format("--workers must be from 1 to {}, got {}", kMaxWorkers, offer.places());
+  } else if (WorkersLocked() + offer.places() > api::kMaxReplicas) {
+    why = fmt::format("the nodes must have at most {} workers together, got {}", api::kMaxReplicas,
+                      WorkersLocked() + offer.places());
+  } else if (offer.probe_port() > std::numeric_limits<uint16_t>::max()) {
+    why = fmt::format("probe_port must be a port, got {}", offer.probe_port());
   } else if (nodes_.size() >= kMaxNodes) {
     why = fmt::format("the job already has the maximum of {} nodes", kMaxNodes);
   } else if (!offer.reaches_workers()) {
@@ -166,17 +174,19 @@ absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
     DropLocked(found, output::kNodeLeft(node.name));
     return orders;
   }
+  std::map<std::string_view, const v1::State::Pod*> reports;  // by uid
+  for (const v1::State::Pod& report : state.pods()) reports.emplace(report.uid(), &report);
   for (json& pod : PodsOf(node.name)) {
     const std::string uid = UidOf(pod);
     const bool deleted = pod["metadata"].contains("deletionTimestamp");
-    const auto its = std::ranges::find(state.pods(), uid, &v1::State::Pod::uid);
-    const bool gone = its == state.pods().end() && (deleted || PhaseIn(pod["status"]) == "Running");
+    const v1::State::Pod* const its = reports.contains(uid) ? reports.at(uid) : nullptr;
+    const bool gone = its == nullptr && (deleted || PhaseIn(pod["status"]) == "Running");
     if (gone || GracePeriodIsOver(pod)) {  // the node kills a worker that its orders lack
       Remove(pod);
       ++revision_;
       continue;
     }
-    if (its != state.pods().end() && !its->status_json().empty()) {
+    if (its != nullptr && !its->status_json().empty()) {
       if (absl::Status status = TakeStatusLocked(node, its->status_json(), pod); !status.ok()) {
         DropLocked(found, output::kNodeRemoved(node.name, std::string(status.message())));
         return status;
@@ -186,8 +196,8 @@ absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
     order.set_uid(uid);
     order.set_phase(PhaseIn(pod["status"]));
     order.set_deleted(deleted);
-    if (its == state.pods().end() && order.phase() == "Pending") {
-      order.set_json(pod.dump());
+    if (its == nullptr && order.phase() == "Pending") {
+      order.set_json(pod.dump(-1, ' ', false, json::error_handler_t::replace));
       node.started[uid] = node.last_call;
     }
   }
@@ -195,12 +205,12 @@ absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
 }
 
 absl::Status NodeRegistry::TakeStatusLocked(Node& node, const std::string& text, json& pod) {
-  const json status = text.size() > kLongestStatus ? json() : json::parse(text, nullptr, false);
-  const std::string phase = PhaseIn(status);
-  if (phase != "Running" && phase != "Succeeded" && phase != "Failed") {
-    return absl::FailedPreconditionError("it reported an invalid pod status");
-  }
-  if (phase == PhaseIn(pod["status"])) return absl::OkStatus();  // it has missed the last answer
+  const std::optional<json> status = ReadPodStatus(text, pod, std::chrono::system_clock::now());
+  if (!status) return absl::FailedPreconditionError("it reported an invalid pod status");
+  const std::string phase = PhaseIn(*status);
+  const std::string before = PhaseIn(pod["status"]);
+  // It has missed the last answer, or this call was overtaken by a later one.
+  if (phase == before || before == "Succeeded" || before == "Failed") return absl::OkStatus();
   const auto started = node.started.find(UidOf(pod));
   const bool soon =
       started != node.started.end() && node.last_call - started->second < kEarlyFailure;
@@ -210,10 +220,10 @@ absl::Status NodeRegistry::TakeStatusLocked(Node& node, const std::string& text,
   if (phase == "Failed" && failures >= kMaxFailures && !IsAloneLocked()) {
     return absl::FailedPreconditionError(
         fmt::format("{} of its workers in a row failed soon after starting, the last with {}",
-                    failures, CauseIn(status)));
+                    failures, CauseIn(*status)));
   }
   json changed = pod;
-  changed["status"] = status;
+  changed["status"] = *status;
   // After a conflict the node reports it again, since the phase still differs.
   if (auto written = options_.client->UpdateStatus(kPods, changed); written.ok()) {
     pod = *std::move(written);
@@ -299,6 +309,10 @@ void NodeRegistry::AddGroups(api::TrainingJobSpec& spec) const {
 
 int NodeRegistry::workers() const {
   MutexLock lock(mutex_);
+  return WorkersLocked();
+}
+
+int NodeRegistry::WorkersLocked() const {
   int workers = 0;
   for (const auto& [key, node] : nodes_) workers += node.workers;
   return workers;

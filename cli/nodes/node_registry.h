@@ -99,6 +99,7 @@ class NodeRegistry {
   absl::Status CheckOfferLocked(const v1::Offer& offer, const std::string& host,
                                 const absl::Status& reachable) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  int WorkersLocked() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsAloneLocked() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool OthersHaveReadyWorkers(const Node& node) const;
   std::string FreeNameLocked(const std::string& wanted) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

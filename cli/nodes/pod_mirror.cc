@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/object_fields.h"
+#include "cli/nodes/message_checks.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
 
@@ -38,7 +39,8 @@ v1::State PodMirror::Report() const {
     const std::string phase = api::Text(pod["status"], "phase");
     const auto known = phases_.find(report.uid());
     if (phase != "Pending" && (known == phases_.end() || known->second != phase)) {
-      report.set_status_json(pod["status"].dump());
+      report.set_status_json(
+          pod["status"].dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
     }
   }
   return state;
@@ -59,15 +61,18 @@ std::vector<std::string> PodMirror::Follow(const v1::Orders& orders) {
                                  order->phase() == "Failed" ? "failed" : "started"));
     }
   }
-  phases_.clear();
+  const std::map<std::string, std::string> known = std::exchange(phases_, {});
   for (const v1::Orders::Pod& order : orders.pods()) {
     phases_[order.uid()] = order.phase();
-    nlohmann::json pod = nlohmann::json::parse(order.json(), nullptr, false);
-    nlohmann::json* const metadata = api::Inner(pod, "metadata");
-    if (metadata == nullptr || !metadata->is_object()) continue;
-    metadata->erase("resourceVersion");
-    metadata->erase("ownerReferences");
-    local_->Create(controller::kPods, pod).IgnoreError();  // it comes again while it is missing
+    if (order.json().empty()) continue;
+    std::optional<nlohmann::json> pod = ReadOrderedPod(order);
+    if (!pod) {
+      if (!known.contains(order.uid())) news.emplace_back("ignored an invalid pod from the head");
+      continue;
+    }
+    (*pod)["metadata"].erase("resourceVersion");
+    (*pod)["metadata"].erase("ownerReferences");
+    local_->Create(controller::kPods, *pod).IgnoreError();  // it comes again while it is missing
   }
   return news;
 }

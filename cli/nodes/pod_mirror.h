@@ -22,7 +22,7 @@ class PodMirror {
   // For the next call of Sync, without the key.
   v1::State Report() const;
   // Makes the pods that are new, ends the deleted ones gracefully, and kills those that the head no
-  // longer has. Returns a line for each pod that has started or failed.
+  // longer has. Returns a line for each pod that has started, has failed or is invalid.
   std::vector<std::string> Follow(const v1::Orders& orders);
 
   // Asks all pods to end. From now on the head hears of no change, and new pods do not start: it

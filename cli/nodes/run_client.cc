@@ -6,6 +6,8 @@
 
 #include "api/identity.h"
 #include "base/deadlock_search.h"
+#include "base/printable.h"
+#include "base/text.h"
 #include "base/tls_link.h"
 #include "cli/nodes/machine.grpc.pb.h"
 #include "cli/nodes/run_service.h"
@@ -14,6 +16,8 @@ namespace grapevine::nodes {
 namespace {
 
 using RunStub = machine::v1::Run::Stub;
+
+constexpr size_t kMaxErrorBytes = 1000;
 
 std::unique_ptr<RunStub> StubOf(const std::string& address,
                                 const std::shared_ptr<::grpc::ChannelCredentials>& credentials) {
@@ -45,7 +49,9 @@ absl::StatusOr<Reply> CallRun(RunStub& stub,
   Reply reply;
   const ::grpc::Status status = (stub.*method)(&call, request, &reply);
   if (status.ok()) return reply;
-  return absl::Status(static_cast<absl::StatusCode>(status.error_code()), status.error_message());
+  // The server chooses this text, which ends up in errors of several lines.
+  return absl::Status(static_cast<absl::StatusCode>(status.error_code()),
+                      Printable(Beginning(status.error_message(), kMaxErrorBytes)));
 }
 
 }  // namespace

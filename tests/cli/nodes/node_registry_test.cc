@@ -1,5 +1,8 @@
 #include "cli/nodes/node_registry.h"
 
+#include <random>
+
+#include "base/printable.h"
 #include "gmock/gmock.h"
 #include "tests/cli/nodes/node_registry_fixture.h"
 
@@ -149,6 +152,117 @@ TEST_F(NodeRegistryTest, AResumedHeadHasTheNodeAndItsPods) {
   ASSERT_TRUE(Sync(resumed).ok());
   EXPECT_EQ(PhaseOn(server, "a"), "Succeeded");
   EXPECT_THAT(TakeLines(resumed), Contains("machine lab is back"));
+}
+
+TEST_F(NodeRegistryTest, TheWorkersOfAllNodesAreLimited) {
+  v1::Offer offer = OfferOf("big");
+  offer.set_places(NodeRegistry::kMaxWorkers);
+  for (int i = 0; i < 9; ++i) ASSERT_TRUE(registry_.Join(offer, "10.0.0.2", {}).ok());
+  EXPECT_EQ(registry_.Join(offer, "10.0.0.2", {}).status().message(),
+            "the nodes must have at most 10000 workers together, got 10002");
+}
+
+TEST_F(NodeRegistryTest, APodThatHasEndedDoesNotRunAgain) {
+  MakePod("a", "lab");
+  ASSERT_TRUE(Sync().ok());
+  EndOnNode("a", 1);
+  v1::State late = mirror_.Report();
+  late.set_key(key_);
+  late.mutable_pods(0)->set_status_json(R"({"phase": "Running"})");
+  ASSERT_TRUE(Sync().ok());
+  EXPECT_TRUE(registry_.Sync(late).ok());
+  EXPECT_EQ(PhaseOn(head_, "a"), "Failed");
+}
+
+// Makes messages that are mostly plausible, so that they get past the first checks.
+class ArbitraryMessages {
+ public:
+  explicit ArbitraryMessages(uint32_t seed) : rng_(seed) {}
+
+  size_t Below(size_t end) { return rng_() % end; }
+
+  v1::Offer Offer() {
+    v1::Offer offer;
+    offer.set_name(Text());
+    offer.set_places(static_cast<int32_t>(Below(5) == 0 ? rng_() : Below(4)));
+    offer.set_probe_port(static_cast<uint32_t>(Below(5) == 0 ? rng_() : Below(65536)));
+    offer.set_reaches_workers(Below(8) > 0);
+    return offer;
+  }
+
+  std::string Status() {
+    if (Below(20) == 0) return Text();
+    const size_t kind = Below(5);
+    nlohmann::json status = {{"phase", kind == 0 ? "Running" : kind == 1 ? "Succeeded" : "Failed"}};
+    status["containerStatuses"][0]["state"]["terminated"] = {{"exitCode", kind == 1 ? 0 : 1},
+                                                             {"message", Text()}};
+    constexpr const char* kFields[] = {"/phase", "/conditions", "/containerStatuses", "/other",
+                                       "/containerStatuses/0/state/terminated/exitCode"};
+    const nlohmann::json values[] = {nullptr, -1, 1e300, Text(), nlohmann::json::array({1}),
+                                     status};
+    if (Below(4) == 0) status[nlohmann::json::json_pointer(kFields[Below(5)])] = values[Below(6)];
+    std::string text = status.dump(-1, ' ', false, nlohmann::json::error_handler_t::ignore);
+    if (Below(20) > 0) return text;
+    return text.insert(1, "\"a\":" + std::string(30'000, '[') + std::string(30'000, ']') + ",");
+  }
+
+ private:
+  std::string Text() {
+    constexpr const char* kParts[] = {"lab", "local", "../", "-",    ".",        "\n",
+                                      "\r",  "\"",    "ü",   "\xff", "\xc2\x9b", "\x1b[2J"};
+    std::string text;
+    for (size_t i = Below(10) == 0 ? 500 : Below(5); i > 0; --i) text += kParts[Below(12)];
+    return text;
+  }
+
+  std::mt19937 rng_;
+};
+
+TEST_F(NodeRegistryTest, ArbitraryOffersAndStatesLeaveItConsistent) {
+  MakePod("own", kHeadNode);
+  MakePod("other", "lab");
+  int statuses_taken = 0;
+  int nodes_removed = 0;
+  for (uint32_t seed = 0; seed < 300; ++seed) {
+    SCOPED_TRACE(seed);
+    ArbitraryMessages any(seed);
+    const v1::Offer offer = any.Offer();
+    const auto welcome = registry_.Join(offer, "10.0.0.3", absl::OkStatus());
+    if (!welcome.ok()) continue;
+    ASSERT_LE(offer.probe_port(), 65535);
+    ASSERT_EQ(registry_.workers(), 2 + offer.places());
+    ASSERT_THAT(welcome->name(), ::testing::MatchesRegex("[a-z0-9][-a-z0-9]{0,24}"));
+    for (const char* pod : {"a", "b", "c", "d"}) MakePod(pod, welcome->name());
+    const nlohmann::json pods = head_.List(controller::kPods, "default", {})->at("items");
+    v1::State state;
+    state.set_key(welcome->key());
+    absl::Status status = registry_.Sync(state).status();
+    for (int call = 0; call < 4 && status.ok(); ++call) {
+      state.clear_pods();
+      for (size_t i = any.Below(5); i > 0; --i) {
+        v1::State::Pod& report = *state.add_pods();
+        report.set_uid(controller::UidOf(pods[any.Below(pods.size())]));
+        report.set_status_json(any.Status());
+      }
+      const auto orders = registry_.Sync(state);
+      status = orders.status();
+      ASSERT_TRUE(status.ok() || absl::IsFailedPrecondition(status)) << status;
+      ASSERT_LT(registry_.Save().dump().size(), 50'000);
+      statuses_taken += PhaseOn(head_, "a") == "Failed";
+    }
+    nodes_removed += !status.ok();
+    state.set_gone(true);
+    ASSERT_EQ(registry_.Sync(state).ok(), status.ok());
+    ASSERT_EQ(registry_.workers(), 2);
+    ASSERT_EQ(head_.List(controller::kPods, "default", {})->at("items").size(), 2);
+    ASSERT_EQ(PhaseOn(head_, "own") + PhaseOn(head_, "other"), "PendingPending");
+    for (const output::Message& message : registry_.TakeMessages()) {
+      const std::string line = message.Line(output::Style::kPlain);
+      ASSERT_EQ(Printable(line), line);
+    }
+  }
+  EXPECT_GT(statuses_taken, 20);
+  EXPECT_GT(nodes_removed, 20);
 }
 
 }  // namespace

@@ -59,5 +59,24 @@ TEST_F(PodMirrorTest, ALeavingNodeReportsNoFailureAndStartsNothing) {
   EXPECT_EQ(PhaseOn(node_, "b"), "gone");
 }
 
+TEST_F(PodMirrorTest, APodWhoseNameIsAPathIsIgnoredAndReportedOnce) {
+  v1::Orders orders;
+  v1::Orders::Pod& order = *orders.add_pods();
+  order.set_uid("u1");
+  order.set_json(R"({"metadata": {"name": "../b", "uid": "u1"}})");
+  EXPECT_EQ(mirror_.Follow(orders),
+            std::vector<std::string>{"ignored an invalid pod from the head"});
+  EXPECT_TRUE(mirror_.Follow(orders).empty());
+  EXPECT_EQ(PhaseOn(node_, "../b"), "gone");
+}
+
+TEST_F(PodMirrorTest, AnErrorThatIsNotUtf8IsReported) {
+  nlohmann::json pod = node_.Get(controller::kPods, "default", "a").value();
+  pod["status"] = local::NotStartedStatus(pod, absl::NotFoundError("/home/\xe4/log"), {});
+  ASSERT_TRUE(node_.UpdateStatus(controller::kPods, pod).ok());
+  ASSERT_TRUE(Sync().ok());
+  EXPECT_EQ(PhaseOn(head_, "a"), "Failed");
+}
+
 }  // namespace
 }  // namespace grapevine::nodes
