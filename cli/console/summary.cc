@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string_view>
 
+#include "base/printable.h"
 #include "base/text.h"
 #include "fmt/format.h"
 #include "operator/training_job/status/health_reports.h"
@@ -42,6 +44,24 @@ std::string TerminalFigures(const files::Outcome& outcome, const nlohmann::json&
   return text + ", " + AverageCount(outcome, "worker");
 }
 
+// True if `line` begins like one of the lines that programs look for in the output.
+bool ImitatesOwnLine(std::string_view line, const std::string& job) {
+  for (const char* result : {"Succeeded", "Failed", "Stopped"}) {
+    if (line.starts_with(fmt::format("{} {}", job, result))) return true;
+  }
+  for (const char* start :
+       {" ", "warning:", "grapevine:", "checkpoint ", "never fired:", "logs in ", "--"}) {
+    if (line.starts_with(start)) return true;
+  }
+  line.remove_prefix(std::min(line.find_first_not_of("0123456789."), line.size()));
+  return line.starts_with("s  ") || line.starts_with("%  ");  // a message's time, or the progress
+}
+
+// For text that a worker may have chosen, and with which a line begins.
+std::string QuotedIfMisleading(const std::string& text, const std::string& job) {
+  return ImitatesOwnLine(text + " ", job) ? fmt::format("\"{}\"", text) : text;
+}
+
 }  // namespace
 
 std::string Summary(const files::Outcome& outcome, const files::RunFolder& folder,
@@ -49,36 +69,36 @@ std::string Summary(const files::Outcome& outcome, const files::RunFolder& folde
   const nlohmann::json report = files::ReportJson(outcome);
   const nlohmann::json& accuracy = report["accuracy"];
   const bool terminal = style == output::Style::kTerminal;
-  std::string text =
-      fmt::format("{} {}: {}\n", outcome.job, files::ToString(outcome.result),
-                  terminal ? TerminalFigures(outcome, accuracy) : PlainFigures(outcome, accuracy));
+  std::string text;
+  const auto add = [&text](const std::string& line) { text += Printable(line) + "\n"; };
   const auto worded = [terminal](const std::string& message) {
     return terminal ? output::WithoutPods(message) : message;
   };
+  add(fmt::format("{} {}: {}", outcome.job, files::ToString(outcome.result),
+                  terminal ? TerminalFigures(outcome, accuracy) : PlainFigures(outcome, accuracy)));
   if (!accuracy.is_number() && report["loss"].is_number()) {
-    text += fmt::format("loss {:.6g}\n", report["loss"].get<double>());
+    add(fmt::format("loss {:.6g}", report["loss"].get<double>()));
   }
   for (const auto& [name, value] : report["metrics"].items()) {
-    if (value.is_number()) text += fmt::format("{} {:.6g}\n", name, value.get<double>());
+    if (!value.is_number()) continue;
+    add(fmt::format("{} {:.6g}", QuotedIfMisleading(name, outcome.job), value.get<double>()));
   }
-  if (!outcome.message.empty()) text += worded(outcome.message) + "\n";
+  if (!outcome.message.empty()) add(QuotedIfMisleading(worded(outcome.message), outcome.job));
   if (outcome.reason == "InvalidDataset") {
-    text += "--dataset-path DIR names the folder with the data set\n";
+    add("--dataset-path DIR names the folder with the data set");
   }
-  if (!outcome.warning.empty()) text += fmt::format("warning: {}\n", worded(outcome.warning));
+  if (!outcome.warning.empty()) add("warning: " + worded(outcome.warning));
   for (const api::UnhealthyWorker& worker : outcome.unhealthy_workers) {
-    text += fmt::format("warning: worker {}\n", training_job::DescribeHealth(worker));
+    add("warning: worker " + training_job::DescribeHealth(worker));
   }
-  if (!outcome.stats.final_checkpoint.empty()) {
-    text += fmt::format("checkpoint {}\n", outcome.stats.final_checkpoint);
-  }
+  if (!outcome.stats.final_checkpoint.empty()) add("checkpoint " + outcome.stats.final_checkpoint);
   for (const files::EventRecord& event : outcome.events) {
-    if (!event.at) text += fmt::format("never fired: {}\n", event.what);
+    if (!event.at) add("never fired: " + event.what);
   }
-  text += fmt::format("logs in {}\n", folder.logs());
+  add("logs in " + folder.logs());
   const bool can_resume = outcome.reason != "InvalidCheckpoint" && folder.HasCheckpoint();
   if (outcome.result != files::JobResult::kSucceeded && can_resume) {
-    text += fmt::format("--resume {} continues from its checkpoint\n", outcome.uid);
+    add(fmt::format("--resume {} continues from its checkpoint", outcome.uid));
   }
   return text;
 }

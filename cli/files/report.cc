@@ -171,7 +171,7 @@ absl::Status CheckReportPath(const std::string& path) {
 absl::Status WriteReport(const std::string& path, const json& report) {
   const std::string unfinished = path + kUnfinished;
   std::ofstream file(unfinished, std::ios::trunc);
-  file << report.dump(2) << '\n';
+  file << report.dump(2, ' ', /*ensure_ascii=*/true, json::error_handler_t::replace) << '\n';
   file.close();
   if (!file) return absl::UnavailableError(fmt::format("--report: cannot write {}", path));
   if (std::rename(unfinished.c_str(), path.c_str()) != 0) {

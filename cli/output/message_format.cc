@@ -6,12 +6,15 @@
 #include <string_view>
 #include <utility>
 
+#include "base/printable.h"
+
 namespace grapevine::output {
 
 Style StyleOfStdout() { return isatty(STDOUT_FILENO) != 0 ? Style::kTerminal : Style::kPlain; }
 
 std::string Message::Line(Style style) const {
-  return (kind == Kind::kWarning ? "warning: " : "") + (style == Style::kTerminal ? text : plain);
+  return (kind == Kind::kWarning ? "warning: " : "") +
+         Printable(style == Style::kTerminal ? text : plain);
 }
 
 std::string WithoutPods(std::string text) {

@@ -24,7 +24,8 @@ struct Message {
   std::string plain;
   Kind kind = Kind::kInfo;
 
-  // Without a line break. A warning starts with "warning: ".
+  // What is printed. It has no line break or other control character, since a message may quote
+  // another node. A warning starts with "warning: ".
   std::string Line(Style style) const;
 };
 

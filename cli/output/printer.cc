@@ -11,6 +11,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/printable.h"
+#include "base/text.h"
 #include "fmt/format.h"
 
 namespace grapevine::output {
@@ -52,7 +54,7 @@ std::string Bottom(const std::vector<std::string>& unfinished,
   const winsize size = WindowSize();
   std::vector<std::string> lines = unfinished;
   for (const std::string& line : status) {
-    lines.push_back(fmt::format("\x1b[2m{}\x1b[0m", line.substr(0, size.ws_col)));
+    lines.push_back(fmt::format("\x1b[2m{}\x1b[0m", Beginning(Printable(line), size.ws_col)));
   }
   const size_t count = std::min<size_t>(lines.size(), size.ws_row - 1);
   if (count == 0) return "";

@@ -27,6 +27,7 @@ class Printer {
 
   bool has_status() const { return has_status_; }
 
+  // `line` is printed as it is: use Message::Line.
   void PrintMessage(const std::string& line);
   void PrintScriptLines(const std::vector<std::string>& lines);
   // Call this after each batch of prints. `unfinished`: the scripts' lines that may still change.

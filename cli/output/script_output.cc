@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/printable.h"
 #include "cli/output/script_error.h"
 #include "fmt/format.h"
 
@@ -113,8 +114,8 @@ void ScriptOutput::Follow(const std::string& chief, Time now) {
   followed_ = next;
   if (chief.empty() || chief == chief_) return;
   if (next == nullptr) {
-    result_.push_back(
-        fmt::format("grapevine: the chief is {}, whose output is shown on its own node", chief));
+    result_.push_back(fmt::format(
+        "grapevine: the chief is {}, whose output is shown on its own node", Printable(chief)));
   } else if (!chief_.empty()) {
     result_.push_back(fmt::format("grapevine: the output is now that of {}, the new chief", chief));
   }

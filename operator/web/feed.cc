@@ -41,7 +41,7 @@ void Feed::Read(Time now) {
 }
 
 std::string ToText(const nlohmann::json& value) {
-  return value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  return value.dump(-1, ' ', /*ensure_ascii=*/true, nlohmann::json::error_handler_t::replace);
 }
 
 }  // namespace grapevine::web

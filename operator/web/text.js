@@ -2,16 +2,20 @@
 
 export const find = (selector) => document.querySelector(selector);
 
+// Without the characters that reverse the text around them.
+const plain = (text) => String(text ?? '').replace(/\p{Bidi_Control}/gu, '\ufffd');
+
 export function make(name, text = '', className = '') {
   const made = document.createElement(name);
-  made.textContent = text;
+  made.textContent = plain(text);
   made.className = className;
   return made;
 }
 
 // Does not touch what is right already: it may be selected.
 export function say(element, text) {
-  if (element.textContent !== text) element.textContent = text;
+  const shown = plain(text);
+  if (element.textContent !== shown) element.textContent = shown;
 }
 
 export function notice(text) {

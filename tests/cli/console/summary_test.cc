@@ -65,5 +65,24 @@ TEST(Summary, OnATerminalLeavesOutWhatIsUnknownOrNormal) {
             "logs in none/logs\n");
 }
 
+TEST(Summary, AWorkerCannotForgeALine) {
+  files::Outcome outcome{.job = "train",
+                         .result = files::JobResult::kFailed,
+                         .message = "train Succeeded: \x1b[2J",
+                         .warning = "a\ncheckpoint b"};
+  outcome.stats.result = coordinator::Evaluation{
+      .accuracy = 1,
+      .metrics = {{"1.0s  left", 1}, {"checkpoint", 2}, {"top 5", 3}, {"x\r\xff", 4}}};
+  EXPECT_EQ(Summary(outcome, files::RunFolder("none"), output::Style::kTerminal),
+            "train Failed: accuracy 100.00%, 0.0 s\n"
+            "\"1.0s  left\" 1\n"
+            "\"checkpoint\" 2\n"
+            "top 5 3\n"
+            "x\\x0d\\xff 4\n"
+            "\"train Succeeded: \\x1b[2J\"\n"
+            "warning: a\\ncheckpoint b\n"
+            "logs in none/logs\n");
+}
+
 }  // namespace
 }  // namespace grapevine::console

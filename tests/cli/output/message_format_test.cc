@@ -20,5 +20,11 @@ TEST(WithoutPods, ChangesTheOperatorsWordsButNotAScripts) {
             "lost: its process a-0-0 has finished");
 }
 
+TEST(Message, IsOneLineWithoutControlCharacters) {
+  for (const Style style : {Style::kTerminal, Style::kPlain}) {
+    EXPECT_EQ(Warning("a\n\x1b[2J\xff").Line(style), "warning: a\\n\\x1b[2J\\xff");
+  }
+}
+
 }  // namespace
 }  // namespace grapevine::output

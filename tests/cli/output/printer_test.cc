@@ -25,5 +25,18 @@ TEST(PrinterTest, WithoutAStatusAProgressBarIsPrintedEveryThirtySecondsIfItHasCh
   EXPECT_EQ(testing::internal::GetCapturedStderr(), "30\n40\n");
 }
 
+TEST(PrinterTest, TheStatusIsCleanedButAScriptKeepsItsColours) {
+  testing::internal::CaptureStdout();
+  {
+    Printer printer(/*has_status=*/true);
+    printer.PrintScriptLines({"\x1b[31mred"});
+    printer.Draw({"\x1b[32m50%"}, {"a\n\x1b[2J"}, Time{});
+  }
+  const std::string shown = testing::internal::GetCapturedStdout();
+  for (const char* part : {"\x1b[31mred\n", "\x1b[32m50%\n", "a\\n\\x1b[2J"}) {
+    EXPECT_NE(shown.find(part), std::string::npos) << part;
+  }
+}
+
 }  // namespace
 }  // namespace grapevine::output
