@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
 #include "api/leave_reason.h"
 #include "api/meeting.h"
 #include "base/program_exit.h"
@@ -37,6 +38,11 @@ bool IsWarning(const api::Condition& condition) {
 // Leaves out unhealthy workers, which get their own lines. `condition` may be null.
 std::string WarningOf(const api::Condition* condition) {
   return condition == nullptr ? "" : training_job::WithoutUnhealthyWorkers(condition->message);
+}
+
+// The message of a finished job's condition, without the good news that comes before a problem.
+std::string ProblemOf(const api::Condition& condition) {
+  return std::string(absl::StripPrefix(condition.message, "training is complete; "));
 }
 
 }  // namespace
@@ -376,12 +382,12 @@ files::Outcome RunSession::MakeOutcome(Time now) const {
                          .seconds = Elapsed(now)};
   if (const api::Condition* failed = FindTrue(api::kFailed)) {
     outcome.reason = failed->reason;
-    outcome.message = failed->message;
+    outcome.message = failed->reason == api::kDiverged ? ProblemOf(*failed) : failed->message;
   }
   const api::Condition* succeeded = FindTrue(api::kSucceeded);
   const std::string warning = WarningOf(FindTrue(api::kWorkerWarning));
   std::vector<std::string> warnings;
-  if (succeeded != nullptr && IsWarning(*succeeded)) warnings.push_back(succeeded->message);
+  if (succeeded != nullptr && IsWarning(*succeeded)) warnings.push_back(ProblemOf(*succeeded));
   if (!warning.empty()) warnings.push_back(warning);
   if (succeeded != nullptr && !failed_script_.empty()) warnings.push_back(failed_script_);
   outcome.warning = absl::StrJoin(warnings, "; ");

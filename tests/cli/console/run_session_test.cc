@@ -286,9 +286,13 @@ TEST_F(RunSessionTest, SaysThatAJobHasDivergedWhileItRunsAndAtItsEnd) {
               Contains(EndsWith("warning: training has diverged")).Times(1));
   EXPECT_EQ(session.View(kStart).state, "Diverged");
   status.conditions[0].type = api::kSucceeded;
+  status.conditions[0].message = "training is complete; training has diverged";
   session.Tick(kStart, Training(4, 1), status);
   EXPECT_EQ(session.MakeOutcome(kStart).warning, "training has diverged");
   EXPECT_EQ(session.MakeOutcome(kStart).diverged, "training has diverged");
+  status.conditions[0].type = api::kFailed;
+  session.Tick(kStart, Training(4, 1), status);
+  EXPECT_EQ(session.MakeOutcome(kStart).message, "training has diverged");
 }
 
 TEST_F(RunSessionTest, AJobThatSucceedsStillTellsOfAScriptThatFailed) {
