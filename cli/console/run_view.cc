@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 
+#include "base/printable.h"
 #include "base/text.h"
 #include "cli/output/progress_line.h"
 #include "fmt/format.h"
@@ -117,6 +118,14 @@ void AddEvents(const RunView& view, int width, int max_lines, std::vector<Line>&
   for (std::string& text : shown) lines.push_back({std::move(text)});
 }
 
+// Each has a line of its own, so that a window of 80 columns does not cut it off.
+std::vector<std::string> LinesWithTokens(const RunView& view) {
+  std::vector<std::string> lines;
+  if (!view.join_command.empty()) lines.push_back(view.join_command);
+  if (!view.buttons_url.empty()) lines.push_back("web UI with buttons: " + view.buttons_url);
+  return lines;
+}
+
 }  // namespace
 
 std::vector<Line> Render(const RunView& view, int width, int height) {
@@ -133,7 +142,9 @@ std::vector<Line> Render(const RunView& view, int width, int height) {
       {fmt::format("graph version {}  edges {}  spectral gap {:.2f}  {}", view.graph_version,
                    view.edges, view.spectral_gap, Averaging(view))});
   if (!view.newest_suspect.empty()) lines.push_back({view.newest_suspect, Line::Style::kWarning});
-  if (!view.join_command.empty()) lines.push_back({view.join_command, Line::Style::kFaint});
+  for (std::string& line : LinesWithTokens(view)) {
+    lines.push_back({std::move(line), Line::Style::kFaint});
+  }
   lines.emplace_back();
   const int fixed = static_cast<int>(lines.size()) + 1 /* heading */ + 2 /* blank, keys */;
   const int events = std::min<int>(kMinEventLines, static_cast<int>(view.events.size()));
@@ -144,7 +155,7 @@ std::vector<Line> Render(const RunView& view, int width, int height) {
   lines.push_back({fmt::format("{}  web UI: {}", kKeys, view.web_ui), Line::Style::kFaint});
   if (static_cast<int>(lines.size()) > height) lines.resize(std::max(0, height));
   for (Line& line : lines) {
-    if (static_cast<int>(line.text.size()) > width) line.text.resize(std::max(0, width));
+    line.text = std::string(Beginning(Printable(line.text), std::max(0, width)));
   }
   return lines;
 }
@@ -156,7 +167,7 @@ std::vector<std::string> StatusLines(const RunView& view) {
   if (view.accuracy) title += "  accuracy " + Percent(view.accuracy);
   std::vector<std::string> lines{"", title + Gpus(view.members), ProgressOf(view)};
   if (!view.newest_suspect.empty()) lines.push_back(view.newest_suspect);
-  if (!view.join_command.empty()) lines.push_back(view.join_command);
+  for (std::string& line : LinesWithTokens(view)) lines.push_back(std::move(line));
   lines.push_back(fmt::format("{}  web UI: {}", kKeys, view.web_ui));
   return lines;
 }

@@ -45,6 +45,7 @@ struct RunView {
   std::string newest_suspect;       // its name, node and cause; empty if no worker is suspect
   std::vector<std::string> events;  // oldest first
   std::string web_ui;               // its URL
+  std::string buttons_url;          // with the token; empty if the buttons need none
   std::string join_command;         // empty without --listen
 };
 

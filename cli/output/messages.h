@@ -13,6 +13,9 @@ namespace grapevine::output {
 
 inline constexpr MessageFormat<std::string> kWebUi{"web UI at {0}, metrics at {0}metrics",
                                                    "page at {0} and metrics at {0}metrics"};
+inline constexpr MessageFormat<std::string> kWebToken{
+    "for the web UI's buttons, open the address in {}",
+    "for the web UI's buttons, open the address in {}", Kind::kDetail};
 inline constexpr MessageFormat<std::string> kScriptLogs{"the workers' logs are in {}",
                                                         "the scripts' output is in {}"};
 inline constexpr MessageFormat<uint64_t, std::string, std::string, std::string> kWorkerChanged{

@@ -8,4 +8,4 @@ set_source_files_properties(demo.cc PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_BIN
 grapevine_library(cli_run
   SOURCES demo.cc failed_start.cc local_operator.cc run.cc
   DEPS api base cli_console cli_faults cli_files cli_local cli_nodes_join cli_output operator_assembly
-  PRIVATE_DEPS absl::strings fmt::fmt)
+  PRIVATE_DEPS base_tls absl::strings fmt::fmt)

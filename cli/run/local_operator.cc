@@ -2,13 +2,17 @@
 
 #include <algorithm>
 #include <csignal>
+#include <filesystem>
 #include <thread>
 #include <utility>
 
 #include "api/labels.h"
 #include "api/object_meta.h"
 #include "api/validation.h"
+#include "base/secret.h"
 #include "base/text.h"
+#include "cli/nodes/join_credentials.h"
+#include "cli/output/messages.h"
 #include "cli/output/printer.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
@@ -22,11 +26,19 @@ using training_job::kTrainingJobs;
 
 constexpr Duration kPodPollPeriod = 10ms;  // between checks whether the pods have ended
 constexpr int kWriteTries = 5;
+constexpr size_t kWebTokenLength = 24;  // 120 bits
+
+// The web UI has buttons on a loopback address only.
+std::string MakeWebToken(const LocalOperatorOptions& options) {
+  const bool needed = !options.web_token_file.empty() && web::IsLoopback(options.metrics_address);
+  return needed ? RandomText(kWebTokenLength) : "";
+}
 
 }  // namespace
 
 LocalOperator::LocalOperator(const LocalOperatorOptions& options)
     : options_(options),
+      web_token_(MakeWebToken(options)),
       metrics_({.jobs = [this] { return engine_.Sample(); }}),
       engine_(&server_, &clock_, &metrics_, MakeEngine()),
       web_ui_(MakeWebUi()) {}
@@ -36,7 +48,7 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
   options.hooks.on_event = [this](const controller::Request&, const training_job::JobEvent& event) {
     Note(event.warning, event.note);
     MutexLock lock(mutex_);
-    if (event.reason == "WorkerFailed") {
+    if (event.reason == "WorkerFailed" || event.reason == "CheckpointUnreadable") {
       events_.push_back({output::WithoutPods(event.note), event.note, output::Kind::kWarning});
     }
     if (event.reason == "StateTransfer") events_.push_back(output::Info(event.note));
@@ -46,7 +58,7 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
 }
 
 web::WebUiOptions LocalOperator::MakeWebUi() {
-  web::WebUiOptions options{.source = engine_.WebUiSource()};
+  web::WebUiOptions options{.source = engine_.WebUiSource(), .token = web_token_};
   options.source.job = [this, job = options.source.job](const coordinator::JobKey& key) {
     std::optional<web::JobNow> now = job(key);
     MutexLock lock(mutex_);
@@ -71,12 +83,34 @@ absl::Status LocalOperator::Start(const nlohmann::json& job) {
   supervisor_ = std::make_unique<Supervisor>(Parts());
   absl::Status status = supervisor_->Start();
   if (status.ok() && options_.listener != nullptr) options_.listener->Announce();
+  if (status.ok() && !web_token_.empty()) {
+    const absl::Status written = WriteWebToken();
+    MutexLock lock(mutex_);
+    events_.push_back(written.ok() ? output::kWebToken(options_.web_token_file)
+                                   : output::Warning("the web UI's token is not saved: " +
+                                                     std::string(written.message())));
+  }
   return status;
+}
+
+absl::Status LocalOperator::WriteWebToken() const {
+  namespace fs = std::filesystem;
+  const std::string& file = options_.web_token_file;
+  // Some file systems, such as mounted buckets, ignore a file's mode. An empty file shows that.
+  if (absl::Status status = nodes::WritePrivately(file, ""); !status.ok()) return status;
+  std::error_code ignored;  // all permissions are then set
+  const fs::perms mode = fs::status(file, ignored).permissions();
+  if ((mode & (fs::perms::group_read | fs::perms::others_read)) != fs::perms::none) {
+    return absl::PermissionDeniedError(fmt::format("other users could read {}", file));
+  }
+  return nodes::WritePrivately(file, ButtonsUrl() + "\n");
 }
 
 void LocalOperator::Stop(files::JobResult result) {
   if (options_.listener != nullptr) options_.listener->Close(result, end_grace_ + 1s);
   supervisor_->Stop().IgnoreError();
+  std::error_code ignored;  // the token is of no use any more
+  if (!web_token_.empty()) std::filesystem::remove(options_.web_token_file, ignored);
 }
 
 std::vector<Part> LocalOperator::Parts() {
@@ -276,6 +310,10 @@ console::JobControls LocalOperator::Controls() {
 std::string LocalOperator::Url() const {
   const std::string& asked = options_.metrics_address;  // its port may be 0, for any
   return fmt::format("http://{}:{}/", asked.substr(0, asked.rfind(':')), metrics_.port());
+}
+
+std::string LocalOperator::ButtonsUrl() const {
+  return web_token_.empty() ? "" : fmt::format("{}#token={}", Url(), web_token_);
 }
 
 }  // namespace grapevine::cli

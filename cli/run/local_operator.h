@@ -32,6 +32,8 @@ namespace grapevine::cli {
 struct LocalOperatorOptions {
   std::string metrics_address;
   std::string log_folder;  // of the pods
+  // If not empty, the web UI's buttons need a token, and this private file has ButtonsUrl().
+  std::string web_token_file;
   nodes::PodSetup pods;
   // Null without --listen. Must outlive the operator.
   nodes::Listener* listener = nullptr;
@@ -60,13 +62,15 @@ class LocalOperator {
 
   absl::StatusOr<api::TrainingJob> Job();
   coordinator::JobStats Stats() const { return engine_.Stats(key_); }
-  // Call this several times a second. Returns the messages about failed pods, state transfers and
+  // Call this several times a second. Returns the messages about the web UI, pods, checkpoints and
   // other nodes since the last call. `progress` and the chief's pod are sent to the other nodes.
   std::vector<output::Message> Tick(const output::Message& progress, const std::string& chief = "");
   // The job's pods, as the operator reads them.
   std::vector<training_job::WorkerPod> Pods(const api::TrainingJob& job);
   console::JobControls Controls();
   std::string Url() const;  // of the web UI; the metrics are below it
+  // Url() with the token, which must not get into a log. Empty if the buttons need none.
+  std::string ButtonsUrl() const;
   // Buttons pressed on the web UI since the last call.
   std::deque<ButtonPress> TakeButtonPresses() { return button_presses_.TakeAll(); }
 
@@ -74,6 +78,7 @@ class LocalOperator {
   assembly::JobEngineOptions MakeEngine();
   std::vector<Part> Parts();
   absl::Status ServeMetrics();
+  absl::Status WriteWebToken() const;
   void WaitForPodsToEnd();
   absl::Status Change(const std::function<void(nlohmann::json&)>& change);
   web::WebUiOptions MakeWebUi();
@@ -83,7 +88,8 @@ class LocalOperator {
   std::string StateOf(const std::string& pod);
 
   const LocalOperatorOptions options_;
-  Duration end_grace_ = 3s;  // for workers to end after they were told to stop
+  const std::string web_token_;  // empty: none is needed
+  Duration end_grace_ = 3s;      // for workers to end after they were told to stop
   controller::Request key_;
   RealClock clock_;
   local::ApiServer server_;

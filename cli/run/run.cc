@@ -223,6 +223,12 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
   }
 }
 
+// Empty if the buttons need no token. Nodes of a cluster are often shared with other users.
+// `grapevine submit` leaves out files named *.key.
+std::string WebTokenFile(const RunOptions& options, const files::RunFolder& folder) {
+  return options.listen || nodes::OwnSlurmTask() ? folder.path() + "/web-ui.key" : "";
+}
+
 void PrintScriptFilesNode(const coordinator::JobStats& stats) {
   for (const coordinator::MemberStats& member : stats.members) {
     if (!stats.result || member.id != stats.result->member) continue;
@@ -264,6 +270,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   const auto scripts = output::MakeScriptOutput(plan->pods.scripted, options.output);
   LocalOperator local({.metrics_address = options.metrics,
                        .log_folder = plan->folder.logs(),
+                       .web_token_file = WebTokenFile(options, plan->folder),
                        .pods = plan->pods,
                        .listener = listener->get(),
                        .scripts = scripts.get()});
@@ -277,7 +284,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   session.Add(started, output::kWebUi(local.Url()));
   if (plan->file.job.spec.scripted) session.Add(started, output::kScriptLogs(plan->folder.logs()));
   for (const output::Message& warning : plan->warnings) session.Add(started, warning);
-  console::Display display(plan->folder.logs(), local.Url(),
+  console::Display display(plan->folder.logs(), local.Url(), local.ButtonsUrl(),
                            *listener ? (*listener)->JoinCommand() : "", scripts.get());
   Watch(local, session, display, options.listen.has_value(), EndsIfStartFails(*plan), signals,
         stop_file);

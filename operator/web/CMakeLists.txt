@@ -1,5 +1,5 @@
 # What browsers get is compiled in. uplot/ is that library as npm has it, version 1.6.32.
-set(files charts.js feed.js graph.js icon.svg index.html page.css page.js text.js
+set(files charts.js feed.js graph.js icon.svg index.html page.css page.js text.js token.js
   uplot/uPlot.iife.min.js uplot/uPlot.min.css)
 set(texts ${CMAKE_CURRENT_BINARY_DIR}/static_files.inc)
 add_custom_command(OUTPUT ${texts}
@@ -13,4 +13,4 @@ set_source_files_properties(static_files.cc PROPERTIES
 grapevine_library(operator_web
   SOURCES history_store.cc feed.cc chart_values.cc history.cc job_json.cc merge_patch.cc web_ui.cc static_files.cc
   DEPS api base operator_coordinator nlohmann_json::nlohmann_json
-  PRIVATE_DEPS fmt::fmt)
+  PRIVATE_DEPS base_tls fmt::fmt)

@@ -4,6 +4,7 @@ import { Charts } from './charts.js';
 import { Feed } from './feed.js';
 import { Graph } from './graph.js';
 import { clock, counted, exact, figure, find, isKnown, make, notice, percent, readColors, say, stateText, whole } from './text.js';
+import { authorization, isAuthorized, takeToken } from './token.js';
 
 const OVER = ['Succeeded', 'Failed', 'Stopped'];
 const MOST_ROWS = 100; // members in the table; a search finds the others
@@ -38,6 +39,7 @@ function showJob(state, first) {
     begun = performance.now() / 1000 - job.seconds;
     took = undefined;
     charts.open(job.history);
+    if (job.needsToken) checkToken();
   }
   if (isOver(job)) took ??= age();
   showProgress();
@@ -173,9 +175,16 @@ function showEvents() {
 // --- the buttons of a run -----------------------------------------------------------------------
 
 const buttons = [...document.querySelectorAll('#buttons button')];
+let authorized; // undefined until the server has checked the token
+
+async function checkToken() {
+  authorized = await isAuthorized();
+  if (job) showButtons();
+}
 
 function showButtons() {
-  find('#buttons').hidden = !job.buttons || isOver(job);
+  find('#buttons').hidden = !job.buttons || isOver(job) || Boolean(job.needsToken && !authorized);
+  find('#read-only').hidden = !job.needsToken || isOver(job) || authorized !== false;
   const { desired, min, max, members } = job.workers;
   const off = { more: desired >= max, fewer: desired <= min, kill: members === 0, slow: members === 0 };
   const victim = job.members[graph.chosen]?.pod ?? 'one';
@@ -205,7 +214,8 @@ async function press(button) {
   if (verb === 'stop' && !isSure(button)) return;
   const pod = job.members[graph.chosen]?.pod;
   const victim = pod && (verb === 'kill' || verb === 'slow') ? `/${encodeURIComponent(pod)}` : '';
-  const answer = await fetch(`api/jobs/${pathOf(job)}/${verb}${victim}`, { method: 'POST' }).catch(() => undefined);
+  const request = { method: 'POST', headers: job.needsToken ? authorization() : {} };
+  const answer = await fetch(`api/jobs/${pathOf(job)}/${verb}${victim}`, request).catch(() => undefined);
   if (!answer?.ok) notice(answer ? await answer.text() : 'Grapevine is not responding.');
 }
 
@@ -266,6 +276,7 @@ let feed;
 
 // The address is #/NAMESPACE/NAME, or #/ for all jobs. Hidden pages watch nothing.
 function route() {
+  takeToken();
   feed?.close();
   feed = undefined;
   if (document.hidden) return;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/secret.h"
 #include "operator/web/static_files.h"
 
 namespace grapevine::web {
@@ -101,6 +102,8 @@ HttpAnswer WebUi::Answer(const HttpRequest& request) {
     answer = {.status = 403, .body = kOnlyLocal};
   } else if (request.method == "POST") {
     answer = is_api ? Press(request) : HttpAnswer{.status = 405};
+  } else if (request.path == "/api/token") {
+    answer = {.type = "application/json", .body = ToText({{"valid", IsAuthorized(request)}})};
   } else {
     answer = is_api ? Get(request) : StaticFile(request.path);
   }
@@ -152,6 +155,7 @@ json WebUi::Job(const coordinator::JobKey& key) const {
   json job = JobJson(*now);
   job["events"] = history_.Events(key, now->job.metadata);
   job["buttons"] = options_.press != nullptr;
+  if (options_.press && !options_.token.empty()) job["needsToken"] = true;
   return job;
 }
 
@@ -163,11 +167,17 @@ json WebUi::Past(const coordinator::JobKey& key) const {
           {"history", history_.Series(key)}};
 }
 
+bool WebUi::IsAuthorized(const HttpRequest& request) const {
+  return options_.token.empty() ||
+         IsSameSecret(HeaderOf(request, "authorization"), "Bearer " + options_.token);
+}
+
 HttpAnswer WebUi::Press(const HttpRequest& request) const {
   if (!options_.press) return {.status = 403, .body = "This web UI is read-only."};
   if (HeaderOf(request, "origin") != "http://" + HeaderOf(request, "host")) {
     return {.status = 403, .body = "Cross-origin requests are not allowed."};
   }
+  if (!IsAuthorized(request)) return {.status = 403, .body = "The token is missing or wrong."};
   const auto parts = PartsOf(request.path);
   if (!parts || !options_.source.job({(*parts)[0], (*parts)[1]})) return NoSuchJob();
   const auto* const verb = std::ranges::find(kVerbs, (*parts)[2], &Verb::name);

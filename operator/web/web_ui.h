@@ -32,6 +32,8 @@ struct WebUiOptions {
   // Does what a key of the terminal does: + - k s q. The last two hit `pod`, if it is not empty.
   // Null: the UI is read-only. Otherwise it must be served on a loopback address only: see Answer.
   std::function<void(char key, const std::string& pod)> press;
+  // If not empty, a press needs the header `Authorization: Bearer TOKEN`. No answer contains it.
+  std::string token;
 };
 
 // True if `address`, a host with or without a port, can only be this machine.
@@ -44,6 +46,7 @@ bool IsLoopback(std::string_view address);
 //   GET /api/jobs/NAMESPACE/NAME           one of them; both as a stream for `Accept:
 //                                          text/event-stream`, see Feed
 //   POST /api/jobs/NAMESPACE/NAME/kill/POD and so on, if there is `press`
+//   GET /api/token                         whether the request has the token that a POST needs
 //
 // With `press`, requests are checked against cross-site forgery and DNS rebinding: the Host must be
 // a loopback address, and the Origin of a POST must be the UI itself. Thread-safe, but Answer must
@@ -61,6 +64,7 @@ class WebUi {
  private:
   HttpAnswer Get(const HttpRequest& request);
   HttpAnswer Press(const HttpRequest& request) const;
+  bool IsAuthorized(const HttpRequest& request) const;
   nlohmann::json Jobs() const;
   nlohmann::json Job(const coordinator::JobKey& key) const;
   nlohmann::json Past(const coordinator::JobKey& key) const;

@@ -18,7 +18,7 @@ from typing import Any
 
 SKIPPED = 77  # the exit status that ctest takes for a skipped test
 try:
-    from playwright.sync_api import Browser, Locator, Page, Route, expect, sync_playwright
+    from playwright.sync_api import Browser, Locator, Page, Request, Route, expect, sync_playwright
 except ImportError:
     print("nothing to drive a browser with: ./dev tools python")
     sys.exit(SKIPPED)
@@ -73,11 +73,13 @@ class Run:
     """A `grapevine run` of the digits that goes on for minutes."""
 
     def __init__(self, folder: pathlib.Path, *options: str) -> None:
+        self.folder = folder
         output = folder / "output"
         with open(output, "wb") as file:
             self._process = subprocess.Popen(
                 [PROGRAMS / "grapevine", "run", ROOT / "examples/digits.yaml", "--set", "training.epochs=100000",
-                 *options], cwd=folder, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
+                 *options], cwd=folder, stdin=subprocess.DEVNULL, stdout=file, stderr=file,
+                env={**os.environ, "HOME": str(folder)})
         found = None
         while found is None and self._process.poll() is None:
             time.sleep(0.005)
@@ -207,6 +209,31 @@ class PageTest(unittest.TestCase):
         self.assertEqual(run.wait(), 130)
         expect(page.locator("#state")).to_have_text(re.compile("Stopped|Running|Finishing"))
         self.troubles.clear()  # that nobody answers any more
+
+    def test_with_listen_the_buttons_need_the_token(self) -> None:
+        run = self.run_digits("--workers", "1", "--listen", "127.0.0.1:0")
+        page = self.open(run.url)
+        requests: list[Request] = []
+        page.on("request", lambda request: requests.append(request))
+        add, read_only = page.get_by_role("button", name="Add worker"), page.get_by_text("This page is read-only")
+        self.expect_members(page, 1)
+        expect(read_only).to_contain_text("web-ui.key")
+        expect(add).to_be_hidden()
+        with page.expect_response("**/api/token"):
+            page.goto(run.url + "#token=wrong")
+        expect(read_only).to_be_visible()
+        [file] = run.folder.glob("checkpoints/*/web-ui.key")
+        address = file.read_text().strip()
+        page.goto(address)
+        expect(add).to_be_visible()
+        expect(read_only).to_be_hidden()
+        page.reload()
+        add.click()
+        self.expect_members(page, 2)
+        output = (run.folder / "output").read_text()
+        self.assertIn(str(file), output)
+        sent = [request.url + request.headers.get("referer", "") for request in requests]
+        self.assertNotIn(address.partition("#token=")[2], "\n".join([output, page.url, page.content(), *sent]))
 
     def test_lists_jobs(self) -> None:
         page = self.open(self.simulate(4, 0))

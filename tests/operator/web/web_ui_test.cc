@@ -85,7 +85,7 @@ TEST(WebUi, ServesItsFilesUnderAStrictPolicy) {
 TEST(WebUi, ServesTheModulesThatItsScriptImports) {
   WebUi page({.source = TwoJobs()});
   const HttpAnswer script = Get(page, "/page.js");
-  for (const char* path : {"/charts.js", "/feed.js", "/graph.js", "/text.js"}) {
+  for (const char* path : {"/charts.js", "/feed.js", "/graph.js", "/text.js", "/token.js"}) {
     EXPECT_THAT(script.body, HasSubstr(path));
     EXPECT_THAT(Get(page, path).type, StartsWith("text/javascript")) << path;
   }
@@ -140,6 +140,29 @@ TEST_F(ButtonsTest, CannotBePressedByAnotherSite) {
   EXPECT_EQ(Get(page_, "/api/jobs", {{"host", "example.org"}}).status, 403);
   EXPECT_EQ(Get(page_, "/api/jobs", {{"host", "localhost"}}).status, 200);
   EXPECT_THAT(pressed_, IsEmpty());
+}
+
+TEST(Buttons, NeedTheTokenIfThereIsOne) {
+  int presses = 0;
+  WebUi page({.source = TwoJobs(),
+              .press = [&](char, const std::string&) { ++presses; },
+              .token = "s3cr"});
+  const auto ask = [&](const char* method, const char* path, const char* authorization) {
+    return page.Answer({.method = method,
+                        .path = path,
+                        .headers = {{"host", "localhost"},
+                                    {"origin", "http://localhost"},
+                                    {"authorization", authorization}}});
+  };
+  for (const char* wrong : {"", "Bearer ", "Bearer s3c", "Bearer s3cre", "Bearer s3cx", "s3cr"}) {
+    EXPECT_EQ(ask("POST", "/api/jobs/ml/digits/stop", wrong).status, 403) << wrong;
+    EXPECT_EQ(ask("GET", "/api/token", wrong).body, R"({"valid":false})") << wrong;
+  }
+  EXPECT_EQ(presses, 0);
+  EXPECT_EQ(ask("GET", "/api/token", "Bearer s3cr").body, R"({"valid":true})");
+  EXPECT_EQ(ask("POST", "/api/jobs/ml/digits/stop", "Bearer s3cr").status, 202);
+  EXPECT_EQ(presses, 1);
+  EXPECT_EQ(json::parse(ask("GET", "/api/jobs/ml/digits", "").body)["needsToken"], true);
 }
 
 TEST(Buttons, AreNotThereOnACluster) {
