@@ -173,9 +173,6 @@ absl::StatusOr<JoinedRun> JoinRun(const JoinCredentials& credentials, const Join
   const std::string& address = credentials.address;
   if (absl::Status status = CheckPort(address); !status.ok()) return status;
   const auto greeting = RunClient::Greet(address, kCallTimeout);
-  if (absl::IsFailedPrecondition(greeting.status())) {  // no head rejects this call
-    return ExplainCallError(absl::UnimplementedError(""), address);
-  }
   if (!greeting.ok()) return ExplainCallError(greeting.status(), address);
   if (absl::Status status = CheckGreeting(*greeting, credentials); !status.ok()) return status;
   JoinedRun joined{

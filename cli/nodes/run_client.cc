@@ -63,8 +63,11 @@ struct RunClient::Channel {
 
 absl::StatusOr<machine::v1::Greeting> RunClient::Greet(const std::string& address,
                                                        Duration timeout) {
-  return CallRun(*StubOf(address, TlsClientOfStranger()), &RunStub::Greet, machine::v1::Nothing(),
-                 "", timeout);
+  auto greeting = CallRun(*StubOf(address, TlsClientOfStranger()), &RunStub::Greet,
+                          machine::v1::Nothing(), "", timeout);
+  // No head rejects this call, so the reason must not be shown as the head's.
+  if (absl::IsFailedPrecondition(greeting.status())) return absl::UnimplementedError("");
+  return greeting;
 }
 
 RunClient::RunClient(const std::string& address, const std::string& authority, std::string token)
