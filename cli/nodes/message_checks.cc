@@ -24,15 +24,18 @@ constexpr size_t kMaxStatusBytes = 128 << 10;
 constexpr size_t kMaxWordBytes = 200;  // a pod's name with ".log" must be a valid file name
 constexpr size_t kMaxQuotedBytes = 200;
 
-// Null if it is invalid or nested too deeply: copying and writing JSON are recursive.
+bool IsDeeperThan(const json& value, int depth) {
+  if (!value.is_structured()) return false;
+  if (depth == 0) return true;
+  return std::any_of(value.begin(), value.end(),
+                     [depth](const json& inner) { return IsDeeperThan(inner, depth - 1); });
+}
+
+// Null if it is invalid or nested too deeply: unlike parsing, copying JSON is recursive.
 json ParseShallowJson(const std::string& text) {
-  bool too_deep = false;
-  const auto keep = [&](int depth, json::parse_event_t, json&) {
-    too_deep = too_deep || depth > kMaxJsonDepth;
-    return !too_deep;
-  };
-  json value = json::parse(text, keep, /*allow_exceptions=*/false);
-  return too_deep || value.is_discarded() ? json() : std::move(value);
+  json value = json::parse(text, nullptr, /*allow_exceptions=*/false);
+  if (value.is_discarded() || IsDeeperThan(value, kMaxJsonDepth)) return nullptr;
+  return value;
 }
 
 // True for a short text of letters, digits and `signs`.

@@ -37,9 +37,10 @@ class NodeRegistryFixture : public ::testing::Test {
     return registry_.Join(OfferOf(name), "10.0.0.2", absl::OkStatus()).value();
   }
   void MakePod(const std::string& name, const std::string& node) {
-    const nlohmann::json pod = {
+    nlohmann::json pod = {
         {"metadata", {{"name", name}, {"labels", {{api::kWorkerGroupLabel, node}}}}},
         {"spec", {{"nodeName", node}}}};
+    pod["spec"]["containers"][0]["terminationMessagePolicy"] = "FallbackToLogsOnError";
     ASSERT_TRUE(head_.Create(controller::kPods, pod).ok());
   }
   // "gone" if there is no such pod, "deleted" while it ends.
