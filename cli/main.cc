@@ -155,6 +155,9 @@ void TakeJobFromListen(cli::RunOptions& options) {
   options.listen = "";
 }
 
+// An unset shell variable must not select the option's default.
+std::string NotEmpty(const std::string& value) { return value.empty() ? "must not be empty" : ""; }
+
 CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
   CLI::App* join = app.add_subcommand(
       "join", "Add this node's workers to a job started with grapevine run --listen.");
@@ -162,12 +165,19 @@ CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
       "The workers run the command that the head sends, so start this in the script's folder.\n"
       "Ctrl-C makes this node's workers leave the job. Press it twice to kill them.\n"
       "The exit status has the same meaning as for grapevine run.");
-  join->add_option("address", options.credentials.address,
-                   "HOST:PORT of the head. Default: the head that you started in the same folder, "
-                   "if both nodes share your home folder.");
-  join->add_option("--token", options.credentials.token,
-                   "The token that the head shows, and writes to a file in ~/.grapevine. Required "
-                   "with an address.");
+  CLI::Option* address = join->add_option(
+      "address", options.credentials.address,
+      "HOST:PORT of the head. Default: the head that you started in the same folder, "
+      "if both nodes share your home folder.");
+  CLI::Option* token = join->add_option(
+      "--token", options.credentials.token,
+      "The token that the head shows, and writes to a file in ~/.grapevine. Required "
+      "with an address.");
+  join->add_option("--run", options.run,
+                   "The job to join, by its UID or by the id of its head's Slurm job. Both nodes "
+                   "must share your home folder. Required if several heads run in this folder.")
+      ->check(NotEmpty)
+      ->excludes(address, token);
   join->add_option("--workers", options.workers,
                    "The number of workers on this node. Default: as many as it has GPUs for, or 1.")
       ->check(CLI::Range(1, 1000));

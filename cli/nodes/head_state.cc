@@ -1,5 +1,7 @@
 #include "cli/nodes/head_state.h"
 
+#include <utility>
+
 #include "api/object_fields.h"
 #include "base/secret.h"
 
@@ -13,10 +15,11 @@ constexpr int kHeadStateFormat = 1;
 
 // The keys are those of released files and must not change.
 std::string SerializeHeadState(const HeadState& state) {
-  const nlohmann::json saved = {{"format", kHeadStateFormat}, {"token", state.token},
-                                {"port", state.port},         {"secret", state.secret},
-                                {"terms", state.config_hash}, {"machines", state.nodes},
-                                {"graph", state.graph}};
+  nlohmann::json saved = {{"format", kHeadStateFormat}, {"token", state.token},
+                          {"port", state.port},         {"secret", state.secret},
+                          {"terms", state.config_hash}, {"machines", state.nodes},
+                          {"graph", state.graph}};
+  if (!state.slurm_jobs.empty()) saved["slurmJobs"] = state.slurm_jobs;
   return saved.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
@@ -24,12 +27,17 @@ std::optional<HeadState> ParseHeadState(const std::string& text) {
   const nlohmann::json saved = nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
   if (api::Child(saved, "format") != kHeadStateFormat) return std::nullopt;
   const nlohmann::json& port = api::Child(saved, "port");
+  std::set<std::string> slurm_jobs;
+  for (const nlohmann::json& id : api::Child(saved, "slurmJobs")) {
+    if (id.is_string()) slurm_jobs.insert(id.get<std::string>());
+  }
   return HeadState{.token = api::Text(saved, "token"),
                    .port = port.is_number_integer() ? port.get<int>() : 0,
                    .secret = api::Child(saved, "secret"),
                    .config_hash = api::Text(saved, "terms"),
                    .nodes = api::Child(saved, "machines"),
-                   .graph = api::Child(saved, "graph")};
+                   .graph = api::Child(saved, "graph"),
+                   .slurm_jobs = std::move(slurm_jobs)};
 }
 
 std::string ConfigHash(const std::string& release, const api::TrainingJobSpec& spec,

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 
 #include "api/training_job.h"
@@ -12,11 +13,12 @@ namespace grapevine::nodes {
 // What the head saves in machines.json, so that the other nodes can reconnect after --resume.
 struct HeadState {
   std::string token;
-  int port = 0;             // of the coordinator; 0: unknown
-  nlohmann::json secret;    // the Secret with the certificate authority
-  std::string config_hash;  // see ConfigHash
-  nlohmann::json nodes;     // from NodeRegistry::Save; null if there are none
-  nlohmann::json graph;     // the CommunicationGraph; null without nodes
+  int port = 0;                      // of the coordinator; 0: unknown
+  nlohmann::json secret;             // the Secret with the certificate authority
+  std::string config_hash;           // see ConfigHash
+  nlohmann::json nodes;              // from NodeRegistry::Save; null if there are none
+  nlohmann::json graph;              // the CommunicationGraph; null without nodes
+  std::set<std::string> slurm_jobs;  // the ids of those in which the head has run
 
   bool operator==(const HeadState&) const = default;
 };

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "base/printable.h"
 #include "base/program_exit.h"
@@ -11,6 +12,7 @@
 #include "cli/local/memory_file.h"
 #include "cli/local/process_kubelet.h"
 #include "cli/local/stop_signals.h"
+#include "cli/nodes/credentials_folder.h"
 #include "cli/nodes/joined_run.h"
 #include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_mirror.h"
@@ -72,9 +74,10 @@ class NodeAgent {
   // Shows the rest of their output, and erases the status.
   void FinishScripts(Session& session);
   int Abort(Session& session, const std::string& why);
-  std::optional<JoinCredentials> FindCredentials() const;
+  std::vector<PublishedHead> FindHeads() const;
+  std::string WhyNoHead() const;
+  absl::StatusOr<JoinedRun> TryToJoin();
   absl::StatusOr<JoinedRun> JoinWithin(Duration timeout);
-  bool CredentialsChangeSoon();
   void PrintJoined(const JoinedRun& run);
   int RunSessions();
   // These return the exit status, or kRejoin to join again; nullopt: the session goes on.
@@ -139,39 +142,61 @@ int NodeAgent::Abort(Session& session, const std::string& why) {
   return Fail(absl::AbortedError(why));
 }
 
-std::optional<JoinCredentials> NodeAgent::FindCredentials() const {
-  if (!options_.credentials.address.empty()) return options_.credentials;
-  return ReadCredentials(CredentialsFileOf(options_.key.empty() ? WorkingFolder() : options_.key));
+// None if the command line has an address. A node that has joined stays with its job, which keeps
+// its token when it is resumed.
+std::vector<PublishedHead> NodeAgent::FindHeads() const {
+  if (!options_.credentials.address.empty()) return {};
+  const CredentialsFolder folder = CredentialsFolder::OfThisUser();
+  std::vector<PublishedHead> heads =
+      options_.run.empty() ? folder.FindByKey(options_.key.empty() ? WorkingFolder() : options_.key)
+                           : folder.FindByRun(options_.run);
+  std::erase_if(heads, [this](const PublishedHead& head) {
+    return has_joined_ && head.credentials.token != credentials_.token;
+  });
+  return heads;
+}
+
+std::string NodeAgent::WhyNoHead() const {
+  if (!options_.run.empty()) {
+    return fmt::format(
+        "--run: found no head with the UID or the Slurm job id {}; it has not started or has "
+        "ended, or this node does not share its home folder",
+        options_.run);
+  }
+  if (!options_.key.empty()) {
+    return "task 0 has not started the head, or this node does not share its home folder";
+  }
+  return fmt::format(
+      "found no head that you started in {}; pass the address and the token that grapevine run "
+      "--listen shows",
+      WorkingFolder());
+}
+
+absl::StatusOr<JoinedRun> NodeAgent::TryToJoin() {
+  if (!options_.credentials.address.empty()) return JoinRun(credentials_, options_);
+  const std::vector<PublishedHead> heads = FindHeads();
+  if (heads.empty()) return absl::UnavailableError(WhyNoHead());
+  const absl::StatusOr<PublishedHead> head = ChooseHead(heads, CheckHeadAnswers);
+  if (!head.ok()) return head.status();
+  credentials_ = head->credentials;
+  absl::StatusOr<JoinedRun> run = JoinRun(credentials_, options_);
+  if (run.ok() && heads.size() > 1) {
+    Print(output::Info(fmt::format("chose the job {}, the only one of {} whose head answers",
+                                   head->uid, heads.size())));
+  }
+  return run;
 }
 
 // Cancelled by a signal.
 absl::StatusOr<JoinedRun> NodeAgent::JoinWithin(Duration timeout) {
   const Time began = clock_.Now();
   for (bool first = true;; first = false) {
-    absl::StatusOr<JoinedRun> run = absl::UnavailableError(
-        options_.key.empty()
-            ? fmt::format("found no head that you started in {}; pass the address and --token that "
-                          "grapevine run --listen shows",
-                          WorkingFolder())
-            : "task 0 has not started the head, or this node does not share its home folder");
-    const auto credentials = FindCredentials();
-    if (credentials && (!has_joined_ || credentials->token == credentials_.token)) {
-      credentials_ = *credentials;
-      run = JoinRun(credentials_, options_);
-    }
-    if (run.ok() || clock_.Now() - began >= timeout) return run;
-    if (!absl::IsUnavailable(run.status()) && !CredentialsChangeSoon()) return run;
+    absl::StatusOr<JoinedRun> run = TryToJoin();
+    if (!absl::IsUnavailable(run.status()) || clock_.Now() - began >= timeout) return run;
     if (first) Print(output::kWaitingForHead());
     if (signals_.count() > 0 || signals_.Wait(kSyncPeriod) != Request::kNone)
       return absl::CancelledError("stopped");
   }
-}
-
-// A new head listens a moment before it replaces the file that a crashed one has left.
-bool NodeAgent::CredentialsChangeSoon() {
-  if (!options_.credentials.address.empty()) return false;
-  signals_.Wait(1s);
-  return FindCredentials() != credentials_;
 }
 
 void NodeAgent::PrintJoined(const JoinedRun& run) {
@@ -263,8 +288,8 @@ std::optional<int> NodeAgent::OnNoAnswer(Session& session) {
   }
   if (now < session.next_search) return std::nullopt;
   session.next_search = now + kSearchPeriod;
-  const auto newest = FindCredentials();
-  if (newest && newest->token == credentials_.token && newest->address != credentials_.address) {
+  const std::vector<PublishedHead> heads = FindHeads();
+  if (!heads.empty() && heads.front().credentials.address != credentials_.address) {
     Print(output::kHeadMoved());
     return kRejoin;
   }

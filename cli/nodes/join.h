@@ -13,7 +13,9 @@ namespace grapevine::nodes {
 // The command line of `grapevine join`; its --help explains each option.
 struct JoinOptions {
   JoinCredentials credentials;  // empty: read from ~/.grapevine
-  std::string key;              // names that file: a step of Slurm; empty: the working folder
+  // These select the head in that folder. If both are empty, it is that of the working folder.
+  std::string run;  // a UID, or the id of a Slurm job
+  std::string key;  // a step of Slurm
   std::optional<int> workers;
   std::optional<int> gpus_per_worker;  // nullopt: as in the head's job
   std::string dataset_path;

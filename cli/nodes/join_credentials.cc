@@ -55,15 +55,7 @@ std::string ToArguments(const JoinCredentials& credentials) {
   return fmt::format("{} --token {}", credentials.address, credentials.token);
 }
 
-std::string CredentialsFile(const std::string& home, std::string_view key) {
-  return fmt::format("{}/.grapevine/{}", home, HashText(key, 8));
-}
-
 std::optional<JoinCredentials> ReadCredentials(const std::string& file) {
-  // Opening the folder makes an NFS client forget that the file was missing.
-  std::error_code ignored;
-  const std::filesystem::directory_iterator folder(std::filesystem::path(file).parent_path(),
-                                                   ignored);
   JoinCredentials credentials;
   std::string option;
   std::ifstream(file) >> credentials.address >> option >> credentials.token;

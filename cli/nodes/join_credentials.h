@@ -28,10 +28,7 @@ absl::Status CheckCredentials(const JoinCredentials& credentials);
 // "ADDRESS --token TOKEN", as `grapevine join` takes it.
 std::string ToArguments(const JoinCredentials& credentials);
 
-// The head writes its credentials to a file in the user's home folder, for nodes that share it.
-// `key` identifies the head: its working folder, or its Slurm step.
-std::string CredentialsFile(const std::string& home, std::string_view key);
-// nullopt if the file has none.
+// Reads the text of ToArguments; nullopt if the file has none.
 std::optional<JoinCredentials> ReadCredentials(const std::string& file);
 
 // Replaces `file` at once by one that only this user can read. Makes its folders.

@@ -186,6 +186,16 @@ absl::StatusOr<JoinedRun> JoinRun(const JoinCredentials& credentials, const Join
   return joined;
 }
 
+absl::Status CheckHeadAnswers(const JoinCredentials& credentials) {
+  const std::string& address = credentials.address;
+  if (absl::Status status = CheckPort(address); !status.ok()) return status;
+  const auto greeting = RunClient::Greet(address, kCallTimeout);
+  if (!greeting.ok()) return ExplainCallError(greeting.status(), address);
+  if (IsTokenOf(credentials.token, greeting->authority())) return absl::OkStatus();
+  return absl::UnavailableError(
+      fmt::format("the head is gone: another job now listens on its address, {}", address));
+}
+
 bool AnotherHeadListens(const JoinCredentials& credentials) {
   const auto greeting = RunClient::Greet(credentials.address, 1s);
   return greeting.ok() && !IsTokenOf(credentials.token, greeting->authority());

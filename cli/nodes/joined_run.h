@@ -26,6 +26,9 @@ struct JoinedRun {
 // InvalidArgument says what the user has to change.
 absl::StatusOr<JoinedRun> JoinRun(const JoinCredentials& credentials, const JoinOptions& options);
 
+// Ok if the head that these credentials belong to answers at their address.
+absl::Status CheckHeadAnswers(const JoinCredentials& credentials);
+
 // True if the head of another job answers at the address.
 bool AnotherHeadListens(const JoinCredentials& credentials);
 

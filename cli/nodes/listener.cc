@@ -1,6 +1,7 @@
 #include "cli/nodes/listener.h"
 
 #include <chrono>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -11,6 +12,7 @@
 #include "base/secret.h"
 #include "base/tcp_address.h"
 #include "cli/local/host.h"
+#include "cli/nodes/credentials_folder.h"
 #include "cli/nodes/fingerprints.h"
 #include "cli/nodes/listen_options.h"
 #include "cli/nodes/run_service.h"
@@ -204,10 +206,13 @@ void Listener::Announce() {
   credentials_ = {.address = HostPort(host.empty() ? "127.0.0.1" : host, engine_->topology_port()),
                   .token = authority_.token};
   SaveState(/*with_nodes=*/true);
-  WriteCredentials();
-  messages_.Put(output::kJoinHint(credentials_.address, credentials_files_.empty()
-                                                            ? options_.folder.head_state_file()
-                                                            : credentials_files_.front()));
+  const std::string file = WriteCredentials();
+  messages_.Put(output::kJoinHint(credentials_.address,
+                                  file.empty() ? options_.folder.head_state_file() : file));
+  if (!file.empty()) {
+    messages_.Put(output::Info("with a shared home folder: grapevine join --run " +
+                               options_.file.job.metadata.uid));
+  }
   if (hosts.size() > 1) {
     messages_.Put(output::Info(fmt::format("if other nodes cannot reach {}, try {}", host,
                                            absl::StrJoin(hosts.begin() + 1, hosts.end(), " or "))));
@@ -222,20 +227,31 @@ void Listener::Announce() {
   }
 }
 
-void Listener::WriteCredentials() {
-  std::vector<std::string> keys = {WorkingFolder()};
-  if (const auto slurm = OwnSlurmTask(); slurm && slurm->tasks > 1) keys.push_back(slurm->step);
-  for (const std::string& key : keys) {
-    const std::string file = CredentialsFileOf(key);
-    const absl::Status status = file.empty()
-                                    ? absl::NotFoundError("HOME is not set")
-                                    : WritePrivately(file, ToArguments(credentials_) + "\n");
-    if (status.ok()) {
-      credentials_files_.push_back(file);
-    } else {
-      messages_.Put(output::Warning(std::string(status.message())));
-    }
+// Includes those before --resume, since nodes that were submitted then still name them.
+std::set<std::string> Listener::SlurmJobs() const {
+  std::set<std::string> ids = previous_ ? previous_->slurm_jobs : std::set<std::string>();
+  if (const auto slurm = OwnSlurmTask()) ids.insert(slurm->job);
+  if (const char* id = std::getenv("SLURM_JOB_ID"); id != nullptr && *id != '\0') {
+    ids.insert(id);  // a job of an array has two ids
   }
+  return ids;
+}
+
+std::string Listener::WriteCredentials() {
+  std::vector<std::string> keys = {WorkingFolder()};
+  for (const std::string& id : SlurmJobs()) keys.push_back(KeyOfSlurmJob(id));
+  if (const auto slurm = OwnSlurmTask(); slurm && slurm->tasks > 1) keys.push_back(slurm->step);
+  const CredentialsFolder folder = CredentialsFolder::OfThisUser();
+  std::string first;
+  for (const std::string& key : keys) {
+    const auto file = folder.Publish({options_.file.job.metadata.uid, credentials_}, key);
+    if (!file.ok()) {
+      messages_.Put(output::Warning(std::string(file.status().message())));
+      break;
+    }
+    if (first.empty()) first = *file;
+  }
+  return first;
 }
 
 std::string Listener::JoinCommand() const { return "grapevine join " + ToArguments(credentials_); }
@@ -281,7 +297,8 @@ void Listener::SaveState(bool with_nodes) {
                         .secret = authority_.secret,
                         .config_hash = config_hash_,
                         .nodes = has_nodes ? registry_->Save() : json(),
-                        .graph = graph.ok() ? *std::move(graph) : json()};
+                        .graph = graph.ok() ? *std::move(graph) : json(),
+                        .slurm_jobs = SlurmJobs()};
   const absl::Status status =
       WritePrivately(options_.folder.head_state_file(), SerializeHeadState(state));
   if (!status.ok() && !save_failed_) messages_.Put(output::Warning(std::string(status.message())));
@@ -290,11 +307,8 @@ void Listener::SaveState(bool with_nodes) {
 }
 
 void Listener::Close(files::JobResult result, Duration timeout) {
+  CredentialsFolder::OfThisUser().Withdraw({options_.file.job.metadata.uid, credentials_});
   std::error_code ignored;
-  for (const std::string& file : credentials_files_) {
-    // A later job in the same folder may have replaced it.
-    if (ReadCredentials(file) == credentials_) std::filesystem::remove(file, ignored);
-  }
   std::filesystem::remove(description_.mark(), ignored);
   SaveState(/*with_nodes=*/false);
   registry_->Finish(result);

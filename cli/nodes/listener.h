@@ -66,7 +66,9 @@ class Listener {
   v1::Greeting Greeting() const;
   void WarnOfWrongToken(const std::string& host);
   void RestoreNodes();
-  void WriteCredentials();
+  std::set<std::string> SlurmJobs() const;
+  // Returns the file with the credentials; empty if none could be written.
+  std::string WriteCredentials();
   void WarnIfTrainingCannotStart();
   void SaveState(bool with_nodes);
   std::set<std::string> ReadyPods() const;
@@ -89,7 +91,6 @@ class Listener {
   const Clock* clock_ = nullptr;
   assembly::JobEngine* engine_ = nullptr;
   std::unique_ptr<NodeRegistry> registry_;
-  std::vector<std::string> credentials_files_;
   std::string saved_versions_;  // of the registry and the graph, at the last SaveState
   bool save_failed_ = false;
   std::string start_warning_;  // the last one of WarnIfTrainingCannotStart

@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "cli/local/gpus.h"
 #include "cli/local/host.h"
-#include "cli/nodes/join_credentials.h"
 #include "fmt/format.h"
 
 namespace grapevine::nodes {
@@ -137,11 +136,6 @@ std::optional<SlurmTask> OwnSlurmTask() {
 std::string WorkingFolder() {
   std::error_code ignored;
   return std::filesystem::current_path(ignored);
-}
-
-std::string CredentialsFileOf(const std::string& key) {
-  const char* home = std::getenv("HOME");
-  return home == nullptr || *home == '\0' ? "" : CredentialsFile(home, key);
 }
 
 }  // namespace grapevine::nodes

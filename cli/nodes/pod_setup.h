@@ -51,7 +51,5 @@ int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template);
 // Of this process.
 std::optional<SlurmTask> OwnSlurmTask();
 std::string WorkingFolder();
-// The file with the credentials of the head that `key` names; empty if this user has no home.
-std::string CredentialsFileOf(const std::string& key);
 
 }  // namespace grapevine::nodes

@@ -92,7 +92,7 @@ class Machine:
 
     def invitation(self):
         """The arguments for `grapevine join`, of the run on this machine."""
-        return until(lambda: [file.read_text().split() for file in self.folder.glob(".grapevine/????????")],
+        return until(lambda: [file.read_text().split() for file in self.folder.glob(".grapevine/*-????????????")],
                      lambda: "an invitation")[0]
 
     def report(self):

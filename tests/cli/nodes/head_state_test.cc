@@ -18,6 +18,12 @@ TEST(HeadState, ReadsAndWritesTheReleasedKeys) {
   EXPECT_EQ(ParseHeadState(text), state);
 }
 
+TEST(HeadState, KeepsTheSlurmJobs) {
+  const HeadState state{.slurm_jobs = {"7", "8_1"}};
+  EXPECT_EQ(ParseHeadState(SerializeHeadState(state)), state);
+  EXPECT_EQ(ParseHeadState(R"({"format":1,"slurmJobs":[7,{}]})"), HeadState());
+}
+
 TEST(HeadState, RejectsOtherFormats) {
   for (const char* text : {"", "{", "[]", "{}", R"({"format":2})"}) {
     EXPECT_EQ(ParseHeadState(text), std::nullopt) << text;

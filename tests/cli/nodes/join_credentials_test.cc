@@ -34,11 +34,10 @@ TEST(JoinCredentials, WrongPartsAreNamedWithoutTheToken) {
 TEST(JoinCredentials, OnlyItsUserCanReadTheFile) {
   const TemporaryFolder home;
   const JoinCredentials credentials{"lab:7070", MakeToken("ours")};
-  const std::string file = CredentialsFile(home.path(), "/work");
+  const std::string file = home.path() + "/folder/file";
   EXPECT_EQ(ReadCredentials(file), std::nullopt);
   ASSERT_TRUE(WritePrivately(file, ToArguments(credentials)).ok());
   EXPECT_EQ(ReadCredentials(file), credentials);
-  EXPECT_EQ(ReadCredentials(CredentialsFile(home.path(), "/other")), std::nullopt);
   using std::filesystem::perms;
   EXPECT_EQ(std::filesystem::status(file).permissions(), perms::owner_read | perms::owner_write);
   EXPECT_FALSE(WritePrivately(file + "/below", "").ok());

@@ -6,6 +6,7 @@
 
 #include "api/identity.h"
 #include "base/certificate.h"
+#include "cli/nodes/credentials_folder.h"
 #include "cli/nodes/run_service.h"
 #include "cli/run/local_operator.h"
 #include "fmt/format.h"
@@ -77,7 +78,8 @@ TEST_F(JoinRunTest, AClockThatIsOffIsNamed) {
 TEST(Listener, WrongTokensLeaveNothingBehind) {
   const TemporaryFolder folder;
   setenv("HOME", folder.path().c_str(), /*overwrite=*/1);
-  const files::JobFile file = files::LoadJobFile({.command = {"true"}}, "").value();
+  files::JobFile file = files::LoadJobFile({.command = {"true"}}, "").value();
+  file.object["metadata"]["uid"] = file.job.metadata.uid = "uid";
   const auto listener = Listener::Open({.listen = "127.0.0.1:0",
                                         .file = file,
                                         .folder = files::RunFolder(folder.path()),
@@ -86,7 +88,8 @@ TEST(Listener, WrongTokensLeaveNothingBehind) {
   cli::LocalOperator local({.metrics_address = "127.0.0.1:0", .listener = listener.get()});
   ASSERT_TRUE(local.Start(file.object).ok());
   local.Tick({});
-  const auto [address, token] = ReadCredentials(CredentialsFileOf(WorkingFolder())).value();
+  const auto [address, token] =
+      CredentialsFolder::OfThisUser().FindByKey(WorkingFolder()).at(0).credentials;
   const std::string authority = RunClient::Greet(address, 60s)->authority();
   const auto knock = [&, address = address](int connections) {
     for (int i = 0; i < connections; ++i) {
