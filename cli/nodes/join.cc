@@ -9,13 +9,13 @@
 #include "base/run_to_end.h"
 #include "base/text.h"
 #include "cli/local/api_server.h"
-#include "cli/local/memory_file.h"
 #include "cli/local/process_kubelet.h"
 #include "cli/local/stop_signals.h"
 #include "cli/nodes/credentials_folder.h"
 #include "cli/nodes/joined_run.h"
 #include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_mirror.h"
+#include "cli/nodes/worker_files.h"
 #include "cli/output/messages.h"
 #include "cli/output/printer.h"
 #include "fmt/format.h"
@@ -60,7 +60,7 @@ class NodeAgent {
     std::unique_ptr<output::ScriptOutput> scripts;  // null: their output is not shown
     std::string chief;                              // its pod, as the head last said
     std::string progress;                           // the same, for a terminal
-    local::MemoryFile token_file;
+    std::unique_ptr<local::PrivateFile> token_file;
     local::ApiServer server;
     PodMirror mirror{&server};
     local::ProcessKubelet kubelet;
@@ -101,10 +101,10 @@ NodeAgent::Session::Session(JoinedRun joined, const std::string& token, output::
                             const Clock* clock)
     : run(std::move(joined)),
       scripts(output::MakeScriptOutput(run.pods.scripted, mode)),
-      token_file(token),
+      token_file(MakeTokenFile(token, run.folder)),
       kubelet(&server, clock,
               {.node_name = run.welcome.name(),
-               .log_directory = run.log_folder,
+               .log_directory = run.folder.logs(),
                .mount =
                    [this](const nlohmann::json& pod, Command& command) {
                      Prepare(run.pods, pod, command);
@@ -112,7 +112,7 @@ NodeAgent::Session::Session(JoinedRun joined, const std::string& token, output::
                    },
                .script_output = scripts.get(),
                .terminal_columns = scripts ? output::TerminalColumns() : 0}) {
-  run.pods.variables["GRAPEVINE_TOKEN"] = token_file.path();
+  run.pods.variables["GRAPEVINE_TOKEN"] = token_file->path();
   next_progress = clock->Now() + kProgressPeriod;
   kubelet.Start();
 }
@@ -202,7 +202,7 @@ absl::StatusOr<JoinedRun> NodeAgent::JoinWithin(Duration timeout) {
 void NodeAgent::PrintJoined(const JoinedRun& run) {
   Print(output::Info(fmt::format("joined {} at {} as {}, with {}", run.job, credentials_.address,
                                  run.welcome.name(), Counted(run.pods.workers, "worker"))));
-  Print(output::kNodeLogs(run.log_folder));
+  Print(output::kNodeLogs(run.folder.logs()));
   if (!run.saves) Print(output::kNoSharedCheckpoints());
   if (!run.welcome.reachable()) Print(output::kOutgoingOnly(run.welcome.host()));
 }
@@ -261,7 +261,7 @@ std::optional<int> NodeAgent::Tick(Session& session) {
   const std::string why(orders.status().message());
   if (absl::IsFailedPrecondition(orders.status())) {
     return Abort(session, fmt::format("the head removed this node: {}\nlogs in {}", why,
-                                      Printable(session.run.log_folder)));
+                                      Printable(session.run.folder.logs())));
   }
   if (absl::IsNotFound(orders.status())) {
     Print(output::kRemovedByHead());

@@ -130,9 +130,11 @@ absl::Status SetUpNode(const machine::v1::Description& run, const JoinOptions& o
   const bool shared = fs::exists(run.mark(), ignored);
   joined.saves = shared || run.mark().empty();
   if (!joined.saves) pods.variables["GRAPEVINE_CHECKPOINTS"] = "none";
-  const auto folder = files::RunFolder::Create(
+  auto folder = files::RunFolder::Create(
       shared ? job->spec.checkpoint.path : WorkingFolder() + "/checkpoints", job->metadata.uid);
-  if (folder.ok()) joined.log_folder = folder->logs();
+  // The working folder may be read-only. It would only get the logs.
+  if (!folder.ok() && !shared) folder = files::RunFolder::Create("", job->metadata.uid);
+  if (folder.ok()) joined.folder = *folder;
   return folder.status();
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "cli/files/run_folder.h"
 #include "cli/nodes/join.h"
 #include "cli/nodes/join_credentials.h"
 #include "cli/nodes/machine.pb.h"
@@ -16,10 +17,10 @@ namespace grapevine::nodes {
 struct JoinedRun {
   std::unique_ptr<RunClient> client;
   machine::v1::Welcome welcome;
-  std::string job;  // its name
-  std::string log_folder;
-  bool saves = false;  // this node sees the head's checkpoints
-  PodSetup pods;       // without the token
+  std::string job;          // its name
+  files::RunFolder folder;  // on this node
+  bool saves = false;       // this node sees the head's checkpoints
+  PodSetup pods;            // without the token
 };
 
 // Checks that this node matches the head, and joins the job. Unavailable if it may work later;

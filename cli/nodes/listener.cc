@@ -16,6 +16,7 @@
 #include "cli/nodes/fingerprints.h"
 #include "cli/nodes/listen_options.h"
 #include "cli/nodes/run_service.h"
+#include "cli/nodes/worker_files.h"
 #include "cli/output/messages.h"
 #include "fmt/format.h"
 #include "operator/training_job/apply.h"
@@ -48,7 +49,7 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(ListenerOptions options
                                                   std::string(loaded.status().message())));
   }
   listener->authority_ = *std::move(loaded);
-  listener->token_file_.emplace(listener->authority_.token);
+  listener->token_file_ = MakeTokenFile(listener->authority_.token, listener->options_.folder);
   listener->DescribeJob();
   return listener;
 }

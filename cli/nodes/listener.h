@@ -11,7 +11,7 @@
 #include "base/inbox.h"
 #include "cli/files/job_file.h"
 #include "cli/files/run_folder.h"
-#include "cli/local/memory_file.h"
+#include "cli/local/private_file.h"
 #include "cli/local/probe_port.h"
 #include "cli/nodes/head_authority.h"
 #include "cli/nodes/head_state.h"
@@ -82,7 +82,7 @@ class Listener {
   std::string peer_address_;           // GRAPEVINE_LISTEN of the head's workers
   HeadAuthority authority_;
   JoinCredentials credentials_;
-  std::optional<local::MemoryFile> token_file_;
+  std::unique_ptr<local::PrivateFile> token_file_;
   std::unique_ptr<local::ProbePort> probe_port_;
   v1::Description description_;
   std::string config_hash_;

@@ -22,9 +22,9 @@
 #include "cli/files/run_folder.h"
 #include "cli/files/run_lock.h"
 #include "cli/local/gpus.h"
-#include "cli/local/memory_file.h"
 #include "cli/local/stop_signals.h"
 #include "cli/nodes/join.h"
+#include "cli/nodes/worker_files.h"
 #include "cli/output/messages.h"
 #include "cli/run/failed_start.h"
 #include "cli/run/local_operator.h"
@@ -183,7 +183,7 @@ void FailIfStartFailed(LocalOperator& local, api::TrainingJob& job) {
 
 // Slurm and service managers send SIGTERM to the workers too, which would all leave the job before
 // one has written the final checkpoint. They stay while this file is not empty.
-void SetStopping(const local::MemoryFile& stop_file, bool stopping) {
+void SetStopping(const local::PrivateFile& stop_file, bool stopping) {
   std::error_code ignored;  // the workers then leave
   std::filesystem::resize_file(stop_file.path(), stopping ? 1 : 0, ignored);
 }
@@ -191,7 +191,7 @@ void SetStopping(const local::MemoryFile& stop_file, bool stopping) {
 // Shows the job until it is over or a second Ctrl-C comes.
 void Watch(LocalOperator& local, console::RunSession& session, console::Display& display,
            bool listens, bool ends_if_start_fails, const sigset_t& blocked,
-           const local::MemoryFile& stop_file) {
+           const local::PrivateFile& stop_file) {
   using Request = local::StopSignals::Request;
   const RealClock clock;
   local::StopSignals signals(blocked);
@@ -265,8 +265,8 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   if (!plan.ok()) return Fail(plan.status());
   const auto listener = OpenListener(options, *plan);
   if (!listener.ok()) return Fail(listener.status());
-  const local::MemoryFile stop_file("");
-  plan->pods.variables["GRAPEVINE_STOP_FILE"] = stop_file.path();
+  const auto stop_file = nodes::MakeStopFile(plan->folder);
+  plan->pods.variables["GRAPEVINE_STOP_FILE"] = stop_file->path();
   const auto scripts = output::MakeScriptOutput(plan->pods.scripted, options.output);
   LocalOperator local({.metrics_address = options.metrics,
                        .log_folder = plan->folder.logs(),
@@ -287,10 +287,10 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   console::Display display(plan->folder.logs(), local.Url(), local.ButtonsUrl(),
                            *listener ? (*listener)->JoinCommand() : "", scripts.get());
   Watch(local, session, display, options.listen.has_value(), EndsIfStartFails(*plan), signals,
-        stop_file);
+        *stop_file);
   const files::Outcome outcome = session.MakeOutcome(clock.Now());
   display.Close(session, clock.Now());
-  SetStopping(stop_file, false);  // the workers that are left must obey SIGTERM again
+  SetStopping(*stop_file, false);  // the workers that are left must obey SIGTERM again
   local.Stop(outcome.result);
   // Not fmt::print, which throws if the terminal is closed.
   std::fputs(console::Summary(outcome, plan->folder, output::StyleOfStdout()).c_str(), stdout);

@@ -1,7 +1,11 @@
 #include "worker/assembly/member_credentials.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
 #include <chrono>
-#include <fstream>
+#include <cstring>
 #include <utility>
 
 #include "base/certificate.h"
@@ -13,15 +17,22 @@ namespace {
 constexpr size_t kMaxTokenBytes = 16 << 10;
 
 absl::StatusOr<std::string> ReadToken(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
   std::string token(kMaxTokenBytes + 1, '\0');
-  file.read(token.data(), static_cast<std::streamsize>(token.size()));
-  token.resize(static_cast<size_t>(file.gcount()));
+  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const ssize_t bytes = fd < 0 ? -1 : read(fd, token.data(), token.size());
+  const int error = errno;
+  if (fd >= 0) close(fd);
+  if (bytes < 0) {
+    return absl::NotFoundError(fmt::format(
+        "GRAPEVINE_TOKEN: cannot read {}: {}; a worker in a container needs access to this path",
+        path, std::strerror(error)));
+  }
+  token.resize(static_cast<size_t>(bytes));
   while (!token.empty() && (token.back() == '\n' || token.back() == '\r')) token.pop_back();
   if (token.empty() || token.size() > kMaxTokenBytes) {
     return absl::NotFoundError(
         fmt::format("GRAPEVINE_TOKEN must be a file with a token of at most {} bytes, got {} ({})",
-                    kMaxTokenBytes, path, token.empty() ? "missing or empty" : "too long"));
+                    kMaxTokenBytes, path, token.empty() ? "empty" : "too long"));
   }
   return token;
 }
@@ -48,15 +59,16 @@ MemberCredentials::MemberCredentials(std::string token, TlsIdentity first)
 
 absl::StatusOr<topology::v1::Proof> MemberCredentials::Prove() {
   absl::StatusOr<std::string> token = ReadToken(token_);
-  if (!token.ok()) return token.status();
   absl::StatusOr<std::string> key = MakeKey();
   if (!key.ok()) return key.status();
   absl::StatusOr<std::string> request = MakeRequest(*key);
   if (!request.ok()) return request.status();
   topology::v1::Proof proof;
-  proof.set_token(*std::move(token));
   proof.set_request(*std::move(request));
   MutexLock lock(mutex_);
+  if (token.ok()) last_token_ = *token;
+  if (last_token_.empty()) return token.status();
+  proof.set_token(last_token_);
   next_key_ = *std::move(key);
   return proof;
 }

@@ -22,7 +22,8 @@ class MemberCredentials {
   static absl::StatusOr<std::unique_ptr<MemberCredentials>> Make(std::string token,
                                                                  std::string trusted);
 
-  // Makes a proof with a new key.
+  // Makes a proof with a new key. If the file cannot be read, as when its shared folder is
+  // unavailable, the proof has the token that was read last.
   absl::StatusOr<topology::v1::Proof> Prove();
   // Takes a certificate for the key of the last proof. FailedPrecondition if it is for another key;
   // then nothing changes.
@@ -36,6 +37,7 @@ class MemberCredentials {
 
   const std::string token_;
   mutable Mutex mutex_;
+  std::string last_token_ ABSL_GUARDED_BY(mutex_);
   std::string next_key_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<const TlsIdentity> identity_ ABSL_GUARDED_BY(mutex_);
 };

@@ -86,7 +86,15 @@ TEST_F(CredentialsTest, ATokenThatIsNotThereIsSaidSoAndNeverShown) {
   EXPECT_THAT(std::string(status.message()), HasSubstr("(too long)"));
   EXPECT_THAT(std::string(status.message()), Not(HasSubstr("ttt")));
   std::filesystem::remove(file_);
-  EXPECT_FALSE(credentials_->Prove().ok());
+  EXPECT_THAT(std::string(credentials_->Prove().status().message()),
+              HasSubstr("No such file or directory"));
+}
+
+TEST_F(CredentialsTest, KeepsItsTokenWhileTheFileCannotBeRead) {
+  Write("first");
+  ASSERT_TRUE(credentials_->Prove().ok());
+  std::filesystem::remove(file_);
+  EXPECT_EQ(credentials_->Prove().value().token(), "first");
 }
 
 }  // namespace
