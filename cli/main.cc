@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
 #include <sstream>
 #include <string>
@@ -169,15 +170,21 @@ CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
       "address", options.credentials.address,
       "HOST:PORT of the head. Default: the head that you started in the same folder, "
       "if both nodes share your home folder.");
-  CLI::Option* token = join->add_option(
-      "--token", options.credentials.token,
-      "The token that the head shows, and writes to a file in ~/.grapevine. Required "
-      "with an address.");
+  CLI::Option* token =
+      join->add_option("--token", options.credentials.token,
+                       "The token that the head shows. Other users of this node can see it in the "
+                       "process list, so prefer --token-file or the variable GRAPEVINE_JOIN_TOKEN. "
+                       "An address requires one of the three.");
+  CLI::Option* token_file = join->add_option("--token-file", options.token_file,
+                                             "A file with the token, or a copy of the file that "
+                                             "the head names, which has its address too.")
+                                ->check(NotEmpty)
+                                ->excludes(token);
   join->add_option("--run", options.run,
                    "The job to join, by its UID or by the id of its head's Slurm job. Both nodes "
                    "must share your home folder. Required if several heads run in this folder.")
       ->check(NotEmpty)
-      ->excludes(address, token);
+      ->excludes(address, token, token_file);
   join->add_option("--workers", options.workers,
                    "The number of workers on this node. Default: as many as it has GPUs for, or 1.")
       ->check(CLI::Range(1, 1000));
@@ -194,6 +201,14 @@ CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
   join->add_option("--ports", options.ports, kPortsHelp);
   AddOutput(*join, options.output);
   return join;
+}
+
+// Removes the variable, so that workers and other child processes do not inherit it.
+std::string TakeJoinToken() {
+  const char* value = std::getenv("GRAPEVINE_JOIN_TOKEN");
+  std::string token = value != nullptr ? value : "";
+  unsetenv("GRAPEVINE_JOIN_TOKEN");
+  return token;
 }
 
 // Removes "--" and what follows from the command line of `run` or `submit`, and returns it: a
@@ -341,7 +356,7 @@ int main(int argc, char** argv) {
   cli::RunOptions run_options;
   assembly::OperateOptions operate_options;
   CLI::App* run = AddRun(app, run_options);
-  nodes::JoinOptions join_options;
+  nodes::JoinOptions join_options{.token_variable = TakeJoinToken()};
   CLI::App* join = AddJoin(app, join_options);
   CLI::App* demo = AddDemo(app);
   CLI::App* submit = AddSubmit(app);

@@ -322,14 +322,37 @@ void NodeAgent::SendGone(const Session& session) {
   session.run.client->Sync(state, kSyncTimeout).IgnoreError();  // then it counts as lost
 }
 
+// Empty if the command line has neither an address nor a token.
+absl::StatusOr<JoinCredentials> GivenCredentials(const JoinOptions& options) {
+  JoinCredentials given = options.credentials;
+  std::string_view token_name = "--token";
+  if (!options.token_file.empty()) {
+    const absl::StatusOr<JoinCredentials> read = ReadTokenFile(options.token_file);
+    if (!read.ok()) return read.status();
+    given.token = read->token;
+    if (given.address.empty()) given.address = read->address;
+  }
+  if (given == JoinCredentials()) return given;
+  if (given.token.empty()) {
+    given.token = options.token_variable;
+    token_name = "GRAPEVINE_JOIN_TOKEN";
+  }
+  if (given.token.empty()) {
+    return absl::InvalidArgumentError(
+        "an address requires the head's token, in --token-file, GRAPEVINE_JOIN_TOKEN or --token");
+  }
+  if (absl::Status status = CheckCredentials(given, token_name); !status.ok()) return status;
+  return given;
+}
+
 }  // namespace
 
 int Join(const JoinOptions& options, const sigset_t& signals) {
-  if (options.credentials != JoinCredentials()) {
-    const absl::Status status = CheckCredentials(options.credentials);
-    if (!status.ok()) return Fail(status);
-  }
-  return NodeAgent(options, signals).Run();
+  const absl::StatusOr<JoinCredentials> given = GivenCredentials(options);
+  if (!given.ok()) return Fail(given.status());
+  JoinOptions complete = options;
+  complete.credentials = *given;
+  return NodeAgent(std::move(complete), signals).Run();
 }
 
 }  // namespace grapevine::nodes

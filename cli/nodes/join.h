@@ -12,8 +12,10 @@ namespace grapevine::nodes {
 
 // The command line of `grapevine join`; its --help explains each option.
 struct JoinOptions {
-  JoinCredentials credentials;  // empty: read from ~/.grapevine
-  // These select the head in that folder. If both are empty, it is that of the working folder.
+  JoinCredentials credentials;  // empty, and no token_file: read from ~/.grapevine
+  std::string token_file;
+  std::string token_variable;  // the value of GRAPEVINE_JOIN_TOKEN
+  // These select the head in ~/.grapevine. If both are empty, it is that of the working folder.
   std::string run;  // a UID, or the id of a Slurm job
   std::string key;  // a step of Slurm
   std::optional<int> workers;

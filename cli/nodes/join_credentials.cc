@@ -8,15 +8,37 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 
+#include "absl/strings/ascii.h"
 #include "base/secret.h"
 #include "base/tcp_address.h"
+#include "cli/nodes/head_state.h"
 #include "fmt/format.h"
 
 namespace grapevine::nodes {
 namespace {
 
-constexpr size_t kHalfToken = 16;  // characters: 80 bits
+constexpr size_t kHalfToken = 16;                // characters: 80 bits
+constexpr size_t kMaxTokenFileBytes = 64 << 20;  // a HeadState has the job's graph
+
+absl::Status CheckToken(std::string_view token, std::string_view name) {
+  if (token.size() == 2 * kHalfToken &&
+      token.find_first_not_of(kSecretLetters) == std::string_view::npos) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(
+      fmt::format("{} must be the {} digits and letters that the head shows, got {} characters",
+                  name, 2 * kHalfToken, token.size()));
+}
+
+std::optional<JoinCredentials> ParseArguments(std::istream& text) {
+  JoinCredentials credentials;
+  std::string option;
+  text >> credentials.address >> option >> credentials.token;
+  if (option != "--token" || !CheckCredentials(credentials).ok()) return std::nullopt;
+  return credentials;
+}
 
 }  // namespace
 
@@ -28,7 +50,7 @@ bool IsTokenOf(std::string_view token, std::string_view authority) {
   return token.starts_with(HashText(authority, kHalfToken));
 }
 
-absl::Status CheckCredentials(const JoinCredentials& credentials) {
+absl::Status CheckCredentials(const JoinCredentials& credentials, std::string_view token_name) {
   const std::string& address = credentials.address;
   const size_t colon = address.rfind(':');
   const auto ports =
@@ -41,14 +63,7 @@ absl::Status CheckCredentials(const JoinCredentials& credentials) {
     return absl::InvalidArgumentError(
         fmt::format("an IPv6 address must be [HOST]:PORT, with brackets, got '{}'", address));
   }
-  const std::string& token = credentials.token;
-  if (token.size() != 2 * kHalfToken ||
-      token.find_first_not_of(kSecretLetters) != std::string::npos) {
-    return absl::InvalidArgumentError(fmt::format(
-        "--token must be the {} digits and letters that the head shows, got {} characters",
-        2 * kHalfToken, token.size()));
-  }
-  return absl::OkStatus();
+  return CheckToken(credentials.token, token_name);
 }
 
 std::string ToArguments(const JoinCredentials& credentials) {
@@ -56,11 +71,33 @@ std::string ToArguments(const JoinCredentials& credentials) {
 }
 
 std::optional<JoinCredentials> ReadCredentials(const std::string& file) {
-  JoinCredentials credentials;
-  std::string option;
-  std::ifstream(file) >> credentials.address >> option >> credentials.token;
-  if (option != "--token" || !CheckCredentials(credentials).ok()) return std::nullopt;
-  return credentials;
+  std::ifstream text(file);
+  return ParseArguments(text);
+}
+
+// Reads the file only once, since it may be a pipe.
+absl::StatusOr<JoinCredentials> ReadTokenFile(const std::string& file) {
+  const int fd = open(file.c_str(), O_RDONLY | O_CLOEXEC);
+  std::string text;
+  ssize_t bytes = fd < 0 ? -1 : 1;
+  while (bytes > 0 && text.size() < kMaxTokenFileBytes) {
+    char piece[4096];
+    bytes = read(fd, piece, sizeof piece);
+    if (bytes > 0) text.append(piece, static_cast<size_t>(bytes));
+  }
+  const int error = errno;
+  if (fd >= 0) close(fd);
+  if (bytes < 0) {
+    return absl::InvalidArgumentError(
+        fmt::format("--token-file: cannot read {}: {}", file, std::strerror(error)));
+  }
+  std::istringstream words(text);
+  if (const auto credentials = ParseArguments(words)) return *credentials;
+  if (const auto state = ParseHeadState(text)) text = state->token;
+  absl::StripAsciiWhitespace(&text);
+  const absl::Status status = CheckToken(text, "--token-file: the content of " + file);
+  if (!status.ok()) return status;
+  return JoinCredentials{.token = text};
 }
 
 absl::Status WritePrivately(const std::string& file, std::string_view text) {

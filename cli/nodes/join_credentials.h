@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 
 namespace grapevine::nodes {
 
@@ -22,14 +23,21 @@ struct JoinCredentials {
 std::string MakeToken(std::string_view authority);
 bool IsTokenOf(std::string_view token, std::string_view authority);
 
-// InvalidArgument names the part that has the wrong form. It never quotes the token.
-absl::Status CheckCredentials(const JoinCredentials& credentials);
+// InvalidArgument names the part that has the wrong form, the token as `token_name`. It never
+// quotes the token.
+absl::Status CheckCredentials(const JoinCredentials& credentials,
+                              std::string_view token_name = "--token");
 
 // "ADDRESS --token TOKEN", as `grapevine join` takes it.
 std::string ToArguments(const JoinCredentials& credentials);
 
 // Reads the text of ToArguments; nullopt if the file has none.
 std::optional<JoinCredentials> ReadCredentials(const std::string& file);
+
+// For --token-file. The file has a token alone, the text of ToArguments, or a HeadState. The
+// address is empty unless it is in the file. InvalidArgument names the cause, and never quotes the
+// content.
+absl::StatusOr<JoinCredentials> ReadTokenFile(const std::string& file);
 
 // Replaces `file` at once by one that only this user can read. Makes its folders.
 absl::Status WritePrivately(const std::string& file, std::string_view text);

@@ -214,6 +214,8 @@ void Listener::Announce() {
     messages_.Put(output::Info("with a shared home folder: grapevine join --run " +
                                options_.file.job.metadata.uid));
   }
+  messages_.Put(
+      output::Info("other users can see --token; prefer --token-file or GRAPEVINE_JOIN_TOKEN"));
   if (hosts.size() > 1) {
     messages_.Put(output::Info(fmt::format("if other nodes cannot reach {}, try {}", host,
                                            absl::StrJoin(hosts.begin() + 1, hosts.end(), " or "))));

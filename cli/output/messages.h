@@ -46,7 +46,7 @@ inline constexpr MessageFormat<std::string> kScriptFiles{
 // grapevine run --listen
 
 inline constexpr MessageFormat<std::string, std::string> kJoinHint{
-    "to add a node: grapevine join {} --token TOKEN; the token is in {}",
+    "to add a node: grapevine join {} --token-file FILE, with a copy of {}",
     "to add a machine: grapevine join {} --token TOKEN; the token is in {}", Kind::kDetail};
 inline constexpr MessageFormat<std::string> kResumeHint{
     "if this node fails, restart with --resume {} and the other nodes reconnect",

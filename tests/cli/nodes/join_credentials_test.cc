@@ -2,6 +2,7 @@
 
 #include <random>
 
+#include "cli/nodes/head_state.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/temporary_folder.h"
@@ -41,6 +42,28 @@ TEST(JoinCredentials, OnlyItsUserCanReadTheFile) {
   using std::filesystem::perms;
   EXPECT_EQ(std::filesystem::status(file).permissions(), perms::owner_read | perms::owner_write);
   EXPECT_FALSE(WritePrivately(file + "/below", "").ok());
+}
+
+TEST(JoinCredentials, ATokenFileHasATokenOrIsOneThatTheHeadWrites) {
+  const TemporaryFolder folder;
+  const auto read = [&](const std::string& text) {
+    return ReadTokenFile(folder.Write("file", text));
+  };
+  const JoinCredentials both{"lab:7070", MakeToken("ours")};
+  const JoinCredentials alone{.token = both.token};
+  EXPECT_EQ(read(both.token).value(), alone);
+  EXPECT_EQ(read(" " + both.token + "\r\n").value(), alone);
+  EXPECT_EQ(read(ToArguments(both) + "\n").value(), both);
+  EXPECT_EQ(read(SerializeHeadState({.token = both.token})).value(), alone);
+  for (const std::string& text : {std::string(), both.token + "0", "lab --token " + both.token}) {
+    const std::string message(read(text).status().message());
+    EXPECT_THAT(message, ::testing::StartsWith("--token-file: the content of " + folder.path()));
+    EXPECT_EQ(message.find(both.token), std::string::npos);
+  }
+  EXPECT_EQ(ReadTokenFile(folder.path()).status().message(),
+            "--token-file: cannot read " + folder.path() + ": Is a directory");
+  EXPECT_THAT(std::string(ReadTokenFile(folder.path() + "/none").status().message()),
+              ::testing::EndsWith("No such file or directory"));
 }
 
 TEST(JoinCredentials, ADamagedFileHasAValidOneOrNone) {
