@@ -44,7 +44,8 @@ class JoinTest(LabTest):
         self.assertIn("grapevine join 10.0.0.1:7070 --token", run.said())
         token = self.first.invitation()[-1]
         run.says(r"\(digits-0-0\) joined")
-        joined = self.join(second, "--ports", "7071-7079")
+        (second.folder / "token").write_text(token)
+        joined = second.start("grapevine", "join", "10.0.0.1:7070", "--token-file", "token", "--ports", "7071-7079")
         run.says(r"\(digits-second-0-0\) joined: copy")
         until(lambda: second.megabytes_sent() > 0.1, lambda: "an exchange")
         print(f"\nfrom join to the first exchange: {time.monotonic() - joined.started:.1f} s")

@@ -1,0 +1,217 @@
+"""`grapevine run --listen` and `grapevine join` on the loopback address: several jobs, tokens and containers."""
+
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import time
+import unittest
+
+from runs import GRAPEVINE, QUICK, RunTest
+
+SCRIPT = """\
+import os, pathlib, time
+import torch
+import grapevine
+
+model = torch.nn.Linear(1, 1)
+optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
+loader = grapevine.loader(torch.rand(10000, 1), batch_size=2)
+grapevine.join(model, optimizer)
+print(os.environ)
+for _ in grapevine.epochs(1):
+    for step, batch in enumerate(loader):
+        time.sleep(0.05)
+        optimizer.zero_grad()
+        model(batch).square().mean().backward()
+        optimizer.step()
+        if step == 20:
+            pathlib.Path("trained", os.environ["GRAPEVINE_POD"]).touch()
+grapevine.finish()
+"""
+USER_NAMESPACE = ("unshare", "--user", "--map-root-user")
+CONTAINER = (*USER_NAMESPACE, "--pid", "--fork", "--mount-proc",
+             "sh", "-ec", 'mount -t tmpfs none "$TMPDIR"; "$@"; exit', "sh")
+
+
+def until(condition, describe):
+    deadline = time.monotonic() + 120
+    while not (found := condition()):
+        assert time.monotonic() < deadline, describe()
+        time.sleep(0.05)
+    return found
+
+
+class Program:
+    def __init__(self, arguments, output, **options):
+        self.file = output
+        with output.open("w") as file:
+            self.process = subprocess.Popen([GRAPEVINE, *arguments], stdin=subprocess.DEVNULL, stdout=file,
+                                            stderr=subprocess.STDOUT, **options)
+
+    def output(self):
+        return self.file.read_text()
+
+    def prints(self, pattern):
+        until(lambda: self.process.poll() is not None or re.search(pattern, self.output()), self.output)
+        found = re.search(pattern, self.output())
+        assert found, f"no '{pattern}' in\n{self.output()}"
+        return found
+
+    def exits_with(self, status):
+        assert self.process.wait(120) == status, f"exit status {self.process.returncode}:\n{self.output()}"
+
+    def interrupt(self):
+        self.process.send_signal(signal.SIGINT)
+        self.exits_with(130)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+
+class NodesTest(RunTest):
+    def setUp(self):
+        super().setUp()
+        self.programs = []
+        (self.folder / "tmp").mkdir()
+
+    def start(self, *arguments, **variables):
+        environment = {**os.environ, "HOME": str(self.folder), "TMPDIR": str(self.folder / "tmp"),
+                       "PYTHONPATH": f"{QUICK}:{os.environ['PYTHONPATH']}", **variables}
+        program = Program(arguments, self.folder / f"{len(self.programs)}.out", cwd=self.folder, env=environment)
+        self.programs.append(program)
+        self.addCleanup(program.kill)
+        return program
+
+    def start_head(self, *arguments, **variables):
+        head = self.start("run", "--listen", "127.0.0.1:0", *arguments, **variables)
+        hint = head.prints(r"grapevine join (\S+) --token TOKEN; the token is in (\S+)")
+        head.address, head.token_file = hint.groups()
+        head.token = pathlib.Path(head.token_file).read_text().split()[-1]
+        head.uid = head.prints(r"--resume (\S+)")[1]
+        return head
+
+    def idle_head(self, *arguments, **variables):
+        """Its workers only print their environment."""
+        return self.start_head("--workers", "0", *arguments, "--", "sh", "-c", "env; exec sleep 600", **variables)
+
+    def assert_joins(self, head, node):
+        self.assertEqual(node.prints(r"joined \S+ at (\S+)")[1], head.address)
+        node.interrupt()
+
+
+class ChoiceOfHeadTest(NodesTest):
+    def test_two_jobs_of_one_folder_keep_their_nodes(self):
+        first = self.idle_head(SLURM_JOB_ID="7")
+        early = self.start("join", "--run", "8", "--wait")
+        early.prints("waiting for the run")
+        second = self.idle_head(SLURM_JOB_ID="8")
+        self.assert_joins(second, early)
+        self.assert_joins(first, self.start("join", "--run", "7"))
+        self.assert_joins(first, self.start("join", "--run", first.uid))
+
+        unnamed = self.start("join", "--wait")
+        unnamed.exits_with(2)
+        self.assertCountEqual(re.findall(r"--run (\S+)", unnamed.output()), [first.uid, second.uid])
+        self.start("join", "--run", "").exits_with(2)
+
+        second.interrupt()
+        late = self.start("join", "--run", "8")
+        late.exits_with(1)
+        self.assertIn("found no head with the UID or the Slurm job id 8", late.output())
+        self.assert_joins(first, self.start("join"))
+        first.interrupt()
+        self.assertEqual(list(self.folder.glob(".grapevine/*")), [])
+
+    def test_a_crashed_head_blocks_no_other_and_is_found_when_it_is_resumed(self):
+        crashed = self.idle_head(SLURM_JOB_ID="7")
+        node = self.start("join", "--run", "7")
+        node.prints("has started")
+        crashed.kill()
+        other = self.idle_head()
+        self.assert_joins(other, self.start("join"))
+        self.start("join", "--run", "7").exits_with(1)
+
+        resumed = self.start("run", "--listen", "127.0.0.2:0", "--workers", "0", "--resume", crashed.uid,
+                             "--", "sh", "-c", "env; exec sleep 600", SLURM_JOB_ID="9")
+        resumed.address = resumed.prints(r"grapevine join (\S+) --token")[1]
+        node.prints(f"joined sh at {resumed.address}")
+        for name in ("7", "9"):
+            self.assert_joins(resumed, self.start("join", "--run", name))
+
+    def test_the_token_comes_from_a_file_or_a_variable(self):
+        head = self.idle_head()
+        (self.folder / "token").write_text(head.token + "\n")
+        self.assert_joins(head, self.start("join", head.address, "--token-file", "token", GRAPEVINE_JOIN_TOKEN="x"))
+        self.assert_joins(head, self.start("join", "--token-file", head.token_file))
+        node = self.start("join", head.address, "--output", "all", GRAPEVINE_JOIN_TOKEN=head.token)
+        node.prints("GRAPEVINE_HUB=")
+        self.assert_joins(head, node)
+        self.assertNotIn(head.token, node.output())
+        for variables, cause in (({}, "an address requires the head's token"),
+                                 ({"GRAPEVINE_JOIN_TOKEN": "x"}, "GRAPEVINE_JOIN_TOKEN must be the 32 digits")):
+            refused = self.start("join", head.address, **variables)
+            refused.exits_with(2)
+            self.assertIn(cause, refused.output())
+
+
+class ContainerTest(NodesTest):
+    def setUp(self):
+        super().setUp()
+        tried = subprocess.run([*CONTAINER, "true"], env={**os.environ, "TMPDIR": str(self.folder / "tmp")},
+                               capture_output=True, text=True)
+        if tried.returncode != 0:
+            self.skipTest(f"cannot create user and PID namespaces: {tried.stderr.strip()}")
+        (self.folder / "train.py").write_text(SCRIPT)
+
+    def logs(self):
+        return "".join(log.read_text() for log in self.folder.rglob("*.log"))
+
+    def wait_for_training(self, head):
+        until(lambda: head.process.poll() is not None or len(list(self.folder.glob("trained/*"))) == 2, self.logs)
+        self.assertIsNone(head.process.poll(), head.output())
+
+    def scripts(self):
+        """The processes that run train.py."""
+        for process in pathlib.Path("/proc").glob("[0-9]*"):
+            try:
+                if (process / "cwd").readlink() == self.folder and \
+                        (process / "cmdline").read_text() == f"{sys.executable}\0train.py\0":
+                    yield int(process.name)
+            except OSError:
+                continue
+
+    def test_workers_stay_for_the_final_checkpoint_when_all_get_sigterm(self):
+        head = self.start_head("--workers", "2", "--report", "report.json",
+                               "--", *USER_NAMESPACE, sys.executable, "train.py", SLURM_JOB_ID="7")
+        self.wait_for_training(head)
+        scripts = list(self.scripts())
+        self.assertEqual(len(scripts), 2)
+        for process in (*scripts, head.process.pid):
+            os.kill(process, signal.SIGTERM)
+        head.exits_with(130)
+        report = json.loads((self.folder / "report.json").read_text())
+        self.assertTrue(report["final_checkpoint"], head.output())
+        self.assertEqual(report["members"]["lost"], 0)
+        self.assertEqual(report["settled_by"], "tree", "both workers are in the final average")
+        self.assertGreater(report["exchanges"]["completed"], 0)
+        self.assertNotIn("cannot open a direct link", self.logs())
+
+    def test_workers_of_both_nodes_authenticate_and_leave_no_token(self):
+        head = self.start_head("--workers", "1", "--report", "report.json",
+                               "--", *CONTAINER, sys.executable, "train.py")
+        node = self.start("join", head.address, GRAPEVINE_JOIN_TOKEN=head.token)
+        self.wait_for_training(head)
+        head.interrupt()
+        node.exits_with(130)
+        self.assertGreater(json.loads((self.folder / "report.json").read_text())["exchanges"]["completed"], 0)
+        self.assertEqual([file.name for file in self.folder.rglob("*")
+                          if file.is_file() and head.token.encode() in file.read_bytes()], ["machines.json"])
+
+
+if __name__ == "__main__":
+    unittest.main()
