@@ -1,0 +1,56 @@
+#pragma once
+
+#include <cerrno>
+#include <filesystem>
+#include <string>
+#include <system_error>
+#include <thread>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "base/clock.h"
+
+namespace grapevine {
+
+// Reading from a volume that may fail for a moment, such as NFS or a mounted bucket.
+
+// NotFound if the volume says that there is no such file. Every other errno becomes Unavailable: it
+// tells nothing about the file.
+inline absl::Status VolumeReadError(int error, const std::string& what) {
+  const std::string message = what + ": " + std::generic_category().message(error);
+  return error == ENOENT || error == ENOTDIR ? absl::NotFoundError(message)
+                                             : absl::UnavailableError(message);
+}
+
+// All entries of the folder or a VolumeReadError, never only some of them.
+inline absl::StatusOr<std::vector<std::filesystem::path>> ListFolder(
+    const std::filesystem::path& folder) {
+  std::vector<std::filesystem::path> files;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(folder, error), end; !error && entry != end;
+       entry.increment(error)) {
+    files.push_back(entry->path());
+  }
+  if (error) return VolumeReadError(error.value(), "cannot list " + folder.string());
+  return files;
+}
+
+// Calls `attempt`, which returns a Status or StatusOr, until its result is not Unavailable: at most
+// four times in about two seconds.
+template <typename Attempt>
+auto RetryWhileUnavailable(const Attempt& attempt) {
+  auto result = attempt();
+  for (const Duration pause : {100ms, 400ms, 1600ms}) {
+    if constexpr (requires { result.status(); }) {
+      if (!absl::IsUnavailable(result.status())) break;
+    } else {
+      if (!absl::IsUnavailable(result)) break;
+    }
+    std::this_thread::sleep_for(pause);
+    result = attempt();
+  }
+  return result;
+}
+
+}  // namespace grapevine
