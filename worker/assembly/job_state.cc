@@ -44,10 +44,10 @@ void Overwrite(std::span<const float> weights, store::ParameterStore& store) {
 }  // namespace
 
 std::optional<Unfit> FindCheckpoint(const JobParts& job, const std::set<std::string>& unreadable,
-                                    std::optional<checkpoint::Found>& found) {
+                                    absl::StatusOr<checkpoint::Found>& found) {
   found = checkpoint::FindNewest(job.spec.checkpoint.path, job.uid, unreadable);
   const uint64_t wanted = job.layout.hash;
-  if (!found || found->manifest.layout_hash == wanted) return std::nullopt;
+  if (!found.ok() || found->manifest.layout_hash == wanted) return std::nullopt;
   return Unfit{"InvalidCheckpoint",
                fmt::format("{}: the checkpoint is of another model: its layout hash must be "
                            "{:016x} ({}), got {:016x}",
@@ -102,6 +102,13 @@ absl::Status LoadBuiltIn(const proto::Start& start, JobParts& job) {
 }  // namespace
 
 void LoadStart(const proto::Start& start, JobParts& job, std::function<void(absl::Status)> done) {
+  if (start.from() == proto::Start::FROM_CHECKPOINT) {
+    if (start.checkpoint_path().empty()) {
+      return done(absl::NotFoundError("no worker has found the job's checkpoint yet"));
+    }
+    const absl::Status status = checkpoint::CheckJob(start.checkpoint_path(), job.uid);
+    if (!status.ok()) return done(status);
+  }
   if (job.script_trainer == nullptr || start.from() == proto::Start::FROM_HELD) {
     return done(LoadBuiltIn(start, job));
   }

@@ -15,16 +15,18 @@ namespace grapevine::worker {
 
 // Loads a job's weights, other than from a donor, and writes its checkpoints.
 
-// Finds the checkpoint to announce, if there is one. If it is of another model, returns that as the
-// reason why the job cannot run: any other start would lose the job's progress.
+// Finds the checkpoint to announce; `found` gets the errors of checkpoint::FindNewest. If it is of
+// another model, returns that as the reason why the job cannot run: any other start would lose the
+// job's progress.
 std::optional<Unfit> FindCheckpoint(const JobParts& job, const std::set<std::string>& unreadable,
-                                    std::optional<checkpoint::Found>& found);
+                                    absl::StatusOr<checkpoint::Found>& found);
 
 // The checkpoint as it is announced to the coordinator.
 topology::v1::Checkpoint Describe(const checkpoint::Found& found);
 
 // Loads the weights from the seed or a checkpoint, or keeps what is in memory. Calls `done` at once
-// or, if a script has to load a checkpoint, from another thread. REQUIRES: nobody trains.
+// or, if a script has to load a checkpoint, from another thread. Unavailable if the volume
+// keeps failing. REQUIRES: nobody trains.
 void LoadStart(const topology::v1::Start& start, JobParts& job,
                std::function<void(absl::Status)> done);
 

@@ -108,6 +108,7 @@ absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& pr
                  .gpu = environment.gpu,
                  .dataset = environment.dataset,
                  .joined = environment.joined,
+                 .lacks_checkpoints = environment.lacks_checkpoints,
                  .log = log,
                  .on_stopped = [] { kill(getpid(), kSignalDone); },
                  .credentials = environment.token.empty() ? nullptr : credentials->get(),

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "fmt/format.h"
 #include "worker/assembly/job_state.h"
 #include "worker/assembly/spec_options.h"
 
@@ -106,7 +107,8 @@ void Worker::BuildParts(const proto::Assign& assign,
                          {"InvalidModel", std::string(script.status().message())});
     }
     auto job = std::make_shared<JobParts>();
-    std::optional<checkpoint::Found> found;
+    // An error of the volume matters only if this worker cannot copy from another: see Begin.
+    absl::StatusOr<checkpoint::Found> found;
     JobPartsOptions options = PartsOptions();
     options.script = *script;
     std::optional<Unfit> unfit = MakeJobParts(assign, options, *job);
@@ -125,7 +127,7 @@ void Worker::BuildParts(const proto::Assign& assign,
       built.mutable_script()->set_batches_before(job->script->batches_before);
       built.mutable_script()->set_by_data_epoch(job->script->by_epoch);
     }
-    if (found) *built.mutable_checkpoint() = Describe(*found);
+    if (found.ok()) *built.mutable_checkpoint() = Describe(*found);
     client_->Post([this, job, built](control::Session& session) { OnBuilt(job, built, session); });
   });
 }
@@ -172,6 +174,13 @@ void Worker::Begin(const proto::Start& start) {
     job_->script_trainer->SetBatching({batching.samples(), batching.batch_size()});
   }
   if (start.from() == proto::Start::FROM_COPY) return BeginCopy(start);
+  if (start.from() == proto::Start::FROM_SEED && !options_.lacks_checkpoints) {
+    // The coordinator knows only the checkpoints that workers have reported.
+    const absl::Status status = checkpoint::CheckNoneExists(job_->spec.checkpoint.path, job_->uid);
+    if (!status.ok())
+      return FailToStart("the job may have a checkpoint, so it does not start from the seed",
+                         status);
+  }
   LoadStart(start, *job_, [this, start](const absl::Status& status) {
     client_->Post(
         [this, start, status](control::Session& session) { OnLoaded(start, status, session); });
@@ -181,15 +190,34 @@ void Worker::Begin(const proto::Start& start) {
 void Worker::OnLoaded(const proto::Start& start, const absl::Status& status,
                       control::Session& session) {
   if (job_ && !status.ok() && start.from() == proto::Start::FROM_CHECKPOINT) {
-    unreadable_.insert(start.checkpoint_path());
-    std::optional<checkpoint::Found> instead;
-    const bool fits = !FindCheckpoint(*job_, unreadable_, instead) && instead;
-    return session.OnUnreadable(status, fits ? Describe(*instead) : proto::Checkpoint());
+    return ReportUnreadable(start.checkpoint_path(), status, session);
   }
   if (job_ && status.ok() && start.from() != proto::Start::FROM_HELD) job_->trainer->TakeWeights();
   LogInfo("loading the initial weights ({}): {}", proto::Start::From_Name(start.from()),
           status.ok() ? "done" : std::string(status.message()));
   session.OnStarted(status, 0);
+}
+
+void Worker::ReportUnreadable(const std::string& path, const absl::Status& why,
+                              control::Session& session) {
+  if (absl::IsUnavailable(why)) return FailToStart("cannot load a checkpoint", why);
+  unreadable_.insert(path);
+  absl::StatusOr<checkpoint::Found> instead;
+  const bool fits = !FindCheckpoint(*job_, unreadable_, instead) && instead.ok();
+  if (absl::IsUnavailable(instead.status()))
+    return FailToStart("cannot search for a checkpoint", instead.status());
+  // Without a path, the coordinator knows that there is a checkpoint, but nobody has found it.
+  session.OnUnreadable(path.empty() && !instead.ok() ? instead.status() : why,
+                       fits ? Describe(*instead) : proto::Checkpoint());
+}
+
+void Worker::FailToStart(const char* what, const absl::Status& why) {
+  const std::string message = fmt::format("{}: {}", what, std::string(why.message()));
+  LogError("{}", message);
+  client_->Post([this, message](control::Session& session) {
+    session.Leave(message);
+    Stop(message, /*refused=*/true);
+  });
 }
 
 void Worker::BeginCopy(const proto::Start& start) {

@@ -35,6 +35,7 @@ struct WorkerOptions {
   std::string gpu;                           // see Environment
   std::string dataset;                       // the same
   bool joined = false;                       // the same
+  bool lacks_checkpoints = false;            // the same
   LogOptions log;                            // the current ones; the member id is added
   std::function<void()> on_stopped;          // called when the session is over
   MemberCredentials* credentials = nullptr;  // null where members have none; must outlive it
@@ -107,6 +108,11 @@ class Worker final : public control::Parts {
   void BeginCopy(const topology::v1::Start& start);
   void OnLoaded(const topology::v1::Start& start, const absl::Status& status,
                 control::Session& session);
+  // Reports a checkpoint that cannot be loaded, and the next one to try.
+  void ReportUnreadable(const std::string& path, const absl::Status& why,
+                        control::Session& session);
+  // Ends this process, so that its replacement tries again.
+  void FailToStart(const char* what, const absl::Status& why);
   void QueueCheckpoint(const std::shared_ptr<JobParts>& job,
                        const topology::v1::WriteCheckpoint& request,
                        absl::StatusOr<script::SavedState> script_state,

@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "base/volume_read.h"
 #include "worker/checkpoint/file.h"
 #include "worker/checkpoint/frozen_files.h"
 #include "worker/checkpoint/json_count.h"
@@ -252,26 +253,8 @@ absl::Status ReadPart(const std::string& path, const File& file, uint64_t tensor
   return absl::OkStatus();
 }
 
-}  // namespace
-
-absl::Status Write(const std::string& path, const Manifest& manifest,
-                   const store::ParameterLayout& layout, const store::ParameterStore& store) {
-  GRAPEVINE_CHECK(store.elements() == layout.size);
-  return WriteWhole(path,
-                    [&](const File& file) { return WriteContents(file, manifest, layout, store); });
-}
-
-absl::Status WriteScript(const std::string& path, const Manifest& manifest,
-                         std::span<const std::byte> state) {
-  auto contents = ContentsOf(state);
-  if (!contents.ok()) return contents.status();
-  contents->header.metadata.merge(
-      EncodeManifest(manifest, manifest.frozen.empty() ? kScriptFormat : kReferringFormat));
-  return WriteTensors(path, contents->header, state.subspan(contents->tensors_at));
-}
-
-absl::Status LoadScript(const std::string& path,
-                        const std::function<std::span<std::byte>(size_t bytes)>& allocate) {
+absl::Status LoadScriptOnce(const std::string& path,
+                            const std::function<std::span<std::byte>(size_t bytes)>& allocate) {
   const File file(path, O_RDONLY | O_NONBLOCK);
   auto opened = ReadHeader(path, file);
   if (!opened.ok()) return opened.status();
@@ -308,14 +291,8 @@ absl::Status LoadScript(const std::string& path,
   return status.ok() ? status : of_frozen(status);
 }
 
-absl::StatusOr<Manifest> ReadManifest(const std::string& path) {
-  auto opened = ReadHeader(path, File(path, O_RDONLY | O_NONBLOCK));
-  if (!opened.ok()) return opened.status();
-  return opened->manifest;
-}
-
-absl::StatusOr<Manifest> Load(const std::string& path, const store::ParameterLayout& layout,
-                              store::ParameterStore& store) {
+absl::StatusOr<Manifest> LoadOnce(const std::string& path, const store::ParameterLayout& layout,
+                                  store::ParameterStore& store) {
   GRAPEVINE_CHECK(store.elements() == layout.size);
   const File file(path, O_RDONLY | O_NONBLOCK);
   auto opened = ReadHeader(path, file);
@@ -338,6 +315,47 @@ absl::StatusOr<Manifest> Load(const std::string& path, const store::ParameterLay
     store.LoadMomentum(chunk, part);
   }
   return opened->manifest;
+}
+
+}  // namespace
+
+absl::Status Write(const std::string& path, const Manifest& manifest,
+                   const store::ParameterLayout& layout, const store::ParameterStore& store) {
+  GRAPEVINE_CHECK(store.elements() == layout.size);
+  return WriteWhole(path,
+                    [&](const File& file) { return WriteContents(file, manifest, layout, store); });
+}
+
+absl::Status WriteScript(const std::string& path, const Manifest& manifest,
+                         std::span<const std::byte> state) {
+  auto contents = ContentsOf(state);
+  if (!contents.ok()) return contents.status();
+  contents->header.metadata.merge(
+      EncodeManifest(manifest, manifest.frozen.empty() ? kScriptFormat : kReferringFormat));
+  return WriteTensors(path, contents->header, state.subspan(contents->tensors_at));
+}
+
+absl::Status LoadScript(const std::string& path,
+                        const std::function<std::span<std::byte>(size_t bytes)>& allocate) {
+  return RetryWhileUnavailable([&] { return LoadScriptOnce(path, allocate); });
+}
+
+absl::StatusOr<Manifest> ReadManifest(const std::string& path) {
+  auto opened = ReadHeader(path, File(path, O_RDONLY | O_NONBLOCK));
+  if (!opened.ok()) return opened.status();
+  return opened->manifest;
+}
+
+absl::Status CheckJob(const std::string& path, const std::string& job_uid) {
+  const auto manifest = RetryWhileUnavailable([&] { return ReadManifest(path); });
+  if (!manifest.ok() || manifest->job_uid == job_uid) return manifest.status();
+  return absl::FailedPreconditionError(fmt::format("{}: its job's UID must be {}, got {:?}", path,
+                                                   job_uid, Beginning(manifest->job_uid, 64)));
+}
+
+absl::StatusOr<Manifest> Load(const std::string& path, const store::ParameterLayout& layout,
+                              store::ParameterStore& store) {
+  return RetryWhileUnavailable([&] { return LoadOnce(path, layout, store); });
 }
 
 }  // namespace grapevine::checkpoint

@@ -34,26 +34,31 @@ struct Manifest {
 // it.
 inline constexpr char kMomentumPrefix[] = "momentum.";
 
-// Writes the contents of the store to a temporary file beside `file`, flushes it, renames it and
-// flushes the folder, which is created if missing. Training may go on, since it reads chunk by
-// chunk. On failure the temporary file is removed and `file` stays whole. The message does not name
-// the file, so that it is the same for each attempt. ResourceExhausted: the disk or a quota is
+// Writes the contents of the store to a temporary file beside `file`, flushes it, renames it, reads
+// its header and last byte back and flushes the folder, which is created if missing. Training may
+// go on, since it reads chunk by chunk. A failure loses no earlier checkpoint. The message does not
+// name the file, so that it is the same for each attempt. ResourceExhausted: the disk or a quota is
 // full; PermissionDenied: the disk is read-only, or this user may not write there; NotFound: the
 // volume is gone; DataLoss: a value is not finite. Costs a chunk of memory.
 //
-// Where files cannot be renamed, as on object storage, it writes `file` itself. An earlier file of
-// that name is then lost on failure.
+// If the rename fails or loses the data, as on object storage, it writes `file` itself, and so do
+// later calls for that folder.
 absl::Status Write(const std::string& file, const Manifest& manifest,
                    const store::ParameterLayout& layout, const store::ParameterStore& store);
 
-// Checks everything in a file except the values: header, names, shapes, offsets, size. NotFound, or
-// InvalidArgument, which says what is wrong with it.
+// Checks everything in a file except the values: header, names, shapes, offsets, size. NotFound;
+// InvalidArgument, which says what is wrong with it; or Unavailable if the volume fails, which says
+// nothing about the file. Does not retry.
 absl::StatusOr<Manifest> ReadManifest(const std::string& file);
 
+// Reads the manifest, with retries. Besides ReadManifest's errors: FailedPrecondition if the
+// checkpoint is of another job.
+absl::Status CheckJob(const std::string& file, const std::string& job_uid);
+
 // Fills weights and momentum of the store, by name; momentum that is not in the file is zero.
-// Besides ReadManifest's errors: FailedPrecondition if the tensors are not those of the layout, and
-// DataLoss if the file could not be read to its end or has a value that is not finite. Only
-// DataLoss may leave the store changed, and it never gets such a value.
+// Retries if the volume fails. Besides ReadManifest's errors: FailedPrecondition if the tensors are
+// not those of the layout, and DataLoss if a value is not finite. Only DataLoss and Unavailable may
+// leave the store changed, and it never gets such a value.
 absl::StatusOr<Manifest> Load(const std::string& file, const store::ParameterLayout& layout,
                               store::ParameterStore& store);
 
@@ -63,8 +68,8 @@ absl::StatusOr<Manifest> Load(const std::string& file, const store::ParameterLay
 absl::Status WriteScript(const std::string& file, const Manifest& manifest,
                          std::span<const std::byte> state);
 // Reads the file and its frozen tensors, as one safetensors file, into the memory that `allocate`
-// returns for that size. Errors are those of Load, and ResourceExhausted if that memory is too
-// small. The values are not checked: see FiniteCheck.
+// returns for that size, once per attempt. Errors are those of Load, and ResourceExhausted if that
+// memory is too small. The values are not checked: see FiniteCheck.
 absl::Status LoadScript(const std::string& file,
                         const std::function<std::span<std::byte>(size_t bytes)>& allocate);
 

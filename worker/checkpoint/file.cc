@@ -12,6 +12,9 @@
 #include <random>
 #include <utility>
 
+#include "base/log.h"
+#include "base/volume_read.h"
+
 namespace grapevine::checkpoint {
 namespace {
 
@@ -41,7 +44,8 @@ absl::Status StatusOf(int error, std::string_view what) {
 }
 
 absl::Status ReadError(const std::string& file, const char* what) {
-  return StatusOf(errno, fmt::format("{}: {}", file, what));
+  const int error = errno;
+  return VolumeReadError(error, fmt::format("{}: {}", file, what));
 }
 
 absl::Status CreateFolderOf(const std::string& path) {
@@ -59,24 +63,50 @@ absl::Status FlushFolder(const std::string& path) {
   return StatusOf(errno, "cannot sync its directory");
 }
 
-// Unimplemented if the file system cannot rename.
-absl::Status WriteAndRename(const std::string& path, const Writer& write) {
-  const std::string temporary = TemporaryName(path);
-  absl::Status status;
-  {
-    const File file(temporary, O_WRONLY | O_CREAT | O_EXCL);
-    status = file.is_open() ? write(file) : StatusOf(errno, "creating");
-  }
-  if (status.ok() && rename(temporary.c_str(), path.c_str()) != 0) {
-    const bool never = errno == ENOSYS || errno == EOPNOTSUPP || errno == EXDEV;
-    status = never ? absl::UnimplementedError("renaming") : StatusOf(errno, "renaming");
-  }
-  if (!status.ok()) unlink(temporary.c_str());
+// Checks the header, the size and the last byte. Reading all tensors would double the traffic of a
+// large checkpoint, and on most volumes would only read this node's cache.
+absl::Status ReadBack(const std::string& path) {
+  return RetryWhileUnavailable([&] {
+    const File file(path, O_RDONLY | O_NONBLOCK);
+    const auto contents = ReadContents(path, file);
+    if (!contents.ok()) return contents.status();
+    char last = 0;
+    return file.Read(contents->tensors_at + contents->tensor_bytes - 1, {&last, 1});
+  });
+}
+
+// Without the file's name, like all errors of writing.
+absl::Status ReadBackError(const std::string& path, const absl::Status& why) {
+  std::string cause(why.message());
+  if (cause.starts_with(path + ": ")) cause.erase(0, path.size() + 2);
+  return absl::UnavailableError("reading it back: " + cause);
+}
+
+// Removes the file on failure.
+absl::Status WriteAndClose(const std::string& path, File& file, const Writer& write) {
+  if (!file.is_open()) return StatusOf(errno, "creating");
+  absl::Status status = write(file);
+  status.Update(file.Close());
+  if (!status.ok()) unlink(path.c_str());
   return status;
 }
 
+// A rename can succeed and lose the data: Mountpoint for Amazon S3 does that on MinIO.
+absl::Status RenameAndReadBack(const std::string& temporary, const std::string& path) {
+  absl::Status status = RetryWhileUnavailable([&] {
+    if (rename(temporary.c_str(), path.c_str()) == 0) return absl::OkStatus();
+    const bool never = errno == ENOSYS || errno == EOPNOTSUPP || errno == EXDEV;
+    const absl::Status error = StatusOf(errno, "renaming");
+    return absl::Status(never ? absl::StatusCode::kUnimplemented : absl::StatusCode::kUnavailable,
+                        error.message());
+  });
+  if (!status.ok()) return status;
+  status = ReadBack(path);
+  return status.ok() ? status : ReadBackError(path, status);
+}
+
 // Readers know a file that was not written to its end, since its header says how long it is.
-absl::Status WriteInPlace(const std::string& path, const Writer& write) {
+absl::Status Overwrite(const std::string& path, const Writer& write) {
   constexpr int kFlags = O_WRONLY | O_CREAT | O_TRUNC;
   std::optional<File> file(std::in_place, path, kFlags);
   // Object storage may be allowed to delete a file, but not to overwrite it.
@@ -84,10 +114,45 @@ absl::Status WriteInPlace(const std::string& path, const Writer& write) {
     if (unlink(path.c_str()) != 0) return StatusOf(EPERM, "creating");
     file.emplace(path, kFlags);
   }
-  if (!file->is_open()) return StatusOf(errno, "creating");
-  absl::Status status = write(*file);
-  file.reset();
-  if (!status.ok()) unlink(path.c_str());
+  return WriteAndClose(path, *file, write);
+}
+
+absl::Status OverwriteAndReadBack(const std::string& path, const Writer& write) {
+  absl::Status status = Overwrite(path, write);
+  if (!status.ok()) return status;
+  status = ReadBack(path);
+  if (absl::IsInvalidArgument(status)) unlink(path.c_str());
+  return status.ok() ? status : ReadBackError(path, status);
+}
+
+// An earlier file of this name may be the job's only checkpoint. Then a copy of the new one is
+// written first, under a name that readers find too.
+absl::Status WriteInPlace(const std::string& path, const Writer& write) {
+  const absl::Status earlier = ReadBack(path);
+  if (absl::IsNotFound(earlier) || absl::IsInvalidArgument(earlier)) {
+    return OverwriteAndReadBack(path, write);
+  }
+  const std::string copy = std::filesystem::path(TemporaryName(path))
+                               .replace_extension(std::filesystem::path(path).extension());
+  absl::Status status = OverwriteAndReadBack(copy, write);
+  if (status.ok()) status = OverwriteAndReadBack(path, write);
+  if (status.ok()) unlink(copy.c_str());
+  return status;
+}
+
+// Writes in place if the rename does not work.
+absl::Status WriteAndRename(const std::string& path, const std::string& mark, const Writer& write) {
+  const std::string temporary = TemporaryName(path);
+  File file(temporary, O_WRONLY | O_CREAT | O_EXCL);
+  absl::Status status = WriteAndClose(temporary, file, write);
+  if (!status.ok()) return status;
+  status = RenameAndReadBack(temporary, path);
+  if (status.ok()) return status;
+  LogWarn("{}: {}; checkpoints are written under their final names from now on", path,
+          std::string(status.message()));
+  CreateEmpty(mark).IgnoreError();  // without it, the next checkpoint only takes longer
+  status = WriteInPlace(path, write);
+  if (status.ok()) unlink(temporary.c_str());  // until then, it may be the only copy of the model
   return status;
 }
 
@@ -114,11 +179,14 @@ absl::Status File::Read(uint64_t offset, std::span<char> bytes) const {
   while (!bytes.empty()) {
     const ssize_t got = pread(fd_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0)
-      return absl::DataLossError(fmt::format("{}: cannot read: {}", path_, std::strerror(errno)));
-    if (got == 0)
-      return absl::DataLossError(
+    if (got < 0) {
+      return absl::UnavailableError(
+          fmt::format("{}: cannot read: {}", path_, std::strerror(errno)));
+    }
+    if (got == 0) {
+      return absl::UnavailableError(
           fmt::format("{}: unexpected end of file at byte {}", path_, offset));
+    }
     bytes = bytes.subspan(static_cast<size_t>(got));
     offset += static_cast<uint64_t>(got);
   }
@@ -127,6 +195,11 @@ absl::Status File::Read(uint64_t offset, std::span<char> bytes) const {
 
 absl::Status File::Flush() const {
   return fsync(fd_) == 0 ? absl::OkStatus() : StatusOf(errno, "flushing");
+}
+
+absl::Status File::Close() {
+  const bool closed = close(std::exchange(fd_, -1)) == 0 || errno == EINTR;
+  return closed ? absl::OkStatus() : StatusOf(errno, "closing");
 }
 
 absl::StatusOr<Contents> ReadContents(const std::string& path, const File& file) {
@@ -187,18 +260,21 @@ std::string TemporaryName(const std::string& path) {
   return fmt::format("{}.{:08x}{:08x}{}", path, random(), random(), kTemporaryExtension);
 }
 
+absl::StatusOr<bool> CannotRename(const std::string& folder) {
+  std::error_code error;
+  const bool marked = std::filesystem::exists(std::filesystem::path(folder) / kCannotRename, error);
+  if (error) return StatusOf(error.value(), "examining its directory");
+  return marked;
+}
+
 absl::Status WriteWhole(const std::string& path, const Writer& write) {
   const std::filesystem::path folder = FolderOf(path);
   if (absl::Status made = CreateFolderOf(path); !made.ok()) return made;
-  std::error_code error;
-  const std::filesystem::path mark = folder / kCannotRename;
-  const bool marked = std::filesystem::exists(mark, error);
-  absl::Status status = marked ? WriteInPlace(path, write) : WriteAndRename(path, write);
-  if (absl::IsUnimplemented(status)) {
-    // Without the mark the next checkpoint only takes longer.
-    CreateEmpty(mark.string()).IgnoreError();
-    status = WriteInPlace(path, write);
-  }
+  const std::string mark = folder / kCannotRename;
+  const absl::StatusOr<bool> marked = RetryWhileUnavailable([&] { return CannotRename(folder); });
+  if (!marked.ok()) return marked.status();
+  const absl::Status status =
+      *marked ? WriteInPlace(path, write) : WriteAndRename(path, mark, write);
   return status.ok() ? FlushFolder(folder.string()) : status;
 }
 
@@ -214,7 +290,7 @@ absl::Status WriteTensors(const std::string& path, const FileHeader& header,
 
 absl::Status CreateEmpty(const std::string& path) {
   if (absl::Status made = CreateFolderOf(path); !made.ok()) return made;
-  return WriteInPlace(path, [](const File& file) { return file.Flush(); });
+  return Overwrite(path, [](const File& file) { return file.Flush(); });
 }
 
 }  // namespace grapevine::checkpoint

@@ -27,12 +27,15 @@ class File {
   int fd() const { return fd_; }
 
   absl::Status Write(std::span<const char> bytes) const;
+  // The bytes must be within the size that the file has reported. Every error is Unavailable.
   absl::Status Read(uint64_t offset, std::span<char> bytes) const;
   absl::Status Flush() const;
+  // Network file systems and buckets may report a failed write only here.
+  absl::Status Close();
 
  private:
   const std::string path_;
-  const int fd_;
+  int fd_;
 };
 
 // What a safetensors file has, and where.
@@ -51,7 +54,11 @@ std::string FolderOf(const std::string& path);
 // A name beside `path` that no other writer uses.
 std::string TemporaryName(const std::string& path);
 
-// These write a file whole or not at all, and create its folder.
+// Whether files are written under their final names in this folder, so that a writer that dies
+// leaves an incomplete one.
+absl::StatusOr<bool> CannotRename(const std::string& folder);
+
+// These write a safetensors file, create its folder, and succeed only once they have read it back.
 using Writer = std::function<absl::Status(const File&)>;
 absl::Status WriteWhole(const std::string& path, const Writer& write);
 absl::Status WriteTensors(const std::string& path, const FileHeader& header,

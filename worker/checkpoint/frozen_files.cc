@@ -9,6 +9,7 @@
 
 #include "api/checkpoint_file.h"
 #include "base/log.h"
+#include "base/volume_read.h"
 #include "worker/wire/average.h"
 
 namespace grapevine::checkpoint {
@@ -31,10 +32,17 @@ uint32_t Checksum(std::span<const std::byte> bytes, uint32_t crc) {
 std::string ChecksumText(uint32_t crc) { return fmt::format("{:08x}", crc); }
 
 absl::Status CheckComplete(const std::string& path) {
-  const absl::Status status = FrozenFile(path).contents().status();
-  if (status.ok()) return status;
+  absl::Status status = RetryWhileUnavailable([&] { return FrozenFile(path).contents().status(); });
+  if (status.ok() || absl::IsUnavailable(status)) return status;
   return absl::UnavailableError(
       fmt::format("its frozen tensors were deleted or damaged: {}", std::string(status.message())));
+}
+
+absl::Status CheckUndamaged(const std::string& path) {
+  const FrozenFile file(path);
+  if (!file.contents().ok()) return file.contents().status();
+  std::vector<char> piece(kPieceBytes);
+  return file.Read(piece);
 }
 
 }  // namespace
@@ -54,10 +62,9 @@ std::string FrozenNameOf(const std::string& path) {
 
 std::set<std::string> FrozenNamesIn(const std::string& job_folder) {
   std::set<std::string> names;
-  std::error_code error;
-  for (fs::directory_iterator entry(fs::path(job_folder) / kFrozenFolder, error), end;
-       !error && entry != end; entry.increment(error)) {
-    const fs::path& file = entry->path();
+  const auto files = ListFolder(fs::path(job_folder) / kFrozenFolder);
+  if (!files.ok()) return names;
+  for (const fs::path& file : *files) {
     if (file.extension() == api::kCheckpointExtension && IsFrozenName(file.stem().string())) {
       names.insert(file.stem().string());
     }
@@ -89,12 +96,8 @@ std::vector<std::string> FrozenFiles::Stored(const std::string& checkpoint) {
   std::vector<std::string> stored;
   for (const std::string& name : FrozenNamesIn(folder)) {
     const std::string path = FrozenPath(folder, name);
-    const FrozenFile file(path);
-    absl::Status status = file.contents().status();
-    if (status.ok() && !verified_.contains(path)) {
-      std::vector<char> piece(kPieceBytes);
-      status = file.Read(piece);
-    }
+    const absl::Status status =
+        verified_.contains(path) ? FrozenFile(path).contents().status() : CheckUndamaged(path);
     if (status.ok()) {
       verified_.insert(path);
       stored.push_back(name);
@@ -126,9 +129,12 @@ absl::Status FrozenFiles::Refer(const std::string& checkpoint, const std::string
 absl::Status FrozenFiles::Store(const std::string& path, std::span<const std::byte> tensors) {
   auto contents = ContentsOf(tensors);
   if (!contents.ok()) return contents.status();
+  // Earlier checkpoints may need a file of this name, so only a damaged one is replaced.
+  absl::Status status = RetryWhileUnavailable([&] { return CheckUndamaged(path); });
+  if (status.ok() || absl::IsUnavailable(status)) return status;
   const std::span<const std::byte> values = tensors.subspan(contents->tensors_at);
   contents->header.metadata = {{kChecksum, ChecksumText(Checksum(values, 0))}};
-  absl::Status status = WriteTensors(path, contents->header, values);
+  status = WriteTensors(path, contents->header, values);
   if (status.ok()) verified_.insert(path);
   return status;
 }

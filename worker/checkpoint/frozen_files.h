@@ -23,6 +23,7 @@ bool IsFrozenName(std::string_view name);
 std::string FrozenPath(const std::string& job_folder, const std::string& name);
 // Of such a file, or of a temporary one beside it.
 std::string FrozenNameOf(const std::string& path);
+// Empty if the folder cannot be listed.
 std::set<std::string> FrozenNamesIn(const std::string& job_folder);
 
 // One such file, opened for reading. Thread-compatible.
@@ -46,7 +47,8 @@ class FrozenFile {
 class FrozenFiles {
  public:
   // The names of the undamaged files that `checkpoint` could refer to. Reads a file completely the
-  // first time, unless this object has written it; later only its header.
+  // first time, unless this object has written it; later only its header. Leaves out what
+  // the volume fails to read: Refer looks at such a file again before it replaces it.
   std::vector<std::string> Stored(const std::string& checkpoint);
 
   // Stores `tensors`, a safetensors file, under `name` unless they are empty, and then calls

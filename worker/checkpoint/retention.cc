@@ -1,5 +1,7 @@
 #include "worker/checkpoint/retention.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
@@ -9,6 +11,7 @@
 
 #include "api/checkpoint_file.h"
 #include "base/log.h"
+#include "base/volume_read.h"
 #include "worker/checkpoint/file.h"
 #include "worker/checkpoint/frozen_files.h"
 
@@ -20,70 +23,114 @@ namespace fs = std::filesystem;
 // A writer writes all the time, so a temporary file untouched for this long is abandoned.
 constexpr std::chrono::minutes kAbandonedAfter{10};
 
-// All files in the folder; as many as were found if it cannot be read.
-std::vector<fs::path> FilesIn(const fs::path& folder, std::error_code& error) {
-  std::vector<fs::path> files;
-  for (fs::directory_iterator entry(folder, error), end; !error && entry != end;
-       entry.increment(error)) {
-    files.push_back(entry->path());
-  }
-  return files;
-}
+// The checkpoints in a job's folder.
+struct Inventory {
+  std::vector<Found> whole;  // the one with the most samples first
+  // Why the last of the others was skipped; empty if none was.
+  std::string skipped;
+  // Of the files that the volume has failed to read, the last one by name, and its error.
+  std::string unknown;
+  absl::Status unknown_error;
+};
 
-std::vector<fs::path> FilesIn(const fs::path& folder) {
-  std::error_code ignored;
-  return FilesIn(folder, ignored);
-}
-
-// The job's complete checkpoints, the one with the most samples first.
-std::vector<Found> WholeOnes(const std::string& path, const std::string& job_uid) {
-  std::vector<Found> found;
-  for (const fs::path& file : FilesIn(fs::path(path) / job_uid)) {
+absl::StatusOr<Inventory> TakeInventory(const fs::path& folder, const std::string& job_uid,
+                                        const std::set<std::string>& unreadable) {
+  auto files = ListFolder(folder);
+  if (!files.ok()) return files.status();
+  std::ranges::sort(*files);
+  Inventory inventory;
+  for (const fs::path& file : *files) {
     if (file.extension() != api::kCheckpointExtension) continue;
     auto manifest = ReadManifest(file.string());
-    if (!manifest.ok()) {
-      LogWarn("checkpoint ignored: {}", std::string(manifest.status().message()));
-    } else if (manifest->job_uid != job_uid) {
-      LogWarn("checkpoint ignored: {}: belongs to job {}", file.string(), manifest->job_uid);
+    std::string why(manifest.status().message());
+    if (manifest.ok() && manifest->job_uid != job_uid) {
+      why = fmt::format("{}: belongs to job {}", file.string(), manifest->job_uid);
+    } else if (manifest.ok() && unreadable.contains(file.string())) {
+      why = fmt::format("{}: its tensors could not be read", file.string());
+    }
+    if (why.empty()) {
+      inventory.whole.push_back({file.string(), *std::move(manifest)});
+      continue;
+    }
+    // A file that is gone since the listing may have been replaced by a newer one.
+    std::error_code ignored;
+    const bool gone = absl::IsNotFound(manifest.status()) && !fs::is_symlink(file, ignored);
+    if (gone || absl::IsUnavailable(manifest.status())) {
+      LogWarn("cannot read a checkpoint: {}", why);
+      inventory.unknown = file.string();
+      inventory.unknown_error = absl::UnavailableError(why);
     } else {
-      found.push_back({file.string(), *std::move(manifest)});
+      LogWarn("checkpoint ignored: {}", why);
+      inventory.skipped = why;
     }
   }
-  std::sort(found.begin(), found.end(), [](const Found& a, const Found& b) {
+  std::ranges::sort(inventory.whole, [](const Found& a, const Found& b) {
     return std::pair(a.manifest.samples, a.file) > std::pair(b.manifest.samples, b.file);
   });
-  return found;
+  return inventory;
 }
 
-void DeleteAbandoned(const fs::path& folder) {
-  for (const fs::path& file : FilesIn(folder)) {
+absl::StatusOr<Found> FindNewestOnce(const fs::path& folder, const std::string& job_uid,
+                                     const std::set<std::string>& unreadable) {
+  auto inventory = TakeInventory(folder, job_uid, unreadable);
+  if (!inventory.ok()) return inventory.status();
+  // Names sort by samples.
+  if (!inventory->whole.empty() && inventory->whole.front().file > inventory->unknown) {
+    return std::move(inventory->whole.front());
+  }
+  if (!inventory->unknown.empty()) return inventory->unknown_error;
+  if (inventory->skipped.empty()) {
+    return absl::NotFoundError(fmt::format("{} has no checkpoint", folder.string()));
+  }
+  const absl::StatusOr<bool> in_place = CannotRename(folder.string());
+  if (!in_place.ok()) {
+    return absl::UnavailableError(
+        fmt::format("{}: {}", inventory->skipped, std::string(in_place.status().message())));
+  }
+  // There, the writer of the first checkpoint may have died.
+  return *in_place ? absl::NotFoundError(inventory->skipped)
+                   : absl::DataLossError(inventory->skipped);
+}
+
+// Whether the frozen tensors that it refers to, if any, are there.
+absl::Status CheckFrozen(const Found& found) {
+  if (found.manifest.frozen.empty()) return absl::OkStatus();
+  return FrozenFile(FrozenPath(FolderOf(found.file), found.manifest.frozen)).contents().status();
+}
+
+// `keep_complete`: a complete one may have the only copy of the model.
+void DeleteAbandoned(const fs::path& folder, bool keep_complete) {
+  const auto files = ListFolder(folder);
+  if (!files.ok()) return;
+  for (const fs::path& file : *files) {
     if (file.extension() != kTemporaryExtension) continue;
     std::error_code error;
     const auto written = fs::last_write_time(file, error);
-    if (!error && written + kAbandonedAfter < fs::file_time_type::clock::now())
-      fs::remove(file, error);
+    if (error || written + kAbandonedAfter >= fs::file_time_type::clock::now()) continue;
+    if (keep_complete && !absl::IsInvalidArgument(ReadManifest(file.string()).status())) continue;
+    fs::remove(file, error);
   }
 }
 
 // Removes from `names` the frozen files that a writer is about to refer to: see FrozenFiles::Refer.
 void EraseReserved(const fs::path& folder, std::set<std::string>& names) {
-  std::error_code error;
-  for (const fs::path& file : FilesIn(folder / kFrozenFolder, error)) {
+  const auto files = ListFolder(folder / kFrozenFolder);
+  if (!files.ok()) return names.clear();
+  for (const fs::path& file : *files) {
     if (file.extension() == kTemporaryExtension) names.erase(FrozenNameOf(file.string()));
   }
-  if (error) names.clear();
 }
 
 // Removes from `names` those that a checkpoint refers to. One that cannot be read may refer to any.
 void EraseReferredTo(const fs::path& folder, std::set<std::string>& names) {
-  std::error_code error;
-  for (const fs::path& file : FilesIn(folder, error)) {
+  const auto files = ListFolder(folder);
+  if (!files.ok()) return names.clear();
+  for (const fs::path& file : *files) {
     if (file.extension() != api::kCheckpointExtension) continue;
     const absl::StatusOr<Manifest> manifest = ReadManifest(file.string());
     if (!manifest.ok()) return names.clear();
     names.erase(manifest->frozen);
   }
-  if (error) names.clear();
 }
 
 void DeleteUnusedFrozen(const fs::path& folder) {
@@ -99,26 +146,41 @@ void DeleteUnusedFrozen(const fs::path& folder) {
 
 }  // namespace
 
-std::optional<Found> FindNewest(const std::string& path, const std::string& job_uid,
-                                const std::set<std::string>& unreadable) {
-  for (Found& found : WholeOnes(path, job_uid)) {
-    if (!unreadable.contains(found.file)) return std::move(found);
-    LogWarn("checkpoint ignored: {}: its tensors could not be read", found.file);
-  }
-  return std::nullopt;
+absl::StatusOr<Found> FindNewest(const std::string& path, const std::string& job_uid,
+                                 const std::set<std::string>& unreadable) {
+  if (path.empty()) return absl::NotFoundError("the job keeps no checkpoints");
+  return RetryWhileUnavailable(
+      [&] { return FindNewestOnce(fs::path(path) / job_uid, job_uid, unreadable); });
+}
+
+absl::Status CheckNoneExists(const std::string& path, const std::string& job_uid) {
+  const absl::StatusOr<Found> newest = FindNewest(path, job_uid);
+  if (absl::IsNotFound(newest.status())) return absl::OkStatus();
+  if (!newest.ok()) return newest.status();
+  return absl::AlreadyExistsError(
+      fmt::format("{} was written after this worker had started", newest->file));
 }
 
 void Retain(const std::string& path, const std::string& job_uid, int32_t keep,
             const std::string& written, const std::set<std::string>& unreadable,
             const std::function<absl::Status(const std::string& file)>& check) {
-  auto whole = WholeOnes(path, job_uid);
-  std::erase_if(whole, [&](const Found& found) { return unreadable.contains(found.file); });
-  std::error_code ignored;
+  const fs::path folder = fs::path(path) / job_uid;
+  auto inventory = TakeInventory(folder, job_uid, unreadable);
+  if (!inventory.ok()) {
+    LogWarn("old checkpoints are kept: {}", std::string(inventory.status().message()));
+    return;
+  }
+  std::vector<Found>& whole = inventory->whole;
   // First `written`: if the job's progress was set back, it has fewer samples than older files.
   const auto is_written = [&](const Found& found) {
-    return fs::equivalent(found.file, written, ignored);
+    return fs::path(found.file).filename() == fs::path(written).filename();
   };
+  if (!written.empty() && std::ranges::none_of(whole, is_written)) {
+    LogWarn("old checkpoints are kept: {} cannot be read", written);
+    return;
+  }
   std::stable_partition(whole.begin(), whole.end(), is_written);
+  std::error_code ignored;
   int32_t missing = std::max(keep, 1);
   const bool checks = check && std::ssize(whole) > missing;
   for (const Found& found : whole) {
@@ -126,16 +188,16 @@ void Retain(const std::string& path, const std::string& job_uid, int32_t keep,
       fs::remove(found.file, ignored);
       continue;
     }
-    const absl::Status status = checks && !is_written(found) ? check(found.file) : absl::OkStatus();
+    absl::Status status = CheckFrozen(found);
+    if (status.ok() && checks && !is_written(found)) status = check(found.file);
     if (status.ok()) {
       --missing;
     } else {
       LogWarn("checkpoint ignored: {}: {}", found.file, std::string(status.message()));
     }
   }
-  const fs::path folder = fs::path(path) / job_uid;
-  DeleteAbandoned(folder);
-  DeleteAbandoned(folder / kFrozenFolder);
+  DeleteAbandoned(folder, /*keep_complete=*/whole.empty());
+  DeleteAbandoned(folder / kFrozenFolder, /*keep_complete=*/false);
   DeleteUnusedFrozen(folder);
 }
 

@@ -120,6 +120,14 @@ TEST_F(CheckpointTest, AFormatOfALaterReleaseIsRefused) {
   EXPECT_THAT(std::string(later.message()), HasSubstr("newer release"));
 }
 
+TEST_F(CheckpointTest, AnotherJobsFileIsRefused) {
+  const std::string file = Path("one.safetensors");
+  ASSERT_TRUE(Write(file, SomeManifest(), layout_, store_).ok());
+  EXPECT_TRUE(CheckJob(file, "uid-1").ok());
+  EXPECT_EQ(CheckJob(file, "uid-2"),
+            absl::FailedPreconditionError(file + R"(: its job's UID must be uid-2, got "uid-1")"));
+}
+
 TEST_F(CheckpointTest, AMissingFileIsNotFound) {
   EXPECT_EQ(ReadManifest(Path("none")).status().code(), absl::StatusCode::kNotFound);
   EXPECT_EQ(Load(Path("none"), layout_, store_).status().code(), absl::StatusCode::kNotFound);

@@ -92,7 +92,8 @@ TEST_F(FrozenFilesTest, TheErrorNamesAFileThatIsDamagedIncompleteOrMissing) {
   EXPECT_THAT(std::string(LoadAt(1).message()), says("larger than the file"));
   fs::remove(Frozen(kFirst));
   EXPECT_THAT(std::string(LoadAt(1).message()), says("No such file"));
-  EXPECT_TRUE(FindNewest(folder_.string(), "uid-1")) << "or the job would begin again in silence";
+  EXPECT_TRUE(FindNewest(folder_.string(), "uid-1").ok())
+      << "or the job would begin again in silence";
 }
 
 TEST_F(FrozenFilesTest, ANewWriterReplacesADamagedFile) {

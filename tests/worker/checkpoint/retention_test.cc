@@ -30,12 +30,12 @@ class RetentionTest : public CheckpointTest {
 };
 
 TEST_F(RetentionTest, FindsTheOneWithTheMostSamples) {
-  EXPECT_FALSE(FindNewest(folder_.string(), "uid-1").has_value());
+  EXPECT_TRUE(absl::IsNotFound(FindNewest(folder_.string(), "uid-1").status()));
   WriteAt(20);
   const std::string newest = WriteAt(100);
   WriteAt(30);
   const auto found = FindNewest(folder_.string(), "uid-1");
-  ASSERT_TRUE(found.has_value());
+  ASSERT_TRUE(found.ok());
   EXPECT_EQ(found->file, newest);
   EXPECT_EQ(found->manifest, SomeManifest(100));
 }
@@ -51,7 +51,7 @@ TEST_F(RetentionTest, PassesOverWhatIsBrokenPartialOrForeign) {
       Write(api::CheckpointFile(folder_.string(), "uid-1", 50), foreign, layout_, store_).ok());
   fs::create_directories(api::CheckpointFile(folder_.string(), "uid-1", 60));
   const auto found = FindNewest(folder_.string(), "uid-1");
-  ASSERT_TRUE(found.has_value());
+  ASSERT_TRUE(found.ok());
   EXPECT_EQ(found->file, whole);
 }
 
@@ -59,12 +59,12 @@ TEST_F(RetentionTest, PassesOverWhatIsKnownToBeUnreadable) {
   const std::string older = WriteAt(10);
   const std::string newest = WriteAt(20);
   EXPECT_EQ(FindNewest(folder_.string(), "uid-1", {newest})->file, older);
-  EXPECT_FALSE(FindNewest(folder_.string(), "uid-1", {newest, older}).has_value());
+  EXPECT_TRUE(absl::IsDataLoss(FindNewest(folder_.string(), "uid-1", {newest, older}).status()));
 }
 
 TEST_F(RetentionTest, AJobSeesOnlyItsOwn) {
   WriteAt(10);
-  EXPECT_FALSE(FindNewest(folder_.string(), "uid-2").has_value());
+  EXPECT_TRUE(absl::IsNotFound(FindNewest(folder_.string(), "uid-2").status()));
 }
 
 TEST_F(RetentionTest, KeepsTheNewest) {
@@ -120,9 +120,39 @@ TEST_F(RetentionTest, ClearsAwayWhatDeadWritersLeft) {
   EXPECT_FALSE(fs::exists(old));
 }
 
+TEST_F(RetentionTest, ACompleteTemporaryFileIsKeptUntilThereIsACheckpoint) {
+  const std::string complete = Path("uid-1/10.1.tmp");
+  const std::string partial = Path("uid-1/10.2.tmp");
+  fs::rename(WriteAt(10), complete);
+  WriteBytes(partial, "x");
+  for (const std::string& file : {complete, partial}) {
+    fs::last_write_time(file, fs::file_time_type::clock::now() - std::chrono::hours(1));
+  }
+  Retain(folder_.string(), "uid-1", 1, /*written=*/"");
+  EXPECT_EQ(Files(), (std::set<std::string>{"10.1.tmp"}));
+  Retain(folder_.string(), "uid-1", 1, WriteAt(20));
+  EXPECT_FALSE(fs::exists(complete));
+}
+
+TEST_F(RetentionTest, ADamagedFileShowsThatThereWasACheckpointUnlessItWasWrittenInPlace) {
+  EXPECT_TRUE(CheckNoneExists(folder_.string(), "uid-1").ok());
+  const std::string file = WriteAt(10);
+  EXPECT_TRUE(absl::IsAlreadyExists(CheckNoneExists(folder_.string(), "uid-1")));
+  fs::resize_file(file, 50);
+  EXPECT_TRUE(absl::IsDataLoss(CheckNoneExists(folder_.string(), "uid-1")));
+  WriteBytes(Path("uid-1/.cannot-rename"), "");
+  EXPECT_TRUE(CheckNoneExists(folder_.string(), "uid-1").ok());
+}
+
+TEST_F(RetentionTest, ALinkToADeletedCheckpointIsSkipped) {
+  const std::string file = WriteAt(10);
+  fs::create_symlink("deleted", Path("uid-1/best.safetensors"));
+  EXPECT_EQ(FindNewest(folder_.string(), "uid-1").value().file, file);
+}
+
 TEST_F(RetentionTest, AFolderThatIsNotThereIsEmpty) {
   Retain(Path("nowhere"), "uid-1", 1, Path("nowhere/uid-1/1.safetensors"));
-  EXPECT_FALSE(FindNewest(Path("nowhere"), "uid-1").has_value());
+  EXPECT_TRUE(absl::IsNotFound(FindNewest(Path("nowhere"), "uid-1").status()));
 }
 
 }  // namespace

@@ -145,13 +145,6 @@ TEST_F(VolumeTest, OneThatCannotRenameTakesCheckpointsUnderTheirOwnNames) {
   EXPECT_EQ(FindNewest(folder_.string(), "uid-1")->manifest.samples, 2);
 }
 
-TEST_F(VolumeTest, ARenameThatFailsForAnotherReasonIsAnError) {
-  rename_error = EIO;
-  EXPECT_EQ(WriteAt(1).message(), "renaming: Input/output error");
-  rename_error = 0;
-  EXPECT_EQ(Files(), 0);
-}
-
 TEST_F(VolumeTest, OneThatCannotFlushFoldersTakesCheckpointsAllTheSame) {
   folder_error = EINVAL;
   EXPECT_EQ(WriteAt(1), absl::OkStatus());
