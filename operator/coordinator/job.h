@@ -188,7 +188,7 @@ class Job {
   double evaluate_at_ = 0;  // data epochs done when that was sent
   std::deque<Evaluation> evaluations_;
 
-  Saving saving_{registrants_, [this] {
+  Saving saving_{config_, registrants_, [this] {
                    return dispatcher_ ? dispatcher_->Progress() : topology::v1::JobProgress();
                  }};
   Ending ending_{config_, registrants_, saving_, [this] { return DataEpochs(); }};

@@ -30,6 +30,7 @@ struct JobConfig {
   bool has_centre = false;        // the lowest member id does not train, if there are others
   double guessing_loss = 0;  // from this loss up, members learned nothing; 0 or infinity: unknown
   api::FailurePolicy failure_policy;
+  std::string checkpoint_folder;  // of this job, with a final slash; empty if it keeps none
 };
 
 }  // namespace grapevine::coordinator

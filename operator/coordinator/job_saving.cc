@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "fmt/format.h"
 
 namespace grapevine::coordinator {
@@ -10,6 +11,7 @@ namespace {
 
 // More than can be reported between a decision to start from one of them and its Apply.
 constexpr size_t kCheckpointsKnown = 8;
+constexpr size_t kLongestPath = 300;  // bytes of a path in the log
 
 // The worker's error; kUnknown if it gives no code.
 absl::Status ErrorOf(const topology::v1::CheckpointWritten& written) {
@@ -49,7 +51,7 @@ std::optional<std::string> Saving::OnWritten(MemberId member,
   topology::v1::Checkpoint checkpoint;
   checkpoint.set_path(asked.path());
   *checkpoint.mutable_progress() = asked.progress();
-  Note(checkpoint);
+  Add(checkpoint);
   return asked.path();
 }
 
@@ -81,7 +83,15 @@ bool Saving::OnUnreadable(Registrant& registrant, const topology::v1::Unreadable
 }
 
 void Saving::Note(const topology::v1::Checkpoint& checkpoint) {
-  if (checkpoint.path().empty()) return;
+  const std::string& path = checkpoint.path();
+  if (path.empty()) return;
+  const std::string& folder = config_.checkpoint_folder;
+  if (!folder.empty() && path.substr(0, path.rfind('/') + 1) == folder) return Add(checkpoint);
+  LogWarn("a worker's checkpoint is ignored: it must be in {:?}, got {:?}", folder,
+          Beginning(path, kLongestPath));
+}
+
+void Saving::Add(const topology::v1::Checkpoint& checkpoint) {
   const auto is_it = [&](const auto& known) { return known.path() == checkpoint.path(); };
   const auto was_it = [&](const auto& known) { return known.checkpoint == checkpoint.path(); };
   if (std::ranges::any_of(checkpoints_, is_it) || std::ranges::any_of(state_.unreadable, was_it)) {
@@ -97,8 +107,8 @@ void Saving::Note(const topology::v1::Checkpoint& checkpoint) {
 }
 
 void Saving::GiveUpUnreadable(std::optional<Snapshot::Unfit>& unfit) {
-  if (checkpoints_.empty()) return;
-  const std::string path = checkpoints_.back().path();
+  // An empty path is assigned if the job has a checkpoint that nobody has reported.
+  const std::string path = checkpoints_.empty() ? "" : checkpoints_.back().path();
   const Registrant* failed = nullptr;
   for (const auto& [id, registrant] : registrants_.by_id) {
     if (registrant.standing != Standing::kWaiting ||
@@ -110,8 +120,10 @@ void Saving::GiveUpUnreadable(std::optional<Snapshot::Unfit>& unfit) {
     failed = &registrant;
   }
   if (failed == nullptr) return;
-  checkpoints_.pop_back();
-  state_.unreadable.push_back({path, *failed->unreadable});
+  if (!path.empty()) {
+    checkpoints_.pop_back();
+    state_.unreadable.push_back({path, *failed->unreadable});
+  }
   if (!checkpoints_.empty() || unfit) return;
   unfit = {failed->rules.pod, "InvalidCheckpoint",
            fmt::format("no checkpoint can be loaded; last error: {}", *failed->unreadable)};

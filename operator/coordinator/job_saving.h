@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "operator/coordinator/directives.h"
+#include "operator/coordinator/job_config.h"
 #include "operator/coordinator/registrant.h"
 #include "operator/coordinator/snapshot.h"
 
@@ -16,8 +17,9 @@ namespace grapevine::coordinator {
 class Saving {
  public:
   // `progress`: what a checkpoint would record now.
-  Saving(Registrants& registrants, std::function<topology::v1::JobProgress()> progress)
-      : registrants_(registrants), progress_(std::move(progress)) {}
+  Saving(const JobConfig& config, Registrants& registrants,
+         std::function<topology::v1::JobProgress()> progress)
+      : config_(config), registrants_(registrants), progress_(std::move(progress)) {}
 
   const SavingState& state() const { return state_; }
   // The newest ones reported, sorted by samples.
@@ -39,6 +41,7 @@ class Saving {
   }
   void Forgive(Duration pause) { Postpone(state_.request, pause); }
 
+  // Of a checkpoint that a worker has found. Ignores it unless it is in the job's folder.
   void Note(const topology::v1::Checkpoint& checkpoint);
   // False if the registrant was not to load that checkpoint.
   bool OnUnreadable(Registrant& registrant, const topology::v1::Unreadable& unreadable);
@@ -47,8 +50,10 @@ class Saving {
   void GiveUpUnreadable(std::optional<Snapshot::Unfit>& unfit);
 
  private:
+  void Add(const topology::v1::Checkpoint& checkpoint);
   void NoteUnwritten(MemberId member, absl::Status why);
 
+  const JobConfig& config_;
   Registrants& registrants_;
   const std::function<topology::v1::JobProgress()> progress_;
   SavingState state_;

@@ -38,6 +38,7 @@ class Deliberation {
   std::string ReasonToLeave(const Registrant& registrant);
   std::string PodsReason(const Registrant& registrant) const;
   void RemoveStranded();
+  bool HasCheckpoint() const { return observation_.resumes || !observation_.checkpoint.empty(); }
   bool MayBegin(const Registrant& registrant) const;
   bool AwaitsSurvivor();
   void ChooseStart();
@@ -163,8 +164,7 @@ bool HoldsState(const Registrant& registrant) {
 
 // Whether it may start from the seed or a checkpoint.
 bool Deliberation::MayBegin(const Registrant& registrant) const {
-  const bool saved = observation_.resumes || !observation_.checkpoint.empty();
-  return !registrant.dials_only && !(saved && registrant.lacks_checkpoints);
+  return !registrant.dials_only && !(HasCheckpoint() && registrant.lacks_checkpoints);
 }
 
 // True if a pod that is cut off or suspended may still return with the job's state. REQUIRES: no
@@ -185,10 +185,10 @@ void Deliberation::ChooseStart() {
   const bool survivor = std::ranges::any_of(waiting_, [this](const Registrant* registrant) {
     return HoldsState(*registrant) && pods_.contains(registrant->pod);
   });
-  start_ = survivor                          ? Start::kSurvivor
-           : AwaitsSurvivor()                ? Start::kNone
-           : observation_.checkpoint.empty() ? Start::kSeed
-                                             : Start::kCheckpoint;
+  start_ = survivor           ? Start::kSurvivor
+           : AwaitsSurvivor() ? Start::kNone
+           : HasCheckpoint()  ? Start::kCheckpoint
+                              : Start::kSeed;
   if (start_ == Start::kSeed && observation_.own_weights) ChooseBeginner();
 }
 
@@ -219,7 +219,7 @@ bool Deliberation::MayBeAdmitted(const Registrant& registrant) const {
     case Start::kSurvivor:
       return HoldsState(registrant);
     case Start::kCheckpoint:
-      return HeldNow(registrant) == Holds::kCheckpoint &&
+      return HeldNow(registrant) == Holds::kCheckpoint && !observation_.checkpoint.empty() &&
              registrant.held_checkpoint == observation_.checkpoint;
     case Start::kSeed:
       return HeldNow(registrant) == Holds::kSeed && (beginner_ == 0 || registrant.id == beginner_);

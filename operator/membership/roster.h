@@ -139,6 +139,9 @@ struct Decision {
 // members are removed when no other member is left. One that lacks the checkpoints does not begin a
 // roster if a checkpoint exists.
 //
+// With `resumes`, nobody starts from the seed. If `checkpoint` is empty, that empty path is
+// assigned: a worker then searches again, and reports a checkpoint or why it has found none.
+//
 // The caller must read all pending reports first, so that nobody counts as silent because the
 // coordinator was busy, and then apply the whole decision. Pure; O(n log n).
 Decision Decide(const Observation& observation, Time now);

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "api/checkpoint_file.h"
 #include "api/validation.h"
 #include "base/check.h"
 #include "base/log.h"
@@ -59,6 +60,10 @@ coordinator::JobConfig ConfigOf(const api::TrainingJob& job) {
       .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,
       .guessing_loss = GuessingLoss(job.spec),
       .failure_policy = job.spec.failure_policy};
+  if (!job.spec.checkpoint.path.empty()) {
+    const std::string file = api::CheckpointFile(job.spec.checkpoint.path, job.metadata.uid, 0);
+    config.checkpoint_folder = file.substr(0, file.rfind('/') + 1);
+  }
   api::TrainingJobSpec older = job.spec;
   older.script = {};
   older.exchange.per_step = older.exchange.per_step.value_or(1);

@@ -61,7 +61,11 @@ struct Worker {
 class JobTest : public ::testing::Test {
  protected:
   static JobConfig Config() {
-    return {.uid = "u1", .spec_json = "{}", .batch_size = 10, .data_epochs = 1};
+    return {.uid = "u1",
+            .spec_json = "{}",
+            .batch_size = 10,
+            .data_epochs = 1,
+            .checkpoint_folder = "/c/"};
   }
   JobTest() { Make(Config()); }
   void Make(const JobConfig& config, const JobRecord& before = {}) {

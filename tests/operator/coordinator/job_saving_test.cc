@@ -132,6 +132,31 @@ TEST_F(UnreadableTest, TheJobCannotGoOnWhenNoneIsLeft) {
             "no checkpoint can be loaded; last error: /c/30 ends at byte 9");
 }
 
+TEST_F(UnreadableTest, AResumedJobFailsIfNoWorkerFindsItsCheckpoint) {
+  const Worker first = Loads("a", "", 0);
+  const Worker second = Loads("b", "", 0);
+  Fails(first, "");
+  EXPECT_FALSE(job_->Observe().unfit);
+  Fails(second, "");
+  ASSERT_TRUE(job_->Observe().unfit);
+  EXPECT_EQ(job_->Observe().unfit->reason, "InvalidCheckpoint");
+}
+
+TEST_F(UnreadableTest, AResumedJobUsesACheckpointThatIsFoundLater) {
+  Fails(Loads("a", "", 0), "", Named("/c/20", 2));
+  EXPECT_FALSE(job_->Observe().unfit);
+  EXPECT_EQ(job_->Observe().checkpoint, "/c/20");
+}
+
+TEST_F(UnreadableTest, OnlyCheckpointsInTheJobsFolderCount) {
+  for (const char* path : {"/d/30", "/c/../d/30", "/c/d/30", "/c30", "30"}) {
+    Loads(path, path, 3);
+    EXPECT_EQ(job_->Observe().checkpoint, "") << path;
+  }
+  Fails(Loads("a", "/c/30", 3), "/c/30", Named("/d/20", 2));
+  EXPECT_EQ(job_->Observe().checkpoint, "");
+}
+
 // --- the end of training ---
 
 }  // namespace

@@ -47,6 +47,12 @@ TEST_F(RosterOfMachines, ThoseThatOnlyDialLeaveWithTheLastOtherMember) {
   EXPECT_EQ(Decided().remove.size(), 2) << "their graph would have no edges";
 }
 
+TEST_F(RosterOfMachines, AResumedJobDoesNotStartFromTheSeed) {
+  Add({});
+  world_.resumes = true;
+  EXPECT_THAT(Decided().assign, ElementsAre(Field(&Assignment::role, Role::kCheckpoint)));
+}
+
 TEST_F(RosterOfMachines, OneWithoutCheckpointsBeginsOnlyWhatHasNone) {
   Add({.lacks_checkpoints = true});
   EXPECT_THAT(Decided().assign, ElementsAre(Field(&Assignment::role, Role::kSeed)));
