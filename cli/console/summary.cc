@@ -96,7 +96,8 @@ std::string Summary(const files::Outcome& outcome, const files::RunFolder& folde
     if (!event.at) add("never fired: " + event.what);
   }
   add("logs in " + folder.logs());
-  const bool can_resume = outcome.reason != "InvalidCheckpoint" && folder.HasCheckpoint();
+  const bool can_resume =
+      outcome.reason != "InvalidCheckpoint" && folder.HasCheckpoint().value_or(true);
   if (outcome.result != files::JobResult::kSucceeded && can_resume) {
     add(fmt::format("--resume {} continues from its checkpoint", outcome.uid));
   }

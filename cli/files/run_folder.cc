@@ -1,8 +1,10 @@
 #include "cli/files/run_folder.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
@@ -10,17 +12,56 @@
 #include <system_error>
 
 #include "api/checkpoint_file.h"
+#include "base/volume_read.h"
 #include "fmt/format.h"
 
 namespace grapevine::files {
 
-bool RunFolder::HasCheckpoint() const {
-  std::error_code error;
-  std::filesystem::directory_iterator entry(path_, error);
-  for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
-    if (entry->path().extension() == api::kCheckpointExtension) return true;
+namespace {
+
+absl::StatusOr<std::string> ReadWholeFile(const std::string& path) {
+  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  int error = fd < 0 ? errno : 0;
+  std::string text;
+  std::array<char, 4096> piece{};
+  while (error == 0) {
+    const ssize_t got = read(fd, piece.data(), piece.size());
+    if (got == 0) break;
+    if (got > 0) {
+      text.append(piece.data(), static_cast<size_t>(got));
+    } else if (errno != EINTR) {
+      error = errno;
+    }
   }
-  return false;
+  if (fd >= 0) close(fd);
+  if (error != 0) return VolumeReadError(error, "cannot read " + path);
+  return text;
+}
+
+absl::StatusOr<bool> CanResume(const RunFolder& folder) {
+  auto has_checkpoint = RetryWhileUnavailable([&] { return folder.HasCheckpoint(); });
+  if (!has_checkpoint.ok() || *has_checkpoint) return has_checkpoint;
+  const auto state = folder.ReadHeadState();
+  if (!state.ok()) return state.status();
+  return state->has_value();
+}
+
+}  // namespace
+
+absl::StatusOr<bool> RunFolder::HasCheckpoint() const {
+  const auto files = ListFolder(path_);
+  if (absl::IsNotFound(files.status())) return false;
+  if (!files.ok()) return files.status();
+  return std::ranges::any_of(*files, [](const std::filesystem::path& file) {
+    return file.extension() == api::kCheckpointExtension;
+  });
+}
+
+absl::StatusOr<std::optional<std::string>> RunFolder::ReadHeadState() const {
+  auto text = RetryWhileUnavailable([this] { return ReadWholeFile(head_state_file()); });
+  if (absl::IsNotFound(text.status())) return std::optional<std::string>();
+  if (!text.ok()) return text.status();
+  return std::optional(*std::move(text));
 }
 
 absl::StatusOr<std::string> ChooseUid(const std::string& resume, const std::string& checkpoints) {
@@ -33,9 +74,9 @@ absl::StatusOr<std::string> ChooseUid(const std::string& resume, const std::stri
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-';
   });
   const RunFolder folder(std::filesystem::path(checkpoints) / resume);
-  std::error_code error;
-  if (!plain ||
-      !(folder.HasCheckpoint() || std::filesystem::exists(folder.head_state_file(), error))) {
+  const absl::StatusOr<bool> can_resume = plain ? CanResume(folder) : false;
+  if (!can_resume.ok()) return can_resume.status();
+  if (!*can_resume) {
     return absl::InvalidArgumentError(fmt::format(
         "--resume must be the UID of a job with checkpoints in {}, got {}", checkpoints, resume));
   }
@@ -57,6 +98,9 @@ absl::StatusOr<RunFolder> RunFolder::Create(const std::string& checkpoints,
     return absl::InvalidArgumentError(
         fmt::format("spec.checkpoint.path: cannot create {}: {}", folder.logs(), error.message()));
   }
+  const auto resumes = RetryWhileUnavailable([&] { return folder.HasCheckpoint(); });
+  if (!resumes.ok()) return resumes.status();
+  folder.resumes_ = *resumes;
   return folder;
 }
 

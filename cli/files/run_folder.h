@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -11,7 +12,8 @@ namespace grapevine::files {
 // checkpoints has one in the system's temporary folder. Immutable.
 class RunFolder {
  public:
-  // Creates the folder and logs(), unless they exist. InvalidArgument if that fails.
+  // Creates the folder and logs(), unless they exist. InvalidArgument if that fails, and
+  // Unavailable if the folder cannot be listed.
   static absl::StatusOr<RunFolder> Create(const std::string& checkpoints, const std::string& uid);
 
   RunFolder() = default;
@@ -22,16 +24,24 @@ class RunFolder {
   // Written by `grapevine run --listen`; see nodes/head_state.h.
   std::string head_state_file() const { return path_ + "/machines.json"; }
 
-  bool HasCheckpoint() const;
+  // Whether it had a checkpoint at Create. The job must then not start from the seed.
+  bool resumes() const { return resumes_; }
+
+  // Unavailable if the volume fails. Does not retry.
+  absl::StatusOr<bool> HasCheckpoint() const;
+  // The text of head_state_file(); nullopt if there is none. Unavailable if the volume keeps
+  // failing.
+  absl::StatusOr<std::optional<std::string>> ReadHeadState() const;
   // Records the job's algorithm, and returns the one recorded before --resume; empty if none.
   std::string RecordAlgorithm(const std::string& algorithm) const;
 
  private:
   std::string path_;
+  bool resumes_ = false;
 };
 
 // Returns `resume`, or a new uid if that is empty. InvalidArgument if the job to resume has neither
-// a checkpoint nor a head state file in `checkpoints`.
+// a checkpoint nor a head state file in `checkpoints`; Unavailable if the volume keeps failing.
 absl::StatusOr<std::string> ChooseUid(const std::string& resume, const std::string& checkpoints);
 
 // Creates the folder of --profile, unless it exists, and returns its absolute path. InvalidArgument

@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 #include <thread>
 #include <utility>
 
@@ -34,12 +33,12 @@ constexpr Duration kClosePollPeriod = 20ms;
 
 Listener::Listener(ListenerOptions options)
     : options_(std::move(options)),
-      resumes_(options_.folder.HasCheckpoint()),
+      resumes_(options_.folder.resumes()),
       own_workers_(options_.own_workers) {}
 
 absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(ListenerOptions options) {
   std::unique_ptr<Listener> listener(new Listener(std::move(options)));
-  listener->LoadState();
+  if (absl::Status status = listener->LoadState(); !status.ok()) return status;
   if (absl::Status status = listener->ChoosePorts(); !status.ok()) return status;
   const HeadState previous = listener->previous_.value_or(HeadState());
   auto loaded = LoadOrCreateAuthority(previous.secret, previous.token);
@@ -54,14 +53,12 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(ListenerOptions options
   return listener;
 }
 
-void Listener::LoadState() {
-  const std::string path = options_.folder.head_state_file();
-  const std::ifstream file(path);
-  if (!file) return;
-  std::ostringstream text;
-  text << file.rdbuf();
-  previous_ = ParseHeadState(text.str());
-  if (!previous_) messages_.Put(output::kStateUnreadable(path));
+absl::Status Listener::LoadState() {
+  const auto text = options_.folder.ReadHeadState();
+  if (!text.ok() || !*text) return text.status();
+  previous_ = ParseHeadState(**text);
+  if (!previous_) messages_.Put(output::kStateUnreadable(options_.folder.head_state_file()));
+  return absl::OkStatus();
 }
 
 controller::Request Listener::Key() const {
@@ -274,7 +271,7 @@ std::vector<output::Message> Listener::Tick(const output::Message& progress,
 void Listener::WarnIfTrainingCannotStart() {
   output::Message warning;
   if (!own_workers_ && ReadyPods().empty()) {
-    const bool has_checkpoint = options_.folder.HasCheckpoint();
+    const bool has_checkpoint = options_.folder.HasCheckpoint().value_or(resumes_);
     if (registry_->BlocksStart(has_checkpoint)) {
       warning = has_checkpoint ? output::kNeedsNodeWithCheckpoint() : output::kNeedsReachableNode();
     }

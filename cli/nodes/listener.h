@@ -60,7 +60,7 @@ class Listener {
  private:
   explicit Listener(ListenerOptions options);
 
-  void LoadState();
+  absl::Status LoadState();
   absl::Status ChoosePorts();
   void DescribeJob();
   v1::Greeting Greeting() const;

@@ -53,6 +53,9 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
     }
     if (event.reason == "StateTransfer") events_.push_back(output::Info(event.note));
   };
+  options.hooks.mutate_spec = [this](api::TrainingJobSpec& spec) {
+    spec.resumes = options_.resumes;
+  };
   if (options_.listener != nullptr) options_.listener->Configure(options);
   return options;
 }

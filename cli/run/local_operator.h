@@ -34,6 +34,7 @@ struct LocalOperatorOptions {
   std::string log_folder;  // of the pods
   // If not empty, the web UI's buttons need a token, and this private file has ButtonsUrl().
   std::string web_token_file;
+  bool resumes = false;  // the job has a checkpoint
   nodes::PodSetup pods;
   // Null without --listen. Must outlive the operator.
   nodes::Listener* listener = nullptr;

@@ -271,6 +271,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   LocalOperator local({.metrics_address = options.metrics,
                        .log_folder = plan->folder.logs(),
                        .web_token_file = WebTokenFile(options, plan->folder),
+                       .resumes = plan->folder.resumes(),
                        .pods = plan->pods,
                        .listener = listener->get(),
                        .scripts = scripts.get()});

@@ -3,13 +3,17 @@ grapevine_compile_quickly()
 add_executable(imitated-script imitated_script.cc streamed_worker.cc)
 target_link_libraries(imitated-script PRIVATE simulation_imitated_worker api_grpc base gRPC::grpc++)
 
+add_library(preloaded-volume MODULE preloaded_volume.cc)
+target_link_libraries(preloaded-volume PRIVATE tests_failing_volume)
+
 grapevine_test(programs_run_test SOURCES run_output_test.cc run_process.cc run_stop_test.cc run_test.cc
+    run_volume_test.cc
   DEPS fmt::fmt nlohmann_json::nlohmann_json PNG::PNG
   LABELS processes TIMEOUT 300)
 target_compile_definitions(programs_run_test PRIVATE GRAPEVINE_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
   GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>" GRAPEVINE_IMITATED_SCRIPT="$<TARGET_FILE:imitated-script>"
-  GRAPEVINE_VERSION="${PROJECT_VERSION}")
-add_dependencies(programs_run_test grapevine grapevine-worker imitated-script)
+  GRAPEVINE_PRELOADED_VOLUME="$<TARGET_FILE:preloaded-volume>" GRAPEVINE_VERSION="${PROJECT_VERSION}")
+add_dependencies(programs_run_test grapevine grapevine-worker imitated-script preloaded-volume)
 
 grapevine_test(programs_worker_test SOURCES worker_exit_test.cc
   DEPS operator_grpc fmt::fmt nlohmann_json::nlohmann_json LABELS processes)

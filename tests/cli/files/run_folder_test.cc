@@ -29,14 +29,16 @@ TEST_F(RunFolderTest, EachRunHasAUidAndAFolderForLogs) {
   const auto folder = RunFolder::Create(checkpoints_, *first);
   ASSERT_TRUE(folder.ok()) << folder.status();
   EXPECT_TRUE(std::filesystem::is_directory(folder->logs()));
-  EXPECT_FALSE(folder->HasCheckpoint());
+  EXPECT_FALSE(folder->HasCheckpoint().value());
 }
 
 TEST_F(RunFolderTest, OnlyARunWithACheckpointIsResumed) {
   const auto folder = RunFolder::Create(checkpoints_, "earlier");
   EXPECT_TRUE(absl::IsInvalidArgument(ChooseUid("earlier", checkpoints_).status()));
   std::ofstream(checkpoints_ + "/earlier/0100.safetensors") << "weights";
-  EXPECT_TRUE(folder->HasCheckpoint());
+  EXPECT_TRUE(folder->HasCheckpoint().value());
+  EXPECT_FALSE(folder->resumes());
+  EXPECT_TRUE(RunFolder::Create(checkpoints_, "earlier")->resumes());
   EXPECT_EQ(*ChooseUid("earlier", checkpoints_), "earlier");
   for (const std::string other : {"../earlier", "earlier/", ".", "..", "none", "earlier\xff"}) {
     const absl::Status status = ChooseUid(other, checkpoints_).status();
@@ -45,6 +47,26 @@ TEST_F(RunFolderTest, OnlyARunWithACheckpointIsResumed) {
         std::string(status.message()),
         ::testing::AllOf(HasSubstr("--resume must be"), ::testing::EndsWith("got " + other)));
   }
+}
+
+TEST_F(RunFolderTest, AnErrorOfTheVolumeIsNotTakenForAMissingFile) {
+  std::filesystem::create_symlink("loop", checkpoints_ + "/loop");
+  EXPECT_EQ(ChooseUid("loop", checkpoints_).status(),
+            absl::UnavailableError("cannot list " + checkpoints_ +
+                                   "/loop: Too many levels of symbolic links"));
+  const RunFolder folder = *RunFolder::Create(checkpoints_, "earlier");
+  EXPECT_EQ(folder.ReadHeadState().value(), std::nullopt);
+  std::filesystem::create_directory(folder.head_state_file());
+  EXPECT_EQ(ChooseUid("earlier", checkpoints_).status(),
+            absl::UnavailableError("cannot read " + folder.head_state_file() + ": Is a directory"));
+}
+
+TEST_F(RunFolderTest, ARunWithAHeadStateIsResumedWithoutACheckpoint) {
+  const RunFolder folder = *RunFolder::Create(checkpoints_, "earlier");
+  const std::string text(10'000, 'x');
+  std::ofstream(folder.head_state_file()) << text;
+  EXPECT_EQ(folder.ReadHeadState().value(), text);
+  EXPECT_EQ(ChooseUid("earlier", checkpoints_).value(), "earlier");
 }
 
 TEST_F(RunFolderTest, ARunThatIsResumedHasNotedItsAlgorithm) {

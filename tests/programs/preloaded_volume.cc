@@ -1,0 +1,31 @@
+// A library for LD_PRELOAD. In workers, the folder FAILING_VOLUME then has the fault
+// FAILING_VOLUME_FAULT:
+//
+//   list-once, list   listing fails the first time, or always
+//   list-missing      the folder seems not to exist, as in a container that does not mount it
+//   rename            renames succeed and lose the data
+
+#include <atomic>
+#include <cerrno>
+#include <cstdlib>
+
+#include "tests/worker/checkpoint/failing_volume.h"
+
+namespace grapevine {
+namespace {
+
+__attribute__((constructor)) void InjectFaults() {
+  const char* folder = std::getenv("FAILING_VOLUME");
+  const char* name = std::getenv("FAILING_VOLUME_FAULT");
+  if (folder == nullptr || name == nullptr) return;
+  if (std::string_view(program_invocation_short_name) != "grapevine-worker") return;
+  SetVolumeFaults(folder, [fault = std::string(name)](std::string_view call, const std::string&) {
+    static std::atomic<int> listings = 0;
+    if (fault == "rename") return VolumeFault{.loses_data = call == "rename"};
+    if (call != "list" || (fault == "list-once" && ++listings > 1)) return VolumeFault();
+    return VolumeFault{fault == "list-missing" ? ENOENT : EIO};
+  });
+}
+
+}  // namespace
+}  // namespace grapevine

@@ -1,0 +1,87 @@
+// `grapevine run` with checkpoints on a volume that fails.
+
+#include <cstdlib>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "tests/programs/run_process.h"
+#include "tests/temporary_folder.h"
+
+namespace grapevine::programs {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+class RunVolume : public testing::Test {
+ protected:
+  // Resumes the first run's job, if there was one. preloaded_volume.cc describes `fault`.
+  std::unique_ptr<RunProcess> Start(const char* fault, int epochs) const {
+    std::vector<std::string> arguments{GRAPEVINE_SOURCE_DIR "/examples/digits.yaml", "--workers=1"};
+    for (const std::string& field :
+         {"checkpoint.path=" + volume_.path(), "training.epochs=" + std::to_string(epochs),
+          std::string("checkpoint.keep=1"), std::string("failurePolicy.maxRestarts=0")}) {
+      arguments.insert(arguments.end(), {"--set", field});
+    }
+    if (!uid_.empty()) arguments.insert(arguments.end(), {"--resume", uid_});
+    if (fault != nullptr) {
+      setenv("LD_PRELOAD", GRAPEVINE_PRELOADED_VOLUME, 1);
+      setenv("FAILING_VOLUME", volume_.path().c_str(), 1);
+      setenv("FAILING_VOLUME_FAULT", fault, 1);
+    }
+    auto run = std::make_unique<RunProcess>(arguments);
+    unsetenv("LD_PRELOAD");
+    return run;
+  }
+
+  void TrainOneEpoch(const char* fault = nullptr) {
+    const auto run = Start(fault, 1);
+    ASSERT_EQ(run->Wait(), 0) << run->Output();
+    uid_ = run->Report()["uid"];
+    checkpoint_ = run->Report()["final_checkpoint"];
+  }
+
+  void ExpectToResume(const char* fault) const {
+    const auto run = Start(fault, 2);
+    ASSERT_EQ(run->Wait(), 0) << run->Output();
+    EXPECT_THAT(run->Output(), HasSubstr("joined: checkpoint"));
+  }
+
+  void ExpectToFail(const char* fault, int exit_status, const std::string& cause) const {
+    const auto run = Start(fault, 2);
+    EXPECT_EQ(run->Wait(), exit_status) << run->Output();
+    EXPECT_THAT(run->Output(), HasSubstr(cause));
+    EXPECT_THAT(run->Output(), Not(HasSubstr("joined")));
+    EXPECT_TRUE(std::filesystem::exists(checkpoint_));
+  }
+
+  const TemporaryFolder volume_;
+  std::string uid_;
+  std::string checkpoint_;
+};
+
+TEST_F(RunVolume, AResumedJobNeverStartsFromTheSeed) {
+  ASSERT_NO_FATAL_FAILURE(TrainOneEpoch());
+  ExpectToFail("list", 1, uid_ + ": Input/output error");
+  ExpectToFail("list-missing", 2, uid_ + ": No such file or directory");
+  ExpectToResume("list-once");
+}
+
+TEST_F(RunVolume, AJobWhoseCheckpointsAreDamagedIsNotResumed) {
+  ASSERT_NO_FATAL_FAILURE(TrainOneEpoch());
+  std::filesystem::resize_file(checkpoint_, 0);
+  ExpectToFail(nullptr, 2, "0 bytes, too short for a checkpoint");
+}
+
+TEST_F(RunVolume, ARenameThatLosesTheDataLosesNoCheckpoint) {
+  ASSERT_NO_FATAL_FAILURE(TrainOneEpoch("rename"));
+  EXPECT_TRUE(std::filesystem::exists(volume_.path() + "/" + uid_ + "/.cannot-rename"));
+  ExpectToResume("rename");
+}
+
+}  // namespace
+}  // namespace grapevine::programs
