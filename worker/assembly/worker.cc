@@ -177,9 +177,10 @@ void Worker::Begin(const proto::Start& start) {
   if (start.from() == proto::Start::FROM_SEED && !options_.lacks_checkpoints) {
     // The coordinator knows only the checkpoints that workers have reported.
     const absl::Status status = checkpoint::CheckNoneExists(job_->spec.checkpoint.path, job_->uid);
-    if (!status.ok())
+    if (!status.ok()) {
       return FailToStart("the job may have a checkpoint, so it does not start from the seed",
                          status);
+    }
   }
   LoadStart(start, *job_, [this, start](const absl::Status& status) {
     client_->Post(
@@ -204,8 +205,9 @@ void Worker::ReportUnreadable(const std::string& path, const absl::Status& why,
   unreadable_.insert(path);
   absl::StatusOr<checkpoint::Found> instead;
   const bool fits = !FindCheckpoint(*job_, unreadable_, instead) && instead.ok();
-  if (absl::IsUnavailable(instead.status()))
+  if (absl::IsUnavailable(instead.status())) {
     return FailToStart("cannot search for a checkpoint", instead.status());
+  }
   // Without a path, the coordinator knows that there is a checkpoint, but nobody has found it.
   session.OnUnreadable(path.empty() && !instead.ok() ? instead.status() : why,
                        fits ? Describe(*instead) : proto::Checkpoint());

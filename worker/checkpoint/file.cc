@@ -48,10 +48,19 @@ absl::Status ReadError(const std::string& file, const char* what) {
   return VolumeReadError(error, fmt::format("{}: {}", file, what));
 }
 
+// Returns an errno, or 0. std::filesystem::create_directories would drop an error of examining a
+// parent, and report that it is missing.
+int CreateFolders(const std::filesystem::path& folder) {
+  struct stat status = {};
+  if (stat(folder.c_str(), &status) == 0) return S_ISDIR(status.st_mode) ? 0 : ENOTDIR;
+  if (errno != ENOENT || !folder.has_relative_path()) return errno;
+  if (const int error = CreateFolders(folder.parent_path()); error != 0) return error;
+  return mkdir(folder.c_str(), 0777) == 0 || errno == EEXIST ? 0 : errno;
+}
+
 absl::Status CreateFolderOf(const std::string& path) {
-  std::error_code error;
-  std::filesystem::create_directories(FolderOf(path), error);
-  return error ? StatusOf(error.value(), "cannot create its directory") : absl::OkStatus();
+  const int error = CreateFolders(FolderOf(path));
+  return error != 0 ? StatusOf(error, "cannot create its directory") : absl::OkStatus();
 }
 
 // Makes the names in it permanent. Some file systems, such as VirtualBox's shared folders, can only
