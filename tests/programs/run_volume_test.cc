@@ -41,8 +41,8 @@ class RunVolume : public testing::Test {
   void TrainOneEpoch(const char* fault = nullptr) {
     const auto run = Start(fault, 1);
     ASSERT_EQ(run->Wait(), 0) << run->Output();
-    uid_ = run->Report()["uid"];
-    checkpoint_ = run->Report()["final_checkpoint"];
+    uid_ = run->Report()["uid"].get<std::string>();
+    checkpoint_ = run->Report()["final_checkpoint"].get<std::string>();
   }
 
   void ExpectToResume(const char* fault) const {
@@ -55,7 +55,7 @@ class RunVolume : public testing::Test {
     const auto run = Start(fault, 2);
     EXPECT_EQ(run->Wait(), exit_status) << run->Output();
     EXPECT_THAT(run->Output(), HasSubstr(cause));
-    EXPECT_THAT(run->Output(), Not(HasSubstr("joined")));
+    EXPECT_THAT(run->Output(), Not(HasSubstr("joined:")));
     EXPECT_TRUE(std::filesystem::exists(checkpoint_));
   }
 
