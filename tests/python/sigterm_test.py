@@ -12,6 +12,23 @@ import grapevine
 from fake_sidecar import SidecarTest, batches, end
 
 
+class SignalledBySlurm(torch.utils.data.Dataset):
+    """Its process gets a SIGTERM that is not from the script."""
+
+    offset = 0
+
+    def __len__(self):
+        return 2
+
+    def __getitem__(self, index):
+        os.kill(os.getpid(), signal.SIGTERM)
+        return self.offset + index
+
+
+def set_offset(_):
+    torch.utils.data.get_worker_info().dataset.offset = 10
+
+
 class Test(SidecarTest):
     def setUp(self):
         super().setUp()
@@ -49,6 +66,18 @@ class Test(SidecarTest):
             self.train()
         self.assertIsNone(sidecar.left)
         self.assertIsNotNone(sidecar.result)
+
+    def test_the_processes_of_a_validation_loader_survive_the_signal_of_slurm(self):
+        validation = torch.utils.data.DataLoader(SignalledBySlurm(), num_workers=1, worker_init_fn=set_offset)
+        with mock.patch.dict(os.environ, SLURM_JOB_ID="7"), self.job(batches(0), end(1)):
+            model = torch.nn.Linear(1, 1)
+            optimizer = torch.optim.SGD(model.parameters())
+            grapevine.join(model, optimizer)
+            self.assertEqual([int(each) for each in validation], [10, 11])
+            self.assertIs(validation.worker_init_fn, set_offset)
+            for _ in grapevine.steps(40):
+                optimizer.step()
+            grapevine.finish()
 
 
 if __name__ == "__main__":

@@ -11,14 +11,31 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
+from torch.utils.data import DataLoader
+
 from .._compat import patch
 from .._sidecar.process import under_torchrun
 
 
-def shield_forks() -> None:
-    """For all loaders whose processes are forked, also those of validation sets."""
+def shield_all_loaders() -> None:
+    """For loaders that this package never gets, such as those of validation sets."""
     if under_torchrun():
         os.register_at_fork(after_in_child=os.setpgrp)
+    if "SLURM_JOB_ID" not in os.environ:
+        return
+    iterate = DataLoader.__iter__
+
+    def iterate_shielded(loader: DataLoader[Any]) -> Any:
+        own = loader.worker_init_fn
+        if loader.num_workers == 0 or getattr(own, "func", None) is _start_process:
+            return iterate(loader)
+        loader.worker_init_fn = functools.partial(_start_process, os.getpid(), own)
+        try:
+            return iterate(loader)
+        finally:
+            loader.worker_init_fn = own  # frameworks copy it to the loaders that they make
+
+    patch(DataLoader, "__iter__", iterate_shielded)
 
 
 def shield(loader: Any) -> None:

@@ -14,7 +14,7 @@ from .._compat import shards, wrappers
 from .._compat import torch as torch_compat
 from .._data.batches import Batches
 from .._data.loader import make_loader, share
-from .._data.signals import shield_forks
+from .._data.signals import shield_all_loaders
 from .._sidecar.connection import Connection
 from .._sidecar.process import record_error_for_torchrun
 from .._sidecar.ranks import ranks
@@ -46,7 +46,7 @@ class Worker:
         self._accumulation: AccumulationCheck | None = None
         self._step_is_used = False  # by a loop over epochs
         self._averaged = False  # the last turn has begun with the final average
-        shield_forks()
+        shield_all_loaders()
         atexit.register(record_error_for_torchrun)
         atexit.register(torch_compat.wait_for_gloo)
 
