@@ -113,7 +113,8 @@ void GiveGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& grou
               const json& pod, Command& command) {
   const size_t all = gpus.ids.size();
   // With a single GPU of AMD, the inherited variables may still contradict each other.
-  if (all < (gpus.amd ? 1 : 2) || OwnSelection(pod, gpus.amd) != nullptr) return;
+  const bool select_single = gpus.amd || gpus.divided_among > 1;
+  if (all < (select_single ? 1 : 2) || OwnSelection(pod, gpus.amd) != nullptr) return;
   const json& labels = api::Child(api::Child(pod, "metadata"), "labels");
   const size_t count = GpusOf(pod, scripted, all);
   size_t first = CountIn(api::Text(labels, api::kSlotLabel)) * count;

@@ -17,6 +17,7 @@ struct VisibleGpus {
   std::vector<std::string> ids;
   bool amd = false;
   std::string selection;  // the variable that names them, as NAME=value; empty: none is set
+  int divided_among = 1;  // `ids` is only this process's part if several divide the same GPUs
 };
 
 // Returns the GPUs that a variable names, or else those whose device files can be opened. AMD's

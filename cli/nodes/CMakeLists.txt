@@ -16,6 +16,6 @@ if(GRAPEVINE_GRPC)
     PRIVATE_DEPS base_tls cli_nodes_grpc_service fmt::fmt)
   grapevine_library(cli_nodes_join
     SOURCES join.cc joined_run.cc listener.cc
-    DEPS cli_nodes cli_nodes_grpc operator_assembly operator_kube operator_training_job
+    DEPS cli_nodes cli_nodes_grpc operator_assembly operator_training_job
     PRIVATE_DEPS base_tls absl::strings fmt::fmt)
 endif()

@@ -6,7 +6,6 @@
 
 #include "base/printable.h"
 #include "base/program_exit.h"
-#include "base/run_to_end.h"
 #include "base/text.h"
 #include "cli/local/api_server.h"
 #include "cli/local/process_kubelet.h"
@@ -19,7 +18,6 @@
 #include "cli/output/messages.h"
 #include "cli/output/printer.h"
 #include "fmt/format.h"
-#include "operator/kube/https.h"
 
 namespace grapevine::nodes {
 namespace {
@@ -33,14 +31,6 @@ constexpr Duration kSearchPeriod = 2s;     // between searches for a head that d
 constexpr Duration kStartTimeout = 60s;    // under Slurm, where the head may start after this job
 constexpr Duration kOutageTimeout = NodeRegistry::kMaxOutage;
 constexpr Duration kExitGrace = 3s;  // for workers to end after the head has
-
-// True unless Slurm says otherwise.
-bool MayBePreempted(const SlurmTask& task) {
-  const Ended shown = RunToEnd({.arguments = {"scontrol", "show", "job", task.job},
-                                .environment = kube::InheritedEnvironment()},
-                               kSyncTimeout);
-  return shown.output.find("PreemptTime=None") == std::string::npos;
-}
 
 // One `grapevine join`. Lives on the main thread.
 class NodeAgent {
@@ -95,6 +85,7 @@ class NodeAgent {
   JoinCredentials credentials_;
   std::optional<output::Printer> printer_{std::in_place, false};  // with a status during a session
   bool has_joined_ = false;
+  bool job_ended_ = false;  // the head has said so
 };
 
 NodeAgent::Session::Session(JoinedRun joined, const std::string& token, output::OutputMode mode,
@@ -207,17 +198,12 @@ void NodeAgent::PrintJoined(const JoinedRun& run) {
   if (!run.welcome.reachable()) Print(output::kOutgoingOnly(run.welcome.host()));
 }
 
-// Slurm requeues a preempted job only if that still runs at the end of its grace time. Nodes in the
-// same Slurm step as their head do not wait for that: the training would start from the beginning.
 int NodeAgent::Run() {
   const int status = RunSessions();
   const auto slurm = OwnSlurmTask();
-  if (slurm && options_.key.empty() && signals_.count() == 1 && signals_.first() == SIGTERM &&
-      MayBePreempted(*slurm)) {
-    Print(output::Info("waiting for Slurm to end this job, so that it is requeued"));
-    const Time deadline = clock_.Now() + kOutageTimeout;
-    while (clock_.Now() < deadline && signals_.count() == 1) signals_.Wait(1s);
-  }
+  if (slurm && !options_.key.empty() && status == kFailure && !job_ended_)
+    RequeueIfSrunIsLost(*slurm);
+  WaitForRequeue(slurm, signals_, [this](const output::Message& message) { Print(message); });
   return status;
 }
 
@@ -304,6 +290,7 @@ std::optional<int> NodeAgent::OnNoAnswer(Session& session) {
 }
 
 int NodeAgent::End(Session& session, const v1::Orders& orders) {
+  job_ended_ = true;
   const Time deadline = clock_.Now() + kExitGrace;
   while (!session.kubelet.Running().empty() && clock_.Now() < deadline) {
     if (signals_.Wait(10ms) == Request::kEndAtOnce) break;

@@ -28,8 +28,7 @@ void SetDefault(const std::string& name, const std::string& value, Command& comm
 
 size_t OwnProcessors() {
   const auto slurm = OwnSlurmTask();
-  const size_t given = slurm ? static_cast<size_t>(slurm->processors) : 0;
-  return given > 0 ? std::min(given, local::Processors()) : local::Processors();
+  return slurm ? ProcessorsOfTask(*slurm, local::Processors()) : local::Processors();
 }
 
 // A script with several GPUs and no known launcher probably starts a process for each by itself.
@@ -52,6 +51,12 @@ std::string LackOfGpus(int count, const PodSetup& setup) {
   if (found >= count) return "";
   if (setup.gpus.amd && !setup.scripted) return "built-in models do not support AMD GPUs";
   const std::string gpus = found == 0 ? "no GPU" : "only " + Counted(found, "GPU");
+  if (setup.gpus.divided_among > 1) {
+    return fmt::format(
+        "{} Slurm tasks divide this node's GPUs, which leaves {} for this one; use fewer tasks, "
+        "such as --ntasks-per-node=1",
+        setup.gpus.divided_among, gpus);
+  }
   return setup.gpus.selection.empty() ? fmt::format("{} can be used on this node", gpus)
                                       : fmt::format("{} selects {}", setup.gpus.selection, gpus);
 }
@@ -61,10 +66,17 @@ void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& co
   const size_t threads = OwnProcessors() / std::max(1, setup.workers) / RanksOf(setup, pod);
   SetDefault("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
   SetDefault("PYTHONUNBUFFERED", "1", command);  // so that what it prints is in its log at once
-  if (!OwnSlurmTask()) return;
+  const auto slurm = OwnSlurmTask();
+  if (!slurm) return;
   // Otherwise Lightning takes Slurm's tasks for its own process group.
   Unset("SLURM_JOB_NAME", command);
   SetDefault("SLURM_JOB_NAME", "interactive", command);
+  if (slurm->tasks == 1) return;
+  // So do accelerate and MPI, by these variables. Those with PMIX_MCA_ are only settings.
+  std::erase_if(command.environment, [](const std::string& each) {
+    return each.starts_with("PMI_") ||
+           (each.starts_with("PMIX_") && !each.starts_with("PMIX_MCA_"));
+  });
 }
 
 }  // namespace
@@ -112,7 +124,8 @@ absl::Status CheckProgramOf(const nlohmann::json& pod_template) {
 local::VisibleGpus OwnGpus(bool scripted) {
   local::VisibleGpus gpus = local::FindGpus([](const char* name) { return std::getenv(name); });
   if (gpus.amd && !scripted) gpus.ids.clear();  // built-in models need CUDA
-  return gpus;
+  const auto slurm = OwnSlurmTask();
+  return slurm ? GpusOfTask(*slurm, gpus) : gpus;
 }
 
 absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,

@@ -37,7 +37,8 @@ absl::StatusOr<std::string> FindWorker();
 // Checks a script's program before anything starts, rather than in each pod.
 absl::Status CheckProgramOf(const nlohmann::json& pod_template);
 
-// The GPUs of this process that a job's workers can train on. May take seconds.
+// The GPUs of this process that a job's workers can train on; under Slurm, those of its task.
+// May take seconds.
 local::VisibleGpus OwnGpus(bool scripted);
 
 // Checks the option --gpus-per-worker against the job and, if this node `has_workers`, against

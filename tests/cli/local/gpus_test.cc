@@ -63,6 +63,12 @@ TEST(Gpus, AmdGpusAreGivenByBothVariablesOfHip) {
   EXPECT_EQ(Given({"3", "5"}, "1", own).back(), "CUDA_VISIBLE_DEVICES=5") << "CUDA ignores it";
 }
 
+TEST(Gpus, APodSeesOnlyThePartOfItsProcess) {
+  Command command{.environment = {"CUDA_VISIBLE_DEVICES=3,5"}};
+  GiveGpus({.ids = {"5"}, .divided_among = 2}, {}, /*scripted=*/true, PodWith({}), command);
+  EXPECT_THAT(command.environment, ElementsAre("CUDA_VISIBLE_DEVICES=5"));
+}
+
 TEST(Gpus, ANewLimitReplacesTheOldOneAndKeepsTheOtherResources) {
   json pod = PodWith(R"({"resources": {"limits": {"nvidia.com/gpu": 4, "cpu": 3}}})"_json);
   SetGpuLimit(2, pod);

@@ -44,5 +44,76 @@ TEST(Slurm, TheTasksOfOneSrunShareAStep) {
   }
 }
 
+TEST(Slurm, EachNodeHasItsOwnNumberOfTasks) {
+  const auto on = [](const char* node, const char* counts) {
+    return TaskIn({{"SLURM_JOB_ID", "7"},
+                   {"SLURM_NODEID", node},
+                   {"SLURM_STEP_TASKS_PER_NODE", counts}})
+        ->local_tasks;
+  };
+  EXPECT_EQ(on("0", "4(x2),3,2(x10)"), 4);
+  EXPECT_EQ(on("1", "4(x2),3,2(x10)"), 4);
+  EXPECT_EQ(on("2", "4(x2),3,2(x10)"), 3);
+  EXPECT_EQ(on("12", "4(x2),3,2(x10)"), 2);
+  EXPECT_EQ(on("13", "4(x2),3,2(x10)"), 1);
+  for (const char* bad : {"", "0", "-2", "x", "4(x0)"}) EXPECT_EQ(on("0", bad), 1) << bad;
+}
+
+// The GPUs of each task, if all see `ids`.
+std::string Divided(SlurmTask task, const std::vector<std::string>& ids) {
+  std::string all;
+  for (; task.local_rank < task.local_tasks; ++task.local_rank) {
+    if (task.local_rank > 0) all += " ";
+    for (const std::string& id : GpusOfTask(task, {.ids = ids}).ids) all += id;
+  }
+  return all;
+}
+
+TEST(Slurm, TasksThatSeeTheSameGpusDivideThem) {
+  const std::vector<std::string> ids = {"1", "3", "4", "6"};
+  EXPECT_EQ(Divided({.local_tasks = 1, .node_gpus = 4}, ids), "1346");
+  EXPECT_EQ(Divided({.local_tasks = 2, .node_gpus = 4}, ids), "13 46");
+  EXPECT_EQ(Divided({.local_tasks = 3, .node_gpus = 4}, ids), "1 3 46");
+  EXPECT_EQ(Divided({.local_tasks = 4, .node_gpus = 4}, ids), "1 3 4 6");
+  EXPECT_EQ(Divided({.local_tasks = 6, .node_gpus = 4}, ids), "1 3 4 6 1 3");
+  EXPECT_EQ(Divided({.local_tasks = 2}, ids), "13 46");
+  EXPECT_EQ(Divided({.local_tasks = 2}, {}), " ");
+  for (const char* binding : {"gpu:none", "gpu:closest"}) {
+    EXPECT_EQ(Divided({.local_tasks = 2, .node_gpus = 4, .gpu_binding = binding}, ids), "13 46");
+  }
+}
+
+TEST(Slurm, BoundGpusAreNotDividedAgain) {
+  // With cgroups, these are different GPUs for each task.
+  EXPECT_EQ(Divided({.local_tasks = 2, .node_gpus = 4}, {"0", "1"}), "01 01");
+  EXPECT_EQ(Divided({.local_tasks = 2, .node_gpus = 2}, {"0"}), "0 0");
+  for (const char* binding :
+       {"gpu:per_task:2", "gres/gpu:verbose,per_task:2", "gpu:mask_gpu:0x3,0xc", "gpu:closest"}) {
+    EXPECT_EQ(Divided({.local_tasks = 2, .gpu_binding = binding}, {"0", "1"}), "01 01") << binding;
+  }
+}
+
+TEST(Slurm, TasksDivideTheProcessorsOfTheirNode) {
+  EXPECT_EQ(ProcessorsOfTask({}, 16), 16);
+  EXPECT_EQ(ProcessorsOfTask({.local_tasks = 4}, 16), 4);
+  EXPECT_EQ(ProcessorsOfTask({.local_tasks = 4, .processors = 3}, 16), 3);
+  EXPECT_EQ(ProcessorsOfTask({.local_tasks = 4, .node_processors = 8}, 64), 2);
+  EXPECT_EQ(ProcessorsOfTask({.local_tasks = 4, .node_processors = 16}, 4), 4) << "bound by Slurm";
+  EXPECT_EQ(ProcessorsOfTask({.local_tasks = 4, .node_processors = 2}, 2), 1);
+}
+
+TEST(Slurm, OnlyAPreemptedJobOfAnOlderSlurmWaits) {
+  const char* preempted = "Requeue=1\n   PreemptEligibleTime=1700000000 PreemptTime=1700000100\n";
+  EXPECT_TRUE(MustWaitForRequeue(preempted, "slurm-wlm 22.05.8\n"));
+  EXPECT_TRUE(MustWaitForRequeue(preempted, "slurm 23.11.10\n"));
+  EXPECT_TRUE(MustWaitForRequeue(preempted, ""));
+  EXPECT_FALSE(MustWaitForRequeue(preempted, "slurm 24.05.0\n"));
+  EXPECT_FALSE(MustWaitForRequeue(preempted, "slurm 25.05.1\n"));
+  for (const char* other : {"PreemptEligibleTime=1700000000 PreemptTime=None", "Requeue=1", "",
+                            "Requeue=0 PreemptTime=1700000100"}) {
+    EXPECT_FALSE(MustWaitForRequeue(other, "slurm 23.11.10\n")) << other;
+  }
+}
+
 }  // namespace
 }  // namespace grapevine::nodes
