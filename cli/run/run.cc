@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/str_join.h"
 #include "api/object_fields.h"
 #include "api/training_job.h"
 #include "base/clock.h"
@@ -28,7 +29,9 @@
 #include "cli/output/messages.h"
 #include "cli/run/failed_start.h"
 #include "cli/run/local_operator.h"
+#include "cli/run/requeued_run.h"
 #include "fmt/format.h"
+#include "operator/kube/https.h"
 
 namespace grapevine::cli {
 namespace {
@@ -54,7 +57,7 @@ struct Plan {
   std::vector<faults::Fault> fault_plan;
   files::RunFolder folder;
   std::unique_ptr<files::RunLock> lock;
-  std::vector<output::Message> warnings;
+  std::vector<output::Message> messages;  // shown when the job starts
   nodes::PodSetup pods;
   bool own_workers = true;  // false: --workers 0
 };
@@ -87,6 +90,62 @@ absl::StatusOr<files::JobFile> LoadJob(const RunOptions& options, nodes::PodSetu
   if (for_gpus == 0 && slurm->tasks == 1) return file;
   job.workers = std::max(1, for_gpus);
   return LoadWithGpuLimit(job, pods.worker, options.gpus_per_worker);
+}
+
+// nullopt if this run is not to be resumed when Slurm requeues its job.
+std::optional<SlurmRun> OwnSlurmRun(const RunOptions& options, const std::string& checkpoints) {
+  const auto slurm = nodes::OwnSlurmTask();
+  if (!slurm || slurm->node.empty() || !options.resume.empty() || checkpoints.empty())
+    return std::nullopt;
+  SlurmRun run = DescribeSlurmRun(options.job, slurm->rank, kube::InheritedEnvironment());
+  run.job = fmt::format("{}-{}", slurm->cluster, slurm->job);
+  run.restarts = slurm->restarts;
+  run.job_start = nodes::StartTimeOf(*slurm);
+  return run;
+}
+
+output::Message RequeueMessage(const EarlierRun& earlier) {
+  if (!earlier.uid.empty()) {
+    return output::Info(fmt::format("Slurm has requeued this job; resuming {}", earlier.uid));
+  }
+  const std::string text =
+      "Slurm has requeued this job; no earlier run matches this command, so training starts from "
+      "the beginning";
+  if (earlier.others.empty()) return output::Info(text);
+  return output::Warning(fmt::format("{}; runs with other arguments or variables: {}", text,
+                                     absl::StrJoin(earlier.others, ", ")));
+}
+
+// Chooses the job's UID, and creates and locks its folder.
+absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
+  const std::string& checkpoints = plan.file.job.spec.checkpoint.path;
+  const auto slurm = OwnSlurmRun(options, checkpoints);
+  const auto earlier = slurm ? ClaimEarlierRun(*slurm, checkpoints) : EarlierRun();
+  if (!earlier.ok()) return earlier.status();
+  if (slurm && slurm->restarts > 0) plan.messages.push_back(RequeueMessage(*earlier));
+  const bool requeued = !earlier->uid.empty();
+  const auto uid = requeued ? earlier->uid : files::ChooseUid(options.resume, checkpoints);
+  if (!uid.ok()) return uid.status();
+  plan.file.object["metadata"]["uid"] = *uid;
+  plan.file.job.metadata.uid = *uid;
+  auto folder = files::RunFolder::Create(checkpoints, *uid);
+  if (!folder.ok()) return folder.status();
+  plan.folder = *std::move(folder);
+  auto lock = files::RunLock::Acquire(plan.folder);
+  if (!lock.ok()) return lock.status();
+  plan.lock = *std::move(lock);
+  if (!plan.lock->status().ok() && (requeued || !options.resume.empty())) {
+    plan.messages.push_back(
+        output::Warning(fmt::format("{}; make sure that the job is not running twice",
+                                    std::string(plan.lock->status().message()))));
+  }
+  if (!slurm || requeued) return absl::OkStatus();
+  if (const absl::Status status = RecordSlurmRun(*slurm, plan.folder); !status.ok()) {
+    plan.messages.push_back(output::Warning(
+        fmt::format("{}; if Slurm requeues this job, training starts from the beginning",
+                    std::string(status.message()))));
+  }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
@@ -127,28 +186,14 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   }
   plan.pods.workers = api::AllReplicas(spec);
   plan.pods.groups = spec.worker_groups;
-  const auto uid = files::ChooseUid(options.resume, spec.checkpoint.path);
-  if (!uid.ok()) return uid.status();
-  plan.file.object["metadata"]["uid"] = *uid;
-  plan.file.job.metadata.uid = *uid;
-  auto folder = files::RunFolder::Create(spec.checkpoint.path, *uid);
-  if (!folder.ok()) return folder.status();
-  plan.folder = *std::move(folder);
-  auto lock = files::RunLock::Acquire(plan.folder);
-  if (!lock.ok()) return lock.status();
-  plan.lock = *std::move(lock);
-  if (!plan.lock->status().ok() && !options.resume.empty()) {
-    plan.warnings.push_back(
-        output::Warning(fmt::format("{}; make sure that the job is not running twice",
-                                    std::string(plan.lock->status().message()))));
-  }
+  if (absl::Status status = OpenFolder(options, plan); !status.ok()) return status;
   for (const std::string& warning : plan.file.warnings) {
-    plan.warnings.push_back(output::Warning(warning));
+    plan.messages.push_back(output::Warning(warning));
   }
   const std::string algorithm = api::ToString(spec.algorithm);
   const std::string before = plan.folder.RecordAlgorithm(algorithm);
   if (!before.empty() && before != algorithm) {
-    plan.warnings.push_back(output::kAlgorithmChanged(before, algorithm));
+    plan.messages.push_back(output::kAlgorithmChanged(before, algorithm));
   }
   return plan;
 }
@@ -190,11 +235,10 @@ void SetStopping(const local::PrivateFile& stop_file, bool stopping) {
 
 // Shows the job until it is over or a second Ctrl-C comes.
 void Watch(LocalOperator& local, console::RunSession& session, console::Display& display,
-           bool listens, bool ends_if_start_fails, const sigset_t& blocked,
+           bool listens, bool ends_if_start_fails, local::StopSignals& signals,
            const local::PrivateFile& stop_file) {
   using Request = local::StopSignals::Request;
   const RealClock clock;
-  local::StopSignals signals(blocked);
   console::StopNotice notice;
   while (!session.over()) {
     const Request request = signals.Wait(kTickPeriod);
@@ -284,10 +328,11 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   console::RunSession session(plan->file.job, plan->fault_plan, local.Controls(), started);
   session.Add(started, output::kWebUi(local.Url()));
   if (plan->file.job.spec.scripted) session.Add(started, output::kScriptLogs(plan->folder.logs()));
-  for (const output::Message& warning : plan->warnings) session.Add(started, warning);
+  for (const output::Message& message : plan->messages) session.Add(started, message);
   console::Display display(plan->folder.logs(), local.Url(), local.ButtonsUrl(),
                            *listener ? (*listener)->JoinCommand() : "", scripts.get());
-  Watch(local, session, display, options.listen.has_value(), EndsIfStartFails(*plan), signals,
+  local::StopSignals stop_signals(signals);
+  Watch(local, session, display, options.listen.has_value(), EndsIfStartFails(*plan), stop_signals,
         *stop_file);
   const files::Outcome outcome = session.MakeOutcome(clock.Now());
   display.Close(session, clock.Now());
@@ -300,6 +345,10 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     const absl::Status status = files::WriteReport(options.report, files::ReportJson(outcome));
     if (!status.ok()) return Fail(status);
   }
+  std::fflush(stdout);  // Slurm may kill this process while it waits
+  nodes::WaitForRequeue(nodes::OwnSlurmTask(), stop_signals, [](const output::Message& message) {
+    std::fprintf(stderr, "%s\n", message.Line(output::StyleOfStdout()).c_str());
+  });
   return session.ExitStatus();
 }
 
