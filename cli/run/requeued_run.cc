@@ -71,7 +71,8 @@ absl::Status ReadRecord(const std::filesystem::path& folder, const std::string& 
                    .uid = folder.filename(),
                    .written = saved["written"].get<int64_t>()};
   for (const auto& each : api::Child(saved, "variables").items()) {
-    if (each.value().is_string()) record.run.variables[each.key()] = each.value();
+    if (each.value().is_string())
+      record.run.variables[each.key()] = each.value().get<std::string>();
   }
   records.push_back(std::move(record));
   return absl::OkStatus();
