@@ -45,6 +45,11 @@ NodeName=n[1-3] Name=gpu File=/dev/zero
 NodeName=n1 Name=gpu File=/dev/full
 NodeName=n1 Name=gpu File=/dev/random
 """
+# A worker that is restarted while Slurm kills its step writes the same line again. PMI_SIZE must be unset.
+NOTE = """
+echo $SLURMD_NODENAME:$CUDA_VISIBLE_DEVICES${PMI_SIZE:+:PMI} $SLURM_PROCID ${GRAPEVINE_POD%-*} >>workers
+exec sleep 600
+"""
 # As the first process, which has to wait for orphans.
 DAEMON = ("sh", "-c", '"$@" & wait', "sh")
 
@@ -125,15 +130,14 @@ class SlurmTest(LabTest):
 
     def workers_of(self, options, command, count):
         """Returns the node and the GPUs of each worker."""
-        script = 'echo $SLURMD_NODENAME:$CUDA_VISIBLE_DEVICES${PMI_SIZE:+ PMI} >>workers; exec sleep 600'
-        (self.home / "note.sh").write_text(script)
+        (self.home / "note.sh").write_text(NOTE)
         notes = self.home / "workers"
         notes.write_text("")
         step = self.head.start("srun", *options.split(), "grapevine", *command.split())
         until(lambda: len(notes.read_text().splitlines()) >= count, step.said)
         self.call("scancel", "--signal=KILL", "--name=grapevine")
         self.await_empty_queue()
-        return " ".join(sorted(notes.read_text().splitlines()))
+        return " ".join(sorted(line.split()[0] for line in set(notes.read_text().splitlines())))
 
     def test_tasks_divide_the_gpus_that_are_not_bound(self):
         one_each = "n1:0 n1:1 n1:2 n1:3"
