@@ -15,7 +15,7 @@ namespace {
 
 using nlohmann::json;
 
-// Mappings whose keys often have dots, and whose values are never mappings or lists.
+// Their values are never mappings or lists, so the rest of a path is one key, with all its dots.
 constexpr std::array<std::string_view, 6> kFlatMappings = {
     "labels", "annotations", "nodeSelector", "matchLabels", "limits", "requests"};
 
@@ -28,14 +28,17 @@ bool IsListIndex(std::string_view key) {
   return !key.empty() && key.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
+bool IsFlatMapping(std::string_view key) { return std::ranges::count(kFlatMappings, key) > 0; }
+
 std::vector<PathStep> SplitPath(std::string_view path) {
   std::vector<PathStep> steps(1);
   for (size_t i = 0; i < path.size(); ++i) {
+    const bool flat = steps.size() > 1 && IsFlatMapping(steps[steps.size() - 2].key);
     if (path.substr(i).starts_with("\\.")) {
       steps.back().key += path[++i];
-    } else if (path[i] == '.') {
+    } else if (path[i] == '.' && !flat) {
       steps.emplace_back();
-    } else if (path[i] == '[') {
+    } else if (path[i] == '[' && !flat) {
       steps.push_back({.key = "", .in_brackets = true});
     } else {
       steps.back().key += path[i];
@@ -75,10 +78,6 @@ absl::StatusOr<json*> FieldAt(json& spec, std::string_view path) {
       step.key.pop_back();
     }
     if (step.key.empty()) return absl::InvalidArgumentError("the path has an empty field name");
-    if (flat && &step != &steps.back()) {
-      return absl::InvalidArgumentError(fmt::format(
-          "{} has no nested fields; write a dot in a key as \\. and quote the argument", walked));
-    }
     if (step.in_brackets || (IsListIndex(step.key) && !flat && !at->is_object())) {
       const absl::StatusOr<json*> entry = EntryOfList(*at, walked, step.key);
       if (!entry.ok()) return entry.status();
@@ -91,7 +90,7 @@ absl::StatusOr<json*> FieldAt(json& spec, std::string_view path) {
       return absl::InvalidArgumentError(
           fmt::format("{} must be a mapping, got {}", walked, Found(*at)));
     }
-    flat = std::ranges::count(kFlatMappings, step.key) > 0;
+    flat = IsFlatMapping(step.key);
   }
   return at;
 }

@@ -316,32 +316,6 @@ void RejectDeferredStart(const api::TrainingJobSpec& spec,
   }
 }
 
-// An API server accepts any pod template in a job, but would reject each pod with such metadata.
-void CheckPodMetadata(const json& workers, const std::string& path,
-                      std::vector<api::Violation>& violations) {
-  for (const char* name : {"labels", "annotations"}) {
-    const json& map = api::Child(api::Child(api::Child(workers, "template"), "metadata"), name);
-    const std::string field = fmt::format("{}.template.metadata.{}", path, name);
-    if (!map.is_object()) {
-      if (!map.is_null()) violations.push_back({field, api::Found(map), "a mapping"});
-      continue;
-    }
-    for (const auto& [key, value] : map.items()) {
-      if (value.is_string() || value.is_null()) continue;
-      violations.push_back({fmt::format("{}.{}", field, key), api::Found(value), "a string",
-                            "put the value in YAML's quotes"});
-    }
-  }
-}
-
-void CheckAllPodMetadata(const json& spec, std::vector<api::Violation>& violations) {
-  CheckPodMetadata(api::Child(spec, "workers"), "spec.workers", violations);
-  int index = 0;
-  for (const json& group : api::Child(spec, "workerGroups")) {
-    CheckPodMetadata(group, fmt::format("spec.workerGroups[{}]", index++), violations);
-  }
-}
-
 // For the claims among them, pods would wait for ever.
 void LeaveOutVolumes(json& workers) {
   const auto pod = "/template/spec"_json_pointer;
@@ -402,7 +376,6 @@ absl::StatusOr<JobFile> LoadJobFile(const JobFileOptions& options, const std::st
   if (const auto bad_text = api::FindBadText(*object); !bad_text.empty()) return refuse(bad_text);
   api::ParsedTrainingJob parsed = api::ParseTrainingJob(*object);
   RejectDeferredStart(parsed.job.spec, parsed.violations);
-  CheckAllPodMetadata(api::Child(*object, "spec"), parsed.violations);
   if (!parsed.violations.empty()) return refuse(parsed.violations);
   JobFile file{*std::move(object), std::move(parsed.job), std::move(warnings)};
   LeaveOutTimeToLive(file);

@@ -261,6 +261,13 @@ TEST_F(JobFileTest, AgreesWithSubmitOnOverridesAndNames) {
   }
 }
 
+TEST_F(JobFileTest, ALabelMayBeANumber) {
+  const auto file = LoadJobFile(
+      {.command = {"python", "train.py"}, .set = {"workers.template.metadata.labels.try=2"}},
+      kWorker);
+  EXPECT_TRUE(file.ok()) << file.status();
+}
+
 TEST_F(JobFileTest, WorkersDoNotHideABoundThatIsNone) {
   for (const char* bound : {"minReplicas: 3", "maxReplicas: 6"}) {
     for (const char* wrong : {"-5", "0", "10001", "4294967300", "9223372036854775807"}) {

@@ -106,9 +106,7 @@ TEST(Kubeconfig, ATokenFileBeatsAToken) {
 }
 
 TEST(Kubeconfig, APluginIsReadWhole) {
-  const std::string without_certificate =
-      Without(kWhole, "    client-certificate: ann.crt\n    client-key: /keys/ann.key\n");
-  const std::string text = With(without_certificate, "    token: secret", R"(    exec:
+  const std::string text = With(kWhole, "    token: secret", R"(    exec:
       apiVersion: client.authentication.k8s.io/v1
       command: ./get-token
       args: [--cluster, west]

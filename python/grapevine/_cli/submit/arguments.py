@@ -65,8 +65,8 @@ def _parser() -> argparse.ArgumentParser:
     add("--env", type=_variable, action="append", default=[], metavar="NAME=VALUE",
         help="set an environment variable in the workers, visible to all who can read the job; can be repeated")
     add("--set", action="append", default=[], metavar="FIELD=VALUE",
-        help="set a field of the job's spec, such as checkpoint.everySeconds=60; in FIELD, [0] is a list's first entry "
-             "and \\. is a dot in a key; can be repeated")
+        help="set a field of the job's spec, such as checkpoint.everySeconds=60; in FIELD, [0] is a list's first "
+             "entry; can be repeated")
     add("--name", type=_job_name, help="the job's name; default: that in JOB, or the script's with a random suffix")
     add("--detach", action="store_true", help="create the job, print its name, and exit")
     add("--dry-run", action="store_true",

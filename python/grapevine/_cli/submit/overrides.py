@@ -7,13 +7,19 @@ from typing import Any
 from . import yaml_text
 from .terminal import Problem
 
-# Mappings whose keys often have dots, and whose values are never mappings or lists.
+# Their values are never mappings or lists, so the rest of a path is one key, with all its dots.
 _FLAT = ("labels", "annotations", "nodeSelector", "matchLabels", "limits", "requests")
 
 
 def _keys(path: str) -> list[str]:
     """An index in brackets keeps them."""
-    return [key.replace("\\.", ".") for part in re.split(r"(?<!\\)\.", path) for key in re.split(r"(?=\[)", part)]
+    keys = [""]
+    for symbol in re.findall(r"\\\.|.", path, re.DOTALL):
+        if symbol in (".", "[") and not (len(keys) > 1 and keys[-2] in _FLAT):
+            keys.append(symbol.strip("."))
+        else:
+            keys[-1] += symbol[-1]
+    return keys
 
 
 def _put(parent: Any, walked: str, keys: list[str], value: Any, flat: bool = False) -> Any:
@@ -26,8 +32,6 @@ def _put(parent: Any, walked: str, keys: list[str], value: Any, flat: bool = Fal
         raise ValueError(f"the index in {walked} must be like [0], got {key}")
     if not key:
         raise ValueError("the path has an empty field name")
-    if flat and rest:
-        raise ValueError(f"{walked} has no nested fields; write a dot in a key as \\. and quote the argument")
     if in_brackets or re.fullmatch(r"[0-9]+", key) and not flat and not isinstance(parent, dict):
         parent, index = [] if parent is None else parent, int(key.strip("[]"))
         if not isinstance(parent, list):
