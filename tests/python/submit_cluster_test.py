@@ -248,6 +248,8 @@ class ClusterTest(SubmitTest):
         self.assertEqual(job["spec"]["workers"]["template"]["metadata"]["labels"], {"example.com/team": "a"})
         self.assertEqual(worker_of(job)["resources"],
                          {"limits": {"cpu": 4, "nvidia.com/gpu": 2}, "requests": {"nvidia.com/gpu": 2}})
+        self.assertNotIn("name", worker_of(job))  # the operator takes that of the PodTemplate
+        worker_of(job)["name"] = "main"
         self.assert_makes_a_pod(job)
 
     def test_a_job_file_needs_no_folder(self):

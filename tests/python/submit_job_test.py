@@ -84,8 +84,8 @@ class JobTest(unittest.TestCase):
 
     def test_set_writes_any_value_at_any_path(self):
         values = {"3": 3, "0.025": "0.025", "2.0": 2, "true": True, "'3'": "3", "a=b": "a=b", "": None,
-                  "[1, 2.5]": [1, "2.5"], "{a: /b}": {"a": "/b"}, "2026-01-02": "2026-01-02", ".inf": ".inf",
-                  "1e-3": "0.001"}
+                  "[1, 2.5]": [1, "2.5"], "{a: /b}": {"a": "/b"}, "2026-01-02": "2026-01-02", ".inf": "Infinity",
+                  "1e-3": "1e-3", "[y, N, 089]": ["y", "N", "089"], "{a: 1, a: 2}": {"a": 2}}
         for seed in range(200):
             chance = random.Random(seed)
             path, text = chance.choices("abc", k=chance.randint(1, 4)), chance.choice(list(values))
@@ -104,6 +104,25 @@ class JobTest(unittest.TestCase):
         made = described(str(EXAMPLES / "digits.yaml"), "--set=workers.template=",
                          "--set=workers.template.spec.containers.0.image=mine")
         self.assertEqual(worker(made["spec"]["workers"]), {"name": "worker", "image": "mine"})
+
+    def test_a_container_keeps_the_name_that_its_pod_template_gives_it(self):
+        made = described("--template=t", "--set=workers.template.spec.containers=[{tty: true}]", "--", "x")
+        self.assertNotIn("name", worker(made["spec"]["workers"]))
+
+    def test_labels_are_refused_only_if_no_pod_could_have_them(self):
+        def labels(text):
+            made = described("--image=i", f"--set=workers.template.metadata.labels={text}", "--", "x")
+            return made["spec"]["workers"]["template"]["metadata"]["labels"]
+
+        self.assertEqual(labels("{a: y, b: 1.5, c: 1e3}"), {"a": "y", "b": "1.5", "c": "1e3"})
+        self.assertEqual(labels("[]"), [])
+        for text in ("{a: 1}", "{a: true}", "{a: {b: c}}"):
+            with self.assertRaisesRegex(Problem, "spec.workers.template.metadata.labels.a must be a string"):
+                labels(text)
+
+    def test_strings_that_kubectl_would_read_as_other_types_are_quoted(self):
+        for text in ("y", "N", "off", "null", "~", "", "1e3", "-1e-3", "0o10", "089", "1_0", ".5"):
+            self.assertIn(yaml_text.write([[text]]), (f'---\n- "{text}"\n', f"---\n- '{text}'\n"))
 
     def test_any_string_that_is_written_is_read_back(self):
         words = ["y", "N", "1", "e", "0o", "_", ".", "-", "~", "<<", ": ", "#", " ", "\n", "---", "é", "\t", "'", "="]

@@ -121,19 +121,15 @@ def _pods(spec: Object) -> list[Object]:
 
 def worker_in(pod: Object) -> Object:
     """The first container of a pod spec, which is added if it is missing."""
-    pod["containers"] = entries(pod, "containers") or [{}]
-    worker = entries(pod, "containers")[0]
-    worker.setdefault("name", "worker")
-    return worker
+    pod["containers"] = entries(pod, "containers") or [{"name": "worker"}]
+    return entries(pod, "containers")[0]
 
 
 def _check_metadata(path: str, metadata: Any) -> None:
     """An API server accepts any pod template in a job, but would reject each pod with such metadata."""
     for field in ("labels", "annotations"):
         values = at(metadata, field)
-        if not isinstance(values, dict | None):
-            raise Problem(f"{path}.{field} must be a mapping, got {json.dumps(values)}")
-        for key, value in (values or {}).items():
+        for key, value in values.items() if isinstance(values, dict) else ():
             if not isinstance(value, str | None):
                 raise Problem(f"{path}.{field}.{key} must be a string, got {json.dumps(value)} "
                               "(put the value in YAML's quotes)")
@@ -173,7 +169,7 @@ def describe(options: argparse.Namespace) -> Object:
     for path, group in _groups(spec).items():
         _check_metadata(f"{path}.template.metadata", at(group, "template", "metadata"))
         if at(group, "template", "spec", "containers") and not group.get("templateFrom"):
-            worker_in(group["template"]["spec"])  # --set may have added a container without a name
+            worker_in(group["template"]["spec"]).setdefault("name", "worker")  # --set may have added it
     if options.image:
         for pod in _pods(spec):
             worker_in(pod)["image"] = options.image
@@ -185,8 +181,7 @@ def describe(options: argparse.Namespace) -> Object:
     if options.command and not at(spec, "workers", "templateFrom") and not worker_in(_pods(spec)[0]).get("image"):
         raise Problem("the workers have no image: pass --template NAME (kubectl get podtemplates lists them), or an "
                       "--image with PyTorch and Grapevine's wheel")
-    with_strings: Object = json.loads(json.dumps(job), parse_float=str)  # the schema has fractions only as strings
-    return with_strings
+    return job
 
 
 def other_queues(job: Object, queue: str, template: Object) -> list[str]:
