@@ -99,11 +99,12 @@ class FolderTest(unittest.TestCase):
         runs = {f"out/{uid}": ["machines.json"], f"a/b/checkpoints/{uid}": [], uid: [".lock"],
                 "out/renamed": [".lock", "logs/grapevine.log"]}
         self.write({f"{run}/{name}": "" for run, names in runs.items() for name in (*names, "secret")})
-        private = {"copy/machines.json": "", "copy/machines.json.Ab3xYz": "", "token": f"{'k7' * 16}\n",
+        state = '{"format":1,"token":"a"}'
+        private = {"copy/machines.json": state, "copy/machines.json.Ab3xYz": state, "token": f"{'k7' * 16}\n",
                    "join.sh": f"grapevine join head:1 --token {'k7' * 16}",
                    **{f"key{kind}.json": base64.b64encode(KEY.replace("OPENSSH ", kind).encode() * 2)
                       for kind in ("", "EC ", "RSA ")}}
-        harmless = {f"data/{uid}/logs/a.txt": "", "machines.jsonl": "", "md5": "a7" * 16}
+        harmless = {f"data/{uid}/logs/a.txt": "", "machines.json": "[]", "md5": "a7" * 16}
         self.write({**private, **harmless, ".grapevine/1a2b": "", "home/.grapevine/1a2b": ""})
         packed = pack(self.folder, MIB)
         self.assertEqual(packed.names, list(harmless))

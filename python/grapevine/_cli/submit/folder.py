@@ -19,8 +19,7 @@ from .terminal import Problem, size
 _SECRET_NAMES = (".env", ".env.*", "*.env", ".envrc", ".netrc", ".pypirc", ".npmrc", ".git-credentials", ".ssh",
                  ".gnupg", ".aws", ".azure", ".kube", ".docker", "kubeconfig", "*.kubeconfig", "credentials.json",
                  "kaggle.json", "id_rsa", "id_dsa", "id_ecdsa", "id_ed25519", "*.key", "*.p12", "*.pfx", "*.ppk",
-                 "*.jks",
-                 "machines.json", "machines.json.*", ".grapevine")  # the tokens and keys of grapevine run
+                 "*.jks", ".grapevine")
 _SECRET_CONTENT = re.compile(
     rb"-----BEGIN [A-Z ]*PRIVATE KEY( BLOCK)?-----(\s|\\[rn])+[A-Za-z0-9]"  # also as a string in JSON
     rb"|LS0tLS1CRUdJTiB(QUklWQVRF|FQyBQUklWQVRF|SU0EgUFJJVkFU)[A-Za-z0-9+/]{40}"  # in base64, as in a Secret
@@ -179,7 +178,8 @@ def pack(folder: pathlib.Path, max_bytes: int, reproducible: bool = False, outpu
             if content.startswith(HEADER.encode()) or output and os.path.samestat(status, output):
                 left_out[name] = "output of --dry-run"
                 continue
-            if _SECRET_CONTENT.search(content):
+            is_head_state = os.path.basename(name).startswith("machines.json") and b'"token"' in content
+            if is_head_state or _SECRET_CONTENT.search(content):
                 left_out[name] = "contains a key or a token"
                 continue
             entry = tarfile.TarInfo(name)
