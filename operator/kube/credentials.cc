@@ -122,7 +122,11 @@ absl::StatusOr<PluginAnswer> ReadPluginAnswer(const std::string& text,
 }
 
 Credentials::Credentials(Access access, const Clock* clock, RunPlugin run_plugin)
-    : access_(std::move(access)), clock_(clock), run_plugin_(std::move(run_plugin)) {}
+    : access_(std::move(access)), clock_(clock), run_plugin_(std::move(run_plugin)) {
+  // As in client-go, a user's own token or certificate comes before the plugin. So the plugin only
+  // runs once the server has rejected them.
+  plugin_ran_ = !access_.token.empty() || !access_.certificate.empty();
+}
 
 absl::StatusOr<Identity> Credentials::Get() {
   MutexLock lock(mutex_);

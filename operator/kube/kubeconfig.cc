@@ -299,8 +299,6 @@ void ReadUser(Fields fields, Access& access, absl::Status& error) {
   // Here the file takes precedence over the text, since it is renewed.
   if (!access.token.file.empty()) access.token.text.clear();
   access.exec = ReadExec(fields);
-  // As in client-go, a plugin only runs for a user without a token and without a certificate.
-  if (!access.token.empty() || !access.certificate.empty()) access.exec.reset();
   RefuseAuthProvider(fields, access);
   access.impersonate = {.user = fields.Text("as"),
                         .uid = fields.Text("as-uid"),
@@ -352,19 +350,22 @@ absl::StatusOr<Access> ReadFiles(const std::string& list, const std::string& con
   const std::vector<std::string> paths = absl::StrSplit(list, ':', absl::SkipEmpty());
   if (paths.size() > kMostFiles) return absl::InvalidArgumentError("too many kubeconfig files");
   absl::Status missing;
+  absl::Status unreadable;
   for (const std::string& path : paths) {
     absl::StatusOr<std::string> text = ReadFile(path);
     if (text.ok()) {
       files.push_back({std::filesystem::absolute(path).string(), *std::move(text)});
     } else if (ExistsButIsUnreadable(path)) {
-      return text.status();  // the next file may choose another user
+      unreadable = text.status();
+      break;  // it could override the files after it, but not those before it
     } else {
       missing.Update(text.status());
     }
   }
   // As with kubectl, some of several files may be missing.
-  if (files.empty()) return missing;
+  if (files.empty() && unreadable.ok()) return missing;
   absl::StatusOr<Access> access = ReadKubeconfig(files, context);
+  if (!access.ok() && !unreadable.ok()) return unreadable;
   if (!access.ok() || !access->proxy_url.empty()) return access;
   const char* variable = access->server.starts_with("https") ? "HTTPS_PROXY" : "HTTP_PROXY";
   access->proxy_url =

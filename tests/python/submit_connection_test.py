@@ -85,6 +85,31 @@ class ConnectionTest(unittest.TestCase):
         self.assertEqual(cluster.create("trainingjobs", JOB), JOB)
         self.assertEqual(self.tokens(), ["1", "1", "2", "2", "3", "3", "4"])
 
+    def test_a_plugin_runs_once_the_users_own_token_is_rejected(self):
+        cluster = self.connect({"token": "own", **plugin("token={run}")})
+        for _ in range(3):
+            cluster.get(PATH)
+            self.reject()
+        self.assertEqual(self.tokens(), ["own", "own", "1", "1", "2"])
+
+    def test_the_official_client_produces_the_tokens_of_other_providers(self):
+        user = {"auth-provider": {"name": "azure", "config": {"tenant-id": "t"}}}
+        tokens = iter(("first", "second"))
+
+        def load(config, _context, client_configuration, persist_config):
+            self.assertEqual((config["users"][0]["user"], persist_config), (user, False))
+            client_configuration.api_key = {"authorization": f"Bearer {next(tokens)}"}
+
+        with mock.patch.dict(sys.modules, kubernetes=None):
+            self.assert_fails(401, "pip install kubernetes", self.connect(user).get, PATH)
+        package = mock.Mock(__spec__=mock.Mock(), **{"config.load_kube_config_from_dict": load})
+        with mock.patch.dict(sys.modules, kubernetes=package):
+            cluster = self.connect(user)
+            for _ in range(2):
+                cluster.get(PATH)
+                self.reject()
+        self.assertEqual(self.tokens(), ["first", "first", "second"])
+
     def test_many_threads_log_in_once(self):
         cluster = self.connect(plugin("token={run}"))
         self.server.rejected.add("Bearer 1")

@@ -111,6 +111,17 @@ TEST_F(CredentialsTest, APluginRunsOnceUntilItsAnswerExpiresOrIsRefused) {
   EXPECT_EQ(credentials.Get()->token, "t3");
 }
 
+TEST_F(CredentialsTest, APluginRunsOnlyOnceTheUsersOwnTokenIsRefused) {
+  Access access{.token = {.text = "own"},
+                .exec = ExecPlugin{.command = "p", .api_version = kVersion}};
+  Credentials credentials(access, &clock_, [](const ExecPlugin&, const std::string&) {
+    return Printed({{"token", "plugin"}});
+  });
+  EXPECT_EQ(credentials.Get()->token, "own");
+  EXPECT_TRUE(credentials.OnUnauthorized("own"));
+  EXPECT_EQ(credentials.Get()->token, "plugin");
+}
+
 TEST_F(CredentialsTest, AnExpiryMayHaveTheOffsetOfATimeZone) {
   const auto expiry = [](const std::string& text) {
     const auto answer =

@@ -34,6 +34,7 @@ class Credentials:
         self._lock = threading.Lock()
         self._oidc = Oidc()
         self._session: Session | None = None
+        self._rejected_user: kubeconfig.User | None = None  # the server has rejected its own token or certificate
         self._failure: tuple[float, LoginError] | None = None  # with its time
 
     def session(self, rejected: Session | None = None) -> Session:
@@ -43,6 +44,8 @@ class Credentials:
                 return self._session
             if not self._failure or time.monotonic() - self._failure[0] > _FAILURE_SECONDS:
                 try:
+                    if rejected:
+                        self._rejected_user = self._access.user
                     if self._session:
                         self._reload()
                     self._session, self._failure = self._log_in(rejected.login.token if rejected else ""), None
@@ -60,9 +63,13 @@ class Credentials:
 
     def _log_in(self, rejected_token: str) -> Session:
         user, login = self._access.user, Login()
-        if user.plugin:
+        # As with kubectl, the user's own token or certificate comes first. Unlike kubectl, this does not stop there.
+        was_rejected = self._rejected_user is not None and (
+            (user.authorization, user.certificate)
+            == (self._rejected_user.authorization, self._rejected_user.certificate))
+        if user.plugin and (was_rejected or not (user.authorization or user.certificate)):
             login = user.plugin.log_in()
-        elif user.oidc:
+        elif user.oidc and (was_rejected or not user.authorization):
             login = self._oidc.log_in(user.oidc, rejected_token)
         authorization = f"Bearer {login.token}" if login.token else user.authorization
         return Session(Transport(self._access.server, login.certificate) if login.certificate else self._transport,

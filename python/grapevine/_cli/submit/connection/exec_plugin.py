@@ -48,7 +48,7 @@ class ExecPlugin:
     def read(fields: Fields, cluster: Fields, server: Server) -> "ExecPlugin":
         if not fields.text("command"):
             raise fields.wrong("command", "a program")
-        if fields.text("apiVersion") not in (f"{_GROUP}/v1", f"{_GROUP}/v1beta1"):
+        if fields.text("apiVersion") not in (f"{_GROUP}/v1", f"{_GROUP}/v1beta1", f"{_GROUP}/v1alpha1"):
             raise fields.wrong("apiVersion", f"{_GROUP}/v1 or /v1beta1")
         variables = [(at(each, "name"), at(each, "value")) for each in fields.items("env")]
         if not all(isinstance(text, str) for pair in variables for text in pair):

@@ -1,6 +1,7 @@
 """Finds and merges kubeconfig files, and reads one context. operator/kube/kubeconfig.cc does so for the operator."""
 
 import base64
+import contextlib
 import dataclasses
 import os
 import pathlib
@@ -8,6 +9,7 @@ import urllib.parse
 
 from ..terminal import Problem, listed
 from . import proxy
+from .auth_provider import AuthProvider
 from .exec_plugin import ExecPlugin
 from .fields import Fields, Pem, has_control_characters, read_file
 from .transport import Server
@@ -17,12 +19,12 @@ SERVICE_ACCOUNT = pathlib.Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
 @dataclasses.dataclass(frozen=True)
 class User:
-    """Has at most one of `authorization`, `plugin` and `oidc`."""
+    """Has at most one of `plugin` and `oidc`."""
 
     certificate: tuple[Pem, Pem] | None  # with its key
     impersonation: list[tuple[str, str]]  # headers
     authorization: str = dataclasses.field(default="", repr=False)  # the value of that header
-    plugin: ExecPlugin | None = None
+    plugin: ExecPlugin | AuthProvider | None = None
     oidc: Fields | None = None  # auth-provider.config
 
 
@@ -41,7 +43,7 @@ def load(kubeconfig: str | None, context: str | None) -> Access:
     named = kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
     files = [os.path.abspath(file) for file in map(os.path.expanduser, named.split(os.pathsep)) if _may_exist(file)]
     if files:
-        return _read_context([Fields(file, "", read_file(file)) for file in dict.fromkeys(files)], context)
+        return _read_files(list(dict.fromkeys(files)), context)
     if kubeconfig or context or not os.environ.get("KUBERNETES_SERVICE_HOST"):
         raise Problem(f"there is no kubeconfig at {named}; pass --kubeconfig or set KUBECONFIG")
     return _read_service_account()
@@ -50,9 +52,21 @@ def load(kubeconfig: str | None, context: str | None) -> Access:
 def _may_exist(file: str) -> bool:
     try:
         os.stat(file)
-    except OSError as error:  # a file that cannot be read is not skipped, since the next may choose another user
+    except OSError as error:
         return not isinstance(error, FileNotFoundError | NotADirectoryError)
     return True
+
+
+def _read_files(names: list[str], context: str | None) -> Access:
+    files: list[Fields] = []
+    for name in names:
+        try:
+            files.append(Fields(name, "", read_file(name)))
+        except Problem:  # it could override the files after it, but not those before it
+            with contextlib.suppress(Problem):
+                return _read_context(files, context)
+            raise
+    return _read_context(files, context)
 
 
 def _read_service_account() -> Access:
@@ -60,7 +74,7 @@ def _read_service_account() -> Access:
     fields = Fields("the pod's service account", "", {
         "server": f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}",
         "certificate-authority": str(SERVICE_ACCOUNT / "ca.crt"), "tokenFile": str(SERVICE_ACCOUNT / "token")})
-    server = _read_server(fields)
+    server = _read_server(fields, fields)
     file = SERVICE_ACCOUNT / "namespace"
     namespace = file.read_text().strip() if file.exists() else "default"
     return Access("", namespace, server, _read_user(fields, fields, server))
@@ -94,21 +108,22 @@ def _read_context(files: list[Fields], name: str | None) -> Access:
                           f"available: {listed(list(merged[kind])) or 'none'}")
         return merged[kind][context.text(kind)]
 
-    cluster = entry("cluster")
-    server = _read_server(cluster)
-    user = _read_user(entry("user"), cluster, server) if context.text("user") else User(None, [])
-    return Access(name, context.text("namespace") or "default", server, user)
+    cluster, user = entry("cluster"), entry("user") if context.text("user") else Fields(context.file, "", {})
+    server = _read_server(cluster, user)
+    return Access(name, context.text("namespace") or "default", server, _read_user(user, cluster, server))
 
 
-def _read_server(cluster: Fields) -> Server:
+def _read_server(cluster: Fields, user: Fields) -> Server:
     url, proxy_url = cluster.text("server"), cluster.text("proxy-url")
+    insecure = cluster.flag("insecure-skip-tls-verify")
+    authority = None if insecure else cluster.pem("certificate-authority")
+    if "://" not in url:  # as with kubectl
+        has_certificate = user.text("client-certificate") or user.text("client-certificate-data")
+        url = f"{'https' if authority or insecure or has_certificate else 'http'}://{url}"
     if not proxy.is_url(url, ("http", "https")):
         raise cluster.wrong("server", "https://HOST:PORT")
     if proxy_url and not proxy.is_url(proxy_url, proxy.SCHEMES):
         raise cluster.wrong("proxy-url", proxy.ALLOWED)
-    authority, insecure = cluster.pem("certificate-authority"), cluster.flag("insecure-skip-tls-verify")
-    if authority and insecure:
-        raise cluster.wrong("insecure-skip-tls-verify", "false when certificate-authority is set")
     return Server(url, authority, insecure, cluster.text("tls-server-name"), proxy_url)
 
 
@@ -117,19 +132,19 @@ def _read_user(user: Fields, cluster: Fields, server: Server) -> User:
     if bool(certificate) != bool(key):
         raise user.wrong("client-key" if certificate else "client-certificate",
                          "set: client-certificate and client-key are only valid together")
-    result = User((certificate, key) if certificate and key else None, _read_impersonation(user))
-    if authorization := _read_authorization(user):
-        return dataclasses.replace(result, authorization=authorization)
-    if user.values.get("exec") is not None:  # as with kubectl, it only runs for a user without other credentials
-        return result if certificate else dataclasses.replace(
-            result, plugin=ExecPlugin.read(user.child("exec"), cluster, server))
-    provider = user.child("auth-provider")
-    if provider.text("name") == "oidc":
-        return dataclasses.replace(result, oidc=provider.child("config"))
-    if provider.values and not certificate:
-        raise user.wrong("auth-provider", f'oidc or unset: the provider "{provider.text("name")}" is not supported; '
-                                          "use a credential plugin under exec instead")
-    return result
+    result = User((certificate, key) if certificate and key else None, _read_impersonation(user),
+                  _read_authorization(user))
+    try:
+        if user.values.get("exec") is not None:
+            return dataclasses.replace(result, plugin=ExecPlugin.read(user.child("exec"), cluster, server))
+        provider = user.child("auth-provider")
+        if provider.text("name") == "oidc":
+            return dataclasses.replace(result, oidc=provider.child("config"))
+        return dataclasses.replace(result, plugin=AuthProvider(provider)) if provider.values else result
+    except Problem:
+        if not result.authorization and not certificate:
+            raise
+        return result
 
 
 def _read_authorization(user: Fields) -> str:
