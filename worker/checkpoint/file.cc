@@ -74,13 +74,20 @@ absl::Status FlushFolder(const std::string& path) {
 
 // Checks the header, the size and the last byte. Reading all tensors would double the traffic of a
 // large checkpoint, and on most volumes would only read this node's cache.
+absl::Status CheckComplete(const std::string& path) {
+  const File file(path, O_RDONLY | O_NONBLOCK);
+  const auto contents = ReadContents(path, file);
+  if (!contents.ok()) return contents.status();
+  char last = 0;
+  return file.Read(contents->tensors_at + contents->tensor_bytes - 1, {&last, 1});
+}
+
+// Also retries if the file is missing: a bucket may show a new one only after a moment.
 absl::Status ReadBack(const std::string& path) {
-  return RetryWhileUnavailable([&] {
-    const File file(path, O_RDONLY | O_NONBLOCK);
-    const auto contents = ReadContents(path, file);
-    if (!contents.ok()) return contents.status();
-    char last = 0;
-    return file.Read(contents->tensors_at + contents->tensor_bytes - 1, {&last, 1});
+  return RetryWhileUnavailable([&]() -> absl::Status {
+    absl::Status status = CheckComplete(path);
+    if (absl::IsNotFound(status)) return absl::UnavailableError(status.message());
+    return status;
   });
 }
 
@@ -137,7 +144,7 @@ absl::Status OverwriteAndReadBack(const std::string& path, const Writer& write) 
 // An earlier file of this name may be the job's only checkpoint. Then a copy of the new one is
 // written first, under a name that readers find too.
 absl::Status WriteInPlace(const std::string& path, const Writer& write) {
-  const absl::Status earlier = ReadBack(path);
+  const absl::Status earlier = RetryWhileUnavailable([&] { return CheckComplete(path); });
   if (absl::IsNotFound(earlier) || absl::IsInvalidArgument(earlier)) {
     return OverwriteAndReadBack(path, write);
   }

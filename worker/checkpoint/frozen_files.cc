@@ -31,7 +31,7 @@ uint32_t Checksum(std::span<const std::byte> bytes, uint32_t crc) {
 
 std::string ChecksumText(uint32_t crc) { return fmt::format("{:08x}", crc); }
 
-absl::Status CheckComplete(const std::string& path) {
+absl::Status CheckStillComplete(const std::string& path) {
   absl::Status status = RetryWhileUnavailable([&] { return FrozenFile(path).contents().status(); });
   if (status.ok() || absl::IsUnavailable(status)) return status;
   return absl::UnavailableError(
@@ -118,10 +118,10 @@ absl::Status FrozenFiles::Refer(const std::string& checkpoint, const std::string
   const std::string path = FrozenPath(FolderOf(checkpoint), name);
   const std::string reservation = TemporaryName(path);
   absl::Status status = CreateEmpty(reservation);
-  if (status.ok()) status = tensors.empty() ? CheckComplete(path) : Store(path, tensors);
+  if (status.ok()) status = tensors.empty() ? CheckStillComplete(path) : Store(path, tensors);
   if (status.ok()) status = write();
   // A reservation expires like any temporary file, and may come too late for a Retain under way.
-  if (status.ok()) status = CheckComplete(path);
+  if (status.ok()) status = CheckStillComplete(path);
   unlink(reservation.c_str());
   return status;
 }

@@ -258,6 +258,17 @@ TEST_F(VolumeFaultsTest, ARenameThatFailsOnceIsRepeated) {
   EXPECT_FALSE(fs::exists(folder_ / kUid / ".cannot-rename"));
 }
 
+TEST_F(VolumeFaultsTest, ANewFileMayAppearLate) {
+  int misses = 2;
+  Inject([&](std::string_view call, const std::string& path) {
+    return call == "open" && path == At(1) && misses-- > 0 ? VolumeFault{ENOENT} : VolumeFault();
+  });
+  EXPECT_EQ(WriteAt(1), absl::OkStatus());
+  Inject(nullptr);
+  EXPECT_LT(misses, 0);
+  EXPECT_FALSE(fs::exists(folder_ / kUid / ".cannot-rename"));
+}
+
 TEST_F(VolumeFaultsTest, AWriteErrorThatIsReportedAtCloseCounts) {
   Fail("close", ".tmp", 1, {EDQUOT});
   EXPECT_EQ(Save(1), absl::ResourceExhaustedError("closing: Disk quota exceeded"));
