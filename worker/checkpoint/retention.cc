@@ -28,7 +28,8 @@ struct Inventory {
   std::vector<Found> whole;  // the one with the most samples first
   // Why the last of the others was skipped; empty if none was.
   std::string skipped;
-  // Of the files that the volume has failed to read, the last one by name, and its error.
+  // Of the files that the volume has failed to read: the last one that is named after its samples,
+  // and an error.
   std::string unknown;
   absl::Status unknown_error;
 };
@@ -57,8 +58,11 @@ absl::StatusOr<Inventory> TakeInventory(const fs::path& folder, const std::strin
     const bool gone = absl::IsNotFound(manifest.status()) && !fs::is_symlink(file, ignored);
     if (gone || absl::IsUnavailable(manifest.status())) {
       LogWarn("cannot read a checkpoint: {}", why);
-      inventory.unknown = file.string();
-      inventory.unknown_error = absl::UnavailableError(why);
+      const char first = file.filename().string().front();
+      const bool numbered = first >= '0' && first <= '9';
+      if (numbered) inventory.unknown = file.string();
+      if (numbered || inventory.unknown.empty())
+        inventory.unknown_error = absl::UnavailableError(why);
     } else {
       LogWarn("checkpoint ignored: {}", why);
       inventory.skipped = why;
@@ -70,15 +74,19 @@ absl::StatusOr<Inventory> TakeInventory(const fs::path& folder, const std::strin
   return inventory;
 }
 
-absl::StatusOr<Found> FindNewestOnce(const fs::path& folder, const std::string& job_uid,
+absl::StatusOr<Found> FindNewestOnce(const std::string& path, const std::string& job_uid,
                                      const std::set<std::string>& unreadable) {
+  const fs::path folder = fs::path(path) / job_uid;
   auto inventory = TakeInventory(folder, job_uid, unreadable);
   if (!inventory.ok()) return inventory.status();
-  // Names sort by samples.
-  if (!inventory->whole.empty() && inventory->whole.front().file > inventory->unknown) {
-    return std::move(inventory->whole.front());
+  if (!inventory->whole.empty()) {
+    // The names that workers give sort by samples. `newest` may be a user's copy with another name.
+    Found& newest = inventory->whole.front();
+    if (api::CheckpointFile(path, job_uid, newest.manifest.samples) >= inventory->unknown) {
+      return std::move(newest);
+    }
   }
-  if (!inventory->unknown.empty()) return inventory->unknown_error;
+  if (!inventory->unknown_error.ok()) return inventory->unknown_error;
   if (inventory->skipped.empty()) {
     return absl::NotFoundError(fmt::format("{} has no checkpoint", folder.string()));
   }
@@ -149,8 +157,7 @@ void DeleteUnusedFrozen(const fs::path& folder) {
 absl::StatusOr<Found> FindNewest(const std::string& path, const std::string& job_uid,
                                  const std::set<std::string>& unreadable) {
   if (path.empty()) return absl::NotFoundError("the job keeps no checkpoints");
-  return RetryWhileUnavailable(
-      [&] { return FindNewestOnce(fs::path(path) / job_uid, job_uid, unreadable); });
+  return RetryWhileUnavailable([&] { return FindNewestOnce(path, job_uid, unreadable); });
 }
 
 absl::Status CheckNoneExists(const std::string& path, const std::string& job_uid) {

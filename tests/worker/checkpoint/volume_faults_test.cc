@@ -234,6 +234,18 @@ TEST_F(VolumeFaultsTest, AFileThatCannotBeReadMattersOnlyIfItMayBeTheNewest) {
   EXPECT_EQ(Resume().status(), absl::UnavailableError(At(2) + ": opening: Input/output error"));
 }
 
+TEST_F(VolumeFaultsTest, AFileWithAnotherNameNeitherHidesNorBlocksTheNewest) {
+  const std::string best = folder_ / kUid / "best.safetensors";
+  for (const int64_t samples : {1, 2}) ASSERT_EQ(WriteAt(samples), absl::OkStatus());
+  fs::rename(At(1), best);
+  Fail("open", At(2), kAlways);
+  EXPECT_TRUE(absl::IsUnavailable(Resume().status()));
+  Fail("open", best, kAlways, {EACCES});
+  EXPECT_EQ(Resume().value_or(-1), 2);
+  fs::remove(At(2));
+  EXPECT_TRUE(absl::IsUnavailable(Resume().status()));
+}
+
 TEST_F(VolumeFaultsTest, RetentionDeletesNothingUnlessItCanReadTheNewOne) {
   for (const int64_t samples : {2, 3, 1}) ASSERT_EQ(WriteAt(samples), absl::OkStatus());
   Fail("read", At(1), kAlways);
