@@ -28,6 +28,7 @@ struct Inventory {
   std::vector<Found> whole;  // the one with the most samples first
   // Why the last of the others was skipped; empty if none was.
   std::string skipped;
+  bool skipped_complete = false;  // one of them was written to its end
   // Of the files that the volume has failed to read: the last one that is named after its samples,
   // and an error.
   std::string unknown;
@@ -66,6 +67,7 @@ absl::StatusOr<Inventory> TakeInventory(const fs::path& folder, const std::strin
     } else {
       LogWarn("checkpoint ignored: {}", why);
       inventory.skipped = why;
+      if (manifest.ok()) inventory.skipped_complete = true;
     }
   }
   std::ranges::sort(inventory.whole, [](const Found& a, const Found& b) {
@@ -90,6 +92,7 @@ absl::StatusOr<Found> FindNewestOnce(const std::string& path, const std::string&
   if (inventory->skipped.empty()) {
     return absl::NotFoundError(fmt::format("{} has no checkpoint", folder.string()));
   }
+  if (inventory->skipped_complete) return absl::DataLossError(inventory->skipped);
   const absl::StatusOr<bool> in_place = CannotRename(folder.string());
   if (!in_place.ok()) {
     return absl::UnavailableError(

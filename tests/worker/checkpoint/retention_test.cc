@@ -144,6 +144,14 @@ TEST_F(RetentionTest, ADamagedFileShowsThatThereWasACheckpointUnlessItWasWritten
   EXPECT_TRUE(CheckNoneExists(folder_.string(), "uid-1").ok());
 }
 
+TEST_F(RetentionTest, ACompleteFileThatIsSkippedCountsAlsoIfItWasWrittenInPlace) {
+  const std::string file = WriteAt(10);
+  WriteBytes(Path("uid-1/.cannot-rename"), "");
+  EXPECT_TRUE(absl::IsDataLoss(FindNewest(folder_.string(), "uid-1", {file}).status()));
+  fs::rename(Path("uid-1"), Path("uid-2"));
+  EXPECT_TRUE(absl::IsDataLoss(CheckNoneExists(folder_.string(), "uid-2")));
+}
+
 TEST_F(RetentionTest, ALinkToADeletedCheckpointIsSkipped) {
   const std::string file = WriteAt(10);
   fs::create_symlink("deleted", Path("uid-1/best.safetensors"));
