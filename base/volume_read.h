@@ -1,5 +1,9 @@
 #pragma once
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
 #include <cerrno>
 #include <filesystem>
 #include <string>
@@ -34,6 +38,26 @@ inline absl::StatusOr<std::vector<std::filesystem::path>> ListFolder(
   }
   if (error) return VolumeReadError(error.value(), "cannot list " + folder.string());
   return files;
+}
+
+// The file's content or a VolumeReadError, never only a part of it.
+inline absl::StatusOr<std::string> ReadWholeFile(const std::string& path) {
+  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  int error = fd < 0 ? errno : 0;
+  std::string text;
+  std::array<char, 4096> piece{};
+  while (error == 0) {
+    const ssize_t got = read(fd, piece.data(), piece.size());
+    if (got == 0) break;
+    if (got > 0) {
+      text.append(piece.data(), static_cast<size_t>(got));
+    } else if (errno != EINTR) {
+      error = errno;
+    }
+  }
+  if (fd >= 0) close(fd);
+  if (error != 0) return VolumeReadError(error, "cannot read " + path);
+  return text;
 }
 
 // Calls `attempt`, which returns a Status or StatusOr, until its result is not Unavailable: at most

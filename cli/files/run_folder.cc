@@ -1,10 +1,8 @@
 #include "cli/files/run_folder.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
@@ -18,25 +16,6 @@
 namespace grapevine::files {
 
 namespace {
-
-absl::StatusOr<std::string> ReadWholeFile(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  int error = fd < 0 ? errno : 0;
-  std::string text;
-  std::array<char, 4096> piece{};
-  while (error == 0) {
-    const ssize_t got = read(fd, piece.data(), piece.size());
-    if (got == 0) break;
-    if (got > 0) {
-      text.append(piece.data(), static_cast<size_t>(got));
-    } else if (errno != EINTR) {
-      error = errno;
-    }
-  }
-  if (fd >= 0) close(fd);
-  if (error != 0) return VolumeReadError(error, "cannot read " + path);
-  return text;
-}
 
 absl::StatusOr<bool> CanResume(const RunFolder& folder) {
   auto has_checkpoint = RetryWhileUnavailable([&] { return folder.HasCheckpoint(); });

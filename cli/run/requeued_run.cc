@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -16,6 +15,7 @@
 
 #include "api/object_fields.h"
 #include "base/secret.h"
+#include "base/volume_read.h"
 #include "fmt/format.h"
 
 namespace grapevine::cli {
@@ -49,20 +49,10 @@ std::string RecordFile(const std::string& folder, const std::string& job, int re
 absl::Status ReadRecord(const std::filesystem::path& folder, const std::string& job, int restarts,
                         std::vector<RunRecord>& records) {
   const std::string path = RecordFile(folder, job, restarts);
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0 && (errno == ENOENT || errno == ENOTDIR || errno == EACCES)) return absl::OkStatus();
-  std::string text;
-  std::array<char, 4096> piece{};
-  ssize_t bytes = -1;
-  while (fd >= 0 && (bytes = read(fd, piece.data(), piece.size())) > 0) {
-    text.append(piece.data(), static_cast<size_t>(bytes));
-  }
-  const int error = errno;
-  if (fd >= 0) close(fd);
-  if (bytes < 0) {
-    return absl::UnavailableError(fmt::format("cannot read {}: {}", path, std::strerror(error)));
-  }
-  const json saved = json::parse(text, nullptr, /*allow_exceptions=*/false);
+  if (access(path.c_str(), R_OK) != 0 && errno == EACCES) return absl::OkStatus();
+  const auto text = RetryWhileUnavailable([&] { return ReadWholeFile(path); });
+  if (!text.ok()) return absl::IsNotFound(text.status()) ? absl::OkStatus() : text.status();
+  const json saved = json::parse(*text, nullptr, /*allow_exceptions=*/false);
   if (!api::Child(saved, "written").is_number_integer()) return absl::OkStatus();
   RunRecord record{.run = {.job = job,
                            .restarts = restarts,
@@ -82,17 +72,15 @@ absl::Status ReadRecord(const std::filesystem::path& folder, const std::string& 
 // records begin where the number of restarts rises, or where it stays and the start time changes.
 absl::StatusOr<std::vector<RunRecord>> RecordsOfJob(const SlurmRun& run,
                                                     const std::string& checkpoints) {
+  const auto folders = RetryWhileUnavailable([&] { return ListFolder(checkpoints); });
+  if (absl::IsNotFound(folders.status())) return std::vector<RunRecord>();
+  if (!folders.ok()) return folders.status();
   std::vector<RunRecord> all;
-  std::error_code error;
-  for (std::filesystem::directory_iterator each(checkpoints, error), end; !error && each != end;
-       each.increment(error)) {
+  for (const std::filesystem::path& folder : *folders) {
     for (int restarts = 0; restarts <= run.restarts; ++restarts) {
-      const absl::Status status = ReadRecord(each->path(), run.job, restarts, all);
+      const absl::Status status = ReadRecord(folder, run.job, restarts, all);
       if (!status.ok()) return status;
     }
-  }
-  if (error && error != std::errc::no_such_file_or_directory) {
-    return absl::UnavailableError(fmt::format("cannot list {}: {}", checkpoints, error.message()));
   }
   std::ranges::sort(all, std::greater(), &RunRecord::written);
   std::vector<RunRecord> own;

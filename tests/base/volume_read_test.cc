@@ -21,6 +21,14 @@ TEST(VolumeRead, ListsAFolder) {
   EXPECT_TRUE(absl::IsNotFound(ListFolder(folder.path() + "/b").status()));
 }
 
+TEST(VolumeRead, ReadsAWholeFile) {
+  const TemporaryFolder folder;
+  const std::string text(10000, 'x');
+  EXPECT_EQ(ReadWholeFile(folder.Write("a", text)).value(), text);
+  EXPECT_TRUE(absl::IsNotFound(ReadWholeFile(folder.path() + "/b").status()));
+  EXPECT_TRUE(absl::IsUnavailable(ReadWholeFile(folder.path()).status()));
+}
+
 TEST(VolumeRead, RetriesOnlyWhileTheResultIsUnavailable) {
   int attempts = 0;
   const absl::Status status = RetryWhileUnavailable(
