@@ -104,6 +104,16 @@ std::string VariableOf(const SlurmRun& run, const std::string& name) {
   return found == run.variables.end() ? "" : found->second;
 }
 
+std::set<std::string> DifferingVariables(const SlurmRun& first, const SlurmRun& second) {
+  std::set<std::string> names;
+  for (const SlurmRun* each : {&first, &second}) {
+    for (const auto& [name, value] : each->variables) {
+      if (VariableOf(first, name) != VariableOf(second, name)) names.insert(name);
+    }
+  }
+  return names;
+}
+
 // The variables in which runs with this command differed within one restart. Others, such as a
 // node's address, may change with each restart.
 std::set<std::string> DistinguishingVariables(const std::vector<RunRecord>& records,
@@ -113,11 +123,7 @@ std::set<std::string> DistinguishingVariables(const std::vector<RunRecord>& reco
   for (const RunRecord& record : records) {
     if (record.run.command != command) continue;
     if (previous != nullptr && previous->restarts == record.run.restarts) {
-      for (const SlurmRun* each : {previous, &record.run}) {
-        for (const auto& [name, value] : each->variables) {
-          if (VariableOf(*previous, name) != VariableOf(record.run, name)) names.insert(name);
-        }
-      }
+      names.merge(DifferingVariables(*previous, record.run));
     }
     previous = &record.run;
   }
@@ -176,7 +182,9 @@ absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::strin
     }
     const absl::Status status =
         RecordSlurmRun(run, files::RunFolder(std::filesystem::path(checkpoints) / record.uid));
-    if (status.ok()) return EarlierRun{.uid = record.uid};
+    if (status.ok()) {
+      return EarlierRun{.uid = record.uid, .changed = DifferingVariables(record.run, run)};
+    }
     if (!absl::IsAlreadyExists(status)) return status;  // otherwise a parallel step was faster
   }
   return none;

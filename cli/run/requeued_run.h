@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,7 @@ absl::Status RecordSlurmRun(const SlurmRun& run, const files::RunFolder& folder)
 struct EarlierRun {
   std::string uid;                  // empty: the job had not started this run
   std::vector<std::string> others;  // if so, its other runs that have not been resumed
+  std::set<std::string> changed;    // otherwise, the variables that differ from its first start
 };
 
 // Finds the run in `checkpoints` that `run` repeats, and records `run` in its folder. That is the

@@ -93,11 +93,20 @@ absl::StatusOr<files::JobFile> LoadJob(const RunOptions& options, nodes::PodSetu
 }
 
 // nullopt if this run is not to be resumed when Slurm requeues its job.
-std::optional<SlurmRun> OwnSlurmRun(const RunOptions& options, const std::string& checkpoints) {
+std::optional<SlurmRun> OwnSlurmRun(const RunOptions& options, const files::JobFile& file) {
+  const std::string& checkpoints = file.job.spec.checkpoint.path;
   const auto slurm = nodes::OwnSlurmTask();
   if (!slurm || slurm->node.empty() || !options.resume.empty() || checkpoints.empty())
     return std::nullopt;
-  SlurmRun run = DescribeSlurmRun(options.job, slurm->rank, kube::InheritedEnvironment());
+  // Like variables, these tell runs of one command apart, but may also change with a restart. The
+  // spec has the content of the job file and the number of workers.
+  std::vector<std::string> variables = kube::InheritedEnvironment();
+  const nlohmann::json& spec = api::Child(file.object, "spec");
+  variables.push_back("spec=" +
+                      spec.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  variables.push_back("--events=" + options.events);
+  variables.push_back("--report=" + options.report);
+  SlurmRun run = DescribeSlurmRun(options.job, slurm->rank, variables);
   run.job = fmt::format("{}-{}", slurm->cluster, slurm->job);
   run.restarts = slurm->restarts;
   run.job_start = nodes::StartTimeOf(*slurm);
@@ -106,7 +115,10 @@ std::optional<SlurmRun> OwnSlurmRun(const RunOptions& options, const std::string
 
 output::Message RequeueMessage(const EarlierRun& earlier) {
   if (!earlier.uid.empty()) {
-    return output::Info(fmt::format("Slurm has requeued this job; resuming {}", earlier.uid));
+    const std::string resuming = "Slurm has requeued this job; resuming " + earlier.uid;
+    if (earlier.changed.empty()) return output::Info(resuming);
+    return output::Warning(fmt::format("{}, which was started with other values of {}", resuming,
+                                       absl::StrJoin(earlier.changed, ", ")));
   }
   const std::string text =
       "Slurm has requeued this job; no earlier run matches this command, so training starts from "
@@ -119,7 +131,7 @@ output::Message RequeueMessage(const EarlierRun& earlier) {
 // Chooses the job's UID, and creates and locks its folder.
 absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
   const std::string& checkpoints = plan.file.job.spec.checkpoint.path;
-  const auto slurm = OwnSlurmRun(options, checkpoints);
+  const auto slurm = OwnSlurmRun(options, plan.file);
   const auto earlier = slurm ? ClaimEarlierRun(*slurm, checkpoints) : EarlierRun();
   if (!earlier.ok()) return earlier.status();
   if (slurm && slurm->restarts > 0) plan.messages.push_back(RequeueMessage(*earlier));

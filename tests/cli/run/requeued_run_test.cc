@@ -80,6 +80,14 @@ TEST_F(RequeuedRunTest, VariablesThatDifferedBetweenStepsMustMatch) {
   EXPECT_EQ(Step("train.py", {"SEED=1"}), "a");
 }
 
+TEST_F(RequeuedRunTest, NamesTheVariablesThatChangedSinceTheFirstStart) {
+  EXPECT_EQ(Step("train.py", {"SEED=1", "SAME=1", "OLD=1"}), "a");
+  StartJob(1);
+  const SlurmRun run = Describe("train.py", {"SEED=2", "SAME=1", "NEW=1"});
+  EXPECT_THAT(ClaimEarlierRun(run, checkpoints_).value().changed,
+              testing::ElementsAre("MASTER_ADDR", "NEW", "OLD", "SEED"));
+}
+
 TEST_F(RequeuedRunTest, TasksThatTrainSeparateJobsKeepThem) {
   EXPECT_EQ(Step("train.py", {}, 0), "a");
   EXPECT_EQ(Step("train.py", {}, 1), "b");
