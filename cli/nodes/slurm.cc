@@ -168,9 +168,14 @@ void WaitForRequeue(const std::optional<SlurmTask>& task, local::StopSignals& si
 void RequeueIfSrunIsLost(const SlurmTask& task) {
   if (task.srun_host.empty() || TryToConnect(task.srun_host, task.srun_port, kSrunTimeout).ok())
     return;
+  // Slurm also requeues a job that was cancelled or has finished.
+  const auto job = Scontrol({"show", "job", task.job});
+  if (job.ok() && job->find("JobState=RUNNING") == std::string::npos) return;
   if (const auto requeued = Scontrol({"requeue", task.job}); !requeued.ok()) {
-    LogWarn("srun does not answer, and the job cannot be requeued: {}",
-            std::string(requeued.status().message()));
+    LogWarn(
+        "srun does not answer, and the job cannot be requeued: {}; cancel it, and submit it again "
+        "with --resume",
+        std::string(requeued.status().message()));
   }
 }
 
