@@ -1,5 +1,8 @@
 #include "cli/nodes/pod_setup.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
@@ -24,6 +27,15 @@ void SetDefault(const std::string& name, const std::string& value, Command& comm
   const bool set = std::ranges::any_of(
       command.environment, [&](const std::string& each) { return each.starts_with(name + "="); });
   if (!set) command.environment.push_back(name + "=" + value);
+}
+
+// True for a command that was typed into the shell of `srun --pty`. That shell gives it a process
+// group of its own. The tasks of a further `srun` inherit the variable, but have no terminal.
+bool IsInShellOfSrun() {
+  if (std::getenv("SLURM_PTY_PORT") == nullptr || getpgrp() == getsid(0)) return false;
+  const int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  if (terminal >= 0) close(terminal);
+  return terminal >= 0;
 }
 
 size_t OwnProcessors() {
@@ -143,7 +155,10 @@ int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template) {
 }
 
 std::optional<SlurmTask> OwnSlurmTask() {
-  return ReadSlurmTask([](const char* name) { return std::getenv(name); });
+  auto task = ReadSlurmTask([](const char* name) { return std::getenv(name); });
+  // The shells of the other tasks have no input, and have exited.
+  if (task && task->rank == 0 && IsInShellOfSrun()) task->local_tasks = 1;
+  return task;
 }
 
 std::string WorkingFolder() {

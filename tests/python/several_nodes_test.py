@@ -174,6 +174,22 @@ class SlurmTest(NodesTest):
         self.assert_joins(again, self.start("join", "--run", "7"))
         node.prints("the run answers again")
 
+    def test_a_command_in_the_shell_of_srun_has_the_gpus_of_all_tasks(self):
+        step = {"SLURM_JOB_ID": "7", "SLURM_STEP_NUM_TASKS": "2", "SLURM_STEP_TASKS_PER_NODE": "2",
+                "SLURM_PTY_PORT": "1", "CUDA_VISIBLE_DEVICES": "0,1"}
+        notes = self.folder / "gpus"
+        (self.folder / "note.sh").write_text("echo $CUDA_VISIBLE_DEVICES >>gpus; until [ $(wc -l <gpus) -gt 1 ]; do "
+                                             "sleep 0.1; done; exit 1")
+        controller, terminal = os.openpty()
+        self.addCleanup(os.close, controller)
+        self.addCleanup(os.close, terminal)
+        for launcher, expected in ((("--ctty", "sh", "-mc"), ["0", "1"]), (("sh", "-c"), ["0"])):
+            notes.write_text("")
+            subprocess.run(["setsid", "--wait", *launcher, '"$0" run --workers 2 -- sh note.sh </dev/null; exit',
+                            GRAPEVINE], stdin=terminal, stdout=subprocess.DEVNULL, stderr=terminal, cwd=self.folder,
+                           env={**os.environ, **step}, timeout=120, check=False)
+            self.assertEqual(sorted(set(notes.read_text().split())), expected)
+
 
 class ContainerTest(NodesTest):
     def setUp(self):
