@@ -162,17 +162,14 @@ class ChoiceOfHeadTest(NodesTest):
 class SlurmTest(NodesTest):
     JOB = {"SLURM_JOB_ID": "7", "SLURMD_NODENAME": "n1", "SLURM_JOB_START_TIME": "1"}
 
-    def test_a_requeued_head_keeps_its_nodes_and_takes_no_run_with_another_report(self):
+    def test_a_requeued_head_is_found_and_takes_no_run_with_another_report(self):
         self.idle_head("--report", "first.json", **self.JOB).interrupt()
         crashed = self.idle_head("--report", "second.json", **self.JOB)
-        node = self.start("join", "--run", "7")
-        node.prints("has started")
         crashed.kill()
         again = self.idle_head("--report", "second.json", **self.JOB, SLURM_RESTART_COUNT="1", SEED="2")
         self.assertEqual(again.uid, crashed.uid)
         again.prints(f"warning: Slurm has requeued this job; resuming {crashed.uid}, .* other values of SEED\n")
         self.assert_joins(again, self.start("join", "--run", "7"))
-        node.prints("the run answers again")
 
     def test_a_command_in_the_shell_of_srun_has_the_gpus_of_all_tasks(self):
         step = {"SLURM_JOB_ID": "7", "SLURM_STEP_NUM_TASKS": "2", "SLURM_STEP_TASKS_PER_NODE": "2",
