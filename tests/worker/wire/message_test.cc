@@ -67,7 +67,9 @@ TEST(Message, OnlySumsAndMeansNameANumberOfMembers) {
     header.members = 0x0102;
     const auto decoded = DecodeHeader(EncodedHeader(header));
     ASSERT_EQ(decoded.ok(), averages_all) << kind;
-    if (averages_all) EXPECT_EQ(*decoded, header);
+    if (averages_all) {
+      EXPECT_EQ(*decoded, header);
+    }
   }
 }
 
