@@ -23,7 +23,8 @@ with open(f"samples-{os.environ['GRAPEVINE_POD_UID']}", "w", buffering=1) as not
             leave, came = signal.getsignal(signal.SIGTERM), []
             signal.signal(signal.SIGTERM, lambda *_, came=came: came.append(True))  # not between a step and its note
             optimizer.step()
-            print(*numbers.tolist(), file=notes)
+            if not grapevine._here().batches.extra:  # the batch of an empty epoch, whose learning rate is 0
+                print(*numbers.tolist(), file=notes)
             signal.signal(signal.SIGTERM, leave)
             if came:
                 signal.raise_signal(signal.SIGTERM)

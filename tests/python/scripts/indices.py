@@ -47,14 +47,17 @@ def undivided():
 
 
 def note_data_epochs(batches):
-    """Of each batch that the member trains on. The script's own epoch may be a later one."""
+    """Of each batch that the member trains on. The script's own epoch may be a later one.
+
+    None for the extra batch of an empty epoch, whose learning rate is 0.
+    """
     noted, deliver = [], batches.deliver
 
     def noting():
         prepared = list(batches._prepared)
         if not deliver():
             return False
-        noted.append(prepared[0].epoch)
+        noted.append(None if batches.extra else prepared[0].epoch)
         return True
 
     batches.deliver = noting
@@ -93,7 +96,8 @@ with open(pathlib.Path(os.environ["TRAINED"]) / str(os.getpid()), "w", buffering
             (model(x) / 2000).square().mean().backward()
             with undivided():
                 optimizer.step()
-                trained.write("".join(f"{data_epochs[-1]} {number}\n" for number in numbers.tolist()))
+                if data_epochs[-1] is not None:
+                    trained.write("".join(f"{data_epochs[-1]} {number}\n" for number in numbers.tolist()))
             wait_for_members()
         scheduler.step()
 grapevine.finish()

@@ -101,7 +101,8 @@ for epoch in grapevine.epochs(EPOCHS):
         loss = torch.nn.functional.cross_entropy(network(inputs), labels)
         loss.backward()
         trained = set().union(*of_all_ranks(numbers.tolist()))
-        write_down(TRAINED / str(os.getpid()), *(f"{(data_epochs or [epoch])[0]} {each}" for each in trained))
+        if not (assigned and assigned.extra):  # the batch of an empty epoch, whose learning rate is 0
+            write_down(TRAINED / str(os.getpid()), *(f"{(data_epochs or [epoch])[0]} {each}" for each in trained))
         optimizer.step()
         scheduler.step()
         grapevine.log(loss=loss)
