@@ -174,7 +174,9 @@ bool WebUi::IsAuthorized(const HttpRequest& request) const {
 
 HttpAnswer WebUi::Press(const HttpRequest& request) const {
   if (!options_.press) return {.status = 403, .body = "This web UI is read-only."};
-  if (HeaderOf(request, "origin") != "http://" + HeaderOf(request, "host")) {
+  // A program that is not a browser sends no Origin. With a token, it does not need one.
+  const std::string origin = HeaderOf(request, "origin");
+  if (origin.empty() ? options_.token.empty() : origin != "http://" + HeaderOf(request, "host")) {
     return {.status = 403, .body = "Cross-origin requests are not allowed."};
   }
   if (!IsAuthorized(request)) return {.status = 403, .body = "The token is missing or wrong."};

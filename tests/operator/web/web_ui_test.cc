@@ -165,6 +165,21 @@ TEST(Buttons, NeedTheTokenIfThereIsOne) {
   EXPECT_EQ(json::parse(ask("GET", "/api/jobs/ml/digits", "").body)["needsToken"], true);
 }
 
+TEST(Buttons, NeedNoOriginWithTheToken) {
+  int presses = 0;
+  WebUi page({.source = TwoJobs(),
+              .press = [&](char, const std::string&) { ++presses; },
+              .token = "s3cr"});
+  HttpRequest request{
+      .method = "POST", .path = "/api/jobs/ml/digits/stop", .headers = {{"host", "localhost"}}};
+  EXPECT_EQ(page.Answer(request).body, "The token is missing or wrong.");
+  request.headers["authorization"] = "Bearer s3cr";
+  EXPECT_EQ(page.Answer(request).status, 202);
+  request.headers["origin"] = "http://example.org";
+  EXPECT_EQ(page.Answer(request).status, 403);
+  EXPECT_EQ(presses, 1);
+}
+
 TEST(Buttons, AreNotThereOnACluster) {
   WebUi page({.source = TwoJobs()});
   EXPECT_EQ(Get(page, "/api/jobs", {{"host", "example.org"}}).status, 200);
