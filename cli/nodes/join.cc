@@ -320,6 +320,10 @@ absl::StatusOr<JoinCredentials> GivenCredentials(const JoinOptions& options) {
     if (given.address.empty()) given.address = read->address;
   }
   if (given == JoinCredentials()) return given;
+  if (given.address.empty()) {
+    return absl::InvalidArgumentError(
+        "a token requires the head's address: grapevine join HOST:PORT, as the head shows it");
+  }
   if (given.token.empty()) {
     given.token = options.token_variable;
     token_name = "GRAPEVINE_JOIN_TOKEN";

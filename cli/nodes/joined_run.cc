@@ -31,7 +31,7 @@ absl::Status ExplainCallError(const absl::Status& call, const std::string& addre
   switch (call.code()) {
     case absl::StatusCode::kUnauthenticated:
       return absl::InvalidArgumentError(
-          fmt::format("--token is wrong for the head at {}", address));
+          fmt::format("the token is wrong for the head at {}", address));
     case absl::StatusCode::kFailedPrecondition:
       return absl::InvalidArgumentError("the head rejected this node: " + why);
     case absl::StatusCode::kUnimplemented:

@@ -111,7 +111,7 @@ class JoinTest(LabTest):
         address, option, token = self.first.invitation()
         self.assertIn("found no head that you started", refusal(1))
         self.assertIn("Connection refused", refusal(1, "10.0.0.1:7069", option, token))
-        self.assertIn("--token is wrong for the head at", refusal(2, address, option, token[:16] + "0" * 16))
+        self.assertIn("the token is wrong for the head at", refusal(2, address, option, token[:16] + "0" * 16))
         run.says("10.0.0.2 is refused: its token is wrong")
         self.assertIn("train.py: no such file", refusal(2, address, option, token))
         (second.folder / "train.py").write_text("pass")

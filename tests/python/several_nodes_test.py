@@ -157,6 +157,9 @@ class ChoiceOfHeadTest(NodesTest):
             refused = self.start("join", head.address, **variables)
             refused.exits_with(2)
             self.assertIn(cause, refused.output())
+        refused = self.start("join", "--token-file", "token")
+        refused.exits_with(2)
+        self.assertIn("a token requires the head's address", refused.output())
 
 
 class SlurmTest(NodesTest):

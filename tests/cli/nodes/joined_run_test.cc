@@ -52,12 +52,13 @@ class JoinRunTest : public ::testing::Test {
 };
 
 TEST_F(JoinRunTest, AWrongSecretIsNamed) {
-  EXPECT_THAT(Refusal(), ::testing::StartsWith("--token is wrong for the head at 127.0.0.1:"));
+  EXPECT_THAT(Refusal(), ::testing::StartsWith("the token is wrong for the head at 127.0.0.1:"));
   EXPECT_EQ(tokens_seen_, 1);
 }
 
 TEST_F(JoinRunTest, NoOtherServerGetsTheToken) {
-  EXPECT_THAT(Refusal(authority_, MakeToken("another")), ::testing::StartsWith("--token"));
+  EXPECT_THAT(Refusal(authority_, MakeToken("another")),
+              ::testing::StartsWith("the token is wrong"));
   EXPECT_THAT(Refusal(MakeAuthority(day_).value(), token_),
               ::testing::StartsWith("no head answers"));
   EXPECT_EQ(tokens_seen_, 0);
