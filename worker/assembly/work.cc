@@ -120,7 +120,7 @@ absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& pr
   if (!metrics.ok()) return metrics.status();
   control::TopologyClient client(coordinator, worker, clock);
   worker.SetClient(&client);
-  LogInfo("listening for workers at {}, metrics on port {}, coordinator at {}",
+  LogInfo("advertising the address {}, metrics on port {}, coordinator at {}",
           (*transport)->address(), (*metrics)->port(), environment.coordinator);
   client.Start();
   int signal = 0;
