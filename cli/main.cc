@@ -112,7 +112,8 @@ CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
       ->check(CLI::Range(1, 1000));
   run->add_option("--set", options.job.set,
                   "FIELD=VALUE: set a field of the job's spec to a YAML value, such as "
-                  "training.epochs=3. Can be repeated. Applied after the other options.")
+                  "training.epochs=3. Can be repeated. Applied after the other options, "
+                  "except --gpus-per-worker.")
       ->take_all()
       ->allow_extra_args(false);
   run->add_option("--events", options.events,

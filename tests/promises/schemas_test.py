@@ -138,6 +138,10 @@ class SurfaceTest(unittest.TestCase):
                 "--log-format": {"type": "TEXT", "enum": ["text", "json"]},
                 "--profile": {"type": "TEXT", "variable": "GRAPEVINE_PROFILE"}}})
 
+    def test_defaults_are_read_in_the_format_of_newer_cli11(self):
+        newer = HELP.replace("=4", " [4] ").replace("=0.0.0.0:8080", " [0.0.0.0:8080]")
+        self.assertEqual(surface.options(newer), surface.options(HELP))
+
     def test_messages_are_read_with_their_numbers(self):
         text = "message A { // one\n oneof kind { B b = 1; }\n enum C { D = 0; }\n repeated C c = 2; }\nmessage B {}\n"
         self.assertEqual(surface.messages(text)["properties"], {

@@ -9,7 +9,8 @@ import subprocess
 
 OPTION = re.compile(r"  (?:-\w,)?(?P<name>--[\w-]+|\w+(?= [A-Z]))"
                     r"(?: (?P<type>[A-Z]+)(?::INT in \[(?P<minimum>\d+) - (?P<maximum>\d+)\]|:\{(?P<enum>.*?)\})?"
-                    r"(?:=(?P<default>\S+))?(?P<marks>(?: \.\.\.| REQUIRED| \(Env:\w+\))*))?(?: .*)?")
+                    r"(?:(?:=| \[)(?P<default>\S+?)\]?(?= |$))?"  # =VALUE in CLI11 2.1, [VALUE] in 2.4
+                    r"(?P<marks>(?: \.\.\.| REQUIRED| \(Env:\w+\))*))?(?: .*)?")
 VARIABLE = re.compile(r'"((?:GRAPEVINE|POD|KUBERNETES|CUDA|OMP)_\w+|KUBECONFIG|\w+_PROXY)"')
 CONSTANT = re.compile(r'constexpr char k\w+\[\] =\s+"([^"]+)"')
 ROUTE = re.compile(r'"(/[\w./-]*)"')
