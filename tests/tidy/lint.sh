@@ -5,12 +5,13 @@ lint() {
   case ${1:-} in
     '')
       lint_texts
-      lint_sources < <(find api base cli operator worker tests -name '*.cc' | sort)
+      lint_all_sources
+      check_each_source_alone
       ;;
     quick) lint_texts ;;
     since)
       git rev-parse --quiet --verify "${2:-}^{commit}" >/dev/null || die "usage: ./dev lint since COMMIT"
-      lint_sources "$(lines_since "$2")" < <(git diff --diff-filter=d --name-only "$2" -- '*.cc')
+      lint_changes "$2"
       ;;
     *) die "usage: ./dev lint [quick | since COMMIT]" ;;
   esac
@@ -44,20 +45,46 @@ lines_since() {
     }'
 }
 
-# lint_sources [LINES] <sources: runs clang-tidy on them; with LINES, it reports only findings in those.
-lint_sources() {
+# Most of clang-tidy's time goes into the libraries' headers, so it reads the files of the unity build.
+lint_all_sources() {
   local sources
-  mapfile -t sources # first: installing and building may read standard input
+  prepare_for_clang asan-ubsan
+  mapfile -t sources < <(compiled_by asan-ubsan | grep -v '\.pb\.cc$')
+  run_clang_tidy asan-ubsan '' "${sources[@]}"
+}
+
+# The unity build hides a missing #include.
+check_each_source_alone() {
+  prepare_for_clang tidy
+  say "parsing each source by itself"
+  compiled_by tidy | grep -v '^build/' | xargs -n 1 -P "$(nproc)" clang-check-16 -p build/tidy ||
+    die "some sources do not compile by themselves"
+}
+
+# lint_changes COMMIT
+lint_changes() {
+  local sources
+  prepare_for_clang tidy
+  mapfile -t sources < <(git diff --diff-filter=d --name-only "$1" -- '*.cc' | grep -Fxf <(compiled_by tidy))
+  run_clang_tidy tidy "$(lines_since "$1")" "${sources[@]}"
+}
+
+# prepare_for_clang PRESET: makes the generated and the precompiled headers.
+prepare_for_clang() {
   dependencies tidy
-  compile tidy api_grpc cli_nodes_grpc_service tests_main # generated headers
-  # Only those that this preset compiles: not what needs CUDA.
-  mapfile -t sources < <(
-    printf '%s\n' "${sources[@]}" |
-      grep -Fxf <(sed -n "s|^  \"file\": \"$root/\(.*\)\",\?$|\1|p" build/tidy/compile_commands.json)
-  )
-  say "clang-tidy: ${#sources[@]} sources"
-  ((${#sources[@]} > 0)) || return 0
-  printf '%s\0' "${sources[@]}" | xargs -0 -n 1 -P "$(nproc)" bash -c '
-    clang-tidy-16 -p build/tidy --quiet --line-filter="$1" "$2" 2> >(grep -v "warnings generated" >&2)
-  ' clang-tidy "${1:-}" || die "clang-tidy reported findings"
+  compile "$1" api_grpc cli_nodes_grpc_service tests_main
+}
+
+# compiled_by PRESET: prints its C++ sources. Those that need CUDA are not among them.
+compiled_by() {
+  sed -n "s|^  \"file\": \"$root/\(.*\.cc\)\",\?$|\1|p" "build/$1/compile_commands.json" | sort -u
+}
+
+# run_clang_tidy PRESET LINES [SOURCE...]: unless LINES is empty, it reports only findings in those.
+run_clang_tidy() {
+  say "clang-tidy: $(($# - 2)) files"
+  (($# > 2)) || return 0
+  printf '%s\0' "${@:3}" | xargs -0 -n 1 -P "$(nproc)" bash -c '
+    clang-tidy-16 -p "build/$1" --quiet --line-filter="$2" "$3" 2> >(grep -v "warnings generated" >&2)
+  ' clang-tidy "$1" "$2" || die "clang-tidy reported findings"
 }
