@@ -5,8 +5,8 @@ namespace grapevine {
 // Whether the processor has AVX2 and FMA.
 inline bool HasAvx2() {
 #if defined(__x86_64__)
-  static const bool has = __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma");
-  return has;
+  static const bool kHas = __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma");
+  return kHas;
 #else
   return false;
 #endif
@@ -15,9 +15,9 @@ inline bool HasAvx2() {
 // Whether it also has AVX-512 F, DQ and VL.
 inline bool HasAvx512() {
 #if defined(__x86_64__)
-  static const bool has = HasAvx2() && __builtin_cpu_supports("avx512f") &&
-                          __builtin_cpu_supports("avx512dq") && __builtin_cpu_supports("avx512vl");
-  return has;
+  static const bool kHas = HasAvx2() && __builtin_cpu_supports("avx512f") &&
+                           __builtin_cpu_supports("avx512dq") && __builtin_cpu_supports("avx512vl");
+  return kHas;
 #else
   return false;
 #endif

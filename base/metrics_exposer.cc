@@ -27,7 +27,7 @@ class MetricsExposer::Server {
     auto http = HttpServer::Serve(address, [this](const HttpRequest& request) {
       return request.path != "/metrics" && others_ ? others_(request) : Get(request);
     });
-    if (http.ok()) http_ = *std::move(http);
+    if (http.ok()) http_ = std::move(*http);
     return http.status();
   }
 

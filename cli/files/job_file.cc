@@ -88,7 +88,7 @@ std::string NameOf(std::span<const std::string> command) {
   const auto script =
       std::ranges::find_if(command, [](const std::string& each) { return each.ends_with(".py"); });
   if (script != command.end()) return std::filesystem::path(*script).stem();
-  const std::string program = std::filesystem::path(command.front()).stem();
+  std::string program = std::filesystem::path(command.front()).stem();
   const auto option = std::ranges::find(command, "-m");
   const bool runs_modules = option == command.begin() || program.starts_with("python") ||
                             program == "torchrun" || program == "accelerate";

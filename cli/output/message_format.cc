@@ -17,7 +17,7 @@ std::string Message::Line(Style style) const {
          Printable(style == Style::kTerminal ? text : plain);
 }
 
-std::string WithoutPods(std::string text) {
+std::string WithoutPods(const std::string& text) {
   // What follows may quote a script.
   const size_t end = std::min({text.find("last failure: "), text.find("failed: "), text.size()});
   std::string own = " " + text.substr(0, end);

@@ -34,7 +34,7 @@ inline Message Info(const std::string& text) { return {text, text}; }
 inline Message Warning(const std::string& text) { return {text, text, Kind::kWarning}; }
 
 // A message of the operator, for a terminal: it says "worker" where the operator says "pod".
-std::string WithoutPods(std::string text);
+std::string WithoutPods(const std::string& text);
 
 // The format strings of a message, which are checked against `Args` at compile time.
 template <typename... Args>

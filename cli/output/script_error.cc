@@ -40,6 +40,7 @@ bool HasCause(const std::vector<std::string>& keys, size_t traceback) {
 
 ScriptError FindError(const std::vector<std::string>& lines) {
   std::vector<std::string> keys;
+  keys.reserve(lines.size());
   for (const std::string& line : lines) keys.push_back(ErrorKey(line));
   ScriptError error{.first_line = keys.size() - std::min(keys.size(), kLastLines)};
   size_t end = keys.size();  // of the script's own lines

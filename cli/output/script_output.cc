@@ -141,6 +141,7 @@ void ScriptOutput::ShowLines(Worker& worker, Time now) {
 
 void ScriptOutput::ShowError(Worker& worker) {
   std::vector<std::string> texts;
+  texts.reserve(worker.lines.size());
   for (const Line& line : worker.lines) texts.push_back(line.text);
   const ScriptError error = FindError(texts);
   const bool continues = &worker == followed_ || worker.next > error.first_line;

@@ -269,7 +269,7 @@ console::JobControls LocalOperator::Controls() {
   return {
       .scale =
           [this](int replicas) {
-            const absl::Status status = Scale(replicas);
+            absl::Status status = Scale(replicas);
             const std::string asked = fmt::format("scaling to {}", Counted(replicas, "worker"));
             Note(!status.ok(),
                  status.ok() ? asked : fmt::format("{}: {}", asked, std::string(status.message())));

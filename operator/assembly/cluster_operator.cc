@@ -156,7 +156,7 @@ std::vector<Part> ClusterOperator::OuterParts() {
          auto server = health::HealthServer::Serve({.address = options_.health_address,
                                                     .live = [this] { return elector_.Health(); },
                                                     .ready = [this] { return Ready(); }});
-         if (server.ok()) health_ = *std::move(server);
+         if (server.ok()) health_ = std::move(*server);
          return server.status();
        },
        nothing},  // it says "not ready" until the process has ended
@@ -203,7 +203,7 @@ absl::Status ClusterOperator::BearLabel() {
   for (const nlohmann::json& pod : bearers->value("items", nlohmann::json::array())) {
     const std::string name = controller::KeyOf(pod).name;
     if (name == options_.pod.name) continue;
-    const absl::Status status = Label(name, false);
+    absl::Status status = Label(name, false);
     if (!status.ok() && !absl::IsNotFound(status)) return status;
   }
   return Label(options_.pod.name, true);
@@ -235,7 +235,7 @@ std::string ClusterOperator::WhereJobsAre() const {
   const std::string holder = elector_.holder();
   const std::string pod = holder.substr(0, holder.rfind('_'));
   if (leads_ || pod.empty()) return "The operator is starting.";
-  const std::string leads = fmt::format("This operator is on standby. The leader is {}.", pod);
+  std::string leads = fmt::format("This operator is on standby. The leader is {}.", pod);
   if (options_.pod.name.empty()) return leads;
   return fmt::format("{}\nkubectl port-forward --namespace {} pod/{} 8080", leads,
                      options_.pod.name_space, pod);

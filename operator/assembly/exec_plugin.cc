@@ -21,7 +21,9 @@ Command CommandOf(const kube::ExecPlugin& plugin, const std::string& info) {
                            plugin.arguments.end());
   std::map<std::string, std::string> variables = plugin.environment;
   variables["KUBERNETES_EXEC_INFO"] = info;
-  for (const auto& [name, value] : variables) command.environment.push_back(name + "=" + value);
+  for (const auto& [name, value] : variables) {
+    command.environment.push_back(fmt::format("{}={}", name, value));
+  }
   for (std::string& variable : kube::InheritedEnvironment()) {
     if (!variables.contains(variable.substr(0, variable.find('=')))) {
       command.environment.push_back(std::move(variable));

@@ -191,7 +191,7 @@ absl::Status JobEngine::Listen() {
     };
   }
   auto server = grpc_service::TopologyServer::Start(coordinator_, options);
-  if (server.ok()) topology_ = *std::move(server);
+  if (server.ok()) topology_ = std::move(*server);
   return server.status();
 }
 

@@ -46,7 +46,7 @@ absl::StatusOr<KeyAndCertificate> ReadPair(const json& data, const char* key,
 
 absl::Status CheckAuthority(const KeyAndCertificate& pair, const char* key,
                             const char* certificate) {
-  const absl::Status status = CheckPair(pair);
+  absl::Status status = CheckPair(pair);
   if (status.ok()) return status;
   return absl::InvalidArgumentError(
       fmt::format("data.{} and data.{}: {}", key, certificate, std::string(status.message())));

@@ -89,7 +89,7 @@ absl::Status EventRecorder::TryWrite(const EventWrite& write) {
     if (stopping_ && clock_->Now() >= give_up_at_) return absl::CancelledError("shutting down");
   }
   if (write.count > 1) {
-    const absl::Status patched =
+    absl::Status patched =
         client_->Patch(kEvents, write.event.regarding.name_space, write.name, SeriesPatch(write))
             .status();
     if (!absl::IsNotFound(patched)) return patched;

@@ -107,6 +107,7 @@ std::vector<ObjectChange> ObjectStore::Replace(std::vector<json> objects,
     const bool replaced = name_space.empty() || key.name_space == name_space;
     if (replaced && !kept.contains(key)) gone.push_back(key);
   }
+  changes.reserve(gone.size());
   for (const Request& key : gone) changes.push_back(EraseLocked(key));
   for (json& object : objects) {
     ObjectChange change = PutLocked(std::move(object));

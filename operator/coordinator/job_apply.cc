@@ -140,6 +140,7 @@ void Job::Publish(const Publication& publication, const Clock& clock) {
   std::set<MemberId> changed(publication.changed.begin(), publication.changed.end());
   if (config_.averages_at_once) changed.merge(tree_.Span(*graph_));
   std::vector<RosterChange> changes;
+  changes.reserve(publication.removed.size());
   for (const membership::Removal& removal : publication.removed) {
     changes.push_back(Depart(removal, lost.contains(removal.id), now));
   }

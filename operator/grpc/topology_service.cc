@@ -317,7 +317,7 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
     if (!verdict.certify) return true;
     auto certificate = verdict.certify(member_);
     if (certificate.ok()) {
-      *assign.mutable_certificate() = *std::move(certificate);
+      *assign.mutable_certificate() = std::move(*certificate);
     } else {
       LogError("no certificate for member {}: {}", member_, certificate.status().ToString());
     }
@@ -344,7 +344,7 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
       return;
     }
     HubMessage message;
-    *message.mutable_certificate() = *std::move(certificate);
+    *message.mutable_certificate() = std::move(*certificate);
     if (!sink_->Send(message)) sink_->Close();
   }
 

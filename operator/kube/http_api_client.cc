@@ -406,7 +406,7 @@ HttpRequest HttpApiClient::WatchRequest(const Resource& resource, std::string_vi
 
 absl::StatusOr<json> HttpApiClient::CallForObject(const HttpRequest& request) {
   std::string text;
-  const absl::Status status = Call(
+  absl::Status status = Call(
       request,
       [&](const HttpAnswer&, std::string_view bytes) {
         text += bytes;
@@ -429,7 +429,7 @@ absl::Status HttpApiClient::Call(const HttpRequest& request, const OnBody& on_bo
   const Time began = clock_->Now();
   int broken = 0;
   for (int i = 1;; ++i) {
-    const absl::Status status = TryOnce(request, /*watch=*/false, on_body, nullptr);
+    absl::Status status = TryOnce(request, /*watch=*/false, on_body, nullptr);
     const std::optional<ApiError> error = ApiErrorOf(status);
     if (status.ok() || i == kMostTries) return status;
     Duration pause{};

@@ -214,12 +214,12 @@ struct Https::Client {
 
 Https::Https(const Access& access, const Identity& identity, Duration silence)
     : client_([&] {
-        static const bool once = [] {
+        static const bool kOnce = [] {
           ChosenCertificates();  // before there are threads that may read the environment
           crossplat::threadpool::initialize_with_threads(kLibraryThreads);
           return true;
         }();
-        (void)once;
+        (void)kOnce;
         return std::make_unique<Client>(access, identity, silence);
       }()),
       server_(access.server) {}

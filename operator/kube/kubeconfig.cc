@@ -100,7 +100,7 @@ class Fields {
     return material;
   }
   std::string Path(const char* name) {
-    const std::string path = Text(name);
+    std::string path = Text(name);
     if (path.empty() || path[0] == '/') return path;
     return (std::filesystem::path(entry_.file->path).parent_path() / path).string();
   }

@@ -124,7 +124,7 @@ absl::Status OperatorMetrics::Serve(const std::string& address, HttpServer::Answ
   auto exposer = MetricsExposer::Serve(
       address, {series_->registry, series_->jobs, series_->process, series_->work},
       std::move(others));
-  if (exposer.ok()) exposer_ = *std::move(exposer);
+  if (exposer.ok()) exposer_ = std::move(*exposer);
   return exposer.status();
 }
 

@@ -160,9 +160,9 @@ Ledger::Holdings::iterator Ledger::Drop(Holdings::iterator lease) {
 }
 
 const Ledger::Held& Ledger::HeldBy(MemberId member) const {
-  static const Held nothing{};
+  static const Held kNothing{};
   auto held = held_.find(member);
-  return held == held_.end() ? nothing : held->second;
+  return held == held_.end() ? kNothing : held->second;
 }
 
 absl::StatusOr<Ledger::Holdings::iterator> Ledger::FindOwned(MemberId member, LeaseId lease,

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -124,9 +125,9 @@ TEST(YamlTest, ReadsAnyNumberOfDocuments) {
     std::vector<json> expected;
     std::string text;
     for (size_t i = random() % 6; i > 0; --i) {
-      const std::string openings[] = {"---" + end, "# a comment" + end + "---" + end,
+      const std::string openings[] = {"---" + end, fmt::format("# a comment{0}---{0}", end),
                                       "--- # a comment" + end,
-                                      "..." + end + "%YAML 1.2" + end + "---" + end};
+                                      fmt::format("...{0}%YAML 1.2{0}---{0}", end)};
       text += openings[random() % 4];
       if (random() % 3 == 0) continue;
       expected.push_back({{"n", random()}, {"text", "--- x\n..."}});

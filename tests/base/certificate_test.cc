@@ -152,7 +152,7 @@ TEST_F(CertificateTest, SignsNoRequestThatIsNotWholeAndOfTheRightKind) {
     const char* name;
     std::string request;
     const char* reason;
-  } kBad[] = {
+  } cases[] = {
       {"nothing", "", "must be PKCS #10 in PEM format"},
       {"garbage", "-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n", "must be PKCS #10 in PEM format"},
       {"cut", MakeRequest(key_)->substr(0, 150), "must be PKCS #10 in PEM format"},
@@ -171,7 +171,7 @@ TEST_F(CertificateTest, SignsNoRequestThatIsNotWholeAndOfTheRightKind) {
        "-----END CERTIFICATE REQUEST-----\n",
        "must be PKCS #10 in PEM format"},
   };
-  for (const auto& bad : kBad) {
+  for (const auto& bad : cases) {
     const auto made = SignRequest(authority_, bad.request, kUri, kDay);
     EXPECT_EQ(made.status().code(), absl::StatusCode::kInvalidArgument) << bad.name;
     EXPECT_THAT(std::string(made.status().message()), HasSubstr(bad.reason)) << bad.name;

@@ -65,6 +65,7 @@ class Bench {
     std::atomic<int> next = 0;
     const Time begun = clock_.Now();
     std::vector<std::jthread> threads;
+    threads.reserve(kConnections);
     for (int i = 0; i < kConnections; ++i) {
       threads.emplace_back([&] {
         for (int n; (n = next++) < size.jobs * size.workers;) {

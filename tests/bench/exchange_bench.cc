@@ -247,7 +247,7 @@ class Member {
   }
 
  private:
-  static transport::GrpcOptions Options(std::shared_ptr<const TlsIdentity> identity) {
+  static transport::GrpcOptions Options(const std::shared_ptr<const TlsIdentity>& identity) {
     if (identity == nullptr) return {};
     return {.identity = [identity] { return identity; }, .name_space = "ns"};
   }

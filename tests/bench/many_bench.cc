@@ -103,7 +103,7 @@ void RunMember(int self, int count, std::chrono::seconds time, Board& board) {
   gossip::Driver driver(
       {.seed = static_cast<uint64_t>(self), .policy = {.transport = api::Transport::kGrpc}},
       *transport, store, link_maker, clock);
-  const auto id = [](int member) { return static_cast<gossip::MemberId>(member + 1); };
+  const auto id = [](int member) { return static_cast<gossip::MemberId>(member) + 1; };
   driver.SetIdentity({.job_uid = "bench", .member = id(self), .layout_hash = 1});
   driver.SetStarved(true);
   driver.Start();

@@ -142,7 +142,7 @@ class Bench {
                                 [this](const controller::WatchEvent& event) { OnPod(event); });
     GRAPEVINE_CHECK(kubelet_.Start().ok());
     for (int i = 0; i < jobs_; ++i) Submit(fmt::format("job-{}", i));
-    WaitFor([this] { return running() == static_cast<size_t>(jobs_ * workers_); });
+    WaitFor([this] { return running() == static_cast<size_t>(jobs_) * workers_; });
   }
 
   void Idle(const char* how, Duration settle, Duration measured) {
@@ -159,7 +159,7 @@ class Bench {
   void Connect() {
     streaming_ = true;
     WaitFor([this] {
-      if (streams_.size() < static_cast<size_t>(jobs_ * workers_)) return false;
+      if (streams_.size() < static_cast<size_t>(jobs_) * workers_) return false;
       return std::ranges::all_of(streams_, [this](const auto& each) {
         return each.second->seen().neighbours == static_cast<size_t>(workers_ / 2);
       });

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "api/yaml.h"
+#include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/chart/helm.h"
@@ -56,14 +57,16 @@ void Compare(const json& schema, const json& node, const json& values, const std
     findings.push_back(path + ": the schema admits any");
   }
   for (const auto& [key, value] : values.items()) {
-    if (!followed["properties"].contains(key)) findings.push_back(path + "/" + key + ": no schema");
+    if (!followed["properties"].contains(key)) {
+      findings.push_back(fmt::format("{}/{}: no schema", path, key));
+    }
   }
   for (const auto& [key, property] : followed["properties"].items()) {
     if (key == "global" || key == "enabled") continue;  // a parent chart's
     if (!values.contains(key)) {
-      findings.push_back(path + "/" + key + ": no value");
+      findings.push_back(fmt::format("{}/{}: no value", path, key));
     } else {
-      Compare(schema, property, values[key], path + "/" + key, findings);
+      Compare(schema, property, values[key], fmt::format("{}/{}", path, key), findings);
     }
   }
 }

@@ -9,14 +9,14 @@ namespace grapevine::conformance {
 namespace {
 
 ServedClient Serve() {
-  static const RealClock clock;
+  static const RealClock kClock;
   cluster::ControlPlane& plane = cluster::SharedControlPlane();
   const auto access = kube::FindAccess({.kubeconfig = plane.kubeconfig()});
   EXPECT_TRUE(access.ok()) << access.status();
   const auto name_space = plane.NewNamespace();
   EXPECT_TRUE(name_space.ok()) << name_space.status();
   auto client =
-      std::make_shared<kube::HttpApiClient>(*access, &clock, kube::HttpApiClientOptions{});
+      std::make_shared<kube::HttpApiClient>(*access, &kClock, kube::HttpApiClientOptions{});
   return {client, client.get(), *name_space};
 }
 

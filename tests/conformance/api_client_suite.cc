@@ -312,6 +312,7 @@ TEST_P(ApiClientSuite, TwoWatchesHearTheSameInTheSameOrder) {
   const auto first = client_.OpenWatch(kJobs, ns_, from, heard[0].Listener());
   const auto second = client_.OpenWatch(kJobs, ns_, from, heard[1].Listener());
   std::vector<std::thread> writers;
+  writers.reserve(3);
   for (int w = 0; w < 3; ++w) {
     writers.emplace_back([this, w] {
       for (int i = 0; i < 20; ++i) {
@@ -328,6 +329,7 @@ TEST_P(ApiClientSuite, ConcurrentReadModifyWritesLoseNothing) {
   ASSERT_TRUE(client_.Create(kJobs, Job("a")).ok());
   constexpr int kEach = 25;
   std::vector<std::thread> writers;
+  writers.reserve(3);
   for (int w = 0; w < 3; ++w) {
     writers.emplace_back([this] {
       for (int done = 0; done < kEach;) {

@@ -172,6 +172,7 @@ std::vector<Images> RandomImages(int count, int least_extent) {
     return std::uniform_int_distribution<int>(from, to)(random);
   };
   std::vector<Images> images;
+  images.reserve(count);
   for (int i = 0; i < count; ++i) {
     images.push_back(
         {{draw(1, 5), draw(1, 9), least_extent + draw(0, 6), least_extent + draw(0, 6)},

@@ -64,8 +64,8 @@ class KnownMemory {
 };
 
 KnownMemory& Known() {
-  static auto* const memory = new KnownMemory;
-  return *memory;
+  static auto* const kMemory = new KnownMemory;
+  return *kMemory;
 }
 
 // Word by word, since others may add to what is copied.
@@ -171,8 +171,8 @@ struct Invitations {
 };
 
 Invitations& Sent() {
-  static auto* const invitations = new Invitations;
-  return *invitations;
+  static auto* const kInvitations = new Invitations;
+  return *kInvitations;
 }
 
 // A linear layer is a convolution whose kernel covers the image.
@@ -314,6 +314,7 @@ std::string ImitatedGpu::LocationOf(void* memory) {
 }
 
 void* ImitatedGpu::Reach(const std::string& location) {
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): the location is an address in this process
   auto* const memory = reinterpret_cast<void*>(std::strtoull(location.c_str(), nullptr, 10));
   return Holds(memory) ? memory : nullptr;
 }

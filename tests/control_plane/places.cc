@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <vector>
 
+#include "fmt/format.h"
+
 namespace grapevine::cluster {
 namespace {
 
@@ -12,7 +14,7 @@ std::optional<std::string> FolderWith(const std::vector<std::string>& programs) 
   const char* const named = std::getenv("GRAPEVINE_KUBERNETES");
   std::string folder = named == nullptr ? GRAPEVINE_KUBERNETES : named;
   for (const std::string& program : programs) {
-    if (access((folder + "/" + program).c_str(), X_OK) != 0) return std::nullopt;
+    if (access(fmt::format("{}/{}", folder, program).c_str(), X_OK) != 0) return std::nullopt;
   }
   return folder;
 }

@@ -121,27 +121,27 @@ void Mutator::ChangeChildren(json& node) {
 }
 
 json Mutator::Scalar() {
-  const json kScalars[] = {nullptr,
-                           true,
-                           false,
-                           json::array(),
-                           json::object(),
-                           0,
-                           1,
-                           -1,
-                           0.5,
-                           2147483647,
-                           2147483648,
-                           4294967295,
-                           9007199254740993,
-                           9223372036854775807,
-                           INT64_MIN,
-                           UINT64_MAX,
-                           1e19,
-                           -1e300,
-                           1.7976931348623157e308,
-                           5e-324};
-  return OneIn(2) ? json(Text()) : kScalars[Below(std::size(kScalars))];
+  const json scalars[] = {nullptr,
+                          true,
+                          false,
+                          json::array(),
+                          json::object(),
+                          0,
+                          1,
+                          -1,
+                          0.5,
+                          2147483647,
+                          2147483648,
+                          4294967295,
+                          9007199254740993,
+                          9223372036854775807,
+                          INT64_MIN,
+                          UINT64_MAX,
+                          1e19,
+                          -1e300,
+                          1.7976931348623157e308,
+                          5e-324};
+  return OneIn(2) ? json(Text()) : scalars[Below(std::size(scalars))];
 }
 
 std::string Mutator::Text() {

@@ -66,7 +66,7 @@ Exported Scraped() {
 std::string FamilyOf(const std::string& series, const Exported& exported) {
   for (const char* end : {"_bucket", "_sum", "_count"}) {
     if (!series.ends_with(end)) continue;
-    const std::string family = series.substr(0, series.size() - std::string(end).size());
+    std::string family = series.substr(0, series.size() - std::string(end).size());
     if (exported.contains(family + "_count")) return family;
   }
   return series;

@@ -116,7 +116,8 @@ Measured Measure(JobWorld& world, const graph::Graph& graph, int steps) {
   Measured measured;
   for (int step = 0; step < steps; ++step) {
     world.RunFor(kStep);
-    if (step >= steps / 2) measured.variance += world.Variance() / (steps - steps / 2);
+    const int first = steps / 2;
+    if (step >= first) measured.variance += world.Variance() / (steps - first);
   }
   for (const MemberId id : world.living()) {
     measured.exchanges += static_cast<double>(world.engine(id).counts().begun.completed) / steps /

@@ -32,6 +32,7 @@ RunProcess::RunProcess(std::vector<std::string> arguments) {
   arguments.insert(arguments.begin(),
                    {GRAPEVINE_BINARY, "run", "--set", "checkpoint.path=" + checkpoints()});
   std::vector<char*> argv;
+  argv.reserve(arguments.size());
   for (std::string& argument : arguments) argv.push_back(argument.data());
   argv.push_back(nullptr);
   const std::string log = folder_ / "output";

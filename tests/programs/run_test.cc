@@ -66,7 +66,7 @@ nlohmann::json TrainDigitsBy(const std::string& algorithm, int workers, int epoc
   RunProcess run(Digits(workers, epochs) +
                  std::vector<std::string>{"--set", "algorithm=" + algorithm});
   if (run.Wait() != 0) throw std::runtime_error(run.Output());
-  const auto report = run.Report();
+  auto report = run.Report();
   EXPECT_EQ(report["algorithm"], algorithm);
   EXPECT_EQ(report["state"], "Succeeded");
   EXPECT_GT(report["accuracy"], ShortTests() ? 0.5 : 0.9);
@@ -424,6 +424,7 @@ TEST(Run, PrintsLinesInTheBackgroundOfATerminal) {
   std::vector<std::string> words{GRAPEVINE_BINARY, "run"};
   words = words + Digits(1, 2) + std::vector<std::string>{"--set", "checkpoint.path=" + folder};
   std::vector<char*> command;
+  command.reserve(words.size());
   for (std::string& word : words) command.push_back(word.data());
   command.push_back(nullptr);
   int terminal = -1;

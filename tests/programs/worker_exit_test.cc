@@ -78,6 +78,7 @@ pid_t StartWorker(int coordinator_port, std::vector<std::string> options = {}) {
       "GRAPEVINE_POD_UID=uid-of-p0",
       "MALLOC_PERTURB_=165"};  // freed memory does not pass for what it was
   std::vector<char*> environment;
+  environment.reserve(variables.size());
   for (std::string& variable : variables) environment.push_back(variable.data());
   for (char** entry = environ; *entry != nullptr; ++entry) environment.push_back(*entry);
   environment.push_back(nullptr);

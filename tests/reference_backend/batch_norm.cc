@@ -42,7 +42,7 @@ class BatchNorm final : public Operation {
   }
 
   void ReadStatistics(std::span<float> mean, std::span<float> variance) const override {
-    const auto count = static_cast<double>(y_.shape().size() / y_.shape().c);
+    const double count = static_cast<double>(y_.shape().size()) / y_.shape().c;
     for (size_t c = 0; c < channels_.size(); ++c) {
       mean[c] = static_cast<float>(channels_[c].mean);
       variance[c] = static_cast<float>(channels_[c].variance * count / (count - 1));

@@ -302,6 +302,7 @@ void TakeoverWorld::Step() {
   clock.Advance(20ms);
   RunPods();
   std::vector<Worker*> order;
+  order.reserve(workers.size());
   for (auto& [pod, worker] : workers) order.push_back(worker.get());
   std::shuffle(order.begin(), order.end(), random);
   for (Worker* worker : order) Serve(*worker);

@@ -18,7 +18,7 @@ struct Component {
 // From the bottom up. Except for the assembly, a component must not include one that comes after
 // it, unless `same_layer` allows that.
 const std::vector<Component>& Components() {
-  static const std::vector<Component> components{
+  static const std::vector<Component> kComponents{
       {"base", 0, {}},
       {"api", 0, {"base"}},
       {"operator/graph", 1, {}},
@@ -69,7 +69,7 @@ const std::vector<Component>& Components() {
       {"worker/assembly", 4, {}},
       {"worker", 4, {"worker/assembly"}},
   };
-  return components;
+  return kComponents;
 }
 
 bool StartsWithPart(std::string_view path, std::string_view part) {
@@ -163,7 +163,7 @@ struct Outsider {
 };
 
 const std::vector<Outsider>& Outsiders() {
-  static const std::vector<Outsider> outsiders{
+  static const std::vector<Outsider> kOutsiders{
       {"grpc",
        {"base/grpc_listener", "base/tls_link", "operator/grpc", "cli/nodes/run_client",
         "cli/nodes/run_service", "worker/transport/grpc", "worker/control"}},
@@ -183,7 +183,7 @@ const std::vector<Outsider>& Outsiders() {
       {"ncurses", {"cli/console"}},
       {"CLI/", {}},
   };
-  return outsiders;
+  return kOutsiders;
 }
 
 constexpr std::string_view kImpure[] = {

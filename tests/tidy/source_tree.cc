@@ -49,8 +49,8 @@ SourceTree LoadSourceTree(const std::string& root) {
 }
 
 const SourceTree& ThisProject() {
-  static const SourceTree tree = LoadSourceTree(GRAPEVINE_SOURCE_ROOT);
-  return tree;
+  static const SourceTree kTree = LoadSourceTree(GRAPEVINE_SOURCE_ROOT);
+  return kTree;
 }
 
 bool IsHeader(std::string_view path) { return path.ends_with(".h"); }

@@ -137,6 +137,7 @@ class TopologyClient::Thread {
   enum class State { kIdle, kConnecting, kOpen, kClosing };
   enum Tag : intptr_t { kConnected = 1, kRead, kWritten, kFinished, kWoken };
 
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): gRPC returns a tag without dereferencing it
   static void* ToTag(Tag tag) { return reinterpret_cast<void*>(tag); }
 
   void WakeLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {

@@ -38,7 +38,7 @@ bool Trust(SSL_CTX* context, const std::string& authorities) {
 }  // namespace
 
 const BIO_METHOD* TlsSession::SocketMethod() {
-  static const BIO_METHOD* const method = [] {
+  static const BIO_METHOD* const kMethod = [] {
     BIO_METHOD* made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "socket");
     BIO_meth_set_write(made, Write);
     BIO_meth_set_read(made, Read);
@@ -47,7 +47,7 @@ const BIO_METHOD* TlsSession::SocketMethod() {
     });
     return made;
   }();
-  return method;
+  return kMethod;
 }
 
 // OpenSSL's own socket BIO raises SIGPIPE when the other end is gone, and makes the kernel send

@@ -31,7 +31,7 @@ absl::Status Taken(const controller::Resource& resource, const std::string& name
 // Creates `object`. If the job already has it, updates its spec if `update` is set.
 absl::Status Ensure(controller::ApiClient& client, const api::TrainingJob& job,
                     const controller::Resource& resource, const json& object, bool update) {
-  const absl::Status created = client.Create(resource, object).status();
+  absl::Status created = client.Create(resource, object).status();
   if (!absl::IsAlreadyExists(created)) return created;
   const std::string name = object.at("metadata").at("name");
   const auto found = client.Get(resource, job.metadata.name_space, name);

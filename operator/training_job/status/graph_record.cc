@@ -37,6 +37,7 @@ absl::StatusOr<coordinator::JobRecord> ToRecord(const api::CommunicationGraph& g
     members.push_back({.id = member.id, .side = member.side});
   }
   std::vector<graph::Edge> edges;
+  edges.reserve(graph.edges.size());
   for (const auto& [active, passive] : graph.edges) edges.push_back({active, passive});
   auto made = graph::Graph::Make(std::move(members), edges);
   if (!made.ok()) return made.status();

@@ -1,5 +1,6 @@
 #include "cli/output/line_buffer.h"
 
+#include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -38,7 +39,8 @@ TEST(LineBuffer, FollowsNestedBarsThatArriveInPieces) {
 TEST(LineBuffer, ADisplayOfSeveralLinesIsRewrittenInPlace) {
   LineBuffer buffer;
   for (const std::string step : {"1", "2", "3"}) {
-    EXPECT_THAT(buffer.Add("\r\x1b[2K\x1b[1A\x1b[2Ktrain " + step + "\ntest " + step), IsEmpty());
+    EXPECT_THAT(buffer.Add(fmt::format("\r\x1b[2K\x1b[1A\x1b[2Ktrain {0}\ntest {0}", step)),
+                IsEmpty());
     EXPECT_THAT(buffer.Add(""), IsEmpty());
   }
   EXPECT_THAT(buffer.Unfinished(), ElementsAre("train 3", "test 3"));

@@ -95,7 +95,7 @@ TEST(AuthorityRecordTest, WhatIsWrongWithTheSecretIsNamed) {
   const struct {
     json secret;
     const char* reason;
-  } kBad[] = {
+  } cases[] = {
       {json::object(), "data must be a mapping"},
       {json(3), "data must be a mapping"},
       {{{"data", json::object()}}, "data.tls.key and data.tls.crt"},
@@ -106,7 +106,7 @@ TEST(AuthorityRecordTest, WhatIsWrongWithTheSecretIsNamed) {
       {with("next.key", other), "data.next.key and data.next.crt"},
       {with("previous.crt", other), "data.previous.crt must be a certificate"},
   };
-  for (const auto& bad : kBad) {
+  for (const auto& bad : cases) {
     const absl::Status status = FromSecret(bad.secret).status();
     EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument) << bad.secret;
     EXPECT_THAT(std::string(status.message()), HasSubstr(bad.reason));

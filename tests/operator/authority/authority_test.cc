@@ -40,8 +40,10 @@ TEST_F(AuthorityTest, WhoComesFirstMakesItTheOthersReadIt) {
 
 TEST_F(AuthorityTest, OfManyAtOnceOneIsKept) {
   std::vector<std::unique_ptr<Authority>> all;
+  all.reserve(6);
   for (int i = 0; i < 6; ++i) all.push_back(std::make_unique<Authority>(&server_, Options()));
   std::vector<std::jthread> threads;
+  threads.reserve(all.size());
   for (auto& each : all) {
     threads.emplace_back([&each] { EXPECT_TRUE(each->Load().ok()); });
   }

@@ -24,7 +24,7 @@ TEST(TokenReviewTest, TakesTheVeryPodAlone) {
     const char* at;
     json value;
     const char* reason;
-  } kBad[] = {
+  } cases[] = {
       {"/status", nullptr, "this cluster did not issue it"},
       {"/status/authenticated", false, "this cluster did not issue it"},
       {"/status/authenticated", "true", "this cluster did not issue it"},
@@ -46,7 +46,7 @@ TEST(TokenReviewTest, TakesTheVeryPodAlone) {
       {"/status/user/extra/authentication.kubernetes.io~1pod-uid", {"u-2"}, "another pod"},
       {"/status/user/extra/authentication.kubernetes.io~1pod-uid", nullptr, "another pod"},
   };
-  for (const auto& bad : kBad) {
+  for (const auto& bad : cases) {
     json answer = GoodReview();
     answer[json::json_pointer(bad.at)] = bad.value;
     const absl::Status status = CheckTokenReview(answer, kAudience, kClaim);

@@ -71,6 +71,7 @@ TEST_F(TokenReviewerTest, WhoHasWaitedTooLongIsSentAwayUnasked) {
   client_.gate = open.get_future().share();
   TokenReviewer keeper(&client_, &clock_, kAudience);
   std::vector<std::future<absl::Status>> first;
+  first.reserve(TokenReviewer::kThreads);
   for (int i = 0; i < TokenReviewer::kThreads; ++i) first.push_back(Review(keeper));
   while (client_.asked < TokenReviewer::kThreads) std::this_thread::yield();
   std::future<absl::Status> late = Review(keeper);
@@ -86,6 +87,7 @@ TEST_F(TokenReviewerTest, ManyOfOneNamespaceKeepNobodyOfAnotherOut) {
   client_.gate = open.get_future().share();
   TokenReviewer keeper(&client_, &clock_, kAudience);
   std::vector<std::future<absl::Status>> many;
+  many.reserve(TokenReviewer::kThreads);
   for (int i = 0; i < TokenReviewer::kThreads; ++i) many.push_back(Review(keeper));
   while (client_.asked < TokenReviewer::kThreads) std::this_thread::yield();
   for (size_t i = 0; i < TokenReviewer::kMaxWaiting; ++i) many.push_back(Review(keeper));

@@ -165,6 +165,7 @@ TEST(DelayingQueueThreadsTest, LosesNothingAndDoublesNothing) {
   std::atomic<int> seen[kNames] = {};
   std::atomic<int> holders[kNames] = {};
   std::vector<std::thread> workers;
+  workers.reserve(3);
   for (int w = 0; w < 3; ++w) {
     workers.emplace_back([&] {
       while (const std::optional<Taken> taken = queue.Take()) {
@@ -177,6 +178,7 @@ TEST(DelayingQueueThreadsTest, LosesNothingAndDoublesNothing) {
     });
   }
   std::vector<std::thread> adders;
+  adders.reserve(3);
   for (int a = 0; a < 3; ++a) {
     adders.emplace_back([&, a] {
       for (int i = 0; i < kRounds; ++i) {

@@ -33,6 +33,7 @@ json Pod(const std::string& name, const std::string& owner = "", const std::stri
 
 std::vector<std::string> NamesOf(const std::vector<Object>& objects) {
   std::vector<std::string> names;
+  names.reserve(objects.size());
   for (const Object& object : objects) names.push_back(KeyOf(*object).name);
   return names;
 }
@@ -140,6 +141,7 @@ TEST(ObjectStoreTest, IndexesAgreeWithAScanAfterRandomChanges) {
           fresh[name] = Pod(name, any("o", 3), any("l", 3), any("", 3));
         }
         std::vector<json> list;
+        list.reserve(fresh.size());
         for (const auto& [name, pod] : fresh) list.push_back(pod);
         store.Replace(std::move(list));
         break;

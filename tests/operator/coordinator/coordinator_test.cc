@@ -126,6 +126,7 @@ TEST_F(CoordinatorTest, AnUnknownJobIsObservedAsAnEmptyOne) {
 TEST_F(CoordinatorTest, ServesManyThreadsAtOnce) {
   MakeJob();
   std::vector<std::thread> workers;
+  workers.reserve(4);
   for (int i = 0; i < 4; ++i) {
     workers.emplace_back([this, i] {
       for (int round = 0; round < 50; ++round) {

@@ -53,6 +53,7 @@ class SpeakerTest : public ::testing::Test {
 
   void Publish(const std::vector<size_t>& members, std::vector<membership::Removal> removed = {}) {
     std::vector<graph::Member> sides;
+    sides.reserve(members.size());
     for (const size_t member : members) {
       sides.push_back(
           {members_[member].id, sides.size() % 2 == 0 ? api::Side::kActive : api::Side::kPassive});

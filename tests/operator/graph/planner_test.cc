@@ -121,8 +121,8 @@ TEST(PlannerTest, AutoLeavesCompleteAbove32AndReturnsAt28) {
     graph = plan.next;
     EXPECT_THAT(Violations(graph, {}), IsEmpty());
   }
-  const Family kC = Family::kComplete;
-  const Family kR = Family::kRandomRegular;
+  constexpr Family kC = Family::kComplete;
+  constexpr Family kR = Family::kRandomRegular;
   EXPECT_THAT(seen, ElementsAre(kC, kR, kR, kR, kR, kR, kC, kC, kC, kR));
   EXPECT_EQ(Plan(Graph(), Ids(30), {}, rng).family, kC);
 }

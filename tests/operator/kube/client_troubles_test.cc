@@ -26,7 +26,8 @@ using ::testing::HasSubstr;
 
 const RealClock kClock;
 
-std::unique_ptr<HttpApiClient> ClientOf(const ScriptedServer& server, RunPlugin run_plugin = {}) {
+std::unique_ptr<HttpApiClient> ClientOf(const ScriptedServer& server,
+                                        const RunPlugin& run_plugin = {}) {
   Access access{.server = server.url()};
   if (run_plugin) access.exec = ExecPlugin{.command = "login", .api_version = "v"};
   return std::make_unique<HttpApiClient>(access, &kClock,

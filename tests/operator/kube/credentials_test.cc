@@ -23,7 +23,7 @@ class CredentialsTest : public ::testing::Test {
 
   std::string Write(const std::string& name, const std::string& text) {
     std::filesystem::create_directories(folder_);
-    const std::string path = folder_ + "/" + name;
+    std::string path = folder_ + "/" + name;
     std::ofstream(path, std::ios::trunc) << text;
     return path;
   }

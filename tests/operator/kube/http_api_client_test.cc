@@ -331,9 +331,11 @@ TEST_F(HttpApiClientTest, ManyCallsAtOnceAndQuietWatchesDoNotHoldEachOtherUp) {
   });
   Heard heard;
   std::vector<std::unique_ptr<Watch>> watches;
+  watches.reserve(8);
   for (int i = 0; i < 8; ++i) watches.push_back(*OpenWatch(heard));
   std::atomic<int> answered = 0;
   std::vector<std::jthread> threads;
+  threads.reserve(64);
   for (int i = 0; i < 64; ++i) {
     threads.emplace_back([&] {
       for (int j = 0; j < 5; ++j) answered += client_->Create(kPods, Pod("a")).ok() ? 1 : 0;

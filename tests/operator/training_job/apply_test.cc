@@ -49,6 +49,7 @@ class CreatePodsTest : public ::testing::Test {
     job.metadata.name = "digits";
     job.metadata.uid = "u1";
     std::vector<PodToCreate> pods;
+    pods.reserve(count);
     for (int slot = 0; slot < count; ++slot) pods.push_back({.slot = slot});
     CreatedPods created = CreatePods(client_, job, pods, {});
     for (const PodToCreate& pod : created.made) created_.push_back(pod.slot);

@@ -99,7 +99,7 @@ class Member {
   }
   proto::SliceEvaluated Answer() {
     while (sent.empty()) inbox.DoOne(session);
-    const proto::SliceEvaluated answer = sent.front().slice_evaluated();
+    proto::SliceEvaluated answer = sent.front().slice_evaluated();
     sent.pop_front();
     return answer;
   }

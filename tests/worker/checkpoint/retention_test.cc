@@ -16,7 +16,7 @@ namespace fs = std::filesystem;
 class RetentionTest : public CheckpointTest {
  protected:
   std::string WriteAt(int64_t samples) {
-    const std::string file = api::CheckpointFile(folder_.string(), "uid-1", samples);
+    std::string file = api::CheckpointFile(folder_.string(), "uid-1", samples);
     EXPECT_TRUE(Write(file, SomeManifest(samples), layout_, store_).ok());
     return file;
   }

@@ -147,7 +147,7 @@ TEST(Driver, ASpoiltChunkEndsTheExchange) {
 class DriverByTest : public ::testing::TestWithParam<api::Transport> {};
 
 TEST_P(DriverByTest, TheSumOfAllModelsIsTheSumOfAllGradientsOverManyExchanges) {
-  const int64_t kExchanges = ShortTests() ? 1'000 : 10'000;
+  const int64_t exchanges = ShortTests() ? 1'000 : 10'000;
   transport::Switch network;
   const wire::ChunkGrid grid{.elements = 4 * 256 + 3, .chunk_elements = 256};
   Members members = Make(network, 8, grid, {.transport = GetParam()});
@@ -179,7 +179,7 @@ TEST_P(DriverByTest, TheSumOfAllModelsIsTheSumOfAllGradientsOverManyExchanges) {
     for (const auto& member : members) total += member->driver.counts().begun.completed;
     return total;
   };
-  const bool enough = Eventually([&] { return completed() >= kExchanges; });
+  const bool enough = Eventually([&] { return completed() >= exchanges; });
   stop = true;
   for (std::thread& trainer : trainers) trainer.join();
   StopAll(members);

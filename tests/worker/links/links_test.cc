@@ -89,6 +89,7 @@ class LinksTest : public ::testing::Test {
     std::vector<transport::Event> events;
     peer_.Poll(std::chrono::steady_clock::now(), events);
     std::vector<Kind> kinds;
+    kinds.reserve(events.size());
     for (const transport::Event& event : events) kinds.push_back(event.frame.header.kind);
     return kinds;
   }

@@ -148,6 +148,7 @@ TEST_F(ProfileTest, ManyThreadsWriteOneFile) {
   auto profile = Open();
   {
     std::vector<std::jthread> threads;
+    threads.reserve(4);
     for (int i = 0; i < 4; ++i) {
       threads.emplace_back([&] {
         for (int n = 0; n < 500; ++n) profile->OnActivity(Step(now_, now_ + 1ms));

@@ -24,6 +24,7 @@ TEST(ChunkPool, BlocksComeBackAndAreUsedAgain) {
 TEST(ChunkPool, ThereAreNoMoreThanItMay) {
   ChunkPool pool(16, 3);
   std::vector<std::shared_ptr<ChunkPool::Block>> held;
+  held.reserve(3);
   for (int i = 0; i < 3; ++i) held.push_back(pool.Take());
   EXPECT_EQ(pool.Take(), nullptr);
   held.pop_back();

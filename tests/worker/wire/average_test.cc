@@ -125,8 +125,8 @@ TEST(Average, BFloat16RoundsToNearestEven) {
 }
 
 TEST(Average, Int8CarriesZerosAndTheSmallestAndLargestNumbers) {
-  const float kMax = std::numeric_limits<float>::max();
-  const float kDenormal = std::numeric_limits<float>::denorm_min();
+  constexpr float kMax = std::numeric_limits<float>::max();
+  constexpr float kDenormal = std::numeric_limits<float>::denorm_min();
   for (const std::vector<float>& x : {std::vector<float>{0, -0.0f, 0},
                                       {kDenormal, 0, -kDenormal},
                                       {kMax * 0.98f, -kMax * 0.98f, kMax / 2},
@@ -186,7 +186,7 @@ TEST(Average, BothEndsTogetherKeepTheSumHoweverLossyTheEncoding) {
 }
 
 TEST(Average, TheDistanceOfTheLargestNumbersDoesNotPoisonTheModel) {
-  const float kMax = std::numeric_limits<float>::max();
+  constexpr float kMax = std::numeric_limits<float>::max();
   std::vector<float> x(40, kMax);
   const auto own = Encoded(Encoding::kFloat32, x);
   const auto peer = Encoded(Encoding::kFloat32, std::vector<float>(40, -kMax));
@@ -195,7 +195,7 @@ TEST(Average, TheDistanceOfTheLargestNumbersDoesNotPoisonTheModel) {
 }
 
 TEST(Average, ValuesThatAreNotFiniteAreRefused) {
-  const float kBad[] = {
+  constexpr float kBad[] = {
       std::numeric_limits<float>::infinity(), -std::numeric_limits<float>::infinity(),
       std::numeric_limits<float>::quiet_NaN(), std::bit_cast<float>(uint32_t{0xFF800001})};
   for (Encoding encoding : kAll) {

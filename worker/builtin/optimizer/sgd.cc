@@ -63,10 +63,10 @@ void SgdUpdate(std::span<float> weights, std::span<float> momentum, std::span<co
                const SgdOptions& options, size_t decayed) {
   GRAPEVINE_CHECK(momentum.size() == weights.size() && gradient.size() == weights.size());
   GRAPEVINE_CHECK(decayed <= weights.size());
-  static const UpdateFunction update = FastestUpdate();
-  update(weights.data(), momentum.data(), gradient.data(), decayed, options, options.weight_decay);
-  update(weights.data() + decayed, momentum.data() + decayed, gradient.data() + decayed,
-         weights.size() - decayed, options, 0);
+  static const UpdateFunction kUpdate = FastestUpdate();
+  kUpdate(weights.data(), momentum.data(), gradient.data(), decayed, options, options.weight_decay);
+  kUpdate(weights.data() + decayed, momentum.data() + decayed, gradient.data() + decayed,
+          weights.size() - decayed, options, 0);
 }
 
 }  // namespace grapevine::optimizer

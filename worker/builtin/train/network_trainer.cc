@@ -56,7 +56,7 @@ class NetworkTrainer::Loop {
 
   void Start() {
     prefetch_.Start();
-    thread_ = std::jthread([this](std::stop_token stop) { Run(stop); });
+    thread_ = std::jthread([this](const std::stop_token& stop) { Run(stop); });
   }
 
   void Stop() {

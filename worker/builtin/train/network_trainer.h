@@ -33,7 +33,7 @@ struct TrainerOptions {
   std::function<void(const Activity&)> on_activity = [](const Activity&) {};
   // Called once when training fails: many steps in a row were not finite, or the samples cannot be
   // read any more. Runs on the trainer thread, which then pauses.
-  std::function<void(absl::Status)> on_failure = [](absl::Status) {};
+  std::function<void(absl::Status)> on_failure = [](const absl::Status&) {};
 };
 
 // Trains a built-in model. The trainer thread takes batches from the lease queue, prepared by a

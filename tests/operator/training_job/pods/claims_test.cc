@@ -117,7 +117,7 @@ TEST(Claims, PodsOfOneNodeAreDrawnToEachOtherUnlessTheTemplateSaysOtherwise) {
     const json pod = MakeWorkerPod(job, {.one_node_claim = beside_others ? "c" : ""}, launch);
     return pod["spec"].value("affinity", json());
   };
-  const char* const kRequired = "requiredDuringSchedulingIgnoredDuringExecution";
+  constexpr const char* kRequired = "requiredDuringSchedulingIgnoredDuringExecution";
   const json ours = {{"topologyKey", "kubernetes.io/hostname"},
                      {"labelSelector", {{"matchLabels", {{api::kJobUidLabel, "u"}}}}}};
   EXPECT_TRUE(affinity(false).is_null());

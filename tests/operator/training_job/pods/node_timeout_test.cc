@@ -16,7 +16,7 @@ TEST(NodeTimeouts, IsReadAsKubernetesReadsIt) {
     std::optional<seconds> not_ready;
     std::optional<seconds> unreachable;
   };
-  const char* const kEach =
+  constexpr const char* kEach =
       R"([{"key":"node.kubernetes.io/not-ready","operator":"Exists","effect":"NoExecute",
            "tolerationSeconds":300},
           {"key":"node.kubernetes.io/unreachable","operator":"Exists","effect":"NoExecute",

@@ -12,6 +12,7 @@ using ::testing::IsEmpty;
 
 std::vector<std::string> Names(const std::vector<PodToDelete>& pods) {
   std::vector<std::string> names;
+  names.reserve(pods.size());
   for (auto& pod : pods) names.push_back(pod.name);
   return names;
 }

@@ -55,7 +55,7 @@ TEST(PodProblems, AreWhatTheSchedulerAndTheKubeletSay) {
     EXPECT_EQ(pod.problem.message, each.message) << each.status;
     EXPECT_TRUE(pod.active()) << "it counts as pending";
   }
-  const char* const kWaits =
+  constexpr const char* kWaits =
       R"({"containerStatuses":[{"state":{"waiting":{"reason":"ErrImagePull"}}}]})";
   EXPECT_EQ(PodOfStatus(kWaits, "Running").problem.reason, "");
 }

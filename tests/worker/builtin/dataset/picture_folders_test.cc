@@ -5,6 +5,7 @@
 
 #include <array>
 
+#include "fmt/format.h"
 #include "tests/worker/builtin/dataset/test_folder.h"
 #include "worker/train/random_stream.h"
 
@@ -170,7 +171,7 @@ TEST(LabelLineTest, ReadsWhatWasWritten) {
   };
   for (int i = 0; i < 5'000; ++i) {
     const std::string picture = word(), label = word();
-    std::string line = picture + kBetween[random.Below(4)] + label;
+    std::string line = fmt::format("{}{}{}", picture, kBetween[random.Below(4)], label);
     for (uint64_t more = random.Below(3); more > 0; --more) {
       line += kBetween[random.Below(4)];
       line += word();

@@ -15,9 +15,9 @@ namespace grapevine::dataset {
 namespace {
 
 const SyntheticDataset& Ten() {
-  static const SyntheticDataset dataset(
+  static const SyntheticDataset kDataset(
       {.shape = {1, 2, 2}, .classes = 3, .train_samples = 10, .test_samples = 3});
-  return dataset;
+  return kDataset;
 }
 
 // Draws batches of 4 of 10 samples, epoch after epoch, `count` of them.

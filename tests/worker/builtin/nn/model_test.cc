@@ -253,7 +253,7 @@ TEST(ModelTest, EvaluationUsesTheLoadedStatistics) {
 
 TEST(ModelTest, BadOptionsAreInvalid) {
   const auto backend = backend::reference::MakeBackend();
-  const auto code = [&](ModelOptions options) {
+  const auto code = [&](const ModelOptions& options) {
     return MakeModel(options, *backend).status().code();
   };
   ModelOptions options = kMlp;

@@ -46,7 +46,7 @@ TrainingRig::Options Small(std::function<void()> on_step = [] {}) {
 
 absl::StatusOr<Evaluation> EvaluateNow(NetworkTrainer& trainer) {
   std::promise<absl::StatusOr<Evaluation>> evaluation;
-  trainer.Evaluate([&](absl::StatusOr<Evaluation> result) { evaluation.set_value(result); });
+  trainer.Evaluate([&](const absl::StatusOr<Evaluation>& result) { evaluation.set_value(result); });
   return evaluation.get_future().get();
 }
 
@@ -267,7 +267,7 @@ TEST(Trainer, BadWeightsAreReportedAndNothingIsApplied) {
   std::promise<absl::Status> failure;
   auto options = Small();
   options.on_step = [] { ADD_FAILURE() << "a step was applied"; };
-  options.on_failure = [&](absl::Status status) { failure.set_value(status); };
+  options.on_failure = [&](const absl::Status& status) { failure.set_value(status); };
   TrainingRig rig(options);
   for (uint32_t chunk = 0; chunk < rig.store->chunks(); ++chunk) {
     rig.store->LoadWeights(chunk, std::vector<float>(rig.store->ChunkElements(chunk),
@@ -290,7 +290,7 @@ TEST(Trainer, RejectedGradientsChangeNeitherWeightsNorMomentum) {
   auto options = Small();
   options.learning_rate = 1000;
   options.on_step = [] { ADD_FAILURE() << "a step was applied"; };
-  options.on_failure = [](absl::Status) { ADD_FAILURE() << "the gradients are finite"; };
+  options.on_failure = [](const absl::Status&) { ADD_FAILURE() << "the gradients are finite"; };
   options.on_activity = [&](const Activity& activity) {
     if (activity.kind == Activity::Kind::kStep && ++steps == 30) done.set_value();
   };
@@ -524,7 +524,8 @@ TEST(Trainer, FinalizeLeavesTheWeightsAloneAndEstimatesTheStatisticsAnew) {
   rig.trainer->Pause();
   const auto before = rig.Weights();
   std::promise<absl::StatusOr<Finalized>> promise;
-  rig.trainer->Finalize([&](absl::StatusOr<Finalized> result) { promise.set_value(result); });
+  rig.trainer->Finalize(
+      [&](const absl::StatusOr<Finalized>& result) { promise.set_value(result); });
   const auto finalized = promise.get_future().get();
   ASSERT_TRUE(finalized.ok());
   EXPECT_EQ(finalized->test_samples, rig.dataset->size(dataset::Split::kTest));
@@ -550,8 +551,9 @@ TEST(Trainer, SlicesOfTheStoreAndOfACopyAddUpToTheEvaluation) {
   SliceSums sums;
   for (const Slice& slice : {Slice{0, 7}, Slice{7, 30}}) {
     std::promise<absl::StatusOr<SliceSums>> promise;
-    rig.trainer->EvaluateSlice(slice.first == 0 ? nullptr : copy, slice,
-                               [&](absl::StatusOr<SliceSums> found) { promise.set_value(found); });
+    rig.trainer->EvaluateSlice(
+        slice.first == 0 ? nullptr : copy, slice,
+        [&](const absl::StatusOr<SliceSums>& found) { promise.set_value(found); });
     const auto found = promise.get_future().get();
     ASSERT_TRUE(found.ok()) << found.status();
     sums.loss += found->loss;

@@ -25,11 +25,11 @@ struct TrainingRig {
     std::vector<double> milestones;
     std::optional<double> max_gradient_norm;
     std::function<void()> on_step = [] {};
-    std::function<void(absl::Status)> on_failure = [](absl::Status) {};
+    std::function<void(absl::Status)> on_failure = [](const absl::Status&) {};
     std::function<void(const Activity&)> on_activity = [](const Activity&) {};
   };
 
-  explicit TrainingRig(Options options) {
+  explicit TrainingRig(const Options& options) {
     backend = backend::reference::MakeBackend();
     dataset = *dataset::Open(options.source);
     const dataset::Shape& shape = dataset->shape();

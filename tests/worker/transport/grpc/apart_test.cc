@@ -55,7 +55,7 @@ struct Host {
   }
 
   static std::unique_ptr<GrpcTransport> Make(GrpcOptions options,
-                                             std::shared_ptr<const TlsIdentity> identity) {
+                                             const std::shared_ptr<const TlsIdentity>& identity) {
     options.name_space = "ns";
     if (identity != nullptr) options.identity = [identity] { return identity; };
     auto transport = GrpcTransport::Create(options);

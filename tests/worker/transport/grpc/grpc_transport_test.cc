@@ -53,7 +53,7 @@ Frame Control(Kind kind) {
   return {.header = {.kind = kind, .exchange = {.active = 1, .counter = 1}}, .payload = {}};
 }
 
-Frame BigFrame(std::shared_ptr<Bytes> bytes) {
+Frame BigFrame(const std::shared_ptr<Bytes>& bytes) {
   return {.header = {.kind = Kind::kChunk}, .payload = {.pieces = {*bytes}, .owner = bytes}};
 }
 
@@ -72,7 +72,7 @@ Bytes Encoded(const wire::Header& header) {
 class RawClient {
  public:
   RawClient(const std::string& address, std::vector<Bytes> messages,
-            std::string method = kExchangeMethod)
+            const std::string& method = kExchangeMethod)
       : thread_([this, address, messages = std::move(messages), method] {
           Run(address, messages, method);
         }) {}
@@ -243,6 +243,7 @@ TEST(GrpcTransport, StrangersAreBounded) {
   // None is given up before the last has come, however slow that is.
   auto transport = MakeMember(2, {.greeting_timeout = 10 * kPatience});
   std::vector<std::unique_ptr<RawClient>> silent;
+  silent.reserve(kMaxStrangers + 3);
   for (int i = 0; i < kMaxStrangers + 3; ++i) {
     silent.push_back(std::make_unique<RawClient>(transport->address(), std::vector<Bytes>{}));
   }
@@ -349,6 +350,7 @@ TEST(GrpcTransport, ManyThreadsMayWakeIt) {
   const auto transport = MakeMember(1);
   std::atomic<int> wakes = 0;
   std::vector<std::jthread> threads;
+  threads.reserve(4);
   for (int i = 0; i < 4; ++i) {
     threads.emplace_back([&] {
       for (int k = 0; k < 2000; ++k) {

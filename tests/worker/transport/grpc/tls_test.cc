@@ -118,7 +118,7 @@ TEST_F(TlsTest, StrangersAreKeptOutAndHarmNobody) {
     const char* name;
     std::shared_ptr<grpc::ChannelCredentials> credentials;
     const char* reason;  // empty: the handshake fails
-  } kStrangers[] = {
+  } strangers[] = {
       {"in clear", grpc::InsecureChannelCredentials(), ""},
       {"without a certificate", grpc::SslCredentials({.pem_root_certs = authority_.trusted()}), ""},
       {"of another authority", TlsClientOfAnybody(foreign_member), ""},
@@ -131,7 +131,7 @@ TEST_F(TlsTest, StrangersAreKeptOutAndHarmNobody) {
            *authority_.Identify(api::MemberUri("other", "job", 1), std::chrono::hours(1))),
        "ns/other/job/job/member/1"},
   };
-  for (const auto& stranger : kStrangers) {
+  for (const auto& stranger : strangers) {
     const grpc::Status status = Intrude(*two_, stranger.credentials);
     EXPECT_FALSE(status.ok()) << stranger.name;
     EXPECT_NE(status.error_code(), grpc::StatusCode::DEADLINE_EXCEEDED) << stranger.name;

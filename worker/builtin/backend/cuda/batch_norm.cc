@@ -97,7 +97,7 @@ class BatchNorm final : public Operation {
       }
       NormalisationInputGradient(stream, operands, x_.shape(), channels_,
                                  dx.empty() ? g.get() : dx.get());
-      x_.GiveGradient(consumer_, dx.empty() ? std::move(g) : std::move(dx));
+      x_.GiveGradient(consumer_, std::move(dx.empty() ? g : dx));
     }
     if (residual_ != nullptr && residual_->has_gradient()) {
       residual_->GiveGradient(residual_consumer_, std::move(g));

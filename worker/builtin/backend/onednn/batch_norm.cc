@@ -66,7 +66,7 @@ class BatchNorm final : public Operation {
 
   void ReadStatistics(std::span<float> mean, std::span<float> variance) const noexcept override {
     std::copy(mean_.begin(), mean_.end(), mean.begin());
-    const auto count = static_cast<float>(x_.shape().size() / channels_);
+    const auto count = static_cast<float>(Count());
     for (size_t c = 0; c < channels_; ++c) variance[c] = variance_[c] * (count / (count - 1));
   }
 
@@ -114,7 +114,7 @@ class BatchNorm final : public Operation {
 
     Buffer<T> dx;
     if (residual_ == nullptr) {
-      dx = std::move(g);  // in place
+      std::swap(dx, g);  // in place
     } else {
       dx = !gradients[1].empty() ? std::move(gradients[1]) : x_.pool().Take(size);
     }
@@ -168,7 +168,7 @@ class BatchNorm final : public Operation {
     return sum;
   }
 
-  double Count() const { return static_cast<double>(x_.shape().size() / channels_); }
+  double Count() const { return static_cast<double>(x_.shape().size()) / channels_; }
 
   // Mean and variance of the batch, in one pass. One of the values is subtracted first, since a
   // large mean would cost the sum of squares its precision.

@@ -23,7 +23,8 @@ void ReserveScratch(size_t size, Device& device) {
   if (size > device.scratchpad.size()) device.scratchpad = Buffer<float>(size);
 }
 
-PrimitiveOperation<float>::Loops LoopsOf(std::shared_ptr<const Winograd> winograd, Device& device) {
+PrimitiveOperation<float>::Loops LoopsOf(const std::shared_ptr<const Winograd>& winograd,
+                                         Device& device) {
   ReserveScratch(winograd->scratch(), device);
   return {.forward = [=, &device](
                          const float* x, const float* weight, const float*,

@@ -16,8 +16,8 @@ Function* FindInRuntime(const char* name) {
 // threads (0: that of SetThreads) and flags.
 using RunParallel = void(void (*)(void*), void*, unsigned, unsigned);
 RunParallel* FindRunParallel() {
-  static auto* const run = FindInRuntime<RunParallel>("GOMP_parallel");
-  return run;
+  static auto* const kRun = FindInRuntime<RunParallel>("GOMP_parallel");
+  return kRun;
 }
 
 // Shows thread sanitizers the order of what happens before, within and after the parts, since they
@@ -41,8 +41,8 @@ struct Parts {
 bool HasThreads() { return FindRunParallel() != nullptr; }
 
 void SetThreads(int threads) {
-  static auto* const set = FindInRuntime<void(int)>("omp_set_num_threads");
-  if (set != nullptr) set(threads);
+  static auto* const kSet = FindInRuntime<void(int)>("omp_set_num_threads");
+  if (kSet != nullptr) kSet(threads);
 }
 
 void ForEachPart(int parts, absl::FunctionRef<void(int part)> body) {
