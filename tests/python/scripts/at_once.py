@@ -19,10 +19,10 @@ for _ in grapevine.epochs(1):
         time.sleep(0.05)
     for _ in loader:
         time.sleep(0.01)
-        status, before = grapevine.status(), model.weight.item()
-        model.weight.grad = torch.full_like(model.weight, -status.member)
+        member, before = grapevine.status().member, model.weight.item()
+        model.weight.grad = torch.full_like(model.weight, -member)
         optimizer.step()
-        changed = abs(model.weight.item() - before - status.member) > 0.01
-        with open(pathlib.Path(os.environ["TRAINED"], str(status.member)), "a") as notes:
-            print(status.exchanges, int(changed), file=notes)
+        changed = abs(model.weight.item() - before - member) > 0.01
+        with open(pathlib.Path(os.environ["TRAINED"], str(member)), "a") as notes:
+            print(grapevine.status().exchanges, int(changed), file=notes)
 grapevine.finish()
