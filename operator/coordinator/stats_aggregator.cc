@@ -6,6 +6,7 @@
 
 #include "api/training_job.h"
 #include "base/text.h"
+#include "operator/coordinator/reported_count.h"
 
 namespace grapevine::coordinator {
 namespace {
@@ -20,14 +21,8 @@ void Add(const ExchangeTotals& from, ExchangeTotals& to) {
   to.seconds_max = std::max(to.seconds_max, from.seconds_max);
 }
 
-// More than a member can reach (a thousand a second for thirty years), and small enough that the
-// sum over millions of members does not overflow.
-constexpr int64_t kMostCounted = 1'000'000'000'000;
-
 // How many of each member's last exchanges make up ExchangeStatus::every_steps.
 constexpr double kRecentModels = 8;
-
-int64_t Count(int64_t reported) { return std::clamp<int64_t>(reported, 0, kMostCounted); }
 
 ExchangeTotals ToTotals(const topology::v1::Report& report) {
   ExchangeTotals totals{.completed = Count(report.exchanges().completed()),

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "fmt/format.h"
+#include "operator/coordinator/reported_count.h"
 
 namespace grapevine::coordinator {
 namespace {
@@ -17,6 +18,16 @@ using topology::v1::Updates;
 
 constexpr double kMostExcess = 2 * UpdateMonitor::kPersistent;
 constexpr char kRemedy[] = "try a lower learning rate or gradient clipping";
+
+Updates UpdatesOf(const topology::v1::Report& report) {
+  Updates updates = report.updates();
+  // Earlier releases report only their steps.
+  updates.set_healthy(Count(report.has_updates() ? updates.healthy() : report.steps()));
+  updates.set_not_finite(Count(updates.not_finite()));
+  updates.set_rejected(Count(updates.rejected()));
+  updates.set_accepted_large(Count(updates.accepted_large()));
+  return updates;
+}
 
 std::string Times(double ratio) {
   return ratio < 1e6 ? fmt::format("{:.0f} times", ratio) : fmt::format("{:.1e} times", ratio);
@@ -47,7 +58,7 @@ bool UpdateMonitor::OnReport(MemberId id, const std::string& pod,
                              const topology::v1::Report& report, bool enabled, Time now) {
   if (!members_.contains(id)) {  // an earlier coordinator has judged its updates so far
     Admit(id);
-    members_[id].updates = report.updates();
+    members_[id].updates = UpdatesOf(report);
   }
   if (members_[id].replaced) return false;
   const bool had_diverged = !diverged_.empty();
@@ -62,8 +73,7 @@ bool UpdateMonitor::OnReport(MemberId id, const std::string& pod,
 bool UpdateMonitor::NoteBadUpdates(MemberId id, const std::string& pod,
                                    const topology::v1::Report& report, bool enabled, Time now) {
   Member& member = members_[id];
-  const Updates before = std::exchange(member.updates, report.updates());
-  if (!report.has_updates()) member.updates.set_healthy(report.steps());  // an earlier release
+  const Updates before = std::exchange(member.updates, UpdatesOf(report));
   const Updates& updates = member.updates;
   const int64_t healthy = updates.healthy() - before.healthy();
   const int64_t not_finite = updates.not_finite() - before.not_finite();

@@ -1,5 +1,6 @@
 #include "operator/coordinator/update_monitor.h"
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
@@ -12,6 +13,7 @@
 namespace grapevine::coordinator {
 namespace {
 
+using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
@@ -88,6 +90,33 @@ TEST_F(UpdateMonitorTest, BadUpdatesBeforeATakeoverDoNotCountAgain) {
   EXPECT_EQ(monitor_.diverged(), "");
   Report(1, {.not_finite = 1});
   EXPECT_THAT(States(), ElementsAre("pod-1 NotFinite Suspect"));
+}
+
+TEST_F(UpdateMonitorTest, NegativeCountersCountAsZero) {
+  Start(2);
+  for (const int64_t count : {INT64_MIN, int64_t{-1}, int64_t{0}}) {
+    topology::v1::Report report;
+    topology::v1::Updates& updates = *report.mutable_updates();
+    updates.set_healthy(count);
+    updates.set_not_finite(count);
+    updates.set_rejected(count);
+    updates.set_accepted_large(count);
+    monitor_.OnReport(1, "pod-1", report, enabled_, now_);
+    EXPECT_THAT(States(), IsEmpty()) << count;
+    EXPECT_EQ(monitor_.diverged(), "") << count;
+  }
+}
+
+TEST_F(UpdateMonitorTest, TheLargestCountersDoNotOverflow) {
+  Start(2);
+  topology::v1::Report report;
+  report.mutable_updates()->set_healthy(100);
+  report.mutable_updates()->set_not_finite(INT64_MAX);
+  report.mutable_updates()->set_rejected(INT64_MAX);
+  monitor_.OnReport(1, "pod-1", report, enabled_, now_);
+  Run(3, {{2, {.healthy = 50}}});
+  monitor_.OnReport(1, "pod-1", report, enabled_, now_);
+  EXPECT_THAT(States(), Contains("pod-1 NotFinite Replaced"));
 }
 
 TEST_F(UpdateMonitorTest, OneBadUpdateCostsNoRestart) {
