@@ -32,8 +32,8 @@ if(GRAPEVINE_SANITIZE)
   target_link_options(grapevine_flags INTERFACE -fsanitize=${GRAPEVINE_SANITIZE})
 endif()
 
-# A precompiled header holds the slowest common includes. Only g++ uses it, so that a missing #include is an error
-# when ./dev lint parses each source by itself with clang.
+# A precompiled header holds the slowest common includes. Outside the tests only g++ uses it, so that a missing
+# #include is an error when ./dev lint parses each source by itself with clang.
 # Sources with their own flags cannot use it, and read the headers without a warning.
 set(CMAKE_PCH_WARN_INVALID OFF)
 set(GRAPEVINE_PRELUDE <absl/status/statusor.h> <fmt/format.h> <nlohmann/json.hpp>)
