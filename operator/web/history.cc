@@ -9,6 +9,7 @@ namespace grapevine::web {
 namespace {
 
 constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
+constexpr double kIntegerLimit = 1e15;  // the loss of a diverged job may not fit in an integer
 
 }  // namespace
 
@@ -39,7 +40,7 @@ nlohmann::json History::Columns() const {
       const double value = point[i];
       if (!std::isfinite(value)) {
         column.push_back(nullptr);
-      } else if (value == std::floor(value)) {
+      } else if (value == std::floor(value) && std::abs(value) < kIntegerLimit) {
         column.push_back(static_cast<int64_t>(value));  // shorter
       } else {
         column.push_back(value);

@@ -33,6 +33,16 @@ TEST(History, HasAColumnForEachFigureAndNullForWhatIsNotKnown) {
     "members": [4.0, 4.0], "joined": [5.0, 5.0], "left": [0.0, 0.0], "lost": [0.0, 1.0]})"));
 }
 
+TEST(History, KeepsALossThatDoesNotFitInAnInteger) {
+  for (const double loss : {1e19, -1e19, 1e30, 1e300}) {
+    History history;
+    coordinator::JobStats stats = Training();
+    stats.loss = loss;
+    history.Add(0, stats);
+    EXPECT_NEAR(history.Columns()["loss"][0].get<double>() / loss, 1, 1e-3) << loss;
+  }
+}
+
 TEST(History, GetsThinnerAsItGrowsAndKeepsTheWholeTime) {
   History history;
   int taken = 0;
