@@ -190,9 +190,9 @@ class Member {
  public:
   // In clear without an identity.
   Member(train::Compute* gpu, size_t elements, bool active, const Choices& choices,
-         std::shared_ptr<const TlsIdentity> identity, OtherProcess& other)
+         const std::shared_ptr<const TlsIdentity>& identity, OtherProcess& other)
       : active_(active),
-        transport_(*transport::GrpcTransport::Create(Options(std::move(identity)))),
+        transport_(*transport::GrpcTransport::Create(Options(identity))),
         apart_(*transport_),
         watched_(choices.transport == "Auto" ? static_cast<transport::Transport&>(*transport_)
                                              : apart_),

@@ -47,9 +47,9 @@ class OlderTransport final : public ForwardingTransport {
 };
 
 struct Host {
-  Host(MemberId id, GrpcOptions options, std::shared_ptr<const TlsIdentity> identity,
+  Host(MemberId id, GrpcOptions options, const std::shared_ptr<const TlsIdentity>& identity,
        bool is_older = false)
-      : id(id), is_older(is_older), grpc(Make(std::move(options), std::move(identity))) {
+      : id(id), is_older(is_older), grpc(Make(std::move(options), identity)) {
     driver.SetIdentity({.job_uid = "job", .member = id, .layout_hash = 1});
     driver.Start();
   }
