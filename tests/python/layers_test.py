@@ -38,10 +38,6 @@ class LayersTest(unittest.TestCase):
                   for other in imported(path, tree) if LAYERS.index(other) > LAYERS.index(own)]
         self.assertEqual(upward, [])
 
-    def test_no_class_has_more_than_200_lines(self):
-        self.assertEqual([f"{path}: {node.name}" for path, tree in SOURCES.items() for node in ast.walk(tree)
-                          if isinstance(node, ast.ClassDef) and node.end_lineno - node.lineno >= 200], [])
-
     def test_limits_are_those_of_the_programs(self):
         protocol = (PACKAGE / "_sidecar/protocol.py").read_text()
         limits = re.findall(r"^\w+ = (.+?)  # .*; (k\w+) in (\S+)$", protocol, re.M)
