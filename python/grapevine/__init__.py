@@ -100,17 +100,18 @@ def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]
     return _here().loader(dataset, batch_size, **options)
 
 
-def share(batches: Iterable[Any], length: int | None = None) -> Iterable[Any]:
+def share(batches: Iterable[Any], length: int | None = None, *, own_shards: bool = False) -> Iterable[Any]:
     """Like `loader`, for your own DataLoader or any other iterable of batches. Returns the iterable to loop over.
 
     An epoch ends when all workers together have drawn `length` batches, by default `len(batches)`. With a map-style
     dataset, each batch comes once an epoch. With an iterable dataset, each comes once in a pass over the dataset:
-    a worker skips the batches of the others. If that is slow, it warns, and reads its own shards if there are enough.
+    a worker skips the batches of the others. With `own_shards` it reads only a part of the dataset's shards instead,
+    which is faster, but samples may be repeated or left out. The job's spec can override that.
     From an iterable that is no DataLoader, each worker draws independently. Outside a job, only `length` has an effect.
 
     Under torchrun, pass this rank's batches, as from a DistributedSampler. One batch of each rank then counts as one.
     """
-    return _here().share(batches, length)
+    return _here().share(batches, length, own_shards)
 
 
 def epochs(count: int, start: int = 0, max_steps: int | None = None, accumulate: int = 1) -> Iterator[int]:

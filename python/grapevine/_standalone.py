@@ -83,7 +83,7 @@ class Standalone:
         self._training_set, self._can_limit = loader, True
         return loader
 
-    def share(self, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
+    def share(self, batches: Iterable[Any], length: int | None, own_shards: bool) -> Iterable[Any]:
         checks.check_first_set("share", self._has_batches)
         checks.epoch_length(batches, length)
         self._has_batches = True

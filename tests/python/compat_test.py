@@ -128,7 +128,7 @@ class PatchTest(unittest.TestCase):
     def test_nothing_of_the_script_is_changed_outside_a_job(self):
         loader = DataLoader(range(4), 2)
         before = dict(vars(loader))
-        self.assertEqual(len(list(Standalone().share(loader, 5))), 5)
+        self.assertEqual(len(list(Standalone().share(loader, 5, False))), 5)
         self.assertEqual((type(loader), vars(loader), _compat._originals), (DataLoader, before, {}))
 
 

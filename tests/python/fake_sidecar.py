@@ -11,6 +11,8 @@ import tempfile
 import unittest
 from unittest import mock
 
+from torch.optim.optimizer import _global_optimizer_post_hooks
+
 from grapevine import _job
 from grapevine._compat import undo_patches
 from grapevine._sidecar.protocol import MOST_DRAWS, Memory
@@ -42,11 +44,13 @@ def donate():
 class FakeSidecar:
     """Plays its next message whenever the script waits for the job. Nobody else changes the weights."""
 
-    def __init__(self, messages, member):
+    def __init__(self, messages, member, settings=None):
         self.unplayed = collections.deque(messages)
         self.published = []  # the states that the script has sent as the chief
         self.model = self.result = None  # what it has sent at the start and at the end
-        self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid"}])
+        self.warnings = []  # their reasons
+        self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid", "replicas": 3,
+                                            "settings": settings or {}}])
         self._job = {"done": 0, "over": False, "speaks": False}
         self._member, self._buffer = member, None
         self.donated = self.checkpoint = None  # a state from `donate`, with which the worker starts
@@ -75,6 +79,8 @@ class FakeSidecar:
                 self._answers[-1]["file"] = os.dup(self.donated.file)
         elif kind == "leave":
             self.left = message
+        elif kind == "warning":
+            self.warnings.append(message["reason"])
         elif kind == "status":
             self._answers.append({"kind": "status", "member": self._member, "members": 3, "progress": 0, "exchanges": 0,
                                   "staleness": 0, "distance": 0})
@@ -122,12 +128,13 @@ class SidecarTest(unittest.TestCase):
         os.chdir(folder.name)
 
     @contextlib.contextmanager
-    def job(self, *messages, member=1):
+    def job(self, *messages, member=1, **settings):
         """Makes this process a worker whose sidecar plays these lists. All of them must be played."""
-        sidecar = FakeSidecar([each for some in messages for each in some], member)
+        sidecar = FakeSidecar([each for some in messages for each in some], member, settings)
         with contextlib.ExitStack() as stack:
             stack.callback(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
             stack.callback(undo_patches)
+            stack.enter_context(mock.patch.dict(_global_optimizer_post_hooks))
             stack.enter_context(mock.patch.dict(os.environ, GRAPEVINE_HUB="fake", GRAPEVINE_POD="train-0-0"))
             stack.enter_context(mock.patch.object(_job, "_current", None))
             stack.enter_context(mock.patch("grapevine._sidecar.group.Sidecar", lambda: sidecar))

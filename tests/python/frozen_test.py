@@ -8,7 +8,7 @@ from unittest import mock
 
 import torch
 
-from grapevine._data.batches import Plan
+from grapevine._data.plan import Plan
 from grapevine._job.worker import Worker
 from grapevine._sidecar.protocol import Memory
 from grapevine._types import Error, Options

@@ -3,30 +3,17 @@
 import csv
 import json
 import os
-import pathlib
 import signal
 import unittest
 
-import tomllib
-
+from installed import write_entry_points
 from runs import RunTest
-
-PROJECT = pathlib.Path(__file__).parents[2] / "pyproject.toml"
 
 
 class LightningTest(RunTest):
     def setUp(self):
         super().setUp()
-        # What an installer leaves, by which Lightning finds the callback.
-        installed = self.folder / "packages" / "grapevine_train-0.dist-info"
-        installed.mkdir(parents=True)
-        (installed / "METADATA").write_text("Metadata-Version: 2.1\nName: grapevine-train\nVersion: 0\n")
-        groups = tomllib.loads(PROJECT.read_text())["project"]["entry-points"]
-        (installed / "entry_points.txt").write_text("\n".join(
-            f"[{group}]\n" + "\n".join(f"{name} = {value}" for name, value in entries.items())
-            for group, entries in groups.items()))
-
-        self.environment = {"PYTHONPATH": f"{self.folder / 'packages'}:{os.environ['PYTHONPATH']}"}
+        self.environment = {"PYTHONPATH": f"{write_entry_points(self.folder / 'packages')}:{os.environ['PYTHONPATH']}"}
 
     def fit(self, workers, **options):
         """The report of the run, what the script has written down, and the epochs and steps that it validated at."""

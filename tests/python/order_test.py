@@ -18,9 +18,12 @@ from torch.utils.data import (
 )
 
 from grapevine._checks import epoch_length
-from grapevine._data.batches import Batches, Draw
+from grapevine._data.batches import Batches
 from grapevine._data.loader import share
 from grapevine._data.order import Order
+from grapevine._data.plan import Draw
+from grapevine._sidecar.activity import Activity
+from grapevine._sidecar.ranks import Ranks
 from grapevine._types import Unsupported
 
 
@@ -49,7 +52,7 @@ class Assigned(Batches):
     """Has these draws, and may train on each."""
 
     def __init__(self, draws, epoch=0):
-        super().__init__(unittest.mock.Mock(), unittest.mock.Mock())
+        super().__init__(unittest.mock.Mock(activity=Activity(Ranks())), unittest.mock.Mock())
         self.draws = list(draws)
         self.begin_epoch(epoch)
 
@@ -159,7 +162,7 @@ class Test(unittest.TestCase):
 
         draws = [Draw(epoch, first, True, [first, first + 1]) for epoch in range(2) for first in (0, 2, 4)]
         loader = share(Assigned(draws, epoch=1), DataLoader(range(10**9), 2, sampler=Counting()), 3)
-        self.assertEqual(sum(loader.batch_sampler, []), list(range(12)))
+        self.assertEqual(torch.cat(list(loader)).tolist(), list(range(12)))
 
     def test_workers_of_any_size_find_the_same_samples_at_the_same_positions(self):
         def samples(positions, batch_size, ranks=1, drop_last=False):
@@ -172,7 +175,7 @@ class Test(unittest.TestCase):
                 own = DataLoader(data, batch_size, sampler=sampler, drop_last=drop_last)
                 with unittest.mock.patch("torch.distributed.is_initialized", lambda: True):
                     loader = share(Assigned([Draw(0, positions[0], True, positions)]), own, len(own))
-                found += list(loader.batch_sampler)
+                found += [batch.tolist() for batch in loader]
             return found
 
         (order,) = samples(list(range(21)), 21)

@@ -14,7 +14,7 @@ import unittest.mock
 import numpy
 import torch
 
-from grapevine._data.batches import Draw, Plan
+from grapevine._data.plan import Draw, Plan
 from grapevine._job.worker import Worker
 from grapevine._types import Error, Options
 from grapevine._weights.buffer import TYPES

@@ -4,6 +4,8 @@ import contextlib
 import importlib
 import io
 import itertools
+import pathlib
+import random
 import unittest
 import warnings
 from unittest import mock
@@ -17,6 +19,7 @@ import grapevine
 import grapevine.transformers
 from fake_sidecar import FakeSidecar, SidecarTest, batches, end
 from grapevine import _job
+from grapevine._weights.state import read_state
 
 
 class Numbers(IterableDataset):
@@ -47,20 +50,23 @@ def numbers_of(samples):
 
 
 class StreamTest(SidecarTest):
-    def train(self, loader, places, member=1, state=None, length=10**6, epochs=1, leased=True, ends=True):
+    def train(self, loader, places, member=1, state=None, length=10**6, epochs=1, leased=True, ends=True,
+              **settings):
         """The batches of a worker that is assigned these. Sets `state` and `warnings` to those at its end."""
         model, found = torch.nn.Linear(1, 1), []
         messages = [{**each, "leased": leased} for each in batches(*places)]
         last = end(length * epochs)[:1] if ends else []
-        with self.job(messages, last, member=member), warnings.catch_warnings(record=True) as said:
+        with self.job(messages, last, member=member, **settings), warnings.catch_warnings(record=True) as said:
             warnings.simplefilter("always")
             shared = grapevine.share(loader, length)
-            grapevine.join(model, torch.optim.SGD(model.parameters(), lr=1))
+            grapevine.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=1))
             transfer = _job.current().transfer
             for _ in grapevine.epochs(epochs):
                 if state is not None and not found:
                     transfer.load(state.map)
-                found += list(iter(shared))
+                for batch in shared:
+                    found.append(batch)
+                    optimizer.step()
             self.state = transfer.save(with_weights=True)
             self.state.close()
         self.warnings = [str(each.message) for each in said if "grapevine" in each.filename]
@@ -92,37 +98,42 @@ class SkippingTest(StreamTest):
         self.assertEqual(self.train(self.loader(), [0, 299, 300, 799, 800, 899], length=300, epochs=3),
                          [0, 299, 300, 799, 0, 99])
 
-    def test_a_new_worker_does_not_read_the_shards_that_the_job_has_finished(self):
-        self.train(self.loader(), [1310])
-        self.assertEqual(self.train(self.loader(), [1320, 1205], member=2, state=self.state), [520, 405])
-        self.assertEqual(self.read, [*range(500, 521), *range(400, 406)])
+    def test_a_new_worker_does_not_read_the_passes_that_the_job_has_finished(self):
+        self.train(self.loader(), [1610])
+        self.assertEqual(self.train(self.loader(), [1620, 805], member=2, state=self.state), [20, 5])
+        self.assertEqual(self.read, [*range(21), *range(6)])
         self.check_warnings()
 
-    def test_workers_read_their_own_shards_if_skipping_is_slow(self):
-        for member, first in ((1, 100), (2, 500), (3, 300)):
-            found = self.train(self.loader(seconds=1), [0, *range(90, 400, 2)], member)
-            self.assertEqual(found, [0, *range(first, first + 155)])
-            self.assertEqual(self.read[68:], found[1:])  # it skipped for 60 s and a tenth of its time
-            self.check_warnings("reads its own shards of the stream from now on, because skipping")
-
-    def test_later_workers_continue_after_the_own_shards_of_earlier_ones(self):
-        self.assertEqual(self.train(self.loader(16, seconds=1), range(90, 240))[-1], 249)
-        state = self.state
-        for member, first in ((1, 300), (2, 1100), (3, 700)):
-            self.train(self.loader(16), [400, 401], member, state)
-            self.assertEqual(self.read, [first, first + 1])
-            self.check_warnings("because other workers of the job have done so")
-
-    def test_without_a_state_own_shards_begin_at_an_estimate_of_the_job_s_place(self):
-        self.assertEqual(self.train(self.loader(100, 10, seconds=1), [505]), [510])
-
-    def test_with_fewer_shards_than_workers_it_keeps_skipping(self):
-        self.assertEqual(self.train(self.loader(2, 400, seconds=1), [100, 300, 700]), [100, 300, 700])
+    def test_slow_skipping_changes_no_batch(self):
+        places = [0, *range(90, 400, 2), 10, 799]
+        self.assertEqual(self.train(self.loader(seconds=100), places), places)
         self.check_warnings("spends much time skipping")
 
-    def test_a_worker_gives_up_a_place_that_is_too_far(self):
-        self.assertEqual(self.train(self.loader(1, 10**6, seconds=1), [10**5, 10**5 + 3]), [601, 604])
-        self.check_warnings("spends much time skipping", "has not reached the job's place in the stream after 600 s")
+    def test_workers_read_their_own_shards_if_the_job_asks_for_that(self):
+        for member, shards in ((1, [0, 3, 1, 4]), (2, [1, 4, 2, 5]), (3, [2, 5, 0, 3]), (4, [0, 3, 1, 4])):
+            found = self.train(self.loader(6, 2), range(50, 58), member, own_shards=True)
+            self.assertEqual(found, [2 * shard + each for shard in shards for each in range(2)])
+            self.assertEqual(self.read, found)
+            self.check_warnings()
+
+    def test_with_fewer_shards_than_workers_it_keeps_skipping(self):
+        self.assertEqual(self.train(self.loader(2, 400), [100, 300, 700], own_shards=True), [100, 300, 700])
+        self.check_warnings("that needs 3 shards")
+
+    def test_a_stream_that_shuffles_by_the_global_generators_is_the_same_in_all_workers(self):
+        class Shuffled(IterableDataset):
+            def __iter__(self):
+                return iter(random.sample(torch.randperm(40).tolist(), 40))
+
+        found, state = [], None
+        for member in (1, 2):
+            torch.manual_seed(member)
+            random.seed(member)
+            found.append(self.train(DataLoader(Shuffled(), None), range(member - 1, 80, 2), member, state))
+            state = self.state
+        passes = [found[0][:20] + found[1][:20], found[0][20:] + found[1][20:]]
+        self.assertEqual([sorted(each) for each in passes], 2 * [list(range(40))])
+        self.assertNotEqual(*passes)
 
     def test_a_worker_stops_skipping_when_the_job_ends(self):
         loader = self.loader(seconds=1)
@@ -135,22 +146,31 @@ class SkippingTest(StreamTest):
             self.assertEqual(self.train(loader, [700], ends=False), [5])  # every epoch has a batch
         self.assertEqual(self.read, list(range(6)))
 
-    def test_a_worker_does_not_go_back_if_that_is_slow(self):
-        self.assertEqual(self.train(self.loader(1, seconds=1), [*range(90), 80, 81, 3]), [*range(92), 3])
-        self.check_warnings("going back would take too long")
+    def test_a_worker_does_not_go_far_back(self):
+        self.assertEqual(self.train(self.loader(1, 5000), [3000, 2500, 3]), [3000, 3001, 3])
+        self.check_warnings("passed long ago")
 
     def test_a_worker_reads_on_while_the_coordinator_is_unreachable(self):
         self.assertEqual(self.train(self.loader(), [700, 20, 300], leased=False), [0, 1, 2])
         self.check_warnings("the coordinator is unreachable")
 
-    def test_a_worker_with_another_batch_size_reads_its_own_shards(self):
+    def test_a_worker_with_another_batch_size_warns(self):
         self.train(self.loader(batch_size=2), [60])
         found = self.train(self.loader(batch_size=4), [31], member=2, state=self.state)
-        self.assertEqual(found[0].tolist(), [600, 601, 602, 603])
-        self.check_warnings("because it has batch_size=4, but the job had 2")
-        self.train(self.loader(1, batch_size=2), [0])
-        self.train(self.loader(1, batch_size=4), [1], member=2, state=self.state)
-        self.check_warnings("too few shards")
+        self.assertEqual(found[0].tolist(), [124, 125, 126, 127])
+        self.check_warnings("has batch_size=4, but the job had 2")
+
+    def test_a_state_of_release_0_4_resumes(self):
+        for parts, own_shards, said in ((1, False, []), (8, False, ["an earlier release"]),
+                                        (8, True, ["an earlier release"])):
+            self.train(DataLoader(range(10)), [0])
+            earlier = {"layout": {"parts": parts, "num_workers": 1, "batch_size": 1, "ranks": 1},
+                       "starts": [0, 800 // parts], "part": 1, "own_shards": own_shards}
+            objects, tensors = read_state(self.state.map)
+            with mock.patch("grapevine._job.transfer.read_state",
+                            return_value=({**objects, "stream": earlier}, tensors)):
+                self.assertEqual(self.train(self.loader(), [250], state=self.state), [250])
+            self.check_warnings(*said)
 
     def test_a_state_of_release_0_3_has_no_place(self):
         self.train(DataLoader(range(10)), [0])
@@ -194,6 +214,62 @@ class DatasetsTest(StreamTest):
             passes = [[number for place in range(first, first + 30) for number in found[place]] for first in (0, 30)]
             self.assertEqual([sorted(each) for each in passes], 2 * [list(range(60))])
             self.assertNotEqual(*passes)
+
+    def counting(self, size, shards):
+        """A stream of the numbers from 0. The file "read" gets a character for each one that is read."""
+        def generate(starts):
+            with open("read", "a", buffering=1) as read:
+                for start in starts:
+                    for number in range(start, start + size // shards):
+                        read.write("\n")
+                        yield {"n": number}
+
+        pathlib.Path("read").write_text("")
+        return datasets.IterableDataset.from_generator(generate,
+                                                       gen_kwargs={"starts": list(range(0, size, size // shards))})
+
+    def test_one_worker_has_the_batches_of_the_loader_itself(self):
+        small = self.counting(200, 40)
+        mixed = datasets.interleave_datasets([parquet(30, 3), self.counting(40, 2)])
+        for stream, drop_last in ((small.shuffle(seed=1, buffer_size=20), False), (small, True), (mixed, False)):
+            loader = DataLoader(stream, 16, drop_last=drop_last, collate_fn=numbers_of)
+            alone = list(loader)
+            self.assertEqual(self.train(loader, range(len(alone))), alone)
+
+    def test_a_late_worker_reads_a_small_share_of_a_long_stream(self):
+        for num_workers in (0, 2):
+            def loader(num_workers=num_workers):
+                return DataLoader(self.counting(2400, 40), 2, num_workers=num_workers, collate_fn=numbers_of)
+
+            expected = self.train(loader(), [1005, 1040, 1041, 1199])[1:]
+            self.train(loader(), [1020])
+            self.assertEqual(self.train(loader(), [1040, 1041], 2, self.state), expected[:2])
+            self.assertLess(pathlib.Path("read").stat().st_size, 240)
+            self.check_warnings()
+
+    def test_a_late_worker_leaves_the_order_of_a_shuffled_stream_only_far_from_its_beginning(self):
+        def loader():
+            return DataLoader(self.counting(4000, 200).shuffle(seed=1, buffer_size=20), 1, collate_fn=numbers_of)
+
+        expected = self.train(loader(), [300, 3000])
+        state = self.state
+        self.assertEqual(self.train(loader(), [300], 2, state), expected[:1])
+        self.check_warnings()
+        self.train(loader(), [3010], 2, state)
+        self.assertLess(pathlib.Path("read").stat().st_size, 400)
+        self.check_warnings("lacks the samples of its shuffle buffer")
+
+    def test_own_shards_are_shuffled_together(self):
+        loader = DataLoader(self.counting(600, 60).shuffle(seed=1, buffer_size=200), 20, collate_fn=numbers_of)
+        found = [self.train(loader, range(10), member, own_shards=True) for member in (1, 2, 3)]
+        self.check_warnings()
+        self.assertEqual(sorted(number for batches in found for batch in batches for number in batch), list(range(600)))
+        self.assertGreater(min(len({number // 10 for number in batches[0]}) for batches in found), 5)
+
+    def test_interleaved_datasets_are_not_divided(self):
+        mixed = datasets.interleave_datasets([self.counting(40, 4), self.counting(80, 4)])
+        self.train(DataLoader(mixed, None), [0], own_shards=True)
+        self.check_warnings("interleave_datasets")
 
     def test_skip_take_and_repeat_apply_to_the_whole_stream(self):
         stream = parquet(4, 4, 4)

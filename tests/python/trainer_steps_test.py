@@ -256,10 +256,9 @@ class Test(SidecarTest):
         self.assert_stays_idle("seed is 2 instead of 1", donor.state, "train-large-0-0", kind=Searching, seed=2)
 
     def test_a_script_that_trains_again_after_the_job_is_warned_once(self):
-        with self.job(batches(0), end(40)):
-            self.train()
-        with warnings.catch_warnings(record=True) as warned:
+        with self.job(batches(0), end(40)), warnings.catch_warnings(record=True) as warned:
             warnings.simplefilter("always")
+            self.train()
             self.train()
         self.assertEqual(sum("now trains in a single worker" in str(each.message) for each in warned), 1)
 

@@ -9,7 +9,7 @@ import inspect
 import re
 import warnings
 import weakref
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from .._types import Unsupported
@@ -93,6 +93,16 @@ def force(owner: Any, name: str, value: Any) -> None:
         vars(object)[name].__set__(owner, value)  # accelerate's loaders have a property of that name
     else:
         (setattr if isinstance(owner, type) else object.__setattr__)(owner, name, value)
+
+
+@contextlib.contextmanager
+def changed(owner: Any, **values: Any) -> Iterator[None]:
+    """Like `patch`, but only within this context."""
+    with contextlib.ExitStack() as undo:
+        for name, value in values.items():
+            undo.callback(force, owner, name, getattr(owner, name))
+            force(owner, name, value)
+        yield
 
 
 def subclass(kind: type, **members: Any) -> type:

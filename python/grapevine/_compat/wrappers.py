@@ -1,5 +1,6 @@
 """What accelerate, Fabric and PyTorch wrap around models, optimisers, loaders and samplers."""
 
+import contextlib
 import copy
 import sys
 from collections.abc import Callable, Iterable, Iterator
@@ -7,7 +8,7 @@ from typing import Any, NamedTuple, cast
 
 from torch.utils.data import BatchSampler, DataLoader, DistributedSampler, RandomSampler, SequentialSampler
 
-from . import Library, force, subclass
+from . import Library, changed, force, subclass
 from .torch import has_process_group
 
 ACCELERATE = Library("accelerate", "1.12", "1.16")
@@ -45,6 +46,33 @@ def unwrap_loader(loader: Any) -> Any:
     return getattr(loader, "base_dataloader", loader)
 
 
+def is_dispatched(loader: Any) -> bool:
+    """Whether rank 0 reads this loader's batches, and deals them out to other ranks."""
+    return (any(kind.__name__ == "DataLoaderDispatcher" for kind in type(loader).__mro__)
+            and loader.state.num_processes > 1)
+
+
+class KeptProcesses:
+    """Keeps a DataLoader's processes from one iteration to the next. Other iterations of it have their own."""
+
+    def __init__(self, loader: DataLoader[Any]) -> None:
+        self._loader, self._iterator = loader, None
+
+    @contextlib.contextmanager
+    def use(self) -> Iterator[None]:
+        """For the beginning of an iteration."""
+        with changed(self._loader, persistent_workers=self._loader.num_workers > 0, _iterator=self._iterator):
+            try:
+                yield
+            finally:
+                self._iterator = vars(self._loader)["_iterator"]
+
+    def stop(self) -> None:
+        """Unless the script has asked for persistent processes."""
+        if not self._loader.persistent_workers:
+            self._iterator = None  # which ends them
+
+
 def accelerate_runs() -> bool:
     """Its `prepare` divides a loader among the ranks. Until then, a loader has the length of all ranks together."""
     state = sys.modules.get("accelerate.state")
@@ -55,18 +83,20 @@ def awaits_prepare(loader: Any) -> bool:
     return _PREPARED not in vars(loader) and accelerate_runs()
 
 
-def replace_loader(batches: Any, change: Callable[[DataLoader[Any]], DataLoader[Any]]) -> Iterable[Any] | None:
+def replace_loader(batches: Any, change: Callable[[DataLoader[Any], Any], DataLoader[Any]]) -> Iterable[Any] | None:
     """Applies `change` to a DataLoader, also to one that accelerate or Fabric has prepared. None for other batches.
 
-    Batches still go to the device that those libraries have chosen.
+    `change` gets the plain DataLoader, and the loader from which this rank's batches come. Batches still go to the
+    device that those libraries have chosen.
     """
     if type(batches).__name__ == "_FabricDataLoader":
         prepared: Any = copy.copy(batches)
-        prepared._dataloader = change(batches._dataloader)
+        prepared._dataloader = change(batches._dataloader, batches._dataloader)
         return cast(Iterable[Any], prepared)
     if not isinstance(batches, DataLoader):
         return None
-    loader = change(inner := unwrap_loader(batches))  # accelerate's one would end an epoch whenever no batch is free
+    inner = unwrap_loader(batches)  # accelerate's one would end an epoch whenever no batch is free
+    loader = change(inner, batches if is_dispatched(batches) else inner)
     if inner is not batches:
         vars(loader)[_PREPARED] = getattr(batches, "device", True) is not None
     return loader

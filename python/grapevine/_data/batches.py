@@ -1,9 +1,5 @@
 """The batches that the job assigns to this worker, and the epoch that the worker is in."""
 
-import os
-import random
-import sys
-import zlib
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
@@ -15,6 +11,8 @@ from .._sidecar.protocol import MOST_DRAWS, Message
 from .._types import Unsupported
 from .._weights.replica import Replica
 from .order import Order
+from .plan import Draw, Plan
+from .randomness import seed_for_this_worker
 from .stream import Stream
 
 # One request asks for batches that take about this long together: an answer takes up to half a millisecond while
@@ -22,52 +20,11 @@ from .stream import Stream
 _ASK_SECONDS = 0.04
 
 
-class Draw(NamedTuple):
-    """The samples that this worker trains on next: a batch for each of its ranks."""
+class Source(NamedTuple):
+    """How a loader yields this worker's batches."""
 
-    epoch: int
-    position: int  # of the first sample in the epoch
-    leased: bool
-    samples: list[int]  # their indices; their positions if the script has its own sampler
-
-
-class Plan(NamedTuple):
-    """What the job trains on, according to the script's loader."""
-
-    samples: int  # that count in each epoch
-    batch_size: int  # of one rank
-    batches: int  # that the script's loop has in an epoch, if this is the only worker
-    dataset: int = 0  # samples that batches are drawn from; 0: the script has its own sampler
-    shuffle: bool = False
-    parts: int = 1  # different batches that the worker's ranks train on at a time
-    part: int = 0  # which of them is this rank's
-    total: int = 0  # batches of the loop in the whole job; 0: those of all epochs
-    before: int = 0  # of them, done before the job began
-    by_epoch: bool = False  # workers train on one epoch at a time
-    steps: int = 0  # of a scheduler in an epoch; 0: one for each batch
-
-    def own_part(self, draw: Draw) -> list[int]:
-        """This rank's samples. If there are too few, it repeats another rank's batch, since all ranks must step."""
-        first = self.part % -(-len(draw.samples) // self.batch_size) * self.batch_size
-        return draw.samples[first:first + self.batch_size]
-
-    def fewest(self, drop_last: bool) -> int:
-        """A batch is padded to this size with samples that do not count. Batch normalisation needs two."""
-        return self.batch_size if drop_last else min(2, self.batch_size)
-
-    def extra_draw(self, epoch: int, seed: int) -> Draw:
-        """One that the job has not assigned: random samples, or the first batch of the script's own sampler."""
-        count = min(self.batch_size * self.parts, self.samples)
-        samples = random.Random(seed).sample(range(self.dataset), count) if self.dataset else list(range(count))
-        return Draw(epoch, 0, False, samples)
-
-    def of_all_parts(self, batches: int) -> int:
-        """How many batches all ranks have together while the loop has so many."""
-        if not batches:
-            return 0
-        per_epoch = self.samples // self.batch_size
-        epochs, rest = divmod(batches, self.batches)
-        return epochs * per_epoch + min(rest * self.parts, per_epoch)
+    available: Callable[[], Iterable[Any]]  # those that it can have now
+    end_pass: Callable[[], None] = lambda: None
 
 
 class Batches:
@@ -83,7 +40,8 @@ class Batches:
         self.epochs = 0  # of the job
         self.epoch = 0
         self.training = False  # the epoch has batches left; otherwise a loader yields its whole dataset
-        self.in_pass = False  # the script is in its loop over them
+        self.own_shards = False  # the script asks for them, of a stream
+        self._pass: int | None = None  # the number of the script's loop over them, while it is in that
         self.passes = 0  # such loops that it has begun
         self.over = False  # the job has no more batches
         self.taken = 0  # batches delivered in all
@@ -95,9 +53,15 @@ class Batches:
         self._prepared: deque[Draw] = deque()
         self._may_start: deque[bool] = deque()
         self._delivered = 0  # since the last step
+        self._taken_by_step = self._taken_before_pass = 0  # `taken` at the last step, and when the last pass began
+        self._most_in_step = self._most_without_step = 0  # batches: for one step, and in a pass that had none
         self._job_epochs = 0.0  # done by all workers together, according to the last message
         self._since_message = 0  # batches that this worker has done
         connection.on("next", self._receive)
+
+    @property
+    def in_pass(self) -> bool:
+        return self._pass is not None
 
     def set_plan(self, plan: Plan, generator: torch.Generator | None = None) -> None:
         self.plan, self._generator = plan, generator
@@ -118,9 +82,9 @@ class Batches:
 
     def set_stream(self, loader: Any, batches: Callable[[], Iterator[Any]]) -> Stream:
         """`batches` begins an iteration of `loader`. A loader that replaces another one keeps its state."""
-        stream = Stream(self._connection, loader, batches, self.plan.batch_size, self._ask_if_over)
+        stream = Stream(self._connection, loader, batches, self.plan.batch_size, self.ask_if_over)
         if self.stream is not None:
-            stream.load_state_dict(self.stream.state_dict())
+            stream.continue_from(self.stream)
         self.stream = stream
         return stream
 
@@ -133,23 +97,24 @@ class Batches:
         if self.order is not None:
             seed = self._group.agree(self.order.seed)
             self.order.reseed(seed, self.order.seed - seed if plan.parts == 1 else 0)
-        # With equal seeds, all workers would augment alike and, with share(), train on the same batches.
-        own = zlib.crc32(os.environ.get("GRAPEVINE_POD", "").encode())
-        torch.manual_seed((torch.initial_seed() + own) % 2**63)
-        random.seed(random.getrandbits(64) + own)
-        if (numpy := sys.modules.get("numpy")) is not None:
-            numpy.random.seed((int(numpy.random.randint(2**31)) + own) % 2**32)
-        if self._generator is not None:
-            self._generator.manual_seed((self._generator.initial_seed() + own) % 2**63)
+        if self.stream is not None:
+            self._connection.wait_for_id()
+            self.stream.begin(self._connection.settings.get("own_shards", self.own_shards))
+        seed_for_this_worker(self._generator)
         return {"samples": plan.samples, "batch_size": plan.batch_size, "processes": plan.parts,
                 "dataset": plan.dataset, "shuffle": plan.shuffle, "data_epochs": epochs, "by_data_epoch": plan.by_epoch,
                 "batches": plan.of_all_parts(plan.total), "batches_before": plan.of_all_parts(plan.before)}
+
+    def warn_of_new_size(self) -> None:
+        self._connection.warn("DatasetResized", "the size of the training set has changed, but the job keeps the "
+                              "size of an epoch with which it began; some samples are repeated or left out")
 
     def skip_to(self, epoch: int) -> None:
         """To the epoch of a state that was loaded. Before training, that replaces the script's own start."""
         self.epoch = max(self.epoch, epoch) if self._replica.began else epoch
 
     def begin_epoch(self, epoch: int) -> None:
+        self._end_pass()  # a loop may keep the iterator of the last epoch
         self.epoch, self.training = epoch, True
 
     def has_batch(self) -> bool:
@@ -165,20 +130,32 @@ class Batches:
         known = round(self._job_epochs * self.plan.batches) + self._since_message
         return min(known, self.plan.total or self.epochs * self.plan.batches)
 
-    def iterate(self, available: Callable[[], Iterable[Any]]) -> Iterator[Any]:
-        """This worker's batches in its epoch. `available` yields those that it can have now."""
-        self.in_pass, self.passes = True, self.passes + 1
+    def iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
+        """This worker's batches in its epoch.
+
+        A pass that begins inside that one or after it, such as an evaluation, has the `whole` training set instead.
+        """
+        return self._iterate(source, whole) if self.training else whole()
+
+    def _iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
+        if self.in_pass:
+            yield from whole()
+            return
+        number = self._pass = self.passes = self.passes + 1
+        self._taken_before_pass = self.taken
         try:
             while (draw := self.peek(wait=True)) is not None and draw.epoch <= self.epoch:
-                yield from self._activity.watch(available)
+                yield from self._activity.watch(source.available)
             if self.needs_batch:
                 self.needs_batch, self.extra = False, True
                 self._extra_draws = [self.plan.extra_draw(self.epoch, self.passes)]
-                yield from self._activity.watch(available)
+                yield from self._activity.watch(source.available)
             self.training = False
         finally:
-            self.in_pass = False
-            self._end_pass()
+            if self._pass == number:
+                self._end_pass()
+            if not self.in_pass:
+                source.end_pass()
 
     def peek(self, wait: bool, want: int = 1) -> Draw | None:
         """The next batch to prepare. None if there is none now or, with `wait`, if there will never be one."""
@@ -226,6 +203,15 @@ class Batches:
     def note_step(self) -> None:
         self._since_message += self._delivered
         self._count_delivered()
+        in_step = self.taken - max(self._taken_by_step, self._taken_before_pass)
+        self._most_in_step, self._taken_by_step = max(self._most_in_step, in_step), self.taken
+
+    def check_all_were_trained(self, declared: int) -> None:
+        """`declared`: the batches of one step, as far as the script has said that."""
+        if self._most_without_step > 2 * max(self._most_in_step, declared):
+            self._connection.warn("BatchesNotTrained", "the job has counted the batches of a pass over the training "
+                                  "loader in which no optimizer made a step; the first pass in each epoch must be the "
+                                  "one that trains, so use another DataLoader for any pass before it")
 
     def finish(self) -> None:
         """Tells the job that this worker trains no more. A script that stops early ends the job for all workers."""
@@ -242,6 +228,9 @@ class Batches:
 
     def _end_pass(self) -> None:
         """Counts delivered batches as done, even without a step, and keeps the others for the next pass."""
+        if self.in_pass and self._taken_by_step <= self._taken_before_pass:
+            self._most_without_step = max(self._most_without_step, self.taken - self._taken_before_pass)
+        self._pass = None
         self._count_delivered()
         self._drawn.extendleft(reversed(self._prepared))
         self._prepared.clear()
@@ -255,7 +244,7 @@ class Batches:
         self._report({"kind": "next", "start": at_once, "want": min(MOST_DRAWS, max(want, at_once)), "wait": wait})
         self._group.wait_for("next")
 
-    def _ask_if_over(self) -> bool:
+    def ask_if_over(self) -> bool:
         self._report({"kind": "next", "start": 0, "want": 0, "wait": False})
         self._group.wait_for("next")
         return self.over

@@ -1,5 +1,6 @@
 """Makes the script's loaders yield only the batches that are assigned to this worker."""
 
+import contextlib
 import copy
 import functools
 import itertools
@@ -10,10 +11,20 @@ from typing import Any
 from torch.utils.data import DataLoader, IterableDataset
 
 from .._checks import check_loader, known_length
-from .._compat import patch
-from .._compat.wrappers import Unsharded, awaits_prepare, redirect, replace_loader, unshard, unwrap_loader
-from .batches import Batches, Draw, Plan
+from .._compat import changed, patch
+from .._compat.wrappers import (
+    KeptProcesses,
+    Unsharded,
+    awaits_prepare,
+    is_dispatched,
+    redirect,
+    replace_loader,
+    unshard,
+    unwrap_loader,
+)
+from .batches import Batches, Source
 from .order import Endless, Order
+from .plan import Draw, Plan
 from .signals import shield
 from .stream import Stream
 
@@ -55,22 +66,40 @@ class _AssignedSampler(_Wrapper):
     def __len__(self) -> int:
         return len(self._wrapped)
 
-    def __iter__(self) -> Iterator[Any]:
-        return self._draw() if self._assigned.training else iter(self._wrapped)
-
-    def _draw(self) -> Iterator[list[Any]]:
+    def __iter__(self) -> Iterator[list[Any]]:
         assigned = self._assigned
         # Does not wait while there are prepared batches that the script can train on.
         while (draw := assigned.peek(not assigned.has_prepared(), self._ahead)) and draw.epoch <= assigned.epoch:
             yield self._samples(assigned.prepare())
 
 
-def _replace_sampler(assigned: Batches, loader: Any, samples: Callable[[Draw], list[Any]]) -> None:
-    """Makes a DataLoader prepare only the batches that are assigned to this worker."""
-    patch(loader, "batch_sampler", _AssignedSampler(assigned, loader, samples))
-    patch(loader, "persistent_workers", loader.num_workers > 0)  # an epoch may take several iterations
-    patch(loader, "in_order", True)  # batches are counted in the order in which they were assigned
+def _sampled(assigned: Batches, loader: Any, batches: Callable[[], Iterator[Any]],
+             samples: Callable[[Draw], list[Any]]) -> Source:
+    """Makes a DataLoader prepare only the batches that are assigned to this worker, when it is read for training.
+
+    `batches` begins an iteration of `loader`. A pass may take several of them, which share their processes.
+    """
+    sampler, processes, size = _AssignedSampler(assigned, loader, samples), KeptProcesses(loader), _size(loader)
     shield(loader)
+
+    def available() -> Iterator[Any]:
+        if _size(loader) != size:
+            assigned.warn_of_new_size()
+        with contextlib.ExitStack() as beginning:  # until the first batch: accelerate's loaders only begin for that
+            # Batches are counted in the order in which they were assigned.
+            order = {"in_order": True} if hasattr(loader, "in_order") else {}
+            beginning.enter_context(changed(loader, batch_sampler=sampler, **order))
+            beginning.enter_context(processes.use())
+            for batch in batches():
+                beginning.close()
+                if assigned.deliver():
+                    yield batch
+
+    return Source(available, processes.stop)
+
+
+def _size(loader: Any) -> tuple[int | None, int | None]:
+    return known_length(loader.dataset), known_length(loader.batch_sampler)
 
 
 def _next_of_stream(assigned: Batches, stream: Stream) -> Iterator[Any]:
@@ -84,7 +113,7 @@ def _next_of_stream(assigned: Batches, stream: Stream) -> Iterator[Any]:
 def _indexed(loader: Any) -> Unsharded | None:
     """None for a stream."""
     inner = unwrap_loader(loader)
-    if isinstance(inner.dataset, IterableDataset) or inner.batch_sampler is None:
+    if isinstance(inner.dataset, IterableDataset) or inner.batch_sampler is None or is_dispatched(loader):
         return None
     return unshard(inner.batch_sampler)
 
@@ -110,14 +139,14 @@ def _pick(plan: Plan, positions: list[int], batch: Callable[[int], list[Any]], f
     return found + batch(0)[:fewest - len(found)] if len(found) < fewest else found
 
 
-def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Callable[[], Iterable[Any]]:
-    """Prepares the script's own DataLoader, and returns the argument of `Batches.iterate` for it.
+def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Source:
+    """For the script's own DataLoader.
 
     `continues`: an epoch continues in the sampler where the last one ended, instead of restarting it.
     """
     inner, batches = unwrap_loader(loader), functools.partial(type(loader).__iter__, loader)
     if (found := _indexed(loader)) is None:
-        return functools.partial(_next_of_stream, assigned, assigned.set_stream(loader, batches))
+        return Source(functools.partial(_next_of_stream, assigned, assigned.set_stream(loader, batches)))
     plan, length = assigned.plan, known_length(found.batch_sampler)
     count, fewest = plan.samples // plan.batch_size, plan.fewest(getattr(found.batch_sampler, "drop_last", False))
     assigned.set_order(order := Order(found.batch_sampler, length or count))
@@ -128,15 +157,14 @@ def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Callable[[], 
         place = epoch * count + number % count
         return order.batch(*divmod(place, length)) if length else order.batch(0, place)  # it has no end
 
-    _replace_sampler(assigned, inner,
-                     lambda draw: _pick(plan, plan.own_part(draw), functools.partial(batch, draw.epoch), fewest))
-    return lambda: (batch for batch in batches() if assigned.deliver())
+    return _sampled(assigned, inner, batches,
+                    lambda draw: _pick(plan, plan.own_part(draw), functools.partial(batch, draw.epoch), fewest))
 
 
 def lease_in_place(assigned: Batches, loader: Any) -> None:
     """For loops that already have the DataLoader. It may be of any class, and keeps its length."""
-    own, available = type(loader).__iter__, _assign_to(assigned, loader, continues=False)
-    redirect(loader, lambda: assigned.iterate(available) if assigned.training else own(loader), assign=patch)
+    own, source = functools.partial(type(loader).__iter__, loader), _assign_to(assigned, loader, continues=False)
+    redirect(loader, lambda: assigned.iterate(source, own), assign=patch)
 
 
 def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
@@ -155,27 +183,22 @@ def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any
         own = plan.own_part(draw)
         return own + random.Random(own[0]).sample(range(samples), fewest - len(own)) if len(own) < fewest else own
 
-    _replace_sampler(assigned, loader, own_samples)
-
-    def batches() -> Iterator[Any]:
-        if not assigned.training:
-            return DataLoader.__iter__(loader)
-        return assigned.iterate(lambda: (batch for batch in DataLoader.__iter__(loader) if assigned.deliver()))
-
-    return redirect(loader, batches, lambda: count if awaits_prepare(loader) else plan.batches)
+    whole = functools.partial(DataLoader.__iter__, loader)
+    source = _sampled(assigned, loader, whole, own_samples)
+    return redirect(loader, lambda: assigned.iterate(source, whole),
+                    lambda: count if awaits_prepare(loader) else plan.batches)
 
 
 def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Iterable[Any]:
     """The script's own batches, with `count` in an epoch of all workers together. `assigned` is None outside a job."""
-    def changed_copy(own: DataLoader[Any]) -> DataLoader[Any]:
-        loader, plain = copy.copy(own), _FixedLength(own, count)
+    def changed_copy(own: DataLoader[Any], read: Any) -> DataLoader[Any]:
+        loader, plain = copy.copy(own), _FixedLength(read, count)
         if assigned is None:
             return redirect(loader, plain.__iter__, plain.__len__)
         batch_size = own.batch_size or getattr(own.batch_sampler, "batch_size", None) or 1
-        assigned.set_plan(plan_of(own, batch_size, count), own.generator)
-        available = _assign_to(assigned, loader, continues=True)
-        return redirect(loader, lambda: assigned.iterate(available) if assigned.training else iter(plain),
-                        plain.__len__)
+        assigned.set_plan(plan_of(read, batch_size, count), own.generator)
+        source = _assign_to(assigned, loader if read is own else read, continues=True)
+        return redirect(loader, lambda: assigned.iterate(source, plain.__iter__), plain.__len__)
 
     if (loader := replace_loader(batches, changed_copy)) is not None:
         return loader
@@ -191,7 +214,7 @@ class _SharedIterable(_FixedLength):
         assigned.set_plan(Plan(count * batch_size, batch_size, count), getattr(batches, "generator", None))
 
     def __iter__(self) -> Iterator[Any]:
-        return self._assigned.iterate(self._available) if self._assigned.training else super().__iter__()
+        return self._assigned.iterate(Source(self._available), super().__iter__)
 
     def _available(self) -> Iterator[Any]:
         self._assigned.prepare()

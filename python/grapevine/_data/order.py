@@ -1,18 +1,16 @@
 """The batches of the script's own batch sampler by their numbers, which are the same in every worker."""
 
 import contextlib
-import random
-import sys
 from array import array
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import torch
 
 from .._types import Unsupported
+from .randomness import RANK_STRIDE, Randomness
 
 _KEPT = 2  # epochs: the next one opens while the last one ends
-_RANK_STRIDE = 1_000_003  # more than the epochs, which are added to a seed too
 
 
 class Endless:
@@ -54,34 +52,11 @@ def seed_of(sampler: Any) -> int:
     return (own[0] if own else torch.initial_seed()) % 2**62
 
 
-class _Randomness:
-    """Inside this context, all random numbers come from one seed. Outside it, they are the script's own."""
-
-    def __init__(self, seed: int, generators: Sequence[torch.Generator]) -> None:
-        self._sources: list[tuple[Any, Any, Any]] = [(each.get_state, each.set_state, each.manual_seed)
-                                                     for each in (torch.default_generator, *generators)]
-        self._sources.append((random.getstate, random.setstate, random.seed))
-        if (numpy := sys.modules.get("numpy")) is not None:
-            self._sources.append((numpy.random.get_state, numpy.random.set_state,
-                                  lambda seed: numpy.random.seed(seed % 2**32)))
-        self._other = [get_state() for get_state, _, _ in self._sources]
-        for _, _, set_seed in self._sources:
-            set_seed(seed)
-        self._swap()
-
-    def _swap(self, *_exception: object) -> None:
-        states, self._other = self._other, [get_state() for get_state, _, _ in self._sources]
-        for (_, set_state, _), state in zip(self._sources, states, strict=True):
-            set_state(state)
-
-    __enter__ = __exit__ = _swap
-
-
 class _Epoch:
     """The batches of one epoch, drawn from the sampler as far as they are needed."""
 
     def __init__(self, sampler: Iterable[Any], seed: int, epoch: int) -> None:
-        self._randomness = _Randomness(seed + epoch, _generators(sampler))
+        self._randomness = Randomness(seed + epoch, _generators(sampler))
         self._batches: list[Any] = []
         with self._randomness:
             for part in _parts(sampler):
@@ -120,5 +95,5 @@ class Order:
                 earlier.draw(self._length)  # few samplers can be iterated over twice at a time
             if len(self._epochs) == _KEPT:
                 del self._epochs[min(self._epochs)]
-            self._epochs[epoch] = _Epoch(self._sampler, (self.seed + self.offset * _RANK_STRIDE) % 2**62, epoch)
+            self._epochs[epoch] = _Epoch(self._sampler, (self.seed + self.offset * RANK_STRIDE) % 2**62, epoch)
         return self._epochs[epoch].batch(number)

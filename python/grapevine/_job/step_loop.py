@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .._data.batches import Batches, Draw, Plan
+from .._data.batches import Batches, Source
+from .._data.plan import Draw, Plan
 from .._sidecar.connection import Connection
 from .clock import Clock, Steps
 from .script_chief import ScriptChief
@@ -46,7 +47,7 @@ class StepLoop:
         return self._batches.done_by_job() if self._batches.over else self._step
 
     def __iter__(self) -> Iterator[int]:
-        return self._batches.iterate(self._next_step)
+        return self._batches.iterate(Source(self._next_step), lambda: iter(()))
 
     def _next_step(self) -> Iterator[int]:
         draw, clock, chief = self._batches.prepare(), self._clock, self.chief

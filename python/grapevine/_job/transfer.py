@@ -116,7 +116,7 @@ class StateTransfer:
                    "parameter_types": [parameter_types(each) for each in replica.optimizers],
                    "rates": self._rates, "dataset": batches.plan.dataset, "turn": self.turn}
         if batches.stream is not None:
-            objects["stream"] = batches.stream.state_dict()
+            objects["stream_places"] = batches.stream.state_dict()
         objects["extras"] = {name: each.state_dict() for name, each in self.extras.items()}
         tensors = self._tensors()
         if not with_weights and self._group.ranks.rank == 0:  # rank 0 chooses for all
@@ -161,7 +161,7 @@ class StateTransfer:
         if batches.order is not None and objects.get("order") is not None:
             batches.order.reseed(objects["order"], batches.order.offset)
         if batches.stream is not None:
-            batches.stream.load_state_dict(objects.get("stream"))
+            batches.stream.load_state_dict(objects.get("stream_places"), objects.get("stream"))
         batches.skip_to(objects["data_epoch"])
         self._received, self.turn = True, objects.get("turn")
         self._went_back, self._loaded = replica.began, objects.get("before") if alike else None

@@ -75,9 +75,10 @@ class Worker:
                                         collate_fn=loader.collate_fn)
         return loader
 
-    def share(self, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
+    def share(self, batches: Iterable[Any], length: int | None, own_shards: bool) -> Iterable[Any]:
         checks.check_first_set("share", self._training_set is not None)
         wrappers.check()
+        self.batches.own_shards = own_shards
         self._training_set = share(self.batches, batches, checks.epoch_length(batches, length))
         return self._training_set
 
@@ -114,7 +115,9 @@ class Worker:
         with self._around_loop(count):
             self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, steps)
             self._rates.start()
-            yield from self._loop.run(count)
+            for epoch in self._loop.run(count):
+                yield epoch
+                batches.check_all_were_trained(accumulate)
 
     def steps(self, count: int, start: int) -> Iterator[int]:
         checks.check_steps(self._training_set is not None)

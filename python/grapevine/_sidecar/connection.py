@@ -2,13 +2,17 @@
 
 import contextlib
 import threading
+import warnings
 from collections import defaultdict
 from collections.abc import Callable, Iterator
+from typing import Any
 
 from .._types import Error, Unsupported
 from .activity import Activity
 from .group import open_group
 from .protocol import Message
+
+_MOST_WARNING = 1000  # characters
 
 
 class Connection:
@@ -19,7 +23,9 @@ class Connection:
         self.activity = Activity(self.group.ranks)
         self.member = 0  # this worker's id, once the job has assigned one
         self.job = ""  # its uid
-        self.workers = 1
+        self.settings: dict[str, Any] = {}  # what the job sets in place of the script's options; it comes with the id
+        self.replicas = 1  # the workers that the job asked for at that time
+        self.workers = 1  # that train now
         self.is_chief = False
         self.chief_state = ""  # what the chief has published last
         self._status: Message = {}
@@ -27,6 +33,8 @@ class Connection:
         self._thread = 0
         self._busy = False
         self._deferred: Callable[[], None] | None = None
+        self._warned: set[str] = set()
+        self._unsent: list[Message] | None = []  # until the job has accepted this worker
 
     def on(self, kind: str, handler: Callable[[Message], None]) -> None:
         """Handlers of one kind of message run in the order in which they were added."""
@@ -39,10 +47,15 @@ class Connection:
                 raise Error("the job resumes from an earlier checkpoint, but this script has already left its loop")
             if kind == "assigned":
                 self.member, self.job = message["member"], message["job"]
+                self.settings, self.replicas = message.get("settings", {}), message.get("replicas", 1)
             if kind == "activity":
                 self.activity.attach(message["file"])
             if kind == "status":
                 self._status = message
+            if kind == "box" and self._unsent is not None:
+                unsent, self._unsent = self._unsent, None
+                for each in unsent:
+                    self.group.send_at_once(each)
             if kind in ("box", "next"):
                 self.workers = message["members"]
             if kind in ("next", "finalize"):
@@ -61,6 +74,23 @@ class Connection:
     def publish(self, state: str) -> None:
         """As the chief: sets `chief_state` in all workers, also in those that join later."""
         self.group.send_at_once({"kind": "say", "text": state})
+
+    def warn(self, reason: str, text: str) -> None:
+        """For what concerns the job's result: it reaches this worker's log, the job's status and its report.
+
+        Each text counts once, and only that of rank 0. docs/troubleshooting.md lists the reasons.
+        """
+        if text in self._warned or self.group.ranks.rank > 0:
+            return
+        self._warned.add(text)
+        self._tell({"kind": "warning", "reason": reason, "text": text[:_MOST_WARNING]})
+        warnings.warn(text, stacklevel=2)
+
+    def _tell(self, message: Message) -> None:
+        if self._unsent is None:
+            self.group.send_at_once(message)
+        else:
+            self._unsent.append(message)
 
     def status(self) -> Message:
         """With several ranks it is the one that came with the last batches, since a script may ask on one rank only."""

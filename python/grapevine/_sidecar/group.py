@@ -72,6 +72,11 @@ class Group(abc.ABC):
         """Returns the leader's value, which must be JSON-serialisable."""
         return cast(_Value, self._broadcast({"kind": "agreed", "value": value})["value"])
 
+    def gather(self, value: _Value) -> list[_Value]:
+        """Returns the values of all ranks, in their order. They must be JSON-serialisable."""
+        own = {"kind": "gather", "rank": self.ranks.rank, "value": value}
+        return self.agree([each["value"] for each in sorted([own, *self._gather(own)], key=lambda each: each["rank"])])
+
     def share(self, size: int, beginning: bytes = b"") -> Memory:
         """Memory that all ranks map, made with the leader's arguments."""
         if self.ranks.rank > 0:

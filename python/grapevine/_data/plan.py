@@ -1,0 +1,52 @@
+"""What a job trains on, and the samples that it assigns to a worker."""
+
+import random
+from typing import NamedTuple
+
+
+class Draw(NamedTuple):
+    """The samples that this worker trains on next: a batch for each of its ranks."""
+
+    epoch: int
+    position: int  # of the first sample in the epoch
+    leased: bool
+    samples: list[int]  # their indices; their positions if the script has its own sampler
+
+
+class Plan(NamedTuple):
+    """What the job trains on, according to the script's loader."""
+
+    samples: int  # that count in each epoch
+    batch_size: int  # of one rank
+    batches: int  # that the script's loop has in an epoch, if this is the only worker
+    dataset: int = 0  # samples that batches are drawn from; 0: the script has its own sampler
+    shuffle: bool = False
+    parts: int = 1  # different batches that the worker's ranks train on at a time
+    part: int = 0  # which of them is this rank's
+    total: int = 0  # batches of the loop in the whole job; 0: those of all epochs
+    before: int = 0  # of them, done before the job began
+    by_epoch: bool = False  # workers train on one epoch at a time
+    steps: int = 0  # of a scheduler in an epoch; 0: one for each batch
+
+    def own_part(self, draw: Draw) -> list[int]:
+        """This rank's samples. If there are too few, it repeats another rank's batch, since all ranks must step."""
+        first = self.part % -(-len(draw.samples) // self.batch_size) * self.batch_size
+        return draw.samples[first:first + self.batch_size]
+
+    def fewest(self, drop_last: bool) -> int:
+        """A batch is padded to this size with samples that do not count. Batch normalisation needs two."""
+        return self.batch_size if drop_last else min(2, self.batch_size)
+
+    def extra_draw(self, epoch: int, seed: int) -> Draw:
+        """One that the job has not assigned: random samples, or the first batch of the script's own sampler."""
+        count = min(self.batch_size * self.parts, self.samples)
+        samples = random.Random(seed).sample(range(self.dataset), count) if self.dataset else list(range(count))
+        return Draw(epoch, 0, False, samples)
+
+    def of_all_parts(self, batches: int) -> int:
+        """How many batches all ranks have together while the loop has so many."""
+        if not batches:
+            return 0
+        per_epoch = self.samples // self.batch_size
+        epochs, rest = divmod(batches, self.batches)
+        return epochs * per_epoch + min(rest * self.parts, per_epoch)

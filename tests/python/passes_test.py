@@ -1,0 +1,71 @@
+"""Tests which pass over the training loader trains the job, and what a loader sees of changes between epochs."""
+
+import os
+import unittest
+import warnings
+
+import torch
+
+import grapevine
+from fake_sidecar import SidecarTest, batches, end
+
+
+class Samples(torch.utils.data.Dataset):
+    def __init__(self):
+        self.size, self.epoch = 8, 0
+
+    def __len__(self):
+        return self.size
+
+    def __getitem__(self, index):
+        return torch.tensor([index, self.epoch, os.getpid()])
+
+
+class Test(SidecarTest):
+    def train(self, on_epoch=lambda *_: None, on_batch=lambda _: None, **options):
+        """Two epochs of four batches. Returns the samples of each one that was trained on, and the warnings."""
+        model, dataset, trained = torch.nn.Linear(1, 1), Samples(), []
+        with self.job(batches(*range(8)), end(8)[:1]) as sidecar, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            loader = grapevine.loader(dataset, 2, **options)
+            grapevine.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=1))
+            for epoch in grapevine.epochs(2):
+                dataset.epoch = epoch
+                if on_epoch(loader, epoch):
+                    continue
+                for batch in loader:
+                    trained += batch.tolist()
+                    optimizer.step()
+                    on_batch(loader)
+        return trained, sidecar.warnings
+
+    def test_processes_last_for_an_epoch_and_see_what_the_script_has_changed_before_it(self):
+        trained, said = self.train(num_workers=1)
+        self.assertEqual([each[:2] for each in trained], [[index, epoch] for epoch in (0, 1) for index in range(8)])
+        self.assertEqual(len({each[2] for each in trained}), 2)
+        self.assertEqual(said, [])
+
+    def test_persistent_processes_stay_as_they_do_outside_a_job(self):
+        trained, _ = self.train(num_workers=1, persistent_workers=True)
+        self.assertEqual(len({tuple(each[1:]) for each in trained}), 1)
+
+    def test_a_pass_inside_the_one_that_trains_has_all_samples_and_counts_for_nothing(self):
+        def evaluate(loader):
+            self.assertEqual(torch.cat(list(loader))[:, 0].tolist(), list(range(8)))
+
+        for num_workers in (0, 1):
+            trained, said = self.train(on_batch=evaluate, num_workers=num_workers)
+            self.assertEqual([each[0] for each in trained], 2 * list(range(8)))
+            self.assertEqual(said, [])
+
+    def test_the_job_is_warned_of_a_pass_that_has_used_up_its_batches_without_a_step(self):
+        _, said = self.train(on_epoch=lambda loader, epoch: epoch == 1 and list(loader))
+        self.assertEqual(said, ["BatchesNotTrained"])
+
+    def test_the_job_is_warned_of_a_dataset_whose_size_has_changed(self):
+        _, said = self.train(on_epoch=lambda loader, epoch: setattr(loader.dataset, "size", 8 + epoch))
+        self.assertEqual(said, ["DatasetResized"])
+
+
+if __name__ == "__main__":
+    unittest.main()
