@@ -30,6 +30,7 @@ add_subdirectory(promises)
 if(GRAPEVINE_GRPC AND NOT GRAPEVINE_SANITIZE)  # nothing compiled is checked that other tests do not check too
   add_subdirectory(web)
   add_subdirectory(python)
+  add_subdirectory(comparison)
 endif()
 add_subdirectory(tidy)
 add_subdirectory(tools)
