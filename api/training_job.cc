@@ -318,6 +318,11 @@ json ToJson(const TrainingJobSpec& spec) {
   if (const auto& scaling = spec.script.learning_rate_scaling) {
     result["script"]["learningRateScaling"] = ToString(*scaling);
   }
+  const ScriptSpec& script = spec.script;
+  if (script.exchange_frozen) result["script"]["exchangeFrozen"] = *script.exchange_frozen;
+  if (!script.local_buffers.empty()) result["script"]["localBuffers"] = script.local_buffers;
+  if (script.own_shards) result["script"]["ownShards"] = *script.own_shards;
+  if (script.wait_for_turns) result["script"]["waitForTurns"] = *script.wait_for_turns;
   for (const WorkerGroup& group : spec.worker_groups) {
     result["workerGroups"].push_back(WithTemplateFrom(
         {{"name", group.name}, {"replicas", group.replicas}, {"template", group.pod_template}},

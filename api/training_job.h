@@ -119,6 +119,10 @@ struct CheckpointSpec {
 // Overrides of the options that a training script passes to `grapevine.join`.
 struct ScriptSpec {
   std::optional<LearningRateScaling> learning_rate_scaling;
+  std::optional<bool> exchange_frozen;
+  std::vector<std::string> local_buffers;  // patterns of names, besides the script's own
+  std::optional<bool> own_shards;
+  std::optional<bool> wait_for_turns;
 
   bool operator==(const ScriptSpec&) const = default;
 };

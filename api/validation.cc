@@ -383,7 +383,8 @@ void ReadAlgorithm(FieldReader& spec, TrainingJobSpec& result) {
   }
 }
 
-void ReadScript(FieldReader& spec, TrainingJobSpec& result) {
+void ReadScript(FieldReader& spec, TrainingJobSpec& result, Violations* violations) {
+  constexpr size_t kMostPatterns = 64, kLongestPattern = 200;
   if (!result.scripted && !spec.Raw("script").is_null()) {
     return spec.Report("script", "unset when spec.training is set",
                        "a built-in model takes its options from spec.training");
@@ -392,6 +393,17 @@ void ReadScript(FieldReader& spec, TrainingJobSpec& result) {
   if (LearningRateScaling scaling{}; script.Enum("learningRateScaling", scaling, kScalings)) {
     result.script.learning_rate_scaling = scaling;
   }
+  if (bool on = false; script.Boolean("exchangeFrozen", on)) result.script.exchange_frozen = on;
+  script.List("localBuffers", kMostPatterns, [&](const json& value, const std::string& path) {
+    const std::string pattern = value.is_string() ? value.get<std::string>() : "";
+    if (pattern.empty() || pattern.size() > kLongestPattern || !IsUtf8(pattern)) {
+      violations->push_back({path, Found(value), "the name of a buffer, or a pattern with *"});
+      return;
+    }
+    result.script.local_buffers.push_back(pattern);
+  });
+  if (bool on = false; script.Boolean("ownShards", on)) result.script.own_shards = on;
+  if (bool on = false; script.Boolean("waitForTurns", on)) result.script.wait_for_turns = on;
   script.Finish();
 }
 
@@ -407,7 +419,7 @@ void ReadSpec(FieldReader spec, std::optional<std::string_view> job, TrainingJob
         "training", "a mapping with model and dataset",
         "to run a training script instead, set spec.workers.template.spec.containers[0].command");
   }
-  ReadScript(spec, result);
+  ReadScript(spec, result, violations);
   ReadExchangeAndGraph(spec, result);
   ReadWorkers(spec.Child("workers"), result.workers, violations);
   spec.List("workerGroups", kMaxGroups, [&](const json& value, const std::string& path) {

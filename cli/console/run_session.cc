@@ -70,6 +70,9 @@ void RunSession::Tick(Time now, coordinator::JobStats stats, api::TrainingJobSta
   }
   ReportHealth(now);
   ReportChanges(now);
+  for (; summary_reported_ < stats_.summary.size(); ++summary_reported_) {
+    Add(now, output::Info("script: " + stats_.summary[summary_reported_]));
+  }
   ReportWarnings(now);
   ReportSlowLink(now);
   FireDue(now);

@@ -110,6 +110,7 @@ class RunSession {
   double best_accuracy_ = 0;  // the best one reported
   Time next_accuracy_;        // when to report one that is no better
   training_job::HealthReports health_reports_;
+  size_t summary_reported_ = 0;  // lines
   bool warning_reported_ = false;
   bool unsaved_reported_ = false;
   bool meeting_reported_ = false;

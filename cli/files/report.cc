@@ -7,6 +7,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -82,6 +83,14 @@ json Members(const std::vector<coordinator::MemberStats>& members) {
   return list;
 }
 
+json Warnings(const std::map<std::string, std::string>& warnings) {
+  json list = json::array();
+  for (const auto& [reason, message] : warnings) {
+    list.push_back({{"reason", reason}, {"message", message}});
+  }
+  return list;
+}
+
 json UnhealthyWorkers(const std::vector<api::UnhealthyWorker>& workers) {
   json list = json::array();
   for (const api::UnhealthyWorker& worker : workers) {
@@ -126,6 +135,8 @@ json ReportJson(const Outcome& outcome) {
           {"state", ToString(outcome.result)},
           {"message", outcome.message},
           {"warning", outcome.warning},
+          {"warnings", Warnings(stats.warnings)},
+          {"summary", stats.summary},
           {"diverged", outcome.diverged},
           {"unhealthy_workers", UnhealthyWorkers(outcome.unhealthy_workers)},
           {"seconds", outcome.seconds},

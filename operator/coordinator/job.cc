@@ -23,7 +23,7 @@ constexpr uint64_t kMostClaimed = uint64_t{1} << 62;
 constexpr size_t kLongestReason = 64;
 constexpr size_t kLongestMessage = 4096;
 constexpr size_t kLongestWarning = 1000;
-constexpr size_t kMostWarnings = 8;
+constexpr size_t kMostWarnings = 24;
 constexpr size_t kLongestAddress = 300;  // a host name and a port
 constexpr size_t kLongestDevice = 200;
 
@@ -207,6 +207,7 @@ void Job::SendAssign(Registrant& registrant, const topology::v1::Register& regis
   registrant.rules.lacks_checkpoints = registration.lacks_checkpoints();
   assign.set_spec_json(SpecFor(registrant, config_));
   assign.set_version(*VersionWith(registration));
+  assign.set_replicas(static_cast<uint32_t>(config_.replicas));
   Send(registrant, message);
 }
 

@@ -126,6 +126,8 @@ class Job {
   bool JudgeStall(Registrant& member, const topology::v1::Report& report, Time now);
   bool UpdateChief();
   void Hear(const std::string& words, Time now);
+  void NoteSummary(const std::string& lines);
+  bool ChiefEvaluates(Time now);
   void BroadcastProgress(Time now);
 
   // --- from an earlier coordinator (job_takeover.cc) ---
@@ -144,6 +146,7 @@ class Job {
   JobConfig config_;
   bool stopped_ = false;
   std::map<std::string, Snapshot::Warning> warnings_;  // by reason
+  std::vector<std::string> summary_;                   // see JobStats
   std::optional<Snapshot::Unfit> unfit_;
   HealthLog health_;
 
@@ -178,6 +181,7 @@ class Job {
   int64_t parameters_ = 0;
   std::unique_ptr<LeaseDispatcher> dispatcher_;  // null before the first Built
   std::string said_;                             // see topology::v1::Progress
+  bool told_chief_evaluates_ = false;            // the same
   int64_t samples_before_ = 0;
   bool granting_ = false;
   std::optional<Time> leases_recalled_since_;

@@ -22,6 +22,7 @@ struct JobConfig {
   // Empty: they get spec_json.
   std::string spec_json_for_0_3;
   std::string spec_json_for_0_2;
+  int32_t replicas = 0;  // of all groups together
   // The job runs a script: the next two come from the first worker's Built instead.
   bool scripted = false;
   int64_t batch_size = 0;         // of one member

@@ -96,6 +96,8 @@ JobStats Job::Stats() const {
                 : members_ > 0                               ? Stage::kTraining
                                                              : Stage::kWaiting;
   stats.unhealthy = now.unhealthy;
+  for (const auto& [reason, warning] : warnings_) stats.warnings[reason] = warning.message;
+  stats.summary = summary_;
   stats.graph_epoch = epoch_;
   stats.graph_changes = graph_changes_;
   stats.graph_members = graph_->size();

@@ -1,8 +1,10 @@
 // The part of Job that watches the members' progress, names the chief, and tells them of both.
 
+#include <sstream>
 #include <utility>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "operator/coordinator/job.h"
 
@@ -10,13 +12,18 @@ namespace grapevine::coordinator {
 namespace {
 
 constexpr size_t kMostSaid = 16 << 10;  // it goes to each member
+constexpr size_t kMostSummaryLines = 8, kLongestSummaryLine = 500;
 
 }  // namespace
 
 bool Job::NoteActivity(Registrant& member, const topology::v1::Report& report, Time now) {
   if (member.standing != Standing::kMember || stopped_) return false;
-  if (member.id == chief_.chief()) Hear(report.says(), now);
   const bool stall_changed = JudgeStall(member, report, now);
+  if (member.id == chief_.chief()) {
+    Hear(report.says(), now);
+    NoteSummary(report.summary());
+    if (ChiefEvaluates(now) != told_chief_evaluates_) BroadcastProgress(now);
+  }
   const bool resigned = chief_.OnResigned(member.id, report.resigned());
   if (resigned)
     LogInfo("member {} has resigned; the chief is member {}", member.id, chief_.chief());
@@ -67,6 +74,20 @@ void Job::Hear(const std::string& words, Time now) {
   BroadcastProgress(now);
 }
 
+// That of the first chief stays.
+void Job::NoteSummary(const std::string& lines) {
+  if (!summary_.empty()) return;
+  std::istringstream text(lines);
+  for (std::string line; summary_.size() < kMostSummaryLines && std::getline(text, line);) {
+    summary_.emplace_back(Beginning(line, kLongestSummaryLine));
+  }
+}
+
+bool Job::ChiefEvaluates(Time now) {
+  const Registrant* chief = registrants_.Find(chief_.chief());
+  return chief != nullptr && !chief->stalled && chief->stalls.evaluates(now);
+}
+
 void Job::BroadcastProgress(Time now) {
   progress_told_ = now;
   HubMessage message;
@@ -74,6 +95,8 @@ void Job::BroadcastProgress(Time now) {
   update_monitor_.Fill(config_.failure_policy.reject_large_updates, progress);
   progress.set_members(static_cast<uint32_t>(members_));
   progress.set_speaker(chief_.chief());
+  told_chief_evaluates_ = ChiefEvaluates(now);
+  progress.set_chief_evaluates(told_chief_evaluates_);
   if (dispatcher_) {
     progress.set_data_epochs(dispatcher_->ledger().ScheduleFraction());
     progress.set_fraction(dispatcher_->ledger().percent() / 100);

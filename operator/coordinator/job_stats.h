@@ -107,6 +107,8 @@ struct JobStats {
   int64_t lost = 0;                  // of these, left unexpectedly
   MemberId chief = 0;                // of a script; at the end, the member that finalizes; 0: none
   std::vector<api::UnhealthyWorker> unhealthy;  // see HealthLog
+  std::map<std::string, std::string> warnings;  // of workers, by reason
+  std::vector<std::string> summary;             // lines that say what the job does with its script
   ExchangeTotals exchanges;
   // Completed ones, recently, or averages of all members if these take their place. nullopt until
   // known.

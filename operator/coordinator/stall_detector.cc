@@ -32,6 +32,7 @@ void StallDetector::OnReport(const topology::v1::Report& report, Time now) {
   if (!report.has_activity()) return;
   const Activity& activity = report.activity();
   steps_ = report.steps();
+  reported_at_ = now;
   if (activity_ && activity.place() != Activity::PLACE_WAITING &&
       activity.place() == activity_->place() && activity.count() == activity_->count()) {
     pause_ = std::max(pause_, now - since_);
@@ -44,6 +45,11 @@ void StallDetector::OnReport(const topology::v1::Report& report, Time now) {
   activity_ = activity;
   since_ = now;
   pause_ = {};
+}
+
+bool StallDetector::evaluates(Time now) const {
+  return activity_ && activity_->place() == Activity::PLACE_EVALUATION &&
+         now - reported_at_ < kReportLasts;
 }
 
 bool StallDetector::may_be_writing() const {

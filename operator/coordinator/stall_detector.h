@@ -20,9 +20,13 @@ class StallDetector {
   static constexpr Duration kMinimumInSteps = 30s;  // in its loader or its step
   static constexpr Duration kMinimum = 120s;        // elsewhere, and in its first steps
   static constexpr int64_t kFirstSteps = 3;         // that may compile the model
+  static constexpr Duration kReportLasts = 3s;      // for evaluates(); one comes each second
 
   void OnReport(const topology::v1::Report& report, Time now);
   void Forgive(Duration pause) { since_ += pause; }
+
+  // Whether it has just reported that it evaluates or saves as the chief.
+  bool evaluates(Time now) const;
 
   // All as of the last report.
   bool known() const { return activity_.has_value(); }  // workers of 0.3 report no activity
@@ -36,6 +40,7 @@ class StallDetector {
  private:
   std::optional<topology::v1::Activity> activity_;
   int64_t steps_ = 0;
+  Time reported_at_{};
   Time since_{};  // the first report with this activity
   Duration pause_{};
   std::map<topology::v1::Activity::Place, Duration> longest_;  // of the pauses that have ended

@@ -7,6 +7,7 @@
 
 #include "api/checkpoint_file.h"
 #include "api/validation.h"
+#include "api/worker_group.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "operator/graph/invariants.h"
@@ -55,6 +56,7 @@ coordinator::JobConfig ConfigOf(const api::TrainingJob& job) {
   coordinator::JobConfig config{
       .uid = job.metadata.uid,
       .spec_json = SpecForWorkers(job.spec),
+      .replicas = api::AllReplicas(job.spec),
       .scripted = job.spec.scripted,
       .averages_at_once = job.spec.algorithm == api::Algorithm::kAllReduce,
       .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,

@@ -140,6 +140,21 @@ TEST(ValidationTest, OnlyTheJobOfAScriptOverridesItsLearningRateScaling) {
               testing::HasSubstr("spec.script.learningRateScaling"));
 }
 
+TEST(ValidationTest, KeepsTheSettingsOfAScriptAndNamesThoseThatAreWrong) {
+  const json script = json::parse(R"({"script": {"exchangeFrozen": true, "ownShards": false,
+      "localBuffers": ["queue", "bank.*"], "waitForTurns": false}})");
+  const auto spec = TrainingJobSpecFromJson(script);
+  ASSERT_TRUE(spec.ok()) << spec.status();
+  EXPECT_EQ(ToJson(*spec)["script"], script["script"]);
+  for (const auto& [field, value] : std::map<std::string, json>{
+           {"exchangeFrozen", "yes"}, {"localBuffers", json::array({""})}, {"ownShards", 1}}) {
+    json wrong;
+    wrong["script"][field] = value;
+    EXPECT_THAT(std::string(TrainingJobSpecFromJson(wrong).status().message()),
+                testing::HasSubstr("spec.script." + field));
+  }
+}
+
 TEST(ValidationTest, TakesFractionsAsStringsAndAsNumbers) {
   json job = Minimal();
   job["spec"]["training"]["learningRate"] = 0.5;

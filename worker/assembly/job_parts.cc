@@ -9,6 +9,7 @@
 #include "worker/assembly/compute_choice.h"
 #include "worker/assembly/spec_options.h"
 #include "worker/builtin/nn/models.h"
+#include "worker/checkpoint/finite_check.h"
 #include "worker/links/host_link.h"
 #include "worker/train/permutation.h"
 
@@ -163,6 +164,10 @@ std::vector<dataset::Warning> JobParts::Warnings() const {
       !rare.empty()) {
     warnings.push_back({.reason = "RareExchanges", .message = std::move(rare)});
   }
+  if (script_trainer == nullptr) return warnings;
+  for (auto& [reason, text] : script_trainer->notices().warnings()) {
+    warnings.push_back({.reason = reason, .message = std::move(text)});
+  }
   return warnings;
 }
 
@@ -233,7 +238,7 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
         .allocate = [&job](size_t bytes) { return job.script_trainer->AllocateState(bytes); },
         .check =
             [&job](std::span<const std::byte> state) {
-              absl::Status status = job.MakeFiniteCheck().OfState(state);
+              absl::Status status = checkpoint::FiniteCheck(job.layout).OfState(state);
               if (!status.ok()) job.rejected_donor = true;
               return status;
             },

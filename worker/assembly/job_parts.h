@@ -19,7 +19,6 @@
 #include "worker/builtin/nn/model.h"
 #include "worker/builtin/train/compute.h"
 #include "worker/builtin/train/network_trainer.h"
-#include "worker/checkpoint/finite_check.h"
 #include "worker/checkpoint/frozen_files.h"
 #include "worker/driver/driver.h"
 #include "worker/links/link_maker.h"
@@ -70,7 +69,6 @@ struct JobParts {
 
   // What the job's user should know of, as the reports tell it to the coordinator.
   std::vector<dataset::Warning> Warnings() const;
-  checkpoint::FiniteCheck MakeFiniteCheck() const { return {layout, script && script->has_nan}; }
   // Sets `activity` and `resigned`.
   void FillActivity(topology::v1::Report& report) const;
 };

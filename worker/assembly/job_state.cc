@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "fmt/format.h"
 #include "worker/checkpoint/checkpoint.h"
+#include "worker/checkpoint/finite_check.h"
 
 namespace grapevine::worker {
 namespace {
@@ -77,7 +78,7 @@ namespace {
 
 absl::Status CheckOnce(JobParts& job, const std::string& file) {
   if (job.finite_checkpoints.contains(file)) return absl::OkStatus();
-  absl::Status status = job.MakeFiniteCheck().OfFile(file);
+  absl::Status status = checkpoint::FiniteCheck(job.layout).OfFile(file);
   if (status.ok()) job.finite_checkpoints.insert(file);
   return status;
 }
@@ -122,7 +123,8 @@ void LoadStart(const proto::Start& start, JobParts& job, std::function<void(absl
     return state ? state->bytes() : std::span<std::byte>();
   });
   if (!status.ok()) return done(status);
-  if (const absl::Status found = job.MakeFiniteCheck().OfState(state->bytes()); !found.ok()) {
+  if (const absl::Status found = checkpoint::FiniteCheck(job.layout).OfState(state->bytes());
+      !found.ok()) {
     return done(absl::DataLossError(
         fmt::format("{}: {}", start.checkpoint_path(), std::string(found.message()))));
   }

@@ -76,6 +76,15 @@ script::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec) {
           .lr_scale = scaling ? absl::AsciiStrToLower(api::ToString(*scaling)) : ""};
 }
 
+nlohmann::json ScriptSettingsOf(const api::TrainingJobSpec& spec) {
+  const api::ScriptSpec& script = spec.script;
+  nlohmann::json settings{{"local_buffers", script.local_buffers}};
+  if (script.exchange_frozen) settings["exchange_frozen"] = *script.exchange_frozen;
+  if (script.own_shards) settings["own_shards"] = *script.own_shards;
+  if (script.wait_for_turns) settings["wait_for_turns"] = *script.wait_for_turns;
+  return settings;
+}
+
 wire::ExchangePolicy ExchangePolicyOf(const api::TrainingJobSpec& spec) {
   const bool star = spec.algorithm == api::Algorithm::kApSgd;
   const wire::Pace pace = PaceOf(spec.algorithm);

@@ -20,6 +20,9 @@ dataset::Source SourceOf(const api::Dataset& spec);
 train::LearnerOptions LearnerOptionsOf(const api::Training& training, int64_t samples);
 train::TrainerOptions TrainerOptionsOf(const api::TrainingJobSpec& spec);
 script::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec);
+// The part of the overrides that a script needs before it describes its model, under the names of
+// its options.
+nlohmann::json ScriptSettingsOf(const api::TrainingJobSpec& spec);
 wire::ExchangePolicy ExchangePolicyOf(const api::TrainingJobSpec& spec);
 
 }  // namespace grapevine::worker

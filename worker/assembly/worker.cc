@@ -1,5 +1,6 @@
 #include "worker/assembly/worker.h"
 
+#include <algorithm>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -84,8 +85,13 @@ void Worker::Build(const proto::Assign& assign) {
   }
   SetJob(nullptr);
   if (!introduction_) return BuildParts(assign, nullptr);
-  options_.script->Send(
-      {{"kind", "assigned"}, {"member", assign.member()}, {"job", assign.job_uid()}});
+  // BuildParts reports a spec that is not valid.
+  const auto spec = ParseSpec(assign.spec_json()).value_or(api::TrainingJobSpec());
+  options_.script->Send({{"kind", "assigned"},
+                         {"member", assign.member()},
+                         {"job", assign.job_uid()},
+                         {"replicas", std::max(assign.replicas(), 1U)},
+                         {"settings", ScriptSettingsOf(spec)}});
   introduction_->Await([this, assign](auto script) { BuildParts(assign, std::move(script)); });
 }
 
@@ -275,7 +281,8 @@ void Worker::SetProgress(const proto::Progress& progress) {
   job_->script_trainer->SetChief({.is_chief = chief == job_->member,
                                   .message = progress.said(),
                                   .inherited_turn = progress.inherited_turn() - 1,
-                                  .resign = progress.resign()});
+                                  .resign = progress.resign(),
+                                  .evaluates = progress.chief_evaluates()});
   job_->script_trainer->SetStalled(progress.stalled());
 }
 
@@ -383,7 +390,10 @@ void Worker::FillReport(proto::Report& report) {
   if (!job_) return;
   worker::FillReport(CountsOf(*job_), baseline_, report);
   job_->FillActivity(report);
-  if (job_->script_trainer != nullptr) report.set_says(job_->script_trainer->chief_message());
+  if (const script::ScriptTrainer* script = job_->script_trainer) {
+    report.set_says(script->chief_message());
+    if (script->activity().role().is_chief) report.set_summary(script->notices().summary());
+  }
   job_->transfer.Fill(report);
   *report.mutable_partners() = job_->partners.Take();
   for (dataset::Warning& warning : job_->Warnings()) {

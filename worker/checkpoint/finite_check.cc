@@ -43,8 +43,7 @@ std::strong_ordering CompareWithInfinity(const std::string& type,
 
 }  // namespace
 
-FiniteCheck::FiniteCheck(const store::ParameterLayout& layout, bool allows_nan)
-    : allows_nan_(allows_nan) {
+FiniteCheck::FiniteCheck(const store::ParameterLayout& layout) {
   for (const store::ParameterEntry& entry : layout.entries) {
     averaged_.insert({entry.name, kMomentumPrefix + entry.name});
   }
@@ -60,8 +59,7 @@ FiniteCheck::Allowed FiniteCheck::AllowedIn(const TensorEntry& tensor) const {
     const bool single = std::ranges::all_of(tensor.shape, [](int64_t size) { return size == 1; });
     return single && !name.ends_with("_sq") ? Allowed::kInfinities : Allowed::kOnlyFinite;
   }
-  // The state of a stream may contain samples.
-  return allows_nan_ || name.starts_with("stream.") ? Allowed::kAnything : Allowed::kInfinities;
+  return Allowed::kAnything;
 }
 
 absl::Status FiniteCheck::OfValues(const TensorEntry& tensor,

@@ -17,13 +17,12 @@ namespace grapevine::checkpoint {
 //
 //   - The tensors that workers average, master weights and the optimisers' state must be finite.
 //     An optimiser's single number may be infinite, unless it is an average of squares.
-//   - Other tensors may have infinities, as masks do, but no NaN.
+//   - Other tensors may have any value, as masks and the script's own metrics do.
 //
 // Immutable.
 class FiniteCheck {
  public:
-  // `allows_nan`: in those other tensors, because the script begins with some.
-  FiniteCheck(const store::ParameterLayout& layout, bool allows_nan);
+  explicit FiniteCheck(const store::ParameterLayout& layout);
 
   // Both return DataLoss with the name of the first such tensor.
   // A state that cannot be decoded passes: the script reports what is wrong with it.
@@ -38,7 +37,6 @@ class FiniteCheck {
   absl::Status OfValues(const TensorEntry& tensor, std::span<const std::byte> values) const;
 
   std::set<std::string> averaged_;  // and their momentum
-  bool allows_nan_;
 };
 
 }  // namespace grapevine::checkpoint

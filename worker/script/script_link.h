@@ -22,7 +22,7 @@ namespace grapevine::script {
 //   kind       from     fields                                        answer
 //   ---------  -------  --------------------------------------------  -----------------------------
 //   log        sidecar  memory: the last line of its log, always
-//   assigned   sidecar  member, job
+//   assigned   sidecar  member, job, replicas; settings: of the job
 //   model      script   memory: see ScriptModel; the buffer           box, once it is a member
 //   activity   sidecar  memory: see ScriptActivity
 //   box        sidecar  hands back the buffer: add, members, plan;    post, at a later step
@@ -31,6 +31,7 @@ namespace grapevine::script {
 //                       learning_rate, loss; copy_seconds; due: as
 //                       planned, so exchanges follow; waits: for
 //                       them; listens: it wants `mixed`; rate_sum,
+//                       decay_sum, bound_sum, step_length,
 //                       training_changed: see train::UpdateGuard
 //   box        script   it cannot wait for exchanges                  box, if the sidecar owns it
 //   mixed      sidecar  an exchange has changed the store since `box` post, at a later step
@@ -38,8 +39,10 @@ namespace grapevine::script {
 //   next       script   want, start, wait, skip, done; as post        next: see ScriptBatches
 //   next       sidecar  drawn, started, over, members, data_epochs;
 //                       plan; speaks, said, inherited_turn: see Chief;
-//                       term: see ScriptActivity
+//                       chief_evaluates; term: see ScriptActivity
 //   say        script   text: the chief's message
+//   summary    script   text: see ScriptNotices
+//   warning    script   reason, text: the same
 //   state      sidecar  whole: with the weights; stored: see          state: whole, frozen; memory:
 //                       ScriptStates; memory: digests to leave out    see SavedState. Or: error.
 //                                                                     resets: of its optimisers

@@ -105,7 +105,6 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
   if (model->batch_size > kMostElements / model->processes)
     return Wrong("its batches are too large");
   model->shuffled = text.value("shuffle", json(false)) == true;
-  model->has_nan = text.value("has_nan", json(false)) == true;
   model->by_epoch = text.value("by_data_epoch", json(false)) == true;
   for (const json& digest : text.value("frozen", json::array())) {
     if (!digest.is_number_unsigned()) return Wrong("a digest must be a non-negative integer");

@@ -29,7 +29,6 @@ struct ScriptModel {
   int64_t every = 0;           // steps from one exchange to the next; 0: not set
   bool by_epoch = false;       // members work on one epoch at a time
   bool shuffled = false;
-  bool has_nan = false;    // a tensor that members do not average began with a NaN
   gossip::Digests frozen;  // of the tensors that it began with
   // The memory that both processes share: the weights, by `layout`, then the samples of the steps
   // drawn last.

@@ -15,11 +15,19 @@ constexpr double kMostThreads = 8;  // more do not get more out of the memory
 constexpr int kMostNotFinite = 20;  // times in a row
 // Of the weights' norm. Rounding them to bfloat16 changes them by up to 1/256.
 constexpr double kHarmlessShare = 0.005;
+constexpr double kOverDecay = 1.5;  // an update within this factor of its weight decay is only that
+// For so long Chief::evaluates holds. The coordinator repeats it each second.
+constexpr Duration kChiefNewsLast = 3s;
 
 std::optional<double> NumberIn(const json& body, const char* name) {
   const auto found = body.find(name);
   if (found == body.end() || !found->is_number()) return std::nullopt;
   return found->get<double>();
+}
+
+std::string TextIn(const json& body, const char* name) {
+  const auto found = body.find(name);
+  return found != body.end() && found->is_string() ? found->get<std::string>() : "";
 }
 
 int64_t CountIn(const json& body, const char* name) {
@@ -170,6 +178,7 @@ void ScriptTrainer::SetChief(Chief chief) {
   if (!chief.is_chief) chief_message_.clear();  // it would be outdated if the role came back
   if (chief.message.empty()) chief.message = std::move(chief_.message);
   chief_ = std::move(chief);
+  chief_known_at_ = clock_.Now();
 }
 
 void ScriptTrainer::SetStalled(bool stalled) {
@@ -220,6 +229,7 @@ void ScriptTrainer::AddChief(json& message) {
   message["speaks"] = role.is_chief;
   message["term"] = role.term;
   message["inherited_turn"] = chief_.inherited_turn;
+  message["chief_evaluates"] = chief_.evaluates && clock_.Now() - chief_known_at_ < kChiefNewsLast;
   if (chief_.message == forwarded_message_) return;
   forwarded_message_ = chief_.message;
   message["said"] = forwarded_message_;
@@ -318,6 +328,12 @@ void ScriptTrainer::On(const Message& message) {
       chief_message_ = body.value("text", "");
     }
     options_.on_report_due();
+  } else if (kind == "summary") {
+    notices_.SetSummary(TextIn(body, "text"));
+    options_.on_report_due();
+  } else if (kind == "warning") {
+    notices_.AddWarning(TextIn(body, "reason"), TextIn(body, "text"));
+    options_.on_report_due();
   } else if (kind == "finish") {
     if (buffer_.merged() && !paused_) HandBack();  // the script may have made steps since
     buffer_.FinishPass();
@@ -378,8 +394,11 @@ void ScriptTrainer::NoteWork(const json& body) {
     working_since_ = batches_.working() ? std::optional(now) : std::nullopt;
   }
   NoteSamples(work, seconds);
-  unmerged_steps_ += CountIn(body, "steps");
-  unmerged_rate_ += NumberIn(body, "rate_sum").value_or(0);
+  unmerged_.count += CountIn(body, "steps");
+  unmerged_.rate += NumberIn(body, "rate_sum").value_or(0);
+  unmerged_.decay += NumberIn(body, "decay_sum").value_or(0);
+  unmerged_.bound += NumberIn(body, "bound_sum").value_or(0);
+  if (const auto length = NumberIn(body, "step_length")) unmerged_.length = length;
   MutexLock lock(mutex_);
   if (body.value("training_changed", json(false)) == true) progress_meter_.guard.Restart();
   progress_meter_.counts.steps += CountIn(body, "steps");
@@ -448,8 +467,12 @@ void ScriptTrainer::HandBack() {
     new_weights_ = false;
     return;
   }
-  const float lookahead =
-      mixed && last_hand_over_.due && !finished_ ? Lookahead(Members(), buffer_.update().steps) : 0;
+  bool looks_ahead = mixed && last_hand_over_.due && !finished_;
+  {
+    MutexLock lock(mutex_);
+    looks_ahead &= !edited_;  // the next steps do not repeat an edit
+  }
+  const float lookahead = looks_ahead ? Lookahead(Members(), buffer_.update().steps) : 0;
   buffer_.WriteChanges(lookahead, [this] {
     {
       MutexLock lock(mutex_);
@@ -474,19 +497,28 @@ void ScriptTrainer::Merge() {
   // A member that is alone gains nothing from a faster pass.
   const double most_threads = Members() > 1 ? kMostThreads : 1;
   store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, most_threads)));
-  const double rate = std::exchange(unmerged_rate_, 0);
+  const Steps steps = std::exchange(unmerged_, {});
   buffer_.Merge(
-      std::exchange(unmerged_steps_, 0),
-      [this, rate](const UpdateNorms& norms) { return Accepts(norms, rate); },
+      steps.count, [this, steps](const UpdateNorms& norms) { return Accepts(norms, steps); },
       [this] { NoteMerged(); });
 }
 
 // On the thread of the pass.
-bool ScriptTrainer::Accepts(const UpdateNorms& norms, double rate) {
+bool ScriptTrainer::Accepts(const UpdateNorms& norms, const Steps& steps) {
   using Verdict = train::UpdateGuard::Verdict;
+  const double decay = steps.decay * norms.weights;
+  const train::Update update{
+      .length = norms.update,
+      .rate = steps.rate,
+      .harmless = std::max(kHarmlessShare * norms.weights, steps.bound + decay),
+      .without_signal = kOverDecay * decay,
+      .of_steps = steps.length.value_or(norms.update),
+      .weights = norms.weights};
   MutexLock lock(mutex_);
-  const Verdict verdict = progress_meter_.Judge(
-      {.length = norms.update, .rate = rate, .harmless = kHarmlessShare * norms.weights});
+  const Verdict verdict = progress_meter_.Judge(update);
+  edited_ =
+      train::UpdateGuard::IsEdit(update) &&
+      update.length > train::UpdateGuard::kOverLength * progress_meter_.counts.updates.scale.length;
   const bool counts = verdict == Verdict::kNotFinite && !progress_meter_.guard.rejects();
   not_finite_ = counts ? not_finite_ + 1 : 0;
   return verdict == Verdict::kAccepted;

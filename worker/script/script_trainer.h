@@ -17,6 +17,7 @@
 #include "worker/script/script_batches.h"
 #include "worker/script/script_link.h"
 #include "worker/script/script_model.h"
+#include "worker/script/script_notices.h"
 #include "worker/script/script_states.h"
 #include "worker/script/shared_buffer.h"
 #include "worker/store/host_store.h"
@@ -36,7 +37,7 @@ struct ScriptTrainerOptions {
   std::function<nlohmann::json()> status = [] { return nlohmann::json::object(); };
   // The script cannot go on: its weights are not finite any more. Called once.
   std::function<void(absl::Status)> on_failure = [](const absl::Status&) {};
-  // chief_message() has changed, or an update was discarded.
+  // chief_message() or notices() has changed, or an update was discarded.
   std::function<void()> on_report_due = [] {};
 };
 
@@ -52,6 +53,7 @@ struct Chief {
   std::string message;          // the chief's last one to all workers; empty: unchanged
   int64_t inherited_turn = -1;  // the epoch whose grapevine.turn() it has from a lost worker
   uint64_t resign = 0;          // the id of a request to give up the role; 0: none
+  bool evaluates = false;       // the chief does, or saves
 };
 
 // Trains through a script, which computes in a process of its own. Script and sidecar share
@@ -108,6 +110,7 @@ class ScriptTrainer final : public train::Trainer {
   void LoadOwnStart();
 
   const ScriptActivity& activity() const { return activity_; }
+  const ScriptNotices& notices() const { return notices_; }
   ScriptStates& states() { return states_; }
   // See gossip::ScriptState. The script gets a donor's state with the next weights. Both from one
   // thread.
@@ -133,6 +136,15 @@ class ScriptTrainer final : public train::Trainer {
   bool finalized() const { return finalized_; }
 
  private:
+  // What the script says of the steps in an update: see python/grapevine/_optimizers/measures.py.
+  struct Steps {
+    int64_t count = 0;
+    double rate = 0;               // the sum of their learning rates
+    double decay = 0;              // the share of the weights that weight decay has taken
+    double bound = 0;              // a length that their optimiser can reach with any gradients
+    std::optional<double> length;  // an estimate, without what the script has changed between them
+  };
+
   void On(const Message& message);
   void OnPost(const nlohmann::json& body);
   void OnLoaded();
@@ -149,7 +161,7 @@ class ScriptTrainer final : public train::Trainer {
   void HandBack();
   void SendBuffer(bool adds);
   void Merge();
-  bool Accepts(const UpdateNorms& norms, double rate);
+  bool Accepts(const UpdateNorms& norms, const Steps& steps);
   void NoteMerged();
   nlohmann::json Plan() const;
   void AnswerNext();
@@ -166,6 +178,7 @@ class ScriptTrainer final : public train::Trainer {
   store::HostStore& store_;
   train::LeaseQueue& leases_;
   ScriptActivity activity_;
+  ScriptNotices notices_;
   ScriptStates states_{link_, clock_, model_->frozen};
 
   std::shared_ptr<MappedFile> donor_buffer_;  // used only on the thread that copies a donor's state
@@ -184,8 +197,7 @@ class ScriptTrainer final : public train::Trainer {
     bool waits = false;    // the script waits for the hand back
     bool listens = false;  // the script wants a message after the next exchange
   } last_hand_over_;
-  int64_t unmerged_steps_ = 0;
-  double unmerged_rate_ = 0;  // the sum of their learning rates
+  Steps unmerged_;
   uint64_t hand_overs_ = 0;
   IdleCores cores_;
   SharedBuffer buffer_;
@@ -200,8 +212,10 @@ class ScriptTrainer final : public train::Trainer {
   std::function<void(absl::Status)> restored_;
 
   mutable Mutex mutex_;
-  int not_finite_ ABSL_GUARDED_BY(mutex_) = 0;  // updates in a row
+  int not_finite_ ABSL_GUARDED_BY(mutex_) = 0;   // updates in a row
+  bool edited_ ABSL_GUARDED_BY(mutex_) = false;  // the last update was the script's own edit
   Chief chief_ ABSL_GUARDED_BY(mutex_);
+  Time chief_known_at_ ABSL_GUARDED_BY(mutex_){};
   ExchangePlanner planner_ ABSL_GUARDED_BY(mutex_);
   std::string lr_scale_ ABSL_GUARDED_BY(mutex_);
   std::string chief_message_ ABSL_GUARDED_BY(mutex_);

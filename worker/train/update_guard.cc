@@ -17,6 +17,11 @@ double MedianOf(const std::deque<UpdateScale>& updates, double UpdateScale::*fie
 
 }  // namespace
 
+bool UpdateGuard::IsEdit(const Update& update) {
+  return update.length > kOverSteps * update.of_steps &&
+         update.length <= kLongestEdit * update.weights;
+}
+
 void UpdateGuard::Restart() {
   restarted_ = true;
   recent_.clear();
@@ -41,7 +46,7 @@ UpdateGuard::Verdict UpdateGuard::Judge(const Update& update) {
     ++counts_.healthy;
     ++counts_.healthy_in_a_row;
   }
-  if (update.length > 0) Remember(update);  // with 16-bit weights, many round to 0
+  if (update.length > update.without_signal) Remember(update);  // in 16 bits, many round to 0
   return Verdict::kAccepted;
 }
 
@@ -51,7 +56,7 @@ bool UpdateGuard::IsLarge(const Update& update) {
   const double ratio = update.length / update.rate / scale.size;
   counts_.largest_ratio = std::max(counts_.largest_ratio, ratio);
   if (ratio <= kLargeRatio || update.length <= kOverLength * scale.length ||
-      update.length <= update.harmless) {
+      update.length <= update.harmless || IsEdit(update)) {
     return false;
   }
   counts_.large_ratio = ratio;

@@ -11,6 +11,12 @@ struct Update {
   double length = 0;    // its L2 norm; NaN if the weights are not finite
   double rate = 0;      // the sum of the steps' learning rates; 0: only NaN is discarded
   double harmless = 0;  // up to this length it is never large
+  // Up to this length, weight decay alone explains it, so it is no measure for other updates.
+  double without_signal = 0;
+  // For a script, which may also change the weights between its steps: an estimate of the length of
+  // the steps alone, and the L2 norm of the weights.
+  double of_steps = 0;
+  double weights = 0;
 };
 
 // What an update is compared with. An update's size is its length divided by its rate.
@@ -46,6 +52,7 @@ struct UpdateCounts {
 // - Its length is kOverLength times their median. Not every change shrinks with the learning rate
 //   or with the number of steps.
 // - It is longer than Update::harmless.
+// - It is no edit: see IsEdit.
 //
 // Thread-compatible.
 class UpdateGuard {
@@ -54,6 +61,12 @@ class UpdateGuard {
 
   static constexpr double kLargeRatio = 100, kOverHighest = 20, kOverLength = 10;
   static constexpr size_t kLeastUpdates = 8, kMostUpdates = 32;  // of a median
+
+  static constexpr double kOverSteps = 10, kLongestEdit = 2;
+
+  // Whether the script has made it on purpose, as by pruning or by resetting a layer: it is
+  // kOverSteps times as long as the steps in it, and at most kLongestEdit times as the weights.
+  static bool IsEdit(const Update& update);
 
   void Set(const GuardSettings& settings) { settings_ = settings; }
   // Earlier updates say nothing about the next ones, for instance since more layers are trained.

@@ -31,6 +31,15 @@ bool IsFromEarlierLeader(const Observed& observed, const api::Condition& conditi
   return taken_over_at && since && observed.wall - *since >= observed.now - *taken_over_at;
 }
 
+// Whether the training itself has shown signs of divergence.
+bool HadBadUpdates(const Observed& observed) {
+  const auto not_finite = [](const auto& worker) { return worker.reason == api::kNotFinite; };
+  return !observed.coordinator.diverged.empty() ||
+         api::IsTrue(observed.job.status.conditions, api::kDiverged) ||
+         std::ranges::any_of(observed.coordinator.unhealthy, not_finite) ||
+         std::ranges::any_of(observed.job.status.unhealthy_workers, not_finite);
+}
+
 }  // namespace
 
 double GuessingLoss(const api::TrainingJobSpec& spec) {
@@ -61,7 +70,8 @@ std::optional<std::string> JudgeLearning(const Observed& observed) {
 
 std::optional<std::string> FindDivergence(const Observed& observed, bool over) {
   const auto& result = observed.coordinator.ending.final_result;
-  if (observed.job.spec.scripted && result && result->loss && !std::isfinite(*result->loss)) {
+  if (observed.job.spec.scripted && result && result->loss && !std::isfinite(*result->loss) &&
+      HadBadUpdates(observed)) {
     return kFinalLossNotFinite;
   }
   const api::Condition* was = api::FindCondition(observed.job.status.conditions, api::kDiverged);

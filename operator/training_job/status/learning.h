@@ -23,8 +23,9 @@ double GuessingLoss(const api::TrainingJobSpec& spec);
 std::optional<std::string> JudgeLearning(const Observed& observed);
 
 // A warning if the coordinator says that the job has diverged, or if a script's final loss is not
-// finite. What an earlier leader has written into the condition Diverged stays, since nobody else
-// knows it. Until the job ends (`over`), the text stays that of the condition. Pure.
+// finite after updates that were not finite or too large. What an earlier leader has written into
+// the condition Diverged stays, since nobody else knows it. Until the job ends (`over`), the text
+// stays that of the condition. Pure.
 std::optional<std::string> FindDivergence(const Observed& observed, bool over);
 
 // What FindDivergence returns for a script's final loss. Other signs of divergence are less

@@ -49,8 +49,9 @@ TEST(Report, HasTheReleasedKeys) {
   EXPECT_EQ(KeysOf(report),
             "accuracy algorithm consensus_distance data_epochs diverged events exchange exchanges "
             "final_checkpoint graph job loss members message metrics per_member samples "
-            "samples_per_second seconds settled settled_by settling_seconds state test_samples "
-            "total_data_epochs training_seconds uid unhealthy_workers warning");
+            "samples_per_second seconds settled settled_by settling_seconds state summary "
+            "test_samples total_data_epochs training_seconds uid unhealthy_workers warning "
+            "warnings");
   EXPECT_EQ(KeysOf(report["events"][0]), "at fired noticed_after published_after what");
   EXPECT_EQ(KeysOf(report["exchange"]), "encoding every_steps megabits_per_second");
   EXPECT_EQ(KeysOf(report["exchanges"]),

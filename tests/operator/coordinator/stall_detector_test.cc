@@ -42,6 +42,14 @@ TEST_F(StallDetectorTest, FirstStepsAndEvaluationsMayTakeTwoMinutes) {
   EXPECT_TRUE(detector_.may_be_writing());
 }
 
+TEST_F(StallDetectorTest, ASilentMemberDoesNotCountAsEvaluating) {
+  Pause(Activity::PLACE_STEP, 1s);
+  EXPECT_FALSE(detector_.evaluates(now_));
+  Pause(Activity::PLACE_EVALUATION, 10s);
+  EXPECT_TRUE(detector_.evaluates(now_ + 2s));
+  EXPECT_FALSE(detector_.evaluates(now_ + 3s));
+}
+
 TEST_F(StallDetectorTest, APauseIsComparedWithEarlierOnesInTheSamePlace) {
   EXPECT_TRUE(Pause(Activity::PLACE_EVALUATION, 3600s));
   EXPECT_FALSE(Pause(Activity::PLACE_EVALUATION, 5 * 3600s - 1s));

@@ -27,8 +27,8 @@ std::string OneTensor(const std::string& name, T last, int64_t size = 3,
 
 class FiniteCheckTest : public CheckpointTest {
  protected:
-  bool Passes(const std::string& state, bool allows_nan = false) const {
-    return FiniteCheck(layout_, allows_nan).OfState(std::as_bytes(std::span(state))).ok();
+  bool Passes(const std::string& state) const {
+    return FiniteCheck(layout_).OfState(std::as_bytes(std::span(state))).ok();
   }
   std::string At(int64_t samples) const {
     return api::CheckpointFile(folder_.string(), "uid-1", samples);
@@ -48,19 +48,18 @@ TEST_F(FiniteCheckTest, WeightsAndTheOneTensorOptimisersMustBeFinite) {
   for (const char* name : {"first.weight", "norm.mean", "momentum.first.bias", "outer.momentum.a",
                            "optimizers.0.state.3.exp_avg", "optimizer_weights.masters.0"}) {
     EXPECT_TRUE(Passes(OneTensor(name, -3e38f))) << name;
-    EXPECT_FALSE(Passes(OneTensor(name, -INFINITY), /*allows_nan=*/true)) << name;
-    EXPECT_FALSE(Passes(OneTensor(name, NAN), /*allows_nan=*/true)) << name;
+    EXPECT_FALSE(Passes(OneTensor(name, -INFINITY))) << name;
+    EXPECT_FALSE(Passes(OneTensor(name, NAN))) << name;
   }
   EXPECT_TRUE(Passes(OneTensor("optimizers.0.state.3.best", INFINITY, 1)));
   EXPECT_FALSE(Passes(OneTensor("optimizers.0.state.3.best", NAN, 1)));
   EXPECT_FALSE(Passes(OneTensor("optimizers.0.state.3.exp_avg_sq", INFINITY, 1)));
 }
 
-TEST_F(FiniteCheckTest, OtherTensorsMayHaveInfinities) {
+TEST_F(FiniteCheckTest, OtherTensorsMayHaveAnyValue) {
   for (const char* name : {"attention.mask", "outer.mask", "carry.0.best"}) {
     EXPECT_TRUE(Passes(OneTensor(name, -INFINITY))) << name;
-    EXPECT_FALSE(Passes(OneTensor(name, NAN))) << name;
-    EXPECT_TRUE(Passes(OneTensor(name, NAN), /*allows_nan=*/true)) << name;
+    EXPECT_TRUE(Passes(OneTensor(name, NAN))) << name;
   }
 }
 
@@ -69,8 +68,9 @@ TEST_F(FiniteCheckTest, KnowsEachType) {
     using Bits = decltype(infinity);
     EXPECT_TRUE(Passes(OneTensor<Bits>("first.bias", infinity - 1, 3, type))) << type;
     EXPECT_FALSE(Passes(OneTensor<Bits>("first.bias", infinity, 3, type))) << type;
-    EXPECT_TRUE(Passes(OneTensor<Bits>("mask", infinity, 3, type))) << type;
-    EXPECT_FALSE(Passes(OneTensor<Bits>("mask", infinity + 1, 3, type))) << type;
+    EXPECT_TRUE(Passes(OneTensor<Bits>("optimizers.0.state.0.best", infinity, 1, type))) << type;
+    EXPECT_FALSE(Passes(OneTensor<Bits>("optimizers.0.state.0.best", infinity + 1, 1, type)))
+        << type;
   };
   check("F16", uint16_t{0xfc00});
   check("BF16", uint16_t{0x7f80});
@@ -79,9 +79,9 @@ TEST_F(FiniteCheckTest, KnowsEachType) {
 }
 
 TEST_F(FiniteCheckTest, ReadsALongTensorOfAFileToItsEnd) {
-  WriteBytes(Path("long"), OneTensor("carry.0.mean", NAN, 300'000));
-  EXPECT_EQ(FiniteCheck(layout_, false).OfFile(Path("long")),
-            absl::DataLossError("tensor \"carry.0.mean\" is not finite"));
+  WriteBytes(Path("long"), OneTensor("norm.mean", NAN, 300'000));
+  EXPECT_EQ(FiniteCheck(layout_).OfFile(Path("long")),
+            absl::DataLossError("tensor \"norm.mean\" is not finite"));
 }
 
 TEST_F(FiniteCheckTest, AStoreThatIsNotFiniteIsNotWritten) {
@@ -109,7 +109,7 @@ TEST_F(FiniteCheckTest, AGoodCheckpointIsNotDeletedInFavourOfABadOne) {
   WriteWithNanAt(30);
   WriteAt(21);
   Retain(folder_.string(), "uid-1", 2, At(21), {},
-         [this](const std::string& file) { return FiniteCheck(layout_, false).OfFile(file); });
+         [this](const std::string& file) { return FiniteCheck(layout_).OfFile(file); });
   EXPECT_TRUE(fs::exists(At(21)) && fs::exists(At(20)));
   EXPECT_FALSE(fs::exists(At(10)) || fs::exists(At(5)));
 }

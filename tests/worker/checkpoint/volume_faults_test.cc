@@ -69,7 +69,7 @@ class VolumeFaultsTest : public CheckpointTest {
     absl::Status status = WriteAt(samples);
     if (status.ok() || absl::IsResourceExhausted(status)) {
       Retain(folder_, kUid, keep, status.ok() ? At(samples) : "", {},
-             [&](const std::string& file) { return FiniteCheck(layout_, false).OfFile(file); });
+             [&](const std::string& file) { return FiniteCheck(layout_).OfFile(file); });
     }
     return status;
   }

@@ -216,6 +216,25 @@ TEST_F(ScriptTrainerTest, TellsTheScriptWhatTheJobOverrides) {
   EXPECT_EQ(plan["lr_scale"], "linear");
 }
 
+TEST_F(ScriptTrainerTest, KeepsTheScriptsSummaryAndItsFirstWarningOfEachReason) {
+  Begin();
+  script_.Send({{"kind", "summary"}, {"text", "one\ntwo"}});
+  script_.Send({{"kind", "warning"}, {"reason", "StreamSlow"}, {"text", "first"}});
+  script_.Send({{"kind", "warning"}, {"reason", "StreamSlow"}, {"text", "second"}});
+  Ask({{"kind", "status"}});
+  EXPECT_EQ(trainer_->notices().summary(), "one\ntwo");
+  EXPECT_EQ(trainer_->notices().warnings(),
+            (std::map<std::string, std::string>{{"StreamSlow", "first"}}));
+}
+
+TEST_F(ScriptTrainerTest, TellsTheScriptWhetherTheChiefEvaluates) {
+  Begin();
+  for (const bool evaluates : {true, false}) {
+    trainer_->SetChief({.evaluates = evaluates});
+    EXPECT_EQ(Ask({{"kind", "next"}})["chief_evaluates"], evaluates);
+  }
+}
+
 TEST_F(ScriptTrainerTest, TellsAScriptThatListensOfAnExchangeOnceAndItsFetchOwesNone) {
   Begin();
   Ask({{"kind", "post"}, {"due", true}});

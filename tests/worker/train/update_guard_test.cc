@@ -53,6 +53,26 @@ TEST_F(UpdateGuardTest, DiscardsWhatIsNotFiniteWhateverTheSettingsAndTheRate) {
   EXPECT_EQ(guard_.counts().rejected, 0);
 }
 
+TEST_F(UpdateGuardTest, WeightDecayAloneIsNoMeasureForRealSteps) {
+  for (int i = 0; i < 100; ++i) guard_.Judge({.length = 1, .rate = 1, .without_signal = 1.5});
+  EXPECT_EQ(guard_.counts().median_size, 0);
+  Train(8, 400);
+  for (int i = 0; i < 100; ++i) guard_.Judge({.length = 1, .rate = 1, .without_signal = 1.5});
+  EXPECT_EQ(guard_.counts().median_size, 400);
+  EXPECT_FALSE(Accepts(400'000));
+}
+
+TEST_F(UpdateGuardTest, JudgesAnEditAgainstTheWeightsAndAStepAgainstEarlierOnes) {
+  const auto judge = [this](double length, double of_steps) {
+    return guard_.Judge({.length = length, .rate = 1, .of_steps = of_steps, .weights = 1000});
+  };
+  Train(32, 1);
+  EXPECT_EQ(judge(2000, 1), Verdict::kAccepted);
+  EXPECT_EQ(judge(2001, 1), Verdict::kRejected);
+  EXPECT_EQ(judge(500, 50), Verdict::kRejected);
+  EXPECT_EQ(guard_.counts().median_size, 1);
+}
+
 TEST_F(UpdateGuardTest, AcceptsTheFirstUpdates) {
   for (int i = 0; i < 8; ++i) EXPECT_TRUE(Accepts(std::pow(1000, i)));
 }

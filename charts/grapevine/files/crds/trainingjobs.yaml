@@ -395,6 +395,35 @@ spec:
                       description: >-
                         How the learning rate grows with the number of ready workers: linearly, with the square root, or
                         not at all. Overrides the script's `lr_scale` option, which defaults to the square root.
+                    exchangeFrozen:
+                      type: boolean
+                      description: >-
+                        Whether workers also average frozen parameters. Set it if the script changes or unfreezes them.
+                        Overrides the script's `exchange_frozen` option. It must stay the same throughout a job.
+                    localBuffers:
+                      type: array
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        minLength: 1
+                        maxLength: 200
+                        description: The name of a buffer, or a pattern.
+                      description: >-
+                        Buffers of the model that workers do not average, such as queues and memory banks. Each item is
+                        a name as in `state_dict`, in which `*` matches any text. Adds to the script's `local_buffers`
+                        option. It must stay the same throughout a job.
+                    ownShards:
+                      type: boolean
+                      description: >-
+                        Whether each worker reads its own shards of a stream, instead of skipping the batches of the
+                        others. That is faster, but samples may be repeated or left out. Overrides the script's
+                        `own_shards` option.
+                    waitForTurns:
+                      type: boolean
+                      description: >-
+                        Whether workers wait while the chief is in `grapevine.turn()` for an epoch that ended more than
+                        one epoch ago. Unset means true.
                 exchange:
                   type: object
                   default: {}

@@ -200,11 +200,16 @@ std::string EndOfScript(Observed observed) {
   return type + " " + api::FindCondition(conditions, type)->reason;
 }
 
-TEST(Divergence, FailsAScriptsJobOnlyIfItsFinalLossIsNotFinite) {
+TEST(Divergence, FailsAScriptsJobOnlyIfItsUpdatesAndItsFinalLossWereNotFinite) {
   EXPECT_EQ(EndOfScript(ScriptWithResult(std::nullopt)), "Succeeded Completed");
-  EXPECT_EQ(EndOfScript(ScriptWithResult(kNotANumber)), "Failed Diverged");
-  EXPECT_EQ(EndOfScript(ScriptWithResult(std::numeric_limits<double>::infinity())),
-            "Failed Diverged");
+  for (const double loss : {kNotANumber, std::numeric_limits<double>::infinity()}) {
+    Observed ended = ScriptWithResult(loss);
+    EXPECT_EQ(EndOfScript(ended), "Succeeded Completed");
+    ended.coordinator.unhealthy.push_back({.reason = api::kUpdateRejected});
+    EXPECT_EQ(EndOfScript(ended), "Succeeded Completed");
+    ended.coordinator.unhealthy.push_back({.reason = api::kNotFinite});
+    EXPECT_EQ(EndOfScript(ended), "Failed Diverged");
+  }
   Observed observed = ScriptWithResult(1e6);
   EXPECT_EQ(EndOfScript(observed), "Succeeded Completed");
   observed.coordinator.diverged = "updates are not finite";

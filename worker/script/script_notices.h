@@ -1,0 +1,31 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
+
+namespace grapevine::script {
+
+// What a script has to tell the job's user: a summary of what the job does with it, and warnings
+// that concern the result. Reports carry them to the coordinator.
+//
+// Thread-safe.
+class ScriptNotices {
+ public:
+  // Also logs each line.
+  void SetSummary(const std::string& lines);
+  // Only the first text of each reason is kept.
+  void AddWarning(const std::string& reason, const std::string& text);
+
+  std::string summary() const;
+  std::map<std::string, std::string> warnings() const;  // by reason
+
+ private:
+  mutable Mutex mutex_;
+  std::string summary_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, std::string> warnings_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace grapevine::script
