@@ -66,7 +66,7 @@ def _integer(name: str, value: Any, least: int | None = None) -> int:
 def join(model: torch.nn.Module | Sequence[torch.nn.Module],
          optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer], *carry: Any,
          every: int | None = None, lr_scale: Literal["none", "sqrt", "linear"] = "sqrt",
-         exchange_frozen: bool = False, outer: Nesterov | None = None) -> None:
+         exchange_frozen: bool = False, outer: Nesterov | None = None, local_buffers: Sequence[str] = ()) -> None:
     """Registers the model and the optimizer with the job. Call it once, before the training loop. It does not wait.
 
     Outside a job it only checks its arguments, and applies `outer`.
@@ -79,15 +79,18 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
         every: Optimizer steps between two exchanges. By default as few as possible, while exchanges take at most 15 %
             of the time. The job's spec can override it.
         lr_scale: How the learning rate grows with the number of workers. The job's spec can override it.
-        exchange_frozen: Whether to average frozen parameters too. Set it if you unfreeze them later.
+        exchange_frozen: Whether to average frozen parameters too. Set it if you change or unfreeze them later. The
+            job's spec can override it.
         outer: An outer optimizer for rare exchanges. It makes one step after `every` optimizer steps (50 by default),
             which an exchange follows.
+        local_buffers: Buffers that are not averaged, such as queues and memory banks: their names in `state_dict`, in
+            which `*` matches any text. The job's spec can add others.
     """
     from ._compat.wrappers import unwrap
     from ._types import Options
 
     models, optimizers, others = ([unwrap(each) for each in some] for some in (_list(model), _list(optimizer), carry))
-    _here().join(models, optimizers, others, Options(every, lr_scale, exchange_frozen, outer))
+    _here().join(models, optimizers, others, Options(every, lr_scale, exchange_frozen, outer, local_buffers))
 
 
 def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]:
@@ -173,7 +176,8 @@ def turn() -> bool:
 
     The chief's loop then skips no epoch, and a new chief repeats those whose turn a lost one had not finished. If the
     job has no batch for it in an epoch, the loader yields an extra one, whose step has a learning rate of 0. After the
-    last batch of the job, `turn` returns once the model has the final average.
+    last batch of the job, `turn` returns once the model has the final average. While the chief is in the turn of an
+    epoch that ended more than one epoch ago, the other workers wait.
     """
     return _here().turn()
 

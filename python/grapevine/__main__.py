@@ -49,7 +49,7 @@ def _run_command(program: str, arguments: list[str]) -> NoReturn:
             os.execv(program, arguments)
         from ._job import launcher
 
-        launcher.prepare_environment()
+        launcher.prepare_environment(arguments)
         launcher.supervise(program, arguments)
     except OSError as error:
         sys.exit(f"python -m grapevine: cannot start {program}: {error.strerror}")
@@ -66,7 +66,7 @@ def main() -> None:
     if _job.can_join():
         from ._job import launcher
 
-        launcher.prepare_environment()
+        launcher.prepare_environment(arguments)
         launcher.pass_on_sigterm()
         _job.add_callback_to_trainers()
     sys.argv = arguments[as_module:]

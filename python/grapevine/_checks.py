@@ -1,8 +1,10 @@
 """Checks of the calls' arguments and order. They are the same in a job and outside one."""
 
+import contextlib
 import itertools
 import math
 import warnings
+from collections.abc import Mapping
 from typing import Any
 
 from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
@@ -26,6 +28,8 @@ def check_join(joined: bool, models: list[Any], optimizers: list[Any], carry: li
         raise ValueError(f"join(): every must be at least 1, got {options.every}")
     if options.outer is not None and not isinstance(options.outer, Nesterov):
         raise TypeError(f"join(): outer must be an instance of grapevine.Nesterov, got {options.outer!r}")
+    if isinstance(options.local_buffers, str) or not all(isinstance(each, str) for each in options.local_buffers):
+        raise TypeError(f"join(): local_buffers must be a list of names, got {options.local_buffers!r}")
     if options.lr_scale not in ("none", "sqrt", "linear"):
         raise ValueError(f'join(): lr_scale must be "none", "sqrt" or "linear", got {options.lr_scale!r}')
 
@@ -107,16 +111,23 @@ def epoch_length(batches: Any, length: int | None) -> int:
     return length
 
 
+def only_numbers(metrics: Mapping[Any, Any]) -> dict[str, float]:
+    """Leaves out lists, dicts, texts and None."""
+    numbers = {}
+    for name, value in metrics.items():
+        with contextlib.suppress(TypeError, ValueError, RuntimeError):
+            numbers[str(name)] = float(value)
+    return numbers
+
+
 def as_result(found: Any) -> dict[str, Any]:
     """Converts what `evaluate` returns to the job's result: loss, accuracy, and all other numbers under "metrics"."""
     if found is None:
         return {}
     if not isinstance(found, dict):
         found = {"accuracy": found}
-    try:
-        numbers = {str(name): float(value) for name, value in found.items()}
-    except (TypeError, ValueError) as error:
-        raise TypeError(f"finish(): evaluate() must return a number or a dict of numbers, got {found!r}") from error
+    if not (numbers := only_numbers(found)) and found:
+        raise TypeError(f"finish(): evaluate() must return a number or a dict of numbers, got {found!r}")
     for name in ("loss", "accuracy"):  # as Hugging Face's Trainer calls them
         if name not in numbers and f"eval_{name}" in numbers:
             numbers[name] = numbers.pop(f"eval_{name}")

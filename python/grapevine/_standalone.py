@@ -13,15 +13,15 @@ from torch.utils.data import DataLoader, DistributedSampler
 
 from . import _checks as checks
 from ._compat import force, shards, subclass
-from ._compat.torch import around_step
 from ._compat.wrappers import accelerate_runs, redirect, unwrap
 from ._data.loader import share
+from ._optimizers.hooks import StepHooks, is_capturing
+from ._optimizers.optimizer_weights import OptimizerWeights
 from ._sidecar.process import last_error
 from ._sidecar.ranks import ranks
 from ._types import Options, Status, Unsupported
-from ._weights.buffer import slots
-from ._weights.optimizer_weights import OptimizerWeights
-from ._weights.steps import OuterStep, is_capturing
+from ._weights.steps import OuterStep
+from ._weights.tensors import check_local_buffers, slots
 
 
 def _distributed_loader(dataset: Any, batch_size: int, shuffle: bool | None = None, **options: Any) -> DataLoader[Any]:
@@ -50,6 +50,7 @@ class Standalone:
         self._options = Options()
         self._models: list[torch.nn.Module] = []
         self._outer: OuterStep | None = None
+        self._hooks: list[StepHooks] = []
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
@@ -61,8 +62,7 @@ class Standalone:
         self.joined = True
         self._models, self._optimizers, self._options = models, optimizers, options
         if options.outer is not None:
-            for optimizer in optimizers:
-                around_step(optimizer, lambda: None, self._step_outer)
+            self._hooks.append(StepHooks(optimizers, lambda _: None, lambda _: self._step_outer()))
 
     def stepped(self) -> None:
         self._step_outer()
@@ -100,8 +100,8 @@ class Standalone:
         with contextlib.ExitStack() as undo:
             undo.callback(setattr, self, "_in_epochs", False)
             self._in_epochs = True
-            for optimizer in self._optimizers:
-                around_step(optimizer, lambda: None, self._counter())
+            counters = {id(each): self._counter() for each in self._optimizers}
+            self._hooks.append(StepHooks(self._optimizers, lambda _: None, lambda each: counters[id(each)]()))
             if max_steps is not None and self._can_limit:
                 kind = type(self._training_set)
                 undo.callback(force, self._training_set, "__class__", kind)
@@ -109,8 +109,15 @@ class Standalone:
             for epoch in range(start, count):
                 if self._is_over():
                     return
-                self._epoch, self._progress = epoch, epoch / count
+                self._epoch = epoch
+                self._begin_round(epoch / count)
                 yield epoch
+
+    def _begin_round(self, progress: float) -> None:
+        """Of the script's loop."""
+        self._progress = progress
+        for each in self._hooks:
+            each.forget_failed_steps()
 
     def _counter(self) -> Callable[[], None]:
         """A hook for one optimiser. The step is that of the optimiser that has made the most."""
@@ -140,7 +147,7 @@ class Standalone:
         self._in_steps = True
         try:
             for self._step in range(start, count):
-                self._progress = self._step / count
+                self._begin_round(self._step / count)
                 yield self._step
             self._step = count
         finally:
@@ -155,6 +162,7 @@ class Standalone:
         shards.reshard(shards.fsdp_modules(self._models))
         if self._by_rank:
             shards.check_data_parallel(self._models)
+        check_local_buffers(self._models, self._options.local_buffers)
         self._began = True
         atexit.register(self._warn_unless_finished)
         frozen = slots(self._models, frozen=True) if self._options.exchange_frozen else ()

@@ -2,6 +2,7 @@
 
 import math
 import numbers
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -70,3 +71,4 @@ class Options(NamedTuple):
     lr_scale: str = "sqrt"
     exchange_frozen: bool = False
     outer: Nesterov | None = None
+    local_buffers: Sequence[str] = ()

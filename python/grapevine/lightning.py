@@ -1,14 +1,14 @@
 """Trains Lightning's Trainer in a job. Lightning finds the `GossipCallback` by itself if this package is installed."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Literal
 
 from ._compat import lightning as compat
 from ._compat.lightning import pl
 from ._job import can_join
-from ._trainers.lightning import Fit, check_trainer, settings_of
+from ._job.settings import Values, floats_in
+from ._trainers.lightning import Fit, check_trainer
 from ._trainers.loop import connect
-from ._trainers.settings import note_tuning
 from ._types import Nesterov, Options
 
 __all__ = ["GossipCallback"]
@@ -27,10 +27,10 @@ class GossipCallback(compat.EarlyCallback):
 
     def __init__(self, evaluate: Callable[[], Any] | None = None, *, every: int | None = None,
                  lr_scale: Literal["none", "sqrt", "linear"] = "sqrt", exchange_frozen: bool = False,
-                 outer: Nesterov | None = None) -> None:
-        self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, outer)
+                 outer: Nesterov | None = None, local_buffers: Sequence[str] = ()) -> None:
+        self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, outer, local_buffers)
         self._sanity_steps: int | None = None  # the Trainer's own number, if this run joins a job
-        self._settings: dict[str, Any] = {}  # of the module, before a checkpoint or the sanity check changes it
+        self._settings: Values = {}  # of the module, before a checkpoint or the sanity check changes it
         self._schedulers: list[Any] = []  # as the module has configured them
 
     def on_run_start(self, trainer: Any) -> None:
@@ -44,10 +44,8 @@ class GossipCallback(compat.EarlyCallback):
         first = connect().connection.member == 1  # it is expected to become the chief
         self._sanity_steps = trainer.num_sanity_val_steps
         trainer.num_sanity_val_steps = self._sanity_steps if first else 0
-        self._settings = settings_of(trainer.lightning_module)
-        if any(type(each).__name__.endswith("Finder") for each in trainer.callbacks):  # these save and load files
-            note_tuning(connect().connection)
-        else:
+        self._settings = floats_in(trainer.lightning_module.hparams)
+        if not any(type(each).__name__.endswith("Finder") for each in trainer.callbacks):  # these save and load files
             compat.set_rank(trainer, connect().connection.group.ranks.rank + (not first))
 
     def on_fit_start(self, trainer: Any, pl_module: pl.LightningModule) -> None:

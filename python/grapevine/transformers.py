@@ -1,6 +1,6 @@
 """Trains Hugging Face's Trainer in a job: by `python -m grapevine train.py`, or with a `GossipCallback`."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Literal
 
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
@@ -30,8 +30,8 @@ class GossipCallback(TrainerCallback):
 
     def __init__(self, evaluate: Callable[[], Any] | None = None, *, every: int | None = None,
                  lr_scale: Literal["none", "sqrt", "linear"] = "sqrt", exchange_frozen: bool = False,
-                 outer: Nesterov | None = None) -> None:
-        self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, outer)
+                 outer: Nesterov | None = None, local_buffers: Sequence[str] = ()) -> None:
+        self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, outer, local_buffers)
         self.handler: Any = None  # which has the Trainer's list of callbacks
 
     def on_train_begin(self, args: TrainingArguments, state: TrainerState, control: TrainerControl,

@@ -49,6 +49,8 @@ VARIABLES = {
     "GRAPEVINE_POD_UID": (SetBy.GRAPEVINE, "UID of that pod."),
     "GRAPEVINE_CONNECTED": (SetBy.GRAPEVINE, "Set by a script that has connected to the job, so that its child "
                             "processes do not become further workers."),
+    "GRAPEVINE_RESULTS": (SetBy.GRAPEVINE, "Set by `python -m grapevine`: a file in which its child processes note "
+                          "that they have given the job its result."),
     "GRAPEVINE_TRUSTED": (SetBy.GRAPEVINE, "CA certificates that the worker trusts, in PEM. Without them it uses no "
                           "TLS."),
     "GRAPEVINE_TOKEN": (SetBy.GRAPEVINE, "Path of the file with the token that authenticates the worker. Without it, "

@@ -41,7 +41,7 @@ class ArgumentsTest(RunTest):
         with unittest.mock.patch("grapevine._job._current", None):
             runpy.run_path(str(SCRIPTS / "calls.py"))  # alone
         metrics = self.run_script("calls.py", "--workers", "1")["metrics"]
-        self.assertAlmostEqual(metrics["mean"], 5, delta=0.5)  # which the script's BatchNorm is too slow to learn
+        self.assertAlmostEqual(metrics["mean"], 5 * 128e-4, delta=0.002)  # as the script's BatchNorm has it alone
 
     def test_a_worker_on_several_nodes_is_refused(self):
         for variables in ({"RANK": "1", "LOCAL_RANK": "1", "LOCAL_WORLD_SIZE": "2"}, {"RANK": "2", "LOCAL_RANK": "0"}):
@@ -89,12 +89,27 @@ class ArgumentsTest(RunTest):
     def test_an_accuracy_above_1_and_up_to_100_is_a_percentage(self):
         self.assertEqual([as_result(each)["accuracy"] for each in (0.9, 1, 50, 100, 101)], [0.9, 1, 0.5, 1, 101])
 
-    def test_a_final_loss_that_is_not_finite_fails_the_job(self):
-        report = self.run_script("nan_loss.py", "--workers", "1", status=1)
+    def test_a_final_loss_that_is_not_finite_causes_a_warning(self):
+        report = self.run_script("nan_loss.py", "--workers", "1")
+        self.assertEqual([each["reason"] for each in report["warnings"]], ["FinalLossNotFinite"])
+        self.assertEqual((report["diverged"], report["loss"], report["accuracy"]), ("", None, 0.5))
+        output = (self.folder / "output").read_text()
+        self.assertIn("\nwarning: the final loss is nan", output)
+        self.assertEqual(report["summary"], [
+            "averaged: 3 weights", "not averaged: the optimizer's state",
+            "data: in each epoch, each of the loader's 4 batches goes to one worker",
+            "learning rate: 0.1, times the square root of the number of workers (1 with 1 worker)"])
+        logs = "".join(each.read_text() for each in self.folder.glob("checkpoints/*/logs/*"))
+        for line in report["summary"]:
+            self.assertIn(line, output)
+            self.assertIn(line, logs)
+
+    def test_it_fails_the_job_if_an_update_was_not_finite_too(self):
+        report = self.run_script("nan_loss.py", "--workers", "1", arguments=["update"], status=1)
         self.assertEqual(report["state"], "Failed")
         self.assertEqual(report["diverged"], "training has diverged: the final loss is not a finite number")
         self.assertIn(report["diverged"], report["message"])
-        self.assertEqual((report["loss"], report["accuracy"], report["unhealthy_workers"]), (None, 0.5, []))
+        self.assertEqual((report["loss"], report["accuracy"]), (None, 0.5))
 
     def test_finish(self):
         self.refuses("evaluate must be a function, got 0.98", grapevine.finish, 0.98)

@@ -7,12 +7,12 @@ import warnings
 import torch
 
 from grapevine import Unsupported
-from grapevine._weights import buffer, stage, steps
+from grapevine._weights import buffer, stage, steps, tensors
 from single import Single
 
 
 def names(*models, **options):
-    return [slot.name for slot in buffer.slots(list(models), **options)]
+    return [slot.name for slot in tensors.slots(list(models), **options)]
 
 
 def buffer_of(model, **options):
@@ -23,8 +23,8 @@ def weights(shared):
     return shared._flat.tolist()
 
 
-def flat(tensors):
-    return [value for tensor in tensors for value in tensor.flatten().tolist()]
+def flat(listed):
+    return [value for tensor in listed for value in tensor.flatten().tolist()]
 
 
 class SlotsTest(unittest.TestCase):
@@ -149,10 +149,10 @@ class SharedBufferTest(unittest.TestCase):
             buffer_of(torch.nn.Linear(2, 1).bfloat16())
 
     def test_a_model_that_workers_cannot_average_is_refused(self):
-        complex_model = torch.nn.Linear(2, 1, dtype=torch.complex64)
+        sparse = torch.nn.ParameterList([torch.eye(2).to_sparse()])
         offloaded = torch.nn.Sequential(torch.nn.Linear(2, 1), torch.nn.Linear(1, 1, device="meta"))
         for words, model in {"no parameter": torch.nn.Linear(2, 1).requires_grad_(False),
-                             "weight has dtype torch.complex64": complex_model,
+                             "0 has dtype torch.float32 and layout torch.sparse_coo": sparse,
                              "1.weight is on the meta device": offloaded}.items():
             with self.subTest(words), self.assertRaisesRegex(Unsupported, words):
                 buffer_of(model)
@@ -161,17 +161,15 @@ class SharedBufferTest(unittest.TestCase):
 class UnreportedStepsTest(unittest.TestCase):
     def train(self, change, uses=lambda batch: 0, step_every=1000):
         """Returns the warnings. Without a CUDA graph there is no error."""
-        tensors = [torch.nn.Parameter(torch.ones(100, dtype=torch.bfloat16)) for _ in range(3)]
-        watch = steps.UnreportedSteps([torch.optim.SGD(tensors, lr=1)])
-        with warnings.catch_warnings(record=True) as warned:
-            warnings.simplefilter("always")
-            for batch in range(1, 500):
-                watch.note_batch(uses(batch))
-                for tensor in tensors[:change(batch)]:
-                    tensor.data[batch % 100] += 0.25
-                if batch % step_every == 0:
-                    watch.note_step()
-        return [str(each.message) for each in warned]
+        own, warned = [torch.nn.Parameter(torch.ones(100, dtype=torch.bfloat16)) for _ in range(3)], []
+        watch = steps.UnreportedSteps([torch.optim.SGD(own, lr=1)], lambda _, text: warned.append(text))
+        for batch in range(1, 500):
+            watch.note_batch(uses(batch))
+            for tensor in own[:change(batch)]:
+                tensor.data[batch % 100] += 0.25
+            if batch % step_every == 0:
+                watch.note_step()
+        return warned
 
     def test_updates_without_a_step_are_named_once(self):
         (warning,) = self.train(lambda batch: 3)

@@ -7,8 +7,7 @@ import torch
 from fake_sidecar import STOPPED, SidecarTest, batches, end
 from grapevine._job.chief import Chief
 from grapevine._job.clock import Steps, last_multiple
-from grapevine._trainers.loop import Loop, connect
-from grapevine._trainers.settings import Settings
+from grapevine._trainers.loop import Loop
 from grapevine._types import Options
 
 
@@ -18,8 +17,7 @@ class Test(SidecarTest):
         model = torch.nn.Linear(1, 1)
         optimizer = torch.optim.SGD(model.parameters())
         loader = torch.utils.data.DataLoader(range(steps.batches))
-        settings = Settings(connect().connection, {}, 1)
-        loop = Loop([model], [optimizer], [], loader, 1, steps, start, Options(), settings, {})
+        loop = Loop([model], [optimizer], [], loader, 1, steps, start, Options(), {}, {})
         loop.begin_epoch()
         chief = Chief(loop.worker.connection, loop)
         chief.update()

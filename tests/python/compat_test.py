@@ -1,11 +1,13 @@
 """Tests the check of other libraries' private names, and that patches end with the job."""
 
+import contextlib
 import gc
 import importlib.util
+import io
 import pathlib
 import re
+import sys
 import unittest
-import warnings
 import weakref
 from unittest import mock
 
@@ -14,6 +16,7 @@ from torch.utils.data import DataLoader
 
 from grapevine import Unsupported, _compat
 from grapevine._compat import patch, subclass, undo_patches, wrappers
+from grapevine._compat.imports import after_import
 from grapevine._compat.torch import TORCH
 from grapevine._data.loader import lease_in_place, plan_of
 from grapevine._job.worker import Worker
@@ -48,9 +51,18 @@ class CheckTest(unittest.TestCase):
                 join(worker())
             join(Standalone())
 
-    def test_an_older_version_warns(self):
-        with mock.patch.object(torch, "__version__", "2.3.1"), self.assertWarnsRegex(UserWarning, "2.3.1 is installed"):
+    def test_an_older_version_is_logged(self):
+        with mock.patch.object(torch, "__version__", "2.3.1"), contextlib.redirect_stderr(io.StringIO()) as log:
             TORCH.check([])
+        self.assertIn("2.3.1 is installed", log.getvalue())
+
+    def test_an_action_follows_the_import_even_if_a_library_has_looked_for_the_module(self):
+        called = []
+        after_import("tabnanny", lambda: called.append("tabnanny" in sys.modules))
+        importlib.util.find_spec("tabnanny")
+        self.assertEqual(called, [])
+        importlib.reload(importlib.import_module("tabnanny"))
+        self.assertEqual(called, [True])
 
     def test_modules_and_attributes_of_instances_are_checked(self):
         TORCH.check(["utils.data:DataLoader._dataset_kind", ":zeros"])
@@ -58,13 +70,12 @@ class CheckTest(unittest.TestCase):
             with self.subTest(name), self.assertRaisesRegex(Unsupported, name.replace(":", ".")):
                 TORCH.check([name])
 
-    def test_a_newer_minor_version_warns_once(self):
+    def test_a_newer_minor_version_is_one_line_in_the_log(self):
         library = TORCH._replace(oldest="2.4", newest="2.9")
         for version, count in (("2.4.1", 0), ("2.9.7+cpu", 0), ("2.10.0a0", 1), ("3.0", 0)):
-            with mock.patch.object(torch, "__version__", version), warnings.catch_warnings(record=True) as warned:
-                warnings.simplefilter("always")
+            with mock.patch.object(torch, "__version__", version), contextlib.redirect_stderr(io.StringIO()) as log:
                 library.check([])
-            self.assertEqual([str(each.message) for each in warned],
+            self.assertEqual(log.getvalue().splitlines(),
                              count * [f"grapevine is tested with torch 2.4 to 2.9, but {version} is installed"])
 
     def test_the_bounds_agree_with_the_extras_and_the_tested_versions(self):

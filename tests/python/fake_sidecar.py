@@ -56,6 +56,8 @@ class FakeSidecar:
         self.donated = self.checkpoint = None  # a state from `donate`, with which the worker starts
         self.left = None  # its message, if it has left the job
         self._activity = None
+        self.starts_on_request = False  # a batch that it has drawn starts only when the script asks for that
+        self._unstarted = 0
 
     def place(self):
         return self._activity[1] % 256
@@ -93,7 +95,9 @@ class FakeSidecar:
                 self.unplayed.popleft()
         elif kind == "next" and not message["wait"]:
             self._job["done"] += message["done"]
-            self._answers.append(self._next())
+            started = min(self._unstarted, message["start"])
+            self._unstarted -= started
+            self._answers.append(self._next(started=started * [True]))
 
     def read(self, seconds):
         if self._answers:
@@ -104,7 +108,10 @@ class FakeSidecar:
         if message["kind"] != "next":
             return message
         self._job = dict(message)
-        return self._next() if message["over"] else self._next(drawn=[self._draw()], started=[True])
+        if message["over"]:
+            return self._next()
+        self._unstarted += self.starts_on_request
+        return self._next(drawn=[self._draw()], started=[] if self.starts_on_request else [True])
 
     def _next(self, **more):
         epochs = self._job["done"] * self.model["batch_size"] / self.model["samples"]

@@ -13,8 +13,8 @@ from grapevine._job.worker import Worker
 from grapevine._sidecar.protocol import Memory
 from grapevine._types import Error, Options
 from grapevine._weights import frozen
-from grapevine._weights.buffer import TYPES, slots
 from grapevine._weights.state import read_state
+from grapevine._weights.tensors import TYPES, slots
 from single import Single
 
 HEAD = {"head.weight", "head.bias"}
@@ -55,7 +55,7 @@ class Script:
 
     def state_for(self, joiner):
         data = array.array("Q", joiner.digests).tobytes()
-        self.transfer._send({"whole": False, "file": Memory.make(len(data), data).file})
+        self.transfer.send({"whole": False, "file": Memory.make(len(data), data).file}, {})
         return self.sent[-1][1][0]
 
     def copy_from(self, donor):
@@ -66,7 +66,7 @@ class Script:
 
     def checkpoint(self, **request):
         """The name of its frozen file, and the names of the tensors in each file."""
-        self.transfer._send({"whole": True, **request})
+        self.transfer.send({"whole": True, **request}, {})
         answer, memory = self.sent[-1]
         return answer.get("frozen"), [set(read_state(each)[1]) for each in memory]
 
@@ -78,7 +78,7 @@ class DigestTest(unittest.TestCase):
             "last": lambda x: x.view(-1)[-1].fill_(x.view(-1)[-1] == 0),
             "rolled": lambda x: x.copy_(x.roll(1, 0)),
             "transposed": lambda x: x.copy_(x.T.clone()),
-            "negated": lambda x: x.logical_not_() if x.dtype == torch.bool else x.neg_(),
+            "negated": lambda x: x.copy_(x.logical_not() if x.dtype == torch.bool else x.to(torch.cdouble).real.neg()),
         }
         torch.manual_seed(0)
         for dtype in TYPES:
@@ -151,7 +151,7 @@ class TransferTest(unittest.TestCase):
 
     def test_a_worker_that_sends_no_digests_gets_all(self):
         donor = Script()
-        donor.transfer._send({"whole": False})
+        donor.transfer.send({"whole": False}, {})
         self.assertEqual(set(read_state(donor.sent[-1][1][0])[1]), {"base.weight", "teacher.weight"})
 
     def test_frozen_tensors_that_are_averaged_have_no_digest(self):

@@ -8,8 +8,8 @@ import unittest
 
 PACKAGE = pathlib.Path(__file__).parents[2] / "python/grapevine"
 # Each imports only from those before it. The package's __init__ imports on demand, and all may import it.
-LAYERS = ["_types", "_compat", "_sidecar", "_checks", "_weights", "_data", "_standalone", "_job", "_trainers",
-          "lightning", "transformers", "_cli", "__main__"]
+LAYERS = ["_types", "_compat", "_sidecar", "_checks", "_optimizers", "_weights", "_data", "_standalone", "_job",
+          "_trainers", "lightning", "transformers", "_cli", "__main__"]
 SOURCES = {path.relative_to(PACKAGE): ast.parse(path.read_text()) for path in PACKAGE.rglob("*.py")}
 
 

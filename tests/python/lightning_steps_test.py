@@ -344,25 +344,51 @@ class Test(SidecarTest):
             sidecar.donated = donor.state
             self.assertAlmostEqual(self.fit(Jumping(), [rule()], max_epochs=4).weight.item(), alone, delta=1e-5)
 
-    def test_a_worker_with_other_hyperparameters_stays_idle_unless_a_finder_has_measured_them(self):
-        class RateFinder(lightning.Callback):
-            pass
-
+    def test_a_worker_with_other_hyperparameters_trains_with_a_warning(self):
         def module(rate):
             own = Module()
-            own.hparams.update(optimizer={"rate": rate}, start_time=rate)
+            own.hparams.update(optimizer={"rate": rate}, seed=int(100 * rate))
             return own
 
         with self.job(batches(0), end(40)):
             self.fit(module(0.5), [donor := Donor(0)])
-        with (self.job(member=2) as sidecar,
-              mock.patch("grapevine._trainers.settings.time.sleep", side_effect=SystemExit)):
+        with (self.job(batches(5), end(40), member=2) as sidecar,
+              mock.patch("grapevine._sidecar.connection.warnings") as log):
             sidecar.donated = donor.state
-            self.assertRaises(SystemExit, self.fit, module(0.25))
-        self.assertIn("(optimizer.rate is 0.25 instead of 0.5)", sidecar.left["reason"])
-        with self.job(batches(5), end(40), member=2) as sidecar:
-            sidecar.donated = donor.state
-            self.assertEqual(self.fit(module(0.25), [RateFinder()]).trained, [0])
+            self.assertEqual(self.fit(module(0.25)).trained, [0])
+        self.assertEqual(sidecar.warnings, ["SettingsDiffer"])
+        self.assertIn(": optimizer.rate is 0.25 instead of 0.5;", log.warn.call_args.args[0])
+
+    def test_each_worker_calls_the_scripts_on_train_batch_end_for_each_step_since_it_joined(self):
+        class Steps(lightning.Callback):
+            def on_train_batch_start(self, *_):
+                self.begun = True
+
+            def on_train_batch_end(self, trainer, module, outputs, batch, index):
+                del self.begun
+                module.log("seen", 1.0 * trainer.global_step, on_step=True, batch_size=1)
+                seen.append(trainer.global_step)
+
+        for chief, last in ((True, 40), (False, 39)):
+            seen = []
+            with (self.job(batches(3, 4, 12, 27, 33, chief=chief), end(40, chief, finalizes=chief)),
+                  contextlib.suppress(SystemExit)):
+                self.fit(Module(), [Steps()])
+            self.assertEqual(seen, list(range(4, last + 1)))
+
+    def test_a_hook_that_reads_a_metric_which_only_the_chief_has_is_warned(self):
+        class Reading(lightning.Callback):
+            def on_train_epoch_end(self, trainer, module):
+                trainer.callback_metrics["score"]
+
+        with self.job(batches(0, 25, chief=False), end(40, chief=False, finalizes=False), member=2) as sidecar:
+            self.assertRaises(SystemExit, self.fit, Module(), [Reading()])
+        self.assertEqual(sidecar.warnings, ["MetricNotKnown"])
+
+    def test_a_callback_that_adds_a_parameter_group_is_refused_before_the_first_step(self):
+        with self.job():
+            self.assertRaisesRegex(grapevine.Unsupported, "^BackboneFinetuning is not supported", self.fit,
+                                   Module(), [lightning.pytorch.callbacks.BackboneFinetuning(1)])
 
     def test_nothing_is_patched_outside_a_job(self):
         def check():

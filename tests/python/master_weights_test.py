@@ -4,16 +4,16 @@ import contextlib
 import copy
 import functools
 import io
-import itertools
 import random
 import unittest
+import warnings
 
 import torch
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 import grapevine
 from exchanging_sidecar import ExchangeTest, flat, network, step, worker
-from grapevine._weights.probe import probe
+from grapevine._optimizers.probe import probe
 
 BF16 = torch.bfloat16
 SMALL = 2.0**-12  # most weights of the network lose it in bfloat16
@@ -106,6 +106,34 @@ class Lookahead(torch.optim.Optimizer):
             each.copy_(self.slow.setdefault(each, each.clone()).lerp_(each, 0.5))
 
 
+class SlowInList(Custom):
+    def __init__(self, parameters):
+        super().__init__(parameters)
+        self.slow, self.steps = [[each.detach().clone() for each in self.param_groups[0]["params"]]], 0
+
+    def step(self, closure=None):
+        super().step(closure)
+        self.steps += 1
+        for each, slow in zip(self.param_groups[0]["params"], self.copies(), strict=True):
+            if self.steps % 6 == 0:
+                each.data.copy_(slow.lerp_(each.data, 0.5))
+
+    def copies(self):
+        return self.slow[0]
+
+    def update(self, weights, state, lr):
+        weights.sub_(weights.grad, alpha=lr)
+
+
+class SlowByNumber(SlowInList):
+    def __init__(self, parameters):
+        super().__init__(parameters)
+        self.slow = dict(enumerate(self.slow[0]))
+
+    def copies(self):
+        return self.slow.values()
+
+
 class Clamping(Custom):
     """Its copies of the weights never overwrite them."""
 
@@ -117,11 +145,6 @@ class Clamping(Custom):
 
 class OpaqueClamping(Opaque, Clamping):
     pass
-
-
-class Derived(torch.optim.SGD):
-    def step(self, closure=None):
-        return super().step(closure)
 
 
 def separate(model):
@@ -172,6 +195,7 @@ class MasterWeightsTest(ExchangeTest):
                 grapevine.join(model, optimizer)
                 for _ in grapevine.steps(3):
                     step_alike(model, optimizer)
+                    worker().replica.end_iteration()
                     self.assertTrue(torch.equal(sidecar.sent, masters(optimizer)))
                 average, sidecar.change = sidecar.sent + 0.25, 0.25
 
@@ -258,7 +282,7 @@ class MasterWeightsTest(ExchangeTest):
 
 class RefusalTest(ExchangeTest):
     def test_an_optimizer_that_would_undo_exchanges_is_refused_by_name(self):
-        for kind in (MasterInList, OpaqueMasterInList, DualAveraging, Madgrad, FromSums, SlowWeights, Lookahead):
+        for kind in (MasterInList, OpaqueMasterInList, DualAveraging, Madgrad, FromSums):
             model = network(BF16 if issubclass(kind, MasterInList) else torch.float32)
             torch.nn.init.zeros_(model[0].weight)  # as the rest of the state is at first
             with self.subTest(kind), self.assertRaisesRegex(grapevine.Unsupported, f"^{kind.__name__} computes the"):
@@ -275,31 +299,46 @@ class RefusalTest(ExchangeTest):
         optimizer = kind((model := network(dtype)).parameters())
         if opaque:
             optimizer.kernel = object()
-        return self.train(model, optimizer, 20, make_step, members=2, change=change)
+        with self.exchanging(20, members=2, change=change) as sidecar, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            grapevine.join(model, optimizer)
+            for _ in grapevine.steps(20):
+                make_step(model, optimizer)
+        self.warned = sidecar.warnings
+        return flat(model.parameters())
 
-    def test_one_that_cannot_be_copied_is_refused_in_its_first_steps(self):
-        for kind, dtype, closure in itertools.product((DualAveraging, SlowWeights), (torch.float32, BF16), (0, 1)):
-            with (self.subTest(kind, dtype=dtype, closure=closure),
-                  self.assertRaisesRegex(grapevine.Unsupported, f"^{kind.__name__} computes the")):
-                self.with_another_worker(kind, dtype, closure=closure)
+    def test_slow_weights_get_each_change(self):
+        for kind in (SlowWeights, Lookahead, SlowInList):
+            with self.subTest(kind):
+                alone, model = network(), network()
+                gained = (self.train(model, kind(model.parameters()), 20, change=0.25)
+                          - self.train(alone, kind(alone.parameters()), 20))
+                torch.testing.assert_close(gained, torch.full_like(gained, 19 * 0.25))
 
-    def test_the_check_of_real_steps_leaves_other_optimizers_their_updates(self):
+    def test_the_slow_weights_of_a_new_worker_begin_at_the_weights_of_the_job(self):
+        model, weights = network(), torch.linspace(5, 6, 32)
+        torch.testing.assert_close(self.train(model, SlowInList(model.parameters()), 7, replacement=weights), weights,
+                                   rtol=0, atol=20 * SMALL)
+
+    def test_one_that_cannot_be_examined_or_whose_slow_weights_are_not_found_trains_with_a_warning(self):
+        for kind, opaque in ((DualAveraging, True), (SlowWeights, True), (SlowByNumber, False)):
+            with self.subTest(kind):
+                self.with_another_worker(kind, opaque=opaque)
+                self.assertEqual(self.warned, ["OptimizerMayUndoExchanges"])
+
+    def test_one_that_cannot_be_examined_keeps_its_updates(self):
         for base, rate in ((torch.optim.Adam, 1e-3), (torch.optim.SGD, 1e-3), (torch.optim.SGD, 1), (Clamping, SMALL)):
             with self.subTest(base=base, rate=rate):
                 kind = functools.partial(type(base.__name__, (base,), {}), lr=rate)
-                unchecked = self.with_another_worker(kind, opaque=False)
+                examined = self.with_another_worker(kind, opaque=False)
+                self.assertEqual(self.warned, [])
                 for closure in (False, True):
-                    torch.testing.assert_close(self.with_another_worker(kind, closure=closure), unchecked, rtol=0,
-                                               atol=1e-6)
+                    self.assertTrue(torch.equal(self.with_another_worker(kind, closure=closure), examined))
 
-    def test_a_step_that_calls_that_of_its_base_class_is_checked_once(self):
-        torch.optim.SGD(network().parameters())  # from now on the base class calls the hooks too
-        torch.testing.assert_close(self.with_another_worker(Derived, change=0.0),
-                                   self.with_another_worker(Derived, opaque=False, change=0.0), rtol=0, atol=1e-6)
-
-    def test_the_check_of_real_steps_finds_the_master_weights_of_a_float32_model(self):
+    def test_the_master_weights_of_a_float32_model_are_found_by_their_values(self):
         gained = self.with_another_worker(Master) - self.with_another_worker(Master, change=0.0)
         self.assertGreater(gained.min(), 16.5 * SMALL)  # of 19 changes
+        self.assertEqual(self.warned, [])
 
     def test_other_optimizers_train_exactly_as_they_do_alone(self):
         own = [each for each in vars(torch.optim).values() if isinstance(each, type) and each.__name__ not in (

@@ -9,9 +9,9 @@ import torch
 import grapevine
 from grapevine._standalone import Standalone
 from grapevine._types import Options
-from grapevine._weights.buffer import slots
 from grapevine._weights.state import read_state, write_state
 from grapevine._weights.steps import OuterStep
+from grapevine._weights.tensors import slots
 from runs import RunTest
 from single import Single
 

@@ -4,7 +4,7 @@ import unittest
 
 import torch
 
-from grapevine._weights.steps import ScaledRates, rate_factor
+from grapevine._optimizers.hooks import StepHooks, rate_factor
 
 
 class RatesTest(unittest.TestCase):
@@ -13,6 +13,10 @@ class RatesTest(unittest.TestCase):
         self.weight.grad = -torch.ones_like(self.weight)
         self.optimizer = torch.optim.SGD([self.weight], lr=0.5)
         self.workers = 4
+
+    def hooks(self, factor):
+        self.counted = []
+        return StepHooks([self.optimizer], lambda _: None, self.counted.append, factor)
 
     def steps(self, count):
         """How many times as far as by itself the optimizer goes in each."""
@@ -26,7 +30,7 @@ class RatesTest(unittest.TestCase):
 
     def test_the_factor_follows_the_workers_from_the_first_step(self):
         scale = "linear"
-        ScaledRates(self.optimizer, lambda: rate_factor(scale, self.workers))
+        self.hooks(lambda: rate_factor(scale, self.workers))
         self.assertEqual(self.steps(2), [4, 4])
         scale = "sqrt"
         self.assertEqual(self.steps(1), [2])
@@ -36,10 +40,31 @@ class RatesTest(unittest.TestCase):
         self.assertEqual(self.steps(1), [1])
 
     def test_a_step_that_fails_leaves_the_rate(self):
-        ScaledRates(self.optimizer, lambda: 4)
+        hooks = self.hooks(lambda: 4)
         with self.assertRaises(ZeroDivisionError):
             self.optimizer.step(lambda: 1 / 0)
+        hooks.forget_failed_steps()
         self.assertAlmostEqual(self.steps(1)[0], 4)
+
+    def test_the_step_of_a_base_class_or_of_an_inner_optimizer_counts_and_is_scaled_once(self):
+        class Derived(torch.optim.SGD):
+            def step(self):
+                super().step()
+
+        class Wrapper(torch.optim.Optimizer):
+            def __init__(self, parameters, lr):
+                self.inner = torch.optim.SGD(parameters, lr)
+                super().__init__(self.inner.param_groups, self.inner.defaults)
+
+            def step(self):
+                self.inner.step()
+
+        for kind in (Derived, Wrapper):
+            self.optimizer = kind([self.weight], lr=0.5)
+            self.hooks(lambda: 4)
+            self.assertEqual((self.steps(2), self.counted), ([4, 4], 2 * [self.optimizer]))
+        self.optimizer.inner.step()  # as a script with SAM does
+        self.assertEqual(self.counted, 3 * [self.optimizer])
 
 
 if __name__ == "__main__":

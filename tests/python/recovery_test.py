@@ -70,6 +70,12 @@ class Carried:
         self.state = state
 
 
+def hand_over():
+    """As at the end of an iteration. The sidecar's answer has arrived afterwards."""
+    worker().replica.end_iteration()
+    worker().connection.group.poll()
+
+
 def step_with(gradient, model, optimizer):
     for each in model.parameters():
         each.grad = torch.full_like(each, gradient)
@@ -103,7 +109,7 @@ class RecoveryTest(ExchangeTest):
                     step(model, optimizer)
                     continue
                 step_with(gradient, model, optimizer)
-                worker().connection.group.poll()
+                hand_over()
                 self.assertFalse(any(each.grad.any() for each in model.parameters()))
                 fresh = copy.deepcopy(model)
         self.assertEqual(sidecar.discarded, 1)
@@ -130,7 +136,7 @@ class RecoveryTest(ExchangeTest):
             grapevine.join(model, optimizer)
             for _ in grapevine.steps(3):
                 step_with(1e8, model, optimizer)
-                worker().connection.group.poll()
+                hand_over()
         self.assertEqual((sidecar.discarded, sum("was discarded" in str(each.message) for each in self.warned)), (3, 1))
 
     def test_master_weights_are_replaced(self):
@@ -143,7 +149,7 @@ class RecoveryTest(ExchangeTest):
             for _ in grapevine.steps(1):
                 step_with(math.nan, model, optimizer)
                 tensors = [value for state in optimizer.state.values() for value in state.values()]
-                worker().connection.group.poll()
+                hand_over()
                 self.assertFalse(flat(tensors).any())
 
     @unittest.skipUnless(schedulefree, "needs schedulefree")
@@ -157,7 +163,7 @@ class RecoveryTest(ExchangeTest):
                     step_with(gradient if number else 1, model, optimizer)
                     if number:
                         getattr(optimizer, mode)()
-                        worker().connection.group.poll()
+                        hand_over()
                         for tensors in (model.parameters(), (each["z"] for each in optimizer.state.values())):
                             torch.testing.assert_close(flat(tensors), sidecar.good)
                         self.assertEqual(optimizer.param_groups[0]["k"], 0)
@@ -168,7 +174,7 @@ class RecoveryTest(ExchangeTest):
             grapevine.join(model, optimizer, outer=grapevine.Nesterov(0.7, 0.9), every=1)
             for _ in grapevine.steps(1):
                 step_with(1e8, model, optimizer)
-                worker().connection.group.poll()
+                hand_over()
                 self.assertFalse(flat(worker().replica.sync.outer.momentum).any())
 
     def state_after(self, change, *carry, model=None):
@@ -179,7 +185,7 @@ class RecoveryTest(ExchangeTest):
             grapevine.join(model, optimizer, *carry)
             for _ in grapevine.steps(1):
                 step(model, optimizer)
-                worker().connection.group.poll()
+                hand_over()
                 change(model, optimizer)
                 return self.sidecar.ask_for_state()
 
@@ -215,20 +221,34 @@ class RecoveryTest(ExchangeTest):
         self.assertEqual(objects["carry"][0]["best"], math.inf)
         self.assertTrue(tensors["mask"].isinf().all() and tensors["optimizers.0.state.0.exp_avg"].any())
 
-    def test_a_number_in_carry_that_has_become_nan_gets_its_initial_value(self):
+    def state_after_discard(self, change, carried):
+        def diverge(model, _):
+            change()
+            model[0].weight.data.fill_(math.nan)
+
+        return self.state_after(diverge, carried)
+
+    def test_a_number_in_carry_that_a_discarded_update_has_made_nan_gets_its_earlier_value(self):
         carried = Carried(count=0, loss={"mean": 0.0})
-        _, (objects, _) = self.state_after(lambda *_: carried.state.update(count=5, loss={"mean": math.nan}), carried)
+        _, (objects, _) = self.state_after_discard(lambda: carried.state.update(count=5, loss={"mean": math.nan}),
+                                                   carried)
         self.assertEqual([objects["carry"][0], carried.state], [{"count": 5, "loss": {"mean": 0.0}}] * 2)
 
-    def test_a_worker_fails_with_a_nan_of_which_it_has_no_good_copy(self):
+    def test_a_worker_fails_if_a_discarded_update_has_left_a_nan_of_which_it_has_no_good_copy(self):
         carried = Carried(average=torch.zeros(3))
         with self.assertRaisesRegex(Error, "carry.0.average has a NaN"):
-            self.state_after(lambda *_: carried.state["average"].fill_(math.nan), carried)
+            self.state_after_discard(lambda: carried.state["average"].fill_(math.nan), carried)
         self.assertEqual(self.sidecar.states, [])
 
     def test_a_nan_with_which_the_script_begins_is_no_fault(self):
-        _, (_, tensors) = self.state_after(lambda *_: None, Carried(unset=torch.full((3,), math.nan)))
-        self.assertTrue(tensors["carry.0.unset"].isnan().all() and self.sidecar.model["has_nan"])
+        _, (_, tensors) = self.state_after_discard(lambda: None, Carried(unset=torch.full((3,), math.nan)))
+        self.assertTrue(tensors["carry.0.unset"].isnan().all())
+
+    def test_a_nan_in_carry_is_the_scripts_own_while_no_update_is_discarded(self):
+        carried = Carried(recall=torch.zeros(3), mean=0.0)
+        _, (objects, tensors) = self.state_after(
+            lambda *_: carried.state.update(recall=torch.full((3,), math.nan), mean=math.nan), carried)
+        self.assertTrue(tensors["carry.0.recall"].isnan().all() and math.isnan(objects["carry"][0]["mean"]))
 
     def test_the_final_model_is_finite_whatever_the_evaluation_does(self):
         optimizer = torch.optim.Adam((model := network()).parameters())

@@ -15,11 +15,11 @@ import torch
 import buffer_test
 import pretended_gpu
 from buffer_test import buffer_of, flat, weights
+from grapevine._optimizers.optimizer_weights import OptimizerWeights
 from grapevine._sidecar.protocol import Memory
 from grapevine._sidecar.ranks import Ranks
 from grapevine._weights import stage as _stage
 from grapevine._weights.buffer import SharedBuffer
-from grapevine._weights.optimizer_weights import OptimizerWeights
 from pretended_gpu import compute
 from single import Single
 

@@ -13,12 +13,13 @@ import unittest.mock
 
 import numpy
 import torch
+from torch.nn.utils import prune
 
 from grapevine._data.plan import Draw, Plan
 from grapevine._job.worker import Worker
 from grapevine._types import Error, Options
-from grapevine._weights.buffer import TYPES
 from grapevine._weights.state import decode, encode, load_optimizer, read_state, write_state
+from grapevine._weights.tensors import TYPES
 from single import Single
 
 
@@ -47,12 +48,12 @@ def worker(draws, state=None, batches=100, steps=10):
     scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.1, total_steps=steps)
     with unittest.mock.patch("grapevine._sidecar.group.Sidecar"), unittest.mock.patch("signal.signal"):
         job = Worker()
-    job.stepped = lambda: None
+    job._count_step = lambda: None
     job.join([model], [optimizer], [scheduler], Options())
     job.batches.set_plan(Plan(batches, 1, batches))
     job.batches.peek = lambda wait: Draw(next(draws), 0, True, [])
     job.replica._sync = types.SimpleNamespace(outer=None, buffer=types.SimpleNamespace(slots=[]))
-    job.begin = lambda _: state and job.transfer.load(state.map)
+    job.begin = lambda *_: state and job.transfer.load(state.map)
     return job, scheduler
 
 
@@ -161,7 +162,7 @@ class StateTest(unittest.TestCase):
         self.assert_same([plain.param_groups[0][name] for name in ("lr", "capturable")], [0.25, False])
 
     def test_a_tensor_that_state_dict_makes_may_have_another_length(self):
-        """As the text in which bitsandbytes describes a quantised layer. A buffer may not."""
+        """As the text in which bitsandbytes describes a quantised layer. A buffer takes the job's length."""
         donor, joiner = self.pair()
         for job, length in ((donor, 5), (joiner, 6)):
             job.replica.models[0]._register_state_dict_hook(lambda _, state, *__, length=length: state.update(
@@ -170,8 +171,23 @@ class StateTest(unittest.TestCase):
         self.assert_same(*(list(job.replica.models[0].parameters()) for job in (joiner, donor)))
         for job, length in ((donor, 5), (joiner, 6)):
             job.replica.models[0].register_buffer("table", torch.zeros(length))
-        with self.assertRaisesRegex(RuntimeError, "must match the size"):
-            joiner.transfer.load(donor.transfer.save(True).map)
+        joiner.transfer.load(donor.transfer.save(True).map)
+        self.assertEqual(len(joiner.replica.models[0].table), 5)
+
+    def test_a_joiner_is_pruned_exactly_where_its_donor_is(self):
+        donor, joiner = self.pair()
+        layers = [[each for each in job.replica.models[0] if isinstance(each, torch.nn.Linear)]
+                  for job in (donor, joiner)]
+        prune.l1_unstructured(layers[0][0], "weight", 0.5)
+        prune.l1_unstructured(layers[1][1], "weight", 0.5)
+        joiner.transfer.load(donor.transfer.save(True).map)
+        self.assert_same(*(dict(job.replica.models[0].state_dict()) for job in (joiner, donor)))
+
+    def test_sparse_and_complex_tensors_are_copied(self):
+        sent = {"sparse": torch.eye(3).to_sparse(1), "complex": torch.randn(2, dtype=torch.complex128)}
+        found, _ = copied(sent)
+        self.assertTrue(found["sparse"].is_sparse)
+        self.assert_same(*([each.to_dense() for each in values.values()] for values in (found, sent)))
 
     def test_a_loss_is_kept_when_its_memory_is_reused(self):
         job, _ = self.pair()

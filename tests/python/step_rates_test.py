@@ -1,10 +1,10 @@
-"""What a script tells its sidecar about the learning rates of its steps."""
+"""What a script tells its sidecar about its steps."""
 
 import unittest
 
 import torch
 
-from grapevine._weights.rates import StepRates
+from grapevine._optimizers.measures import StepLength, StepRates
 
 
 class StepRatesTest(unittest.TestCase):
@@ -49,6 +49,37 @@ class StepRatesTest(unittest.TestCase):
 
     def test_a_rate_may_be_a_tensor_or_left_to_the_optimizer(self):
         self.assertEqual(self.steps((torch.tensor(2.0), None)), (2, False))
+
+    def test_decay_is_amplified_by_momentum_and_only_adam_and_rmsprop_have_a_bound(self):
+        weights = [torch.nn.Parameter(torch.zeros(100))]
+        for optimizer, decay, bound in ((torch.optim.SGD(weights, 0.1, 0.75, weight_decay=0.5), 0.4, 0),
+                                        (torch.optim.AdamW(weights, 0.1, weight_decay=0.5), 0.1, 20),
+                                        (torch.optim.RMSprop(weights, 0.1), 0, 20)):
+            rates = StepRates([optimizer])
+            rates.note_step(factor=2)
+            report = rates.report()
+            self.assertAlmostEqual(report["decay_sum"], decay)
+            self.assertAlmostEqual(report["bound_sum"], bound)
+
+
+class StepLengthTest(unittest.TestCase):
+    def test_it_is_that_of_the_steps_without_the_edits_between_them(self):
+        model = torch.nn.Sequential(*(torch.nn.Conv2d(8, 8, 3, bias=False) for _ in range(5)))
+        model.to(memory_format=torch.channels_last)
+        length = StepLength([optimizer := torch.optim.SGD(model.parameters(), lr=0.5)])
+        for steps in (1, 3):
+            for _ in range(steps):
+                for each in model.parameters():
+                    each.grad = torch.ones_like(each)
+                    each.data.normal_()
+                length.before_step(optimizer, samples=True)
+                optimizer.step()
+                length.after_step()
+            model[2].weight.data = model[2].weight.data.clone()
+            length.take()
+            self.assertAlmostEqual(length.report()["step_length"], steps * 0.5 * (5 * 8 * 8 * 9) ** 0.5, places=3)
+        length.take()
+        self.assertEqual(length.report(), {}, "a step without hooks has no known length")
 
 
 if __name__ == "__main__":

@@ -61,7 +61,8 @@ class Surroundings:
         return self.calls
 
     def step(self):
-        return self.after(self.weights.note_step)
+        self.weights.note_step()
+        return self.after(self.weights.end_iteration)
 
 
 class WeightSyncTest(unittest.TestCase):
@@ -73,6 +74,11 @@ class WeightSyncTest(unittest.TestCase):
         self.weights.follow(ExchangePlan(wait=0.01))
         for _ in range(3):
             self.assertEqual(self.worker.step(), ["put", "post", "wait 0.01", "add"])
+
+    def test_the_weights_leave_at_the_end_of_an_iteration_with_all_its_steps(self):
+        self.weights.follow(ExchangePlan(every=2))
+        self.assertEqual([self.worker.after(self.weights.note_step) for _ in range(2)], [[], []])
+        self.assertEqual([self.worker.after(self.weights.end_iteration) for _ in range(2)], [["put", "post"], []])
 
     def test_a_late_answer_is_waited_for_once_and_added_after_a_later_step(self):
         self.weights.follow(ExchangePlan(wait=0.01))

@@ -14,7 +14,7 @@ import transformers
 from transformers.trainer_callback import CallbackHandler
 
 import grapevine.transformers
-from fake_sidecar import FakeSidecar, SidecarTest, batches, donate, end
+from fake_sidecar import STOPPED, SidecarTest, batches, donate, end
 from grapevine._weights.buffer import SharedBuffer
 
 STEPS = {"eval_strategy": "steps", "eval_steps": 5, "save_steps": 5}
@@ -52,7 +52,7 @@ class Lost(transformers.TrainerCallback):
 class Donor(transformers.TrainerCallback):
     """Keeps the worker's state after its last step."""
 
-    def on_step_begin(self, *_, **__):
+    def on_pre_optimizer_step(self, *_, **__):
         self.state = donate()
 
 
@@ -194,66 +194,68 @@ class Test(SidecarTest):
             self.train([donor := Donor()], **options)
         return donor.state
 
-    def assert_stays_idle(self, reason, donated=None, pod="train-1-0", **options):
-        with (self.job(member=2) as sidecar, mock.patch.dict(os.environ, GRAPEVINE_POD=pod),
-              mock.patch("grapevine._trainers.settings.time.sleep"),
-              mock.patch("grapevine._trainers.settings.Sidecar", return_value=(again := FakeSidecar([], 3))),
-              warnings.catch_warnings(record=True) as warned):
+    def warnings_with(self, state, done=40, source="donated", **options):
+        """Of a worker that starts with this state, and trains until the job ends."""
+        with self.job(batches(5), end(done), member=2) as sidecar, warnings.catch_warnings(record=True) as warned:
             warnings.simplefilter("always")
-            sidecar.donated = donated
-            self.assertRaisesRegex(SystemExit, "^0$", self.train, **options)
-        self.assertEqual(again.left, sidecar.left)
-        self.assertIn(reason, sidecar.left["reason"])
-        self.assertIn(reason, str(warned[-1].message))
+            setattr(sidecar, source, state)
+            self.assertEqual(self.train(**options).state.global_step, done)
+        return sidecar.warnings, str([*map(str, warned)])
 
-    def test_a_worker_that_has_drawn_other_hyperparameters_stays_idle(self):
+    def test_a_worker_with_other_hyperparameters_trains_with_a_warning(self):
         state = self.donor(learning_rate=0.25)
-        self.assert_stays_idle("Model.setting is 0.75 instead of 0.5", state, model=Model(0.75), learning_rate=0.25)
-        self.assert_stays_idle("learning_rate is 0.5 instead of 0.25", state, learning_rate=0.5)
-        with mock.patch.dict(os.environ, GRAPEVINE_MACHINE="node", GRAPEVINE_JOB="train"):
-            self.assert_stays_idle("learning_rate is 0.5", state, "train-node-0-0", learning_rate=0.5)
+        for source in ("donated", "checkpoint"):
+            reasons, text = self.warnings_with(state, source=source, learning_rate=0.5)
+            self.assertEqual(reasons, ["SettingsDiffer"])
+            self.assertIn("learning_rate is 0.5 instead of 0.25", text)
 
-    def test_workers_of_another_group_or_command_may_have_other_hyperparameters(self):
+    def test_a_module_may_have_measured_another_number(self):
+        self.assertEqual(self.warnings_with(self.donor(), model=Model(0.75))[0], [])
+
+    def test_workers_of_another_command_or_batch_size_may_have_other_hyperparameters(self):
         state = self.donor(learning_rate=0.25)
-        for other in (lambda: mock.patch.dict(os.environ, GRAPEVINE_POD="train-large-0-0"),
-                      lambda: mock.patch("sys.argv", ["train.py", "--lr", "0.5"])):
-            with self.job(batches(5), end(40), member=2) as sidecar, other():
-                sidecar.donated = state
-                self.assertEqual(self.train(learning_rate=0.5).state.global_step, 40)
-
-    def test_a_worker_with_another_batch_size_or_other_integers_trains_with_a_warning(self):
-        state = self.donor(model=Model(1))
-        for text, done, options in (("Model.setting is 2 instead of 1", 40, {"model": Model(2)}),
-                                    ("learning_rate is", 20, {"per_device_train_batch_size": 2, "learning_rate": 0.5})):
-            with self.job(batches(5), end(done), member=2) as sidecar, warnings.catch_warnings(record=True) as warned:
-                warnings.simplefilter("always")
-                sidecar.donated = state
-                self.assertEqual(self.train(**options).state.global_step, done)
-            self.assertIn(f"averaged with workers that have other settings: {text}", str([*map(str, warned)]))
-
-    def test_a_worker_with_another_statistic_or_reading_of_a_clock_trains_with_a_warning(self):
-        for first, own in ((0.1307, 0.1311), (5000.25, 9000.5)):
-            state = self.donor(model=Model(first))
-            with self.job(batches(5), end(40), member=2) as sidecar, warnings.catch_warnings(record=True) as warned:
-                warnings.simplefilter("always")
-                sidecar.donated = state
-                self.assertEqual(self.train(model=Model(own)).state.global_step, 40)
-            self.assertIn(f"other settings: Model.setting is {own}", str([*map(str, warned)]))
-
-    def test_a_job_resumes_from_its_checkpoint_with_other_hyperparameters_and_a_warning(self):
-        state = self.donor()
-        with self.job(batches(5), end(40)) as sidecar, warnings.catch_warnings(record=True) as warned:
-            warnings.simplefilter("always")
-            sidecar.checkpoint = state
-            self.assertEqual(self.train(model=Model(0.75)).state.global_step, 40)
-        self.assertIn("checkpoint with other hyperparameters: Model.setting is 0.75", str([*map(str, warned)]))
+        self.assertEqual(self.warnings_with(state, 20, learning_rate=0.5, per_device_train_batch_size=2)[0], [])
+        with mock.patch("sys.argv", ["train.py", "--lr", "0.5"]):
+            self.assertEqual(self.warnings_with(state, learning_rate=0.5)[0], [])
 
     def test_a_search_runs_in_one_worker_and_its_first_trial_is_not_the_result(self):
         with self.job(batches(0), end(40)) as sidecar:
-            self.train([donor := Donor()], kind=Searching, eval_strategy="epoch", save_strategy="no", seed=1)
-        self.assertEqual((evaluated(self.trainer), sidecar.result), ([40], {}))
-        self.assert_stays_idle("hyperparameter_search() runs in one worker", kind=Searching, seed=1)
-        self.assert_stays_idle("seed is 2 instead of 1", donor.state, "train-large-0-0", kind=Searching, seed=2)
+            self.train(kind=Searching, eval_strategy="epoch", save_strategy="no")
+        self.assertEqual((evaluated(self.trainer), sidecar.result, sidecar.warnings), ([40], {}, ["SearchInOneWorker"]))
+        with self.job([STOPPED], member=2) as sidecar, mock.patch.dict(os.environ, GRAPEVINE_POD="train-1-0"):
+            self.assertRaisesRegex(SystemExit, "^0$", self.train, kind=Searching)
+        self.assertIsNone(sidecar.model)
+
+    def test_each_worker_calls_the_scripts_on_step_end_once_for_each_step_since_it_joined(self):
+        class Steps(transformers.TrainerCallback):
+            def on_step_begin(self, *_, **__):
+                self.begun = True
+
+            def on_step_end(self, args, state, control, **_):
+                del self.begun
+                assert not control.should_save or state.global_step % 5 == 0
+                seen.append((state.global_step, state.epoch))
+
+        for chief, last in ((True, 40), (False, 39)):
+            seen = []
+            with (self.job(batches(3, 4, 19, 19, 19, 27, 33, chief=chief), end(40, chief, finalizes=chief)),
+                  contextlib.suppress(SystemExit)):
+                self.train([Steps()], **STEPS)
+            self.assertEqual(seen, [(step, step / 20) for step in range(4, last + 1)])
+
+    def test_a_callback_may_cancel_a_checkpoint(self):
+        class Late(transformers.TrainerCallback):
+            def on_step_end(self, args, state, control, **_):
+                control.should_save &= state.global_step > 20
+
+        with self.job(batches(0, 6, 11, 22, 26), end(40)):
+            self.train([Late()], **STEPS)
+        self.assertEqual(saved(), [25, 40])
+
+    def test_metrics_that_are_no_numbers_are_left_out_of_the_result(self):
+        with self.job(batches(0, 12, 25), end(40)) as sidecar:
+            self.train(scores=[[0.5, 1.0], {"a": 1}, "text", None], eval_strategy="steps", eval_steps=10)
+        self.assertEqual(sidecar.result, {"loss": 1.0})
 
     def test_a_script_that_trains_again_after_the_job_is_warned_once(self):
         with self.job(batches(0), end(40)), warnings.catch_warnings(record=True) as warned:

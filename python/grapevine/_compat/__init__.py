@@ -6,11 +6,12 @@ Each module lists the names that it needs, and has a `check` that runs when a jo
 import contextlib
 import importlib
 import inspect
+import os
 import re
-import warnings
+import sys
 import weakref
-from collections.abc import Iterable, Iterator
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, NamedTuple, NoReturn
 
 from .._types import Unsupported
 
@@ -28,7 +29,7 @@ class Library(NamedTuple):
     newest: str
 
     def check(self, names: Iterable[str]) -> None:
-        """Raises if a name is missing, and warns once of an untested version. Names are like "nn:Module._buffers"."""
+        """Raises if a name is missing, and logs an untested version once. Names are like "nn:Module._buffers"."""
         installed, library = importlib.import_module(self.package).__version__, self.package.partition(".")[0]
         tested = self.oldest if self.oldest == self.newest else f"{self.oldest} to {self.newest}"
         if missing := [name.replace(":", ".").lstrip(".") for name in names if not self._has(name)]:
@@ -36,7 +37,7 @@ class Library(NamedTuple):
                               f"a tested version ({tested}) or upgrade grapevine")
         if not _minor(self.oldest) <= _minor(installed) <= _minor(self.newest) and library not in _warned:
             _warned.add(library)
-            warnings.warn(f"grapevine is tested with {library} {tested}, but {installed} is installed", stacklevel=2)
+            print(f"grapevine is tested with {library} {tested}, but {installed} is installed", file=sys.stderr)
 
     def _has(self, name: str) -> bool:
         module, _, path = name.partition(":")
@@ -103,6 +104,19 @@ def changed(owner: Any, **values: Any) -> Iterator[None]:
             undo.callback(force, owner, name, getattr(owner, name))
             force(owner, name, value)
         yield
+
+
+def before_os_exit(action: Callable[[int], None]) -> None:
+    """Makes `os._exit` call `action` with the status first, since it skips `atexit`. This is never undone."""
+    exit_at_once = os._exit
+
+    def exit_after_action(status: int) -> NoReturn:
+        try:
+            action(status)
+        finally:
+            exit_at_once(status)
+
+    force(os, "_exit", exit_after_action)
 
 
 def subclass(kind: type, **members: Any) -> type:

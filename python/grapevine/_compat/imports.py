@@ -14,16 +14,26 @@ def after_import(module: str, action: Callable[[], object]) -> None:
         action()
         return
 
+    searching = False
+
     def find_spec(name: str, *_: Any) -> Any:
-        if name != module:
+        """A library may also call it only to ask whether the module exists."""
+        nonlocal searching
+        if name != module or searching:
             return None
-        sys.meta_path.remove(finder)
-        if (spec := importlib.util.find_spec(name)) is not None and spec.loader is not None:
+        searching = True
+        try:
+            spec = importlib.util.find_spec(name)
+        finally:
+            searching = False
+        if spec is not None and spec.loader is not None:
             execute = spec.loader.exec_module
 
             def exec_module(imported: types.ModuleType) -> None:
                 execute(imported)
-                action()
+                if finder in sys.meta_path:
+                    sys.meta_path.remove(finder)
+                    action()
 
             force(spec.loader, "exec_module", exec_module)
         return spec

@@ -1,16 +1,18 @@
 """Lightning's private names and patches: the counters of its loops, and what only rank 0 does."""
 
+import contextlib
 import csv
 import math
 import pathlib
 import sys
 import warnings
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 import torch
 from lightning_utilities.core.rank_zero import rank_zero_only
 
-from . import Library, patch, subclass
+from . import Library, changed, patch, subclass
 
 if TYPE_CHECKING or "pytorch_lightning" not in sys.modules or "lightning.pytorch" in sys.modules:
     import lightning.pytorch as pl
@@ -21,7 +23,7 @@ __all__ = ["pl"]
 
 LIGHTNING = Library("lightning", "2.6", "2.6")._replace(package=pl.__name__)
 _NAMES = [f"{owner}.{name}" for owner, names in {
-    ":Trainer": "_logger_connector",
+    ":Trainer": "_logger_connector", ":LightningModule": "_current_fx_name",
     "callbacks:ModelCheckpoint": "_every_n_train_steps",
     "callbacks:StochasticWeightAveraging": "_average_model _init_n_averaged _latest_update_epoch _scheduler_state "
                                            "_swa_scheduler _model_contains_batch_norm _max_epochs",
@@ -63,6 +65,9 @@ class FitLoop:
 
     def loaders(self) -> list[Any]:
         return list(self._fit._combined_loader.flattened)
+
+    def replace_loader(self, old: Any, new: Any) -> None:
+        self._fit._combined_loader.flattened = [new if each is old else each for each in self.loaders()]
 
     def batches_done(self) -> int:
         return int(self._batches.total_batch_idx) + 1
@@ -169,6 +174,11 @@ class WeightAverage:
         self.callback._latest_update_step = step
 
 
+def in_hook(module: Any, name: str) -> contextlib.AbstractContextManager[None]:
+    """Within, the module's `log` behaves as it does in the hook of this name."""
+    return changed(module, _current_fx_name=name)
+
+
 def set_rank(trainer: Any, rank: int) -> None:
     """Loggers, checkpoints and progress bars write only where this is 0."""
     def setup_environment(strategy: Any) -> None:
@@ -181,14 +191,25 @@ def set_rank(trainer: Any, rank: int) -> None:
 
 
 class _Metrics(dict[str, torch.Tensor]):
+    def __init__(self, known: dict[str, torch.Tensor], on_missing: Callable[[str], None] = lambda _: None) -> None:
+        super().__init__(known)
+        self._on_missing = on_missing
+
     def __missing__(self, name: str) -> torch.Tensor:
-        return torch.tensor(math.nan)  # a hook asks for a metric that the chief has not published yet
+        """A hook asks for a metric that the chief has not published yet."""
+        self._on_missing(name)
+        return torch.tensor(math.nan)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy is a plain dict."""
+        return dict, (dict(self),)
 
 
-def enable_monitors(trainer: Any, monitors: list[Any], enabled: bool) -> None:
+def enable_monitors(trainer: Any, monitors: list[Any], enabled: bool, on_missing: Callable[[str], None]) -> None:
     """These callbacks would fail on a worker that does not validate."""
     connector = trainer._logger_connector
-    connector._callback_metrics = (dict if enabled else _Metrics)(connector._callback_metrics)
+    known = connector._callback_metrics
+    connector._callback_metrics = dict(known) if enabled else _Metrics(known, on_missing)
     for each in monitors:
         for hook in (name for name in dir(type(each)) if name.startswith("on_")):
             if enabled:

@@ -7,7 +7,7 @@ import sys
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from typing import Any, TypeVar, cast
 
 import torch
 
@@ -15,8 +15,10 @@ from . import Library, patch, until_job_ends
 
 TORCH = Library("torch", "2.4", "2.15")
 _NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
-          "nn.modules.batchnorm:_BatchNorm", "optim:Optimizer._optimizer_step_post_hooks")
+          "nn.modules.batchnorm:_BatchNorm", "nn.modules.batchnorm:_NormBase",
+          "optim:Optimizer._optimizer_step_post_hooks")
 _COMPILER_NAMES = ("_dynamo.eval_frame:OptimizedModule._orig_mod",)
+_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 
 def check() -> None:
@@ -36,6 +38,15 @@ def batch_norms(model: torch.nn.Module) -> list[Any]:
     """The layers that use running statistics."""
     return [each for each in model.modules()
             if isinstance(each, torch.nn.modules.batchnorm._BatchNorm) and each.track_running_stats]
+
+
+def keeps_statistics(module: torch.nn.Module) -> bool:
+    """Whether it is a layer of PyTorch whose buffers are running statistics."""
+    return isinstance(module, torch.nn.modules.batchnorm._NormBase) or type(module).__module__.startswith("torch.ao.")
+
+
+def buffers_that_ddp_ignores(model: torch.nn.Module) -> set[str]:
+    return {plain_name(name) for name in getattr(model, "_ddp_params_and_buffers_to_ignore", ())}
 
 
 def has_process_group() -> bool:
@@ -81,40 +92,54 @@ def without_hooks_or_collectives() -> Iterator[None]:
         yield
 
 
-def around_step(optimizer: Any, before: Callable[[], Callable[[], None] | None], after: Callable[[], None]) -> None:
-    """Calls these in each `optimizer.step()` until the job ends, also for a wrapper that has no hooks.
+def never_compiled(function: _Function) -> _Function:
+    """For a hook that torch.compile would trace as a part of the script's function. Optimisers import the compiler."""
+    return cast(_Function, torch.compiler.disable(function)) if "torch._dynamo" in sys.modules else function
 
-    `before` may return a function to call when the gradients exist: at once, or after each call of the step's closure.
-    """
-    def prepare(_: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[tuple[Any, ...], dict[str, Any]]:
-        if (action := before()) is None:
-            return args, kwargs
-        closure = next((each for each in (*args, kwargs.get("closure")) if callable(each) and each is not optimizer),
-                       None)
-        if closure is None:
-            action()
-            return args, kwargs
 
-        def extended(*arguments: Any, **options: Any) -> Any:
-            loss = closure(*arguments, **options)
-            action()
-            return loss
-
-        return (tuple(extended if each is closure else each for each in args),
-                {name: extended if each is closure else each for name, each in kwargs.items()})
-
+def around_step(optimizer: Any, before: Callable[[], None], after: Callable[[], None]) -> None:
+    """Calls these in each `optimizer.step()` until the job ends, also for a wrapper that has no hooks."""
+    first: Callable[..., None] = never_compiled(lambda *_: before())
+    last: Callable[..., None] = never_compiled(lambda *_: after())
     if hasattr(optimizer, "_optimizer_step_post_hooks"):
-        until_job_ends(optimizer.register_step_pre_hook(prepare), optimizer.register_step_post_hook(lambda *_: after()))
+        until_job_ends(optimizer.register_step_pre_hook(first), optimizer.register_step_post_hook(last))
         return
     step = optimizer.step
 
     def hooked(*args: Any, **kwargs: Any) -> Any:
-        args, kwargs = prepare(optimizer, args, kwargs)
+        first()
         loss = step(*args, **kwargs)
-        after()
+        last()
         return loss
 
     patch(optimizer, "step", hooked)
+
+
+class ForwardHook:
+    """Calls a function before the forward pass of every module, while it is switched on and until the job ends."""
+
+    def __init__(self, action: Callable[[], None]) -> None:
+        self._action: Callable[[], None] | None = action
+        self._handle: Any = None
+        until_job_ends(self)
+
+    def switch(self, on: bool) -> None:
+        """It stays off in a script that compiles, since a global hook would make that compile again."""
+        if not on and self._handle is not None:
+            self._handle.remove()
+            self._handle = None
+        elif on and self._handle is None and (action := self._action) is not None and not _has_compiled():
+            self._handle = torch.nn.modules.module.register_module_forward_pre_hook(
+                lambda *_: None if torch.compiler.is_compiling() else action())
+
+    def remove(self) -> None:
+        self.switch(False)
+        self._action = None
+
+
+def _has_compiled() -> bool:
+    counters = getattr(sys.modules.get("torch._dynamo.utils"), "counters", {})
+    return bool(counters.get("frames") or counters.get("stats", {}).get("unique_graphs"))
 
 
 def apply_pairs(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]], **options: float) -> None:
@@ -132,11 +157,11 @@ def apply_pairs(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]], 
         together([target for target, _ in alike], [value for _, value in alike], **options)
 
 
-def intercept_scheduler_steps(handle: Callable[[Any], bool]) -> None:
-    """Makes `step()` of every scheduler call `handle` first, and do nothing else if that returns True."""
+def intercept_scheduler_steps(handle: Callable[[Any, Callable[[], None], bool], None]) -> None:
+    """Replaces `step` of every scheduler. `handle` gets the scheduler, the call, and whether that has arguments."""
     def intercepted(step: Callable[..., None]) -> Callable[..., None]:
-        return functools.wraps(step)(lambda scheduler, *args, **kwargs: (
-            None if not (args or kwargs) and handle(scheduler) else step(scheduler, *args, **kwargs)))
+        return functools.wraps(step)(never_compiled(lambda scheduler, *args, **kwargs: handle(
+            scheduler, lambda: step(scheduler, *args, **kwargs), bool(args or kwargs))))
 
     kinds = [torch.optim.lr_scheduler.LRScheduler]
     for kind in kinds:

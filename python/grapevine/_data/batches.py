@@ -1,5 +1,6 @@
 """The batches that the job assigns to this worker, and the epoch that the worker is in."""
 
+import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
@@ -18,6 +19,7 @@ from .stream import Stream
 # One request asks for batches that take about this long together: an answer takes up to half a millisecond while
 # PyTorch keeps all cores busy.
 _ASK_SECONDS = 0.04
+_HELD_SECONDS = 0.05  # between two requests while the worker must not start a batch
 
 
 class Source(NamedTuple):
@@ -30,8 +32,12 @@ class Source(NamedTuple):
 class Batches:
     """A batch is drawn by the sidecar, prepared by the loader, delivered to the script, and done after a step."""
 
-    def __init__(self, connection: Connection, replica: Replica) -> None:
+    def __init__(self, connection: Connection, replica: Replica,
+                 end_iteration: Callable[[], None] = lambda: None) -> None:
+        """`end_iteration` is called whenever the script comes for its next batch."""
         self._connection, self._group, self._replica = connection, connection.group, replica
+        self._end_iteration = end_iteration
+        self.is_held: Callable[[], bool] = lambda: False  # whether this worker has to wait before its next step
         self.ranks, self._activity = connection.group.ranks, connection.activity
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.order: Order | None = None  # of the script's own sampler
@@ -98,7 +104,6 @@ class Batches:
             seed = self._group.agree(self.order.seed)
             self.order.reseed(seed, self.order.seed - seed if plan.parts == 1 else 0)
         if self.stream is not None:
-            self._connection.wait_for_id()
             self.stream.begin(self._connection.settings.get("own_shards", self.own_shards))
         seed_for_this_worker(self._generator)
         return {"samples": plan.samples, "batch_size": plan.batch_size, "processes": plan.parts,
@@ -144,18 +149,24 @@ class Batches:
         number = self._pass = self.passes = self.passes + 1
         self._taken_before_pass = self.taken
         try:
+            self._end_iteration()  # the script may have left its last pass early
             while (draw := self.peek(wait=True)) is not None and draw.epoch <= self.epoch:
-                yield from self._activity.watch(source.available)
+                yield from self._serve(source)
             if self.needs_batch:
                 self.needs_batch, self.extra = False, True
                 self._extra_draws = [self.plan.extra_draw(self.epoch, self.passes)]
-                yield from self._activity.watch(source.available)
+                yield from self._serve(source)
             self.training = False
         finally:
             if self._pass == number:
                 self._end_pass()
             if not self.in_pass:
                 source.end_pass()
+
+    def _serve(self, source: Source) -> Iterator[Any]:
+        for batch in self._activity.watch(source.available):
+            yield batch
+            self._end_iteration()
 
     def peek(self, wait: bool, want: int = 1) -> Draw | None:
         """The next batch to prepare. None if there is none now or, with `wait`, if there will never be one."""
@@ -188,6 +199,10 @@ class Batches:
         with self._connection.uninterrupted():
             self._replica.sync.note_batch()
         while not self._may_start and not self.over:
+            if self._must_wait():
+                with self._connection.uninterrupted():
+                    self._replica.sync.flush()
+                time.sleep(_HELD_SECONDS)
             self._ask(0, wait=False)
         if self.over:
             return False
@@ -199,6 +214,9 @@ class Batches:
         self.taken += 1
         self.needs_batch = False
         return True
+
+    def _must_wait(self) -> bool:
+        return not self._delivered and self.is_held()
 
     def note_step(self) -> None:
         self._since_message += self._delivered
@@ -241,7 +259,8 @@ class Batches:
         at_once = max(1, min(MOST_DRAWS, int(_ASK_SECONDS / seconds) if seconds else 1))
         if self.ranks.size > 1:
             self._group.send({"kind": "status"})
-        self._report({"kind": "next", "start": at_once, "want": min(MOST_DRAWS, max(want, at_once)), "wait": wait})
+        start, want = (0, want) if self._must_wait() else (at_once, max(want, at_once))
+        self._report({"kind": "next", "start": start, "want": min(MOST_DRAWS, want), "wait": wait})
         self._group.wait_for("next")
 
     def ask_if_over(self) -> bool:

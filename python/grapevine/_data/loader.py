@@ -167,6 +167,26 @@ def lease_in_place(assigned: Batches, loader: Any) -> None:
     redirect(loader, lambda: assigned.iterate(source, own), assign=patch)
 
 
+class _Batches(_Wrapper, IterableDataset[Any]):
+    def __iter__(self) -> Iterator[Any]:
+        yield from self._wrapped
+
+    def __len__(self) -> int:
+        return len(self._wrapped)
+
+
+class IterableLoader(DataLoader[Any]):
+    """Makes a stream of any other iterable of batches. It has the attributes of that too."""
+
+    def __init__(self, batches: Iterable[Any]) -> None:
+        super().__init__(_Batches(batches), batch_size=None, collate_fn=lambda batch: batch)
+
+    def __getattr__(self, name: str) -> Any:
+        if "dataset" not in vars(self):
+            raise AttributeError(name)
+        return getattr(self.dataset, name)
+
+
 def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
     """A DataLoader whose samples are divided among all workers."""
     check_loader(dataset, batch_size, options)

@@ -24,6 +24,7 @@ def _connect() -> Worker:
     from . import launcher
     from .worker import Worker
 
+    launcher.check_no_result()
     launcher.restore_sigterm()
     worker = Worker()
     launcher.register(worker.connection.group.ranks.size)

@@ -68,6 +68,10 @@ class Chief:
             connection.is_chief = False
             self._change_role(False)
 
+    def may_write(self) -> bool:
+        """Like `keep_role`, but a single rank may ask."""
+        return bool(self.active) and self._connection.may_write()
+
     def check_role(self) -> None:
         """Like `keep_role`, for the start of a step, during which the chief can lose its role."""
         self.keep_role()
@@ -81,7 +85,7 @@ class Chief:
         """Call it only when all that is due at `step` has been done."""
         if self.active and self._changed:
             self._changed, self._published = False, self._done
-            self._connection.publish(json.dumps(self.state()))
+            self._connection.publish(json.dumps(self.state(), default=float))
 
     def advance(self, stops: Iterable[int] = ()) -> int:
         """Moves `step` to the job's step, and returns it. Call it after `Clock.advance`.

@@ -32,8 +32,22 @@ def last_multiple(step: int, every: int, after: int = 0) -> int:
 
 
 class Clock:
+    """Each loop has one. It is the only place that turns the job's batches into steps."""
+
     def __init__(self, batches: Batches, steps: Steps, step: int) -> None:
         self._batches, self.steps, self.step = batches, steps, step
+        self.loads = 0  # of a state since the loop began; the job may have gone back to a checkpoint with each
+        self._rewound_at = 0
+
+    @property
+    def reported(self) -> int:
+        """The steps that all workers have finished, as far as this one knows. Unlike `step`, it may decrease."""
+        return self.steps.made_by(self._batches.done_by_job())
+
+    @property
+    def first(self) -> int:
+        """The step at which the script's loop begins. That of the job's first worker may be lower than this one's."""
+        return min(self.steps.made_by(self._batches.plan.before), self.reported)
 
     @property
     def over(self) -> bool:
@@ -42,7 +56,7 @@ class Clock:
 
     @property
     def interrupted(self) -> bool:
-        return self.over and self.steps.made_by(self._batches.done_by_job()) < self.steps.total
+        return self.over and self.reported < self.steps.total
 
     @property
     def epoch(self) -> int:
@@ -66,9 +80,16 @@ class Clock:
         draw = self._batches.peek(wait=True)
         return self.over or draw is None or draw.epoch > self._batches.epoch
 
-    def go_back(self) -> None:
-        """The job has resumed from a checkpoint. The next `advance` moves to the first step after it."""
-        self.step = self.steps.made_by(self._batches.done_by_job()) - 1
+    def rewind(self) -> bool:
+        """True once after a state was loaded. `step` is then the one before the job's, so that this is due again."""
+        if self._rewound_at == self.loads:
+            return False
+        self._rewound_at, self.step = self.loads, self.reported - 1
+        return True
+
+    def follow(self) -> None:
+        """Like `advance`, for a loop whose epochs may differ from the job's. It stays below the last step."""
+        self.step = max(self.step, min(self.reported, self.steps.total - 1))
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         """Updates `step` after `own` steps of this worker.
@@ -76,7 +97,7 @@ class Clock:
         `step` is an estimate until the job is over, and never decreases. It reaches the end of the epoch only with
         `ends_epoch`, since a loop that sees its last step stops.
         """
-        step = self.steps.made_by(self._batches.done_by_job())
+        step = self.reported
         if not self.over:
             end = min(self.epoch_start + self.steps.per_epoch, self.steps.total)
             step = end if ends_epoch else min(max(step, self.epoch_start, self.step + own), end - 1)

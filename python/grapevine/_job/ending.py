@@ -7,7 +7,6 @@ import os
 import signal
 import threading
 import time
-import warnings
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -22,6 +21,7 @@ from .._sidecar.connection import Connection
 from .._sidecar.protocol import Message
 from .._weights.health import are_finite
 from .._weights.replica import Replica
+from . import launcher
 from .recovery import Recovery
 
 _STATISTICS_BATCHES = 100  # that normalisation statistics are estimated from
@@ -55,6 +55,7 @@ class Ending:
         check_finish(self._replica.began, self._finished)
         self._finished = True
         self._connection.activity.enter(Place.OTHER)
+        self._replica.check()
         self._batches.finish()
         self._group.wait_for("finalize")
         self._replica.sync.buffer.take()
@@ -77,17 +78,20 @@ class Ending:
     def _submit(self, result: Message) -> None:
         if not self._recovery.has_finite_weights():
             self.restore_average()
-            warnings.warn("the evaluation has left weights that are not finite, so the final model is the one from "
-                          "before it", stacklevel=2)
+            self._connection.warn("EvaluationNotFinite", "the evaluation has left weights that are not finite, so the "
+                                  "final model is the one from before it")
         self._replica.sync.write(final=True)
         self._submitted = True
         if not math.isfinite(result.get("loss", 0)):
+            self._connection.warn("FinalLossNotFinite", f"the final loss is {result['loss']}, although the final "
+                                  "weights are finite; look for batches without targets in the evaluation")
             result = {**result, "loss": None}  # JSON has no NaN
         self._group.send({"kind": "finalized", **result})
         try:
             self._group.wait_for("saved")
         except SystemExit as stop:  # with a status of 0, the job might take the rest of the script for done
             raise SystemExit(stop.code or "grapevine: the job removed this worker before it had finished") from None
+        launcher.note_result()
         undo_patches()
 
     def leave(self) -> None:
@@ -122,13 +126,13 @@ class Ending:
 class Statistics:
     """Estimates BatchNorm's statistics again at the end: their average is not right for the averaged model."""
 
-    def __init__(self, models: list[torch.nn.Module]) -> None:
-        self._models = models
+    def __init__(self, connection: Connection, models: list[torch.nn.Module]) -> None:
+        self._connection, self._models = connection, models
         self._tracked = {layer: int(layer.num_batches_tracked or 0) for model in models for layer in batch_norms(model)}
 
     def estimate(self, batches: Iterable[Any] | None, restore: Callable[[], None]) -> None:
         """`restore` sets the models back if that fails."""
-        for model in self._models:
+        for model in self._models if self._connection.had_peers else ():
             # Layers that the script keeps in eval() have trained with their statistics, so those stay.
             layers = [each for each in batch_norms(model) if int(each.num_batches_tracked or 0) != self._tracked[each]]
             if not layers or batches is None:
@@ -137,12 +141,14 @@ class Statistics:
                 self._run(model, layers, batches)
             except Exception as error:  # the model may need other arguments
                 restore()
-                warnings.warn("BatchNorm statistics are averaged over the workers and not estimated again, because the "
-                              f"model cannot be called with the loader's batches ({error!r})", stacklevel=2)
+                self._warn(f"the model cannot be called with the loader's batches ({error!r})")
             if not are_finite(each for layer in layers for each in layer.buffers()):
                 restore()
-                warnings.warn("BatchNorm statistics are averaged over the workers, because their new estimate is not "
-                              "finite", stacklevel=2)
+                self._warn("their new estimate is not finite")
+
+    def _warn(self, cause: str) -> None:
+        self._connection.warn("StatisticsNotEstimated", "BatchNorm statistics are averaged over the workers and not "
+                              f"estimated again, because {cause}")
 
     @staticmethod
     @torch.no_grad()

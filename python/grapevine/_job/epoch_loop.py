@@ -6,7 +6,8 @@ from .._data.batches import Batches
 from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._weights.replica import Replica
-from .clock import Clock, Steps
+from .clock import Clock
+from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
 from .transfer import StateTransfer
 
@@ -19,45 +20,67 @@ class EpochLoop:
     """
 
     def __init__(self, connection: Connection, replica: Replica, batches: Batches, transfer: StateTransfer,
-                 steps: Steps) -> None:
-        self._connection, self._replica, self._batches, self._transfer = connection, replica, batches, transfer
-        self._clock = Clock(batches, steps, -1)
-        self.chief = ScriptChief(connection, self._clock, transfer.carry)
+                 clock: Clock, chief: ScriptChief, schedules: LoopSchedules) -> None:
+        self._connection, self._replica, self._batches, self._state = connection, replica, batches, transfer.epochs
+        self._clock, self.chief = clock, chief
+        self._schedules, self._epoch_schedules = schedules, EpochSchedules(transfer.carry)
         self.epoch = batches.epoch  # that the script sees
         self.running = False
-        self.repeats = False  # the script has been in this epoch before, or has skipped it
         self._left_turns = False  # the loop has ended here, and the last turn was another worker's
         self._answer: bool | None = None  # of the last `turn` in this epoch
         self._asked = False  # this rank has called `turn`
         self._all_ranks_ask = False  # as of the last epoch
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
-        self._went_back = False
+        if connection.settings.get("wait_for_turns", True):
+            batches.is_held = self._waits_for_chief
 
     @property
     def step(self) -> int:
-        return self._clock.steps.made_by(self._batches.done_by_job()) if self._batches.over else max(self.chief.step, 0)
+        return self._clock.reported if self._clock.over else max(self.chief.step, 0)
 
     def run(self, count: int) -> Iterator[int]:
         self.running = True
         try:
-            for number, epoch in enumerate(self._transfer.epochs(count, lambda: self._next_turn(count))):
+            for number, epoch in enumerate(self._epochs(count)):
                 if number == 0:
                     self._begin(epoch)
                 yield from self._run_epoch(epoch)
-                self.repeats = True
+                self._schedules.repeats = True
                 while (missed := self._next_turn(count)) <= epoch:
                     self._batches.begin_epoch(self._batches.epoch)
                     yield from self._run_epoch(missed)
-                self.repeats = False
+                self._schedules.repeats = False
             self._left_turns = not self.chief.active
         finally:
-            self.running = self.repeats = False
+            self.running = self._schedules.repeats = False
+
+    def _epochs(self, count: int) -> Iterator[int]:
+        """Those in which this worker has batches or a turn. Schedulers that count epochs are kept at the job's."""
+        batches, state, schedules = self._batches, self._state, self._epoch_schedules
+        last = batches.epoch - 1  # that of a donor, of a checkpoint, or of the script's own start
+        own_start, loads = not state.received, self._clock.loads
+        while ((draw := batches.peek(wait=True)) is not None
+               or max(self._next_turn(count), last + 1) < batches.epochs_begun()):
+            epoch = min(draw.epoch if draw is not None else count, self._next_turn(count))
+            if own_start:  # that of the job may be lower
+                last, own_start = min(last, epoch - 1), False
+            went_back, loads = loads != self._clock.loads, self._clock.loads  # those batches are trained on again
+            due = min(last + 1, count - 1) if went_back else last + 1
+            if due >= count:
+                return
+            if state.loaded_schedulers is not None and (not went_back or epoch == batches.epoch):
+                schedules.undo_last_step(state.loaded_schedulers)
+            state.loaded_schedulers = None
+            batches.begin_epoch(last := max(epoch, due))
+            schedules.skip(due, last)
+            state.schedulers = schedules.snapshot(last)
+            yield last
+        schedules.skip(last + 1, batches.done_by_job() // batches.plan.batches)
 
     def _begin(self, epoch: int) -> None:
         """The job's progress is known now. Its first worker may have had a lower start than this one."""
-        batches, turn = self._batches, self._transfer.turn
-        self.chief.turn = self._transfer.turn = min(self.epoch, epoch) if turn is None else turn
-        self._clock.step = self._clock.steps.made_by(min(batches.plan.before, batches.done_by_job())) - 1
+        self.chief.turn = self._state.turn = min(self.epoch, epoch) if self._state.turn is None else self._state.turn
+        self._clock.step = self._clock.first - 1
         self.chief.go_back()
         self._advance()
 
@@ -67,7 +90,7 @@ class EpochLoop:
     def _run_epoch(self, epoch: int) -> Iterator[int]:
         chief, group = self.chief, self._connection.group
         self.epoch, self._answer = epoch, None
-        if chief.takes_turns and chief.active and (self.repeats or not self._batches.has_batch()):
+        if chief.takes_turns and chief.active and (self._schedules.repeats or not self._batches.has_batch()):
             with self._connection.uninterrupted():
                 self._replica.sync.fetch()  # which a step would do
         self._batches.needs_batch = True
@@ -84,12 +107,11 @@ class EpochLoop:
             chief.end_turn()
         chief.update()
         self._connection.activity.enter(Place.OTHER)
-        self._transfer.turn = chief.turn
+        self._state.turn = chief.turn
 
     def turn(self) -> bool:
         self._asked = True
-        self._answer = (bool(self.chief.active) and self._connection.is_chief and self.chief.turn == self.epoch
-                        and self._connection.activity.begin_evaluation())
+        self._answer = self.chief.turn == self.epoch and self.chief.begin_turn()
         return self._answer
 
     def is_last_turn(self) -> bool:
@@ -111,15 +133,19 @@ class EpochLoop:
             self._advance()
 
     def _advance(self) -> None:
-        clock = self._clock
-        if self._went_back:
-            self._went_back = False
-            clock.go_back()
+        if self._clock.rewind():
             self.chief.go_back()
-        # The estimate stays below the last step, since a loop that sees that may stop.
-        clock.step = max(clock.step, min(clock.steps.made_by(self._batches.done_by_job()), clock.steps.total - 1))
+        self._clock.follow()
         self.chief.next_step()
 
-    def go_back(self) -> None:
-        """The job resumes from a checkpoint."""
-        self._went_back = True
+    def _waits_for_chief(self) -> bool:
+        """Otherwise its turns for earlier epochs would all have the final model."""
+        connection, chief = self._connection, self.chief
+        if not (self.running and connection.chief_evaluates) or connection.is_chief:
+            return False
+        chief.update()
+        if waits := chief.takes_turns and self._clock.reported >= (chief.turn + 2) * self._clock.steps.per_epoch:
+            connection.warn("WaitsForTurns", "the code under turn() takes longer than an epoch, so the other workers "
+                            "wait for the chief; make it shorter, or use --set script.waitForTurns=false to give it "
+                            "models of later epochs")
+        return waits

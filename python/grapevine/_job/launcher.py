@@ -8,6 +8,7 @@ to the job. They leave it and exit, and then the launcher exits as usual.
 import contextlib
 import os
 import pathlib
+import re
 import signal
 import socket
 import sys
@@ -16,20 +17,39 @@ from typing import NoReturn
 
 from .._sidecar.process import under_torchrun
 from .._sidecar.protocol import close_in_children, is_of_this_user, peer_pid, pod_address, readable
+from .._types import Error
 
 _STARTUP = str(pathlib.Path(__file__).absolute().with_name("startup"))
+_SEVERAL_NODES = re.compile(r"(?<!\S)--(nnodes|num[-_]machines)[= ](?!1(:1)?(?!\S))")
 _PASSED_ON = {signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2}
 
 _handler: Callable[..., None] | None = None  # of SIGTERM, while a script may be a launcher
 _registration: socket.socket | None = None
 
 
-def prepare_environment() -> None:
-    """For child processes."""
+def prepare_environment(arguments: list[str]) -> None:
+    """For the child processes of this command."""
     others = [each for each in [os.environ.get("PYTHONPATH")] if each]
     os.environ["PYTHONPATH"] = os.pathsep.join([_STARTUP, *others])
     # torchrun then picks a free port, also under `accelerate launch`. Workers of one node would all take 29500.
-    os.environ.setdefault("PET_STANDALONE", "1")
+    if not _SEVERAL_NODES.search(" ".join(arguments)):
+        os.environ.setdefault("PET_STANDALONE", "1")
+    if "GRAPEVINE_RESULTS" not in os.environ:
+        os.environ["GRAPEVINE_RESULTS"] = f"/proc/{os.getpid()}/fd/{os.memfd_create('grapevine-results')}"
+
+
+def note_result() -> None:
+    """This process has given the job its result."""
+    with contextlib.suppress(KeyError, OSError), open(os.environ["GRAPEVINE_RESULTS"], "a") as results:
+        print(os.environ["GRAPEVINE_POD_UID"], file=results)
+
+
+def check_no_result() -> None:
+    """Before a process connects. It would be told that the job is over, and exit with 0 without having trained."""
+    with contextlib.suppress(KeyError, OSError):
+        if os.environ["GRAPEVINE_POD_UID"] in pathlib.Path(os.environ["GRAPEVINE_RESULTS"]).read_text().splitlines():
+            raise Error("another process of this worker has already trained the job, so its result is not of this "
+                        "model; start a process that trains a model of its own without the variable GRAPEVINE_HUB")
 
 
 def register(ranks: int) -> None:

@@ -1,8 +1,6 @@
 """How a worker trains on after its update was discarded, or after its state was found not to be finite."""
 
 import os
-import warnings
-from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -11,9 +9,10 @@ from .._compat import shards
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Message
 from .._types import Error
-from .._weights.buffer import model_tensors
 from .._weights.health import are_finite, has_finite_state, is_nan, tensors_in
 from .._weights.replica import Replica
+from .._weights.tensors import model_tensors
+from .transfer import StateTransfer
 
 _MOST_WAITS = 2  # for finite weights: the buffer may have to come back before it can take the bad ones to the sidecar
 
@@ -24,39 +23,29 @@ class Recovery:
     All ranks call each method, and get the same result.
     """
 
-    def __init__(self, connection: Connection, replica: Replica, send_state: Callable[[Message], None]) -> None:
-        """`send_state` gets the sidecar's requests for the state, at a time when that is finite."""
-        self._connection, self._group, self._replica = connection, connection.group, replica
-        self._send_state = send_state
-        self._carry: list[Any] = []
-        self._extras: dict[str, Any] = {}
-        self._numbers: list[Any] = []  # of `carry`, when training began
-        self.has_nan = False  # a tensor that workers do not average began with a NaN, so those are not checked
+    def __init__(self, connection: Connection, replica: Replica, transfer: StateTransfer) -> None:
+        """It answers the sidecar's requests for the state, at a time when that is finite."""
+        self._group, self._replica, self._transfer = connection.group, replica, transfer
+        self._numbers: list[Any] = []  # of `carry`, when the weights were last known to be finite
+        self._with_nan: set[str] = set()  # the tensors that had one at that time, which is what the script means
         self._resets = 0  # that the sidecar has not counted
         self._requests: list[Message] = []  # for the state; they wait while the weights are not finite
         self._waits = 0  # times that they have waited for the buffer
         self._over = False  # the job has no more batches, so the buffer may not come back
-        self._warned: set[str] = set()
-        connection.on("box", self._before_weights)
+        self._warn = connection.log_once  # the job learns of these cases from the sidecar
         connection.on("next", self._on_next)
         connection.on("state", self._on_request)
 
-    def begin(self, carry: list[Any], extras: dict[str, Any]) -> None:
-        """Before the job's state is loaded. The arguments are those of `StateTransfer`."""
-        self._carry, self._numbers = carry, [_numbers_in(each.state_dict()) for each in carry]
-        self.has_nan = not self._group.meet(self._tensor_with_nan() is None)
-        self._extras = extras
+    def note_healthy(self) -> None:
+        """No discarded update is in the state now: at the start, after a state was loaded, and when one is sent."""
+        self._numbers = [_numbers_in(each.state_dict()) for each in self._transfer.carry]
+        self._with_nan = set(self._tensors_with_nan())
 
-    def watch(self) -> None:
-        """After `Replica.begin`, whose handler has to take the weights first."""
-        self._connection.on("box", self._after_weights)
-        self._answer()
-
-    def _before_weights(self, message: Message) -> None:
+    def before_weights(self, message: Message) -> None:
         if message.get("discarded") and "file" not in message:  # a donor's state replaces this worker's
             self._replica.discard_steps()
 
-    def _after_weights(self, message: Message) -> None:
+    def after_weights(self, message: Message) -> None:
         if message.get("discarded"):
             self._warn("this worker's last update was discarded because it was too large or not finite; training "
                        "continues with the job's weights and a reset optimizer state")
@@ -81,11 +70,12 @@ class Recovery:
             self._waits += 1
             self._replica.sync.return_buffer()  # the sidecar discards the update
             return
-        finite = finite and self.repair()
+        if finite := finite and self.repair():
+            self.note_healthy()
         requests, self._requests, self._waits = self._requests, [], 0
         for request in requests:
             if finite:
-                self._send_state(request)
+                self._transfer.send(request, self.report())
                 continue
             if "file" in request:
                 os.close(request["file"])
@@ -100,7 +90,6 @@ class Recovery:
 
     def repair(self) -> bool:
         """Call it with finite weights. Returns whether the rest of the state is finite afterwards."""
-        self._check_others()
         if self._has_finite_optimizers():
             return True
         self._replica.reset_optimizers()
@@ -113,44 +102,35 @@ class Recovery:
         resets, self._resets = self._resets, 0
         return {"resets": resets} if resets else {}
 
-    def repair_numbers(self) -> None:
-        """A plain number in `carry` that has become NaN gets its initial value again."""
-        for each, initial in zip(self._carry, self._numbers, strict=False):
-            state = each.state_dict()
-            if (repaired := _without_nan(state, initial)) is not state:
-                each.load_state_dict(repaired)
-                self._warn(f"a number in the state of {type(each).__name__} was NaN, so it has its initial value again")
-
     def _has_finite_optimizers(self) -> bool:
         outer = self._replica.sync.outer
         return self._group.meet(all(has_finite_state(each) for each in self._replica.optimizers)
                                 and (outer is None or are_finite(outer.momentum)))
 
     def _check_others(self) -> None:
-        """Raises for a NaN in a tensor of which there is no good copy, such as a moving average of the weights."""
-        self.repair_numbers()
-        if self.has_nan:
-            return
-        name = self._tensor_with_nan()
+        """After a discarded update, which may have left a NaN in what the script computes from the weights.
+
+        A plain number in `carry` gets its last good value. For a tensor, such as a moving average, there is none.
+        """
+        for each, good in zip(self._transfer.carry, self._numbers, strict=False):
+            state = each.state_dict()
+            if (repaired := _without_nan(state, good)) is not state:
+                each.load_state_dict(repaired)
+                self._warn(f"a number in the state of {type(each).__name__} was NaN, so it has an earlier value again")
+        name = next((each for each in self._tensors_with_nan() if each not in self._with_nan), None)
         if not self._group.meet(name is None):
             raise Error(f"{name or 'a tensor of another rank'} has a NaN, and this worker has no good copy of it; its "
                         "replacement gets the state of another worker or of a checkpoint. If the NaN is intended, let "
                         "the tensor have one before training begins")
 
-    def _tensor_with_nan(self) -> str | None:
+    def _tensors_with_nan(self) -> list[str]:
         trained = {name for model in self._replica.models for name, each in model.named_parameters()
                    if each.requires_grad}
         tensors: dict[str, torch.Tensor] = {name: each for name, each in model_tensors(self._replica.models)
                                             if name not in trained}
-        tensors |= tensors_in([each.state_dict() for each in self._carry], "carry")
-        tensors |= tensors_in({name: each.state_dict() for name, each in self._extras.items()}, "extras")
-        return next((name for name, each in tensors.items() if is_nan(each)), None)
-
-    def _warn(self, text: str) -> None:
-        """Once for each text. Python's own filter forgets what it has shown whenever a state is checked."""
-        if self._group.ranks.rank == 0 and text not in self._warned:
-            self._warned.add(text)
-            warnings.warn(text, stacklevel=2)
+        tensors |= tensors_in([each.state_dict() for each in self._transfer.carry], "carry")
+        tensors |= tensors_in({name: each.state_dict() for name, each in self._transfer.extras.items()}, "extras")
+        return [name for name, each in tensors.items() if is_nan(each)]
 
 
 def _numbers_in(state: Any) -> Any:

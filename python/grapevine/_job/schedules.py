@@ -1,15 +1,19 @@
 """Keeps learning rate schedulers where they would be if one process had made the steps of all workers."""
 
+import copy
 import warnings
 from collections.abc import Callable
 from typing import Any
 
-from torch.optim.lr_scheduler import OneCycleLR
+from torch.optim.lr_scheduler import OneCycleLR, ReduceLROnPlateau
 
 from .._checks import is_scheduler
 from .._compat.torch import intercept_scheduler_steps
 from .._compat.wrappers import unwrap
 from .._data.batches import Batches
+from .._optimizers.schedule_free import PROGRESS
+from .._weights.state import decode, encode, settings_for
+from .clock import Clock
 
 
 def follow(scheduler: Any, due: int, step: Callable[[], Any] | None = None) -> None:
@@ -30,7 +34,7 @@ class Schedules:
     def __init__(self) -> None:
         self._added: dict[int, tuple[Any, Callable[[], int], Callable[[], Any] | None]] = {}  # by the scheduler's id()
         self._following = False
-        intercept_scheduler_steps(lambda scheduler: not self._following and self._on_step(scheduler))
+        intercept_scheduler_steps(self._intercept)
 
     def add(self, scheduler: Any, due: Callable[[], int], step: Callable[[], Any] | None = None) -> None:
         """`due` returns the scheduler's number of steps at the job's current progress."""
@@ -45,21 +49,87 @@ class Schedules:
         finally:
             self._following = False
 
-    def _on_step(self, scheduler: Any) -> bool:
+    def _intercept(self, scheduler: Any, step: Callable[[], None], has_arguments: bool) -> None:
+        if has_arguments or self._following or not self._takes_step(scheduler):
+            step()
+
+    def _takes_step(self, scheduler: Any) -> bool:
+        """Whether this object does what the script's call of `step()` is meant to do."""
         return id(scheduler) in self._added
 
 
-class BatchSchedules(Schedules):
+class Plateaus:
+    """Only the chief steps a ReduceLROnPlateau. The other workers multiply their rates by the same factors."""
+
+    def __init__(self, optimizers: list[Any]) -> None:
+        self._optimizers = optimizers
+        self.is_chief: Callable[[], bool] = lambda: True
+        self.on_step: Callable[[], None] = lambda: None
+        self.changes = 0  # of the rates, by what the chief has done
+        self._states: dict[str, Any] = {}  # by the optimiser's number: its scheduler's state, rates and factors
+        self._newer: set[str] = set()  # of these, those whose scheduler here does not have its state
+        self._stepping = False
+
+    def step(self, scheduler: Any, step: Callable[[], None]) -> None:
+        optimizer = unwrap(scheduler.optimizer)
+        number = next((str(at) for at, each in enumerate(self._optimizers) if each is optimizer), None)
+        if number is None or self._stepping:  # a subclass calls its base class
+            return step()
+        if not self.is_chief():
+            return
+        if number in self._newer:
+            self._newer.remove(number)
+            scheduler.load_state_dict({**scheduler.state_dict(), **decode(self._states[number]["progress"])})
+        before, self._stepping = [float(group["lr"]) for group in optimizer.param_groups], True
+        try:
+            step()
+        finally:
+            self._stepping = False
+        factors = zip(self._factors(number), before, optimizer.param_groups, strict=True)
+        progress = {name: getattr(scheduler, name) for name in ("best", "num_bad_epochs", "cooldown_counter")}
+        self._states[number] = {"progress": encode(progress),
+                                "rates": [float(group["lr"]) for group in optimizer.param_groups],
+                                "factors": [each * float(group["lr"]) / rate if rate else each
+                                            for each, rate, group in factors]}
+        self.on_step()
+
+    def follow(self, states: dict[str, Any]) -> None:
+        """`states`: the chief's `state_dict`."""
+        for number, state in states.items():
+            groups = self._optimizers[int(number)].param_groups
+            if state == self._states.get(number):
+                continue
+            self.changes += 1
+            for group, own, factor, rate in zip(groups, self._factors(number), state["factors"], state["rates"],
+                                                strict=True):
+                now = float(group["lr"])  # no factor leads away from 0, as in a warm-up
+                group.update(settings_for(group, {"lr": now * (factor / own) if now and own else rate}))
+        self.load_state_dict({**self._states, **states})
+
+    def _factors(self, number: str) -> list[float]:
+        ones = [1.0] * len(self._optimizers[int(number)].param_groups)
+        return list(self._states.get(number, {}).get("factors", ones))
+
+    def state_dict(self) -> dict[str, Any]:
+        return self._states
+
+    def load_state_dict(self, states: dict[str, Any]) -> None:
+        """With the optimisers' state, whose rates have these factors already."""
+        self._states, self._newer = copy.deepcopy(states), set(states)
+
+
+class LoopSchedules(Schedules):
     """For a hand-written loop, which may keep its schedulers anywhere: adds those that it steps between batches."""
 
-    def __init__(self, batches: Batches, optimizers: list[Any], first: dict[int, int],
-                 repeats: Callable[[], bool]) -> None:
-        """`first`: the steps of some schedulers before they got the job's state, by their id().
-
-        `repeats`: whether the script is in an epoch that its schedulers have counted already.
-        """
+    def __init__(self, batches: Batches, clock: Clock, optimizers: list[Any], first: dict[int, int],
+                 plateaus: Plateaus) -> None:
+        """`first`: the steps of some schedulers before they got the job's state, by their id()."""
         super().__init__()
-        self._batches, self._optimizers, self._first, self._repeats = batches, optimizers, first, repeats
+        self._batches, self._clock, self._optimizers, self._first = batches, clock, optimizers, first
+        self._plateaus = plateaus
+        self.repeats = False  # the script is in an epoch that its schedulers have counted already
+        self._steps = 0  # of any scheduler
+        self._loads = 0  # of the clock, at the last count
         self._done = self._own = 0  # batches of all workers, and of this one
         self._calls: dict[int, int] = {}
         self._idle_after: dict[int, int] = {}  # the own batches by which the script's next call is expected
@@ -78,16 +148,24 @@ class BatchSchedules(Schedules):
             if self._batches.taken <= self._idle_after[key]:
                 self.follow(scheduler)
 
-    def go_back(self) -> None:
-        """The job resumes from a checkpoint."""
-        self._done = 0
+    @property
+    def changes(self) -> int:
+        """Grows whenever a scheduler or a loaded state may have changed a rate."""
+        return self._steps + self._plateaus.changes + self._clock.loads
 
-    def _on_step(self, scheduler: Any) -> bool:
+    def _intercept(self, scheduler: Any, step: Callable[[], None], has_arguments: bool) -> None:
+        self._steps += 1
+        if isinstance(scheduler, ReduceLROnPlateau):
+            self._plateaus.step(scheduler, step)
+        else:
+            super()._intercept(scheduler, step, has_arguments)
+
+    def _takes_step(self, scheduler: Any) -> bool:
         if not (is_scheduler(scheduler) and scheduler.last_epoch >= 0
                 and any(unwrap(scheduler.optimizer) is each for each in self._optimizers)):
             return False
         if not (self._asked or self._batches.in_pass):
-            return self._repeats()
+            return self.repeats
         if self._batches.extra:
             self.follow(scheduler)
             return True
@@ -104,6 +182,35 @@ class BatchSchedules(Schedules):
     def _count(self) -> int:
         """The batches of all workers since the script's start. Those of others are known up to a second late."""
         own, self._own = self._batches.taken - self._own, self._batches.taken
+        if self._loads != self._clock.loads:
+            self._loads, self._done = self._clock.loads, 0
         total = self._batches.plan.total or self._batches.epochs * self._batches.plan.batches
         self._done = min(max(self._batches.done_by_job(), self._done + own), total)
         return self._done - self._batches.plan.before
+
+
+class EpochSchedules:
+    """The schedulers in `carry` that a hand-written loop steps once an epoch."""
+
+    def __init__(self, carry: list[Any]) -> None:
+        self._carry = carry
+
+    def skip(self, first: int, end: int) -> None:
+        """Steps them through the epochs that have passed without this worker."""
+        for scheduler in self._carry:
+            if is_scheduler(scheduler) and scheduler.last_epoch == first:
+                follow(scheduler, end)
+
+    def snapshot(self, epoch: int) -> list[Any]:
+        """At the beginning of this epoch: the state of each, and the rates that it has set."""
+        return [copy.deepcopy([each.state_dict(), [{key: value for key, value in group.items() if key != "params"}
+                                                   for group in each.optimizer.param_groups]])
+                if is_scheduler(each) and each.last_epoch == epoch else None for each in self._carry]
+
+    def undo_last_step(self, snapshot: list[Any]) -> None:
+        """For those that a donor had already stepped for the next epoch."""
+        for scheduler, state in zip(self._carry, snapshot, strict=True):
+            if state is not None and scheduler.last_epoch == state[0]["last_epoch"] + 1:
+                scheduler.load_state_dict(state[0])
+                for group, values in zip(scheduler.optimizer.param_groups, state[1], strict=True):
+                    group.update(settings_for(group, {key: values[key] for key in values if key not in PROGRESS}))

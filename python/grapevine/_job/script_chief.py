@@ -12,8 +12,9 @@ from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._weights.state import decode, encode
 from .chief import Chief
 from .clock import Clock, last_multiple
+from .schedules import Plateaus
 
-_MOST_CARRY = MOST_CHIEF_STATE - 200  # characters; the rest is for the chief's own numbers
+_MOST_CARRY = MOST_CHIEF_STATE - 200  # characters, with the plateaus; the rest is for the chief's own numbers
 
 
 def _as_text(carry: Any) -> str | None:
@@ -35,8 +36,10 @@ class ScriptChief(Chief):
     A successor loads those that its own script has not changed, which are the ones that only the chief changes.
     """
 
-    def __init__(self, connection: Connection, clock: Clock, carry: list[Any]) -> None:
+    def __init__(self, connection: Connection, clock: Clock, carry: list[Any], plateaus: Plateaus) -> None:
         super().__init__(connection, clock)
+        self._plateaus = plateaus
+        plateaus.is_chief, plateaus.on_step = lambda: bool(self.active), self.note_change
         self.turn = 0  # the first epoch whose turn no chief has finished
         self.takes_turns = False  # the script calls turn(), here or on an earlier chief
         self._carry = carry
@@ -55,9 +58,17 @@ class ScriptChief(Chief):
 
     def interval_due(self, every: int) -> bool:
         self._intervals.add(every)
-        if due := self.due(last_multiple(self.step, every)) and self._connection.activity.begin_evaluation():
+        if due := self.due(last_multiple(self.step, every)) and self.may_write():
             self.note_change()
         return due
+
+    def begin_turn(self) -> bool:
+        """False unless this worker may write. The others learn of the turn at once, since they may have to wait."""
+        if writes := self.may_write():
+            self.takes_turns = True
+            self.note_change()
+            self.publish()
+        return writes
 
     def end_turn(self) -> None:
         self.turn += 1
@@ -68,21 +79,25 @@ class ScriptChief(Chief):
         self._unchanged = [_as_text(each) for each in self._carry]
 
     def state(self) -> dict[str, Any]:
-        carry, room = {}, _MOST_CARRY
+        plateaus = self._plateaus.state_dict()
+        carry, room = {}, _MOST_CARRY - len(json.dumps(plateaus))
         for index, (each, unchanged) in enumerate(zip(self._carry, self._unchanged, strict=True)):
             if unchanged is None or (text := _as_text(each)) is None:
                 continue
             if (size := len(text) + len(f'"{index}": , ')) <= room:
                 carry[index], room = json.loads(text), room - size
             elif text != unchanged:
-                warnings.warn(f"the state of the {type(each).__name__} passed to join() is too large for a new chief "
-                              f"to get it; such objects may have {_MOST_CARRY} characters together", stacklevel=1)
-        return {**super().state(), "turn": self.turn, "takes_turns": self.takes_turns, "carry": carry}
+                self._connection.warn("CarryTooLarge", f"the state of the {type(each).__name__} passed to join() is "
+                                      f"too large for a new chief to get it; such objects may have {_MOST_CARRY} "
+                                      "characters together")
+        return {**super().state(), "turn": self.turn, "takes_turns": self.takes_turns, "carry": carry,
+                "plateaus": plateaus}
 
     def load_state(self, state: dict[str, Any]) -> None:
         self.turn = max(self.turn, state.get("turn", 0))
         self.takes_turns |= state.get("takes_turns", False)
         self._inherited = state.get("carry", {})
+        self._plateaus.follow(state.get("plateaus", {}))
 
     def set_role(self, active: bool) -> None:
         self._before = self.step  # nothing is due until the next `advance`

@@ -1,12 +1,10 @@
 """A hand-written loop over the job's steps. To the job it is one epoch, with a batch of one sample for each step."""
 
 from collections.abc import Iterator
-from typing import Any
 
 from .._data.batches import Batches, Source
 from .._data.plan import Draw, Plan
-from .._sidecar.connection import Connection
-from .clock import Clock, Steps
+from .clock import Clock
 from .script_chief import ScriptChief
 
 
@@ -27,16 +25,14 @@ def _near_end(step: int, draw: Draw, last: int) -> int:
 
 
 class StepLoop:
-    def __init__(self, connection: Connection, batches: Batches, carry: list[Any]) -> None:
+    def __init__(self, batches: Batches, clock: Clock, chief: ScriptChief) -> None:
         """Waits until the job's progress is known."""
-        self._batches, plan = batches, batches.plan
+        self._batches, self._clock, self.chief = batches, clock, chief
         batches.begin_epoch(0)
         batches.peek(wait=True)
-        start = min(plan.before, batches.done_by_job())  # that of the job's first worker may be lower
-        self._clock = Clock(batches, Steps(plan.total, 1, plan.total), start - 1)
-        self.chief = ScriptChief(connection, self._clock, carry)
+        clock.step = clock.first - 1
+        chief.go_back()
         self._step = 0  # that the script got last
-        self._went_back = False
 
     @property
     def running(self) -> bool:
@@ -44,7 +40,7 @@ class StepLoop:
 
     @property
     def step(self) -> int:
-        return self._batches.done_by_job() if self._batches.over else self._step
+        return self._clock.reported if self._clock.over else self._step
 
     def __iter__(self) -> Iterator[int]:
         return self._batches.iterate(Source(self._next_step), lambda: iter(()))
@@ -53,16 +49,10 @@ class StepLoop:
         draw, clock, chief = self._batches.prepare(), self._clock, self.chief
         if not self._batches.deliver():
             return
-        if self._went_back:
-            self._went_back = False
-            clock.go_back()
+        if clock.rewind():
             chief.go_back()
         clock.advance(1 if draw.leased else 0)  # the job does not count steps that are made without the coordinator
         step = chief.next_step()
         self._step = step if chief.has_work() else _near_end(step, draw, clock.steps.total - 1)
         yield self._step
         chief.publish()
-
-    def go_back(self) -> None:
-        """The job resumes from a checkpoint."""
-        self._went_back = True

@@ -2,7 +2,6 @@
 
 import atexit
 import contextlib
-import warnings
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -15,17 +14,23 @@ from .._compat import torch as torch_compat
 from .._data.batches import Batches
 from .._data.loader import make_loader, share
 from .._data.signals import shield_all_loaders
+from .._optimizers.hooks import StepHooks, is_capturing
 from .._sidecar.connection import Connection
 from .._sidecar.process import record_error_for_torchrun
+from .._sidecar.protocol import Message
 from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
 from .._weights.replica import Replica
-from .clock import Steps
+from .clock import Clock, Steps
 from .ending import Ending, Statistics
 from .epoch_loop import EpochLoop
 from .loop_checks import AccumulationCheck, RateCheck
-from .schedules import BatchSchedules
+from .recovery import Recovery
+from .schedules import LoopSchedules, Plateaus
+from .script_chief import ScriptChief
+from .settings import Settings, Values
 from .step_loop import StepLoop, plan_of_steps
+from .summary import summary
 from .transfer import StateTransfer
 
 
@@ -35,14 +40,18 @@ class Worker:
     def __init__(self) -> None:
         self.connection = Connection()
         self.replica = Replica(self.connection)
-        self.batches = Batches(self.connection, self.replica)
+        self.batches = Batches(self.connection, self.replica, self._end_iteration)
         self.transfer = StateTransfer(self.connection, self.replica, self.batches, self._on_load)
-        self.ending = Ending(self.connection, self.replica, self.batches, self.transfer.recovery)
+        self.recovery = Recovery(self.connection, self.replica, self.transfer)
+        self.ending = Ending(self.connection, self.replica, self.batches, self.recovery)
+        self.connection.on("box", self._on_buffer)
+        self._hooks = StepHooks([], self._before_step, self._after_step)
         self._training_set: Iterable[Any] | None = None
-        self._statistics = Statistics([])
-        self._schedules: BatchSchedules | None = None
+        self._statistics = Statistics(self.connection, [])
+        self._clock: Clock | None = None  # from `begin` on
+        self._schedules: LoopSchedules | None = None
         self._loop: EpochLoop | StepLoop | None = None  # None under a framework
-        self._rates = RateCheck(self.batches)
+        self._rates: RateCheck | None = None  # in a loop over epochs, until the script asks for the job's step
         self._accumulation: AccumulationCheck | None = None
         self._step_is_used = False  # by a loop over epochs
         self._averaged = False  # the last turn has begun with the final average
@@ -60,12 +69,55 @@ class Worker:
         wrappers.check()
         checks.check_join(self.joined, models, optimizers, carry, options)
         shards.check(models)
-        self.replica.join(models, optimizers, options, self._after_step, lambda: self.batches.extra)
-        self.transfer.join(carry, options.exchange_frozen)
+        self.replica.join(models, optimizers, options)
+        self.transfer.join(carry)
+        self._hooks = StepHooks(optimizers, self._before_step, self._after_step,
+                                lambda: 0.0 if self.batches.extra else self.replica.rate_factor())
+        self._hooks.reject_others(models)
+
+    def _before_step(self, optimizer: torch.optim.Optimizer) -> None:
+        if self._rates is not None:
+            self._rates.before_step(optimizer)
+        if not is_capturing():
+            self.replica.before_step(optimizer)
 
     def _after_step(self, optimizer: torch.optim.Optimizer) -> None:
-        self._rates.note_step(optimizer)
-        self.stepped()
+        if is_capturing():
+            return
+        if self._rates is not None:
+            self._rates.note_step(optimizer)
+        self.replica.after_step(optimizer)
+        self._count_step()
+
+    def stepped(self) -> None:
+        self._count_step()
+        self.replica.end_iteration()
+
+    def _count_step(self) -> None:
+        if self._averaged:
+            return
+        if not self.batches.extra:
+            self.batches.note_step()
+            self.replica.note_step()
+        if isinstance(self._loop, EpochLoop) and self._accumulation is not None:
+            self._accumulation.note_step(self._step_is_used)
+            self._loop.note_step()
+
+    def _end_iteration(self) -> None:
+        self._hooks.forget_failed_steps()
+        self.replica.end_iteration()
+
+    def _on_buffer(self, message: Message) -> None:
+        """The sidecar has handed over the buffer. The result is right only in this order."""
+        self.recovery.before_weights(message)  # resets the optimisers, which the job's weights then go into
+        self.transfer.load_attached(message)  # a donor's state, whose weights are in the buffer
+        self.replica.receive(message)
+        self.recovery.after_weights(message)
+
+    def _on_load(self) -> None:
+        self.recovery.note_healthy()
+        if self._clock is not None:
+            self._clock.loads += 1
 
     def loader(self, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
         checks.check_first_set("loader", self._training_set is not None)
@@ -82,28 +134,33 @@ class Worker:
         self._training_set = share(self.batches, batches, checks.epoch_length(batches, length))
         return self._training_set
 
-    def begin(self, epochs: int) -> None:
-        """Tells the job what is trained here, and waits until this worker has the job's weights."""
-        group, plan, replica = self.connection.group, self.batches.plan, self.replica
+    def begin(self, epochs: int, clock: Clock, extras: dict[str, Any], hyperparameters: Values) -> None:
+        """Tells the job what is trained here, and waits until this worker has the job's weights.
+
+        `extras`: see `StateTransfer.extras`. `hyperparameters`: of a framework, which all workers should have alike.
+        """
+        connection, plan, replica = self.connection, self.batches.plan, self.replica
         checks.check_first_epoch(replica.began, self.joined, plan.batch_size > 0)
-        if ranks() != group.ranks:
+        if ranks() != connection.group.ranks:
             raise Unsupported("call torch.distributed.init_process_group() before the first call of grapevine")
-        self.connection.check_thread()
-        if group.ranks.size > 1:
-            self.connection.wait_for_id()  # some ranks may have waited for it already
+        connection.check_thread()
+        connection.wait_for_id()
+        replica.take_settings()
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
-        recovery = self.transfer.recovery
-        recovery.begin(self.transfer.carry, self.transfer.extras)
-        data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen(), "has_nan": recovery.has_nan}
+        settings = Settings(connection, replica.optimizers, plan.batch_size, hyperparameters)
+        self.transfer.extras = {"settings": settings, **extras}
+        self.recovery.note_healthy()
+        data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
         replica.begin(plan.batch_size * plan.parts, data)
-        recovery.watch()
-        self._statistics = Statistics(replica.models)
-        if group.ranks.size > 1:
-            group.ask({"kind": "status"})
+        self._clock, self._statistics = clock, Statistics(connection, replica.models)
+        settings.check()
+        connection.summarize(summary(replica, self.batches, max(connection.replicas, connection.workers)))
+        if connection.group.ranks.size > 1:
+            connection.group.ask({"kind": "status"})
 
     def epochs(self, count: int, start: int = 0, max_steps: int | None = None, accumulate: int = 1) -> Iterator[int]:
-        batches = self.batches
+        batches, warn = self.batches, self.connection.warn
         checks.check_first_epoch(self.replica.began, self.joined, batches.plan.batch_size > 0)
         steps = Steps(max(batches.plan.batches, 1), accumulate, 0)
         steps = steps._replace(total=count * steps.per_epoch)
@@ -111,19 +168,19 @@ class Worker:
             steps, count = steps._replace(total=max_steps), -(-max_steps // steps.per_epoch)
             batches.end_at(steps.batches_for(max_steps))
         batches.start_at(start)
-        self._accumulation, self._step_is_used = AccumulationCheck(batches, accumulate), max_steps is not None
-        with self._around_loop(count):
-            self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, steps)
-            self._rates.start()
+        self._accumulation, self._step_is_used = AccumulationCheck(batches, accumulate, warn), max_steps is not None
+        with self._around_loop(count, clock := Clock(batches, steps, -1)) as (chief, schedules):
+            self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules)
+            self._rates = RateCheck(batches, schedules, warn)
             for epoch in self._loop.run(count):
                 yield epoch
                 batches.check_all_were_trained(accumulate)
 
     def steps(self, count: int, start: int) -> Iterator[int]:
         checks.check_steps(self._training_set is not None)
-        self.batches.set_plan(plan_of_steps(count, start))
-        with self._around_loop(epochs=1):
-            self._loop = StepLoop(self.connection, self.batches, self.transfer.carry)
+        self.batches.set_plan(plan := plan_of_steps(count, start))
+        with self._around_loop(1, clock := Clock(self.batches, Steps(plan.total, 1, plan.total), -1)) as (chief, _):
+            self._loop = StepLoop(self.batches, clock, chief)
             yield from self._loop
 
     def due(self, every: int) -> bool:
@@ -133,40 +190,25 @@ class Worker:
         return self._loop.chief.interval_due(every)
 
     @contextlib.contextmanager
-    def _around_loop(self, epochs: int) -> Iterator[None]:
+    def _around_loop(self, epochs: int, clock: Clock) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
         # Not 0 if the script resumes from a checkpoint of its own.
         first = {id(each): each.last_epoch for each in self.transfer.carry if checks.is_scheduler(each)}
-        self.begin(epochs)
-        self._schedules = BatchSchedules(self.batches, self.replica.optimizers, first,
-                                         lambda: isinstance(self._loop, EpochLoop) and self._loop.repeats)
-        yield
+        plateaus = Plateaus(self.replica.optimizers)
+        self.begin(epochs, clock, {"plateaus": plateaus}, {})
+        self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, first, plateaus)
+        yield ScriptChief(self.connection, clock, self.transfer.carry, plateaus), self._schedules
         self._schedules.finish()
-
-    def _on_load(self) -> None:
-        for part in (self._schedules, self._loop, self._rates):
-            if part is not None:
-                part.go_back()
 
     def advance(self, scheduler: Any) -> None:
         checks.check_advance(wrappers.unwrap(scheduler), self._training_set is not None or self._loop is not None)
         if self._schedules is not None:  # otherwise no batch is done yet
             self._schedules.advance(scheduler)
 
-    def stepped(self) -> None:
-        if self._averaged:
-            return
-        if not self.batches.extra:
-            self.batches.note_step()
-            self.replica.note_step()
-        if isinstance(self._loop, EpochLoop) and self._accumulation is not None:
-            self._accumulation.note_step(self._step_is_used)
-            self._loop.note_step()
-
     def turn(self) -> bool:
         loop = self._loop
         checks.check_turn(isinstance(loop, StepLoop) and loop.running)
         if not isinstance(loop, EpochLoop) or not loop.running:
-            return self.connection.is_chief and self.connection.activity.begin_evaluation()
+            return self.connection.may_write()
         turn = loop.turn()
         if loop.is_last_turn() and not self._averaged:
             self._average_for_last_turn()
@@ -187,13 +229,12 @@ class Worker:
         self.ending.leave()
 
     def status(self) -> Status:
-        if not self.replica.began:
+        if self._clock is None:
             return Status(member=self.connection.wait_for_id(), members=self.connection.workers, data_epoch=0,
                           progress=0.0, exchanges=0, staleness=0.0, distance=0.0, alone=False)
-        found, loop, plan = self.connection.status(), self._loop, self.batches.plan
-        self._rates.stop()
+        found, loop, self._rates = self.connection.status(), self._loop, None
         self._step_is_used |= self.batches.in_pass
-        step = loop.step if loop is not None else self.batches.done_by_job() * plan.steps // plan.batches
+        step = loop.step if loop is not None else self._clock.reported
         return Status(member=found["member"], members=found["members"], step=step,
                       data_epoch=loop.epoch if isinstance(loop, EpochLoop) else self.batches.epoch,
                       progress=found["progress"], exchanges=found["exchanges"], staleness=found["staleness"],
@@ -211,6 +252,7 @@ class Worker:
         if self._loop is not None:
             self._loop.chief.update()
         if isinstance(self._loop, EpochLoop) and (epoch := self._loop.lost_turn()) is not None:
-            warnings.warn(f"the chief was lost at the end of the job, so the code under turn() may not have run for "
-                          f"epoch {epoch} and later ones; the job's final checkpoint has the model", stacklevel=3)
+            self.connection.warn("TurnsLost", "the chief was lost at the end of the job, so the code under turn() may "
+                                 f"not have run for epoch {epoch} and later ones; the job's final checkpoint has the "
+                                 "model")
         self.ending.submit(evaluate_final_model)

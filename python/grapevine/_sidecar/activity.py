@@ -9,6 +9,7 @@ import signal
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
+from .._compat.torch import ForwardHook
 from .protocol import MOST_RANKS
 from .ranks import Ranks
 
@@ -41,6 +42,8 @@ class Activity:
         self._words = memoryview(bytearray(4 * (1 + _WORDS_OF_RANK * MOST_RANKS))).cast("I")  # until `attach`
         self._own = 1 + _WORDS_OF_RANK * (ranks.rank % MOST_RANKS)
         self._place, self._count = Place.OTHER, 0
+        self._process = os.getpid()
+        self._forward_passes: ForwardHook | None = None  # from the first step on
 
     def attach(self, file: int) -> None:
         """Takes ownership of the sidecar's file."""
@@ -58,8 +61,16 @@ class Activity:
             self._words[self._own] = self._words[self._own + 1] = 0
 
     def enter(self, place: Place) -> None:
-        self._place, self._count = place, (self._count + 1) % 2**24
-        self._words[self._own] = self._count << 8 | place
+        self._place = place
+        self.note_progress()
+        if self._forward_passes is not None:  # a long validation is no stall
+            self._forward_passes.switch(place in (Place.EVALUATION, Place.OTHER))
+        elif place is Place.STEP:
+            self._forward_passes = ForwardHook(lambda: self.note_progress() if os.getpid() == self._process else None)
+
+    def note_progress(self) -> None:
+        self._count = (self._count + 1) % 2**24
+        self._words[self._own] = self._count << 8 | self._place
 
     def watch(self, load: Callable[[], Iterable[Any]]) -> Iterator[Any]:
         """Yields the batches of `load`. The script is in its step while it has one."""

@@ -26,7 +26,9 @@ class Connection:
         self.settings: dict[str, Any] = {}  # what the job sets in place of the script's options; it comes with the id
         self.replicas = 1  # the workers that the job asked for at that time
         self.workers = 1  # that train now
+        self.had_peers = False  # at any time since this worker joined
         self.is_chief = False
+        self.chief_evaluates = False  # or saves, and is not stalled
         self.chief_state = ""  # what the chief has published last
         self._status: Message = {}
         self._handlers: dict[str, list[Callable[[Message], None]]] = defaultdict(list)
@@ -58,9 +60,11 @@ class Connection:
                     self.group.send_at_once(each)
             if kind in ("box", "next"):
                 self.workers = message["members"]
+                self.had_peers |= self.workers > 1
             if kind in ("next", "finalize"):
                 self.is_chief = message["speaks"] or kind == "finalize"
                 self.chief_state = message.get("said", self.chief_state)
+                self.chief_evaluates = message.get("chief_evaluates", False)
                 self.activity.term = message.get("term", 0)
                 self.activity.has_final_model |= kind == "finalize"
             for handler in self._handlers[kind]:
@@ -71,6 +75,10 @@ class Connection:
             self.group.wait_for("assigned")
         return self.member
 
+    def may_write(self) -> bool:
+        """Whether this worker is the chief. If so, it stays that until it takes its next batch."""
+        return self.is_chief and self.activity.begin_evaluation()
+
     def publish(self, state: str) -> None:
         """As the chief: sets `chief_state` in all workers, also in those that join later."""
         self.group.send_at_once({"kind": "say", "text": state})
@@ -80,11 +88,19 @@ class Connection:
 
         Each text counts once, and only that of rank 0. docs/troubleshooting.md lists the reasons.
         """
-        if text in self._warned or self.group.ranks.rank > 0:
-            return
-        self._warned.add(text)
-        self._tell({"kind": "warning", "reason": reason, "text": text[:_MOST_WARNING]})
-        warnings.warn(text, stacklevel=2)
+        if self.log_once(text):
+            self._tell({"kind": "warning", "reason": reason, "text": text[:_MOST_WARNING]})
+
+    def log_once(self, text: str) -> bool:
+        """A warning for this worker's log only. Returns whether it is new, and this is rank 0."""
+        if new := text not in self._warned and self.group.ranks.rank == 0:
+            self._warned.add(text)
+            warnings.warn(text, stacklevel=2)
+        return new
+
+    def summarize(self, lines: list[str]) -> None:
+        """Tells the user what the job does with the script: in this worker's log, the terminal and the report."""
+        self._tell({"kind": "summary", "text": "\n".join(line[:_MOST_WARNING] for line in lines)})
 
     def _tell(self, message: Message) -> None:
         if self._unsent is None:

@@ -13,8 +13,8 @@ import sys
 import time
 import traceback
 from collections.abc import Sequence
-from typing import NoReturn
 
+from .._compat import before_os_exit
 from .._types import Error
 from . import protocol
 from .protocol import Message
@@ -24,11 +24,15 @@ _MOST_ERROR = 200  # characters
 
 
 def last_error() -> str:
-    """The error that ends this process; empty if there is none."""
+    """The beginning of the error that ends this process; empty if there is none."""
+    return _whole_error()[:_MOST_ERROR]
+
+
+def _whole_error() -> str:
     error, frames = getattr(sys, "last_value", None), getattr(sys, "last_traceback", None)
     if error is None or frames is None or frames.tb_frame.f_back:  # an extension may print an error and go on
         return ""
-    return "".join(traceback.format_exception_only(type(error), error)).strip()[:_MOST_ERROR]
+    return "".join(traceback.format_exception_only(type(error), error)).strip()
 
 
 def under_torchrun() -> bool:
@@ -65,8 +69,7 @@ class Sidecar:
                 raise Error(f"cannot start {command[0]}: {error.strerror}") from error
         self._own = os.getpid()
         atexit.register(self.close)
-        self._os_exit = os._exit
-        os._exit = self._close_and_exit  # it skips atexit, so the sidecar would report that the script was killed
+        before_os_exit(lambda status: self.close() if status == 0 else None)  # or it would count as killed
         protocol.close_in_children(self._socket)
 
     def fileno(self) -> int:
@@ -100,13 +103,8 @@ class Sidecar:
             self._process.kill()
             self._process.wait()
         self._socket.close()
-
-    def _close_and_exit(self, status: int) -> NoReturn:
-        try:
-            if status == 0:
-                self.close()
-        finally:
-            self._os_exit(status)
+        if "\n" in (whole := _whole_error()) or len(whole) > _MOST_ERROR:  # a job reports only the end of a log
+            print(error.partition("\n")[0], file=sys.stderr, flush=True)
 
     def _exit_error(self) -> Error:
         try:

@@ -1,5 +1,7 @@
 """One call of `fit` of Lightning's Trainer in a job."""
 
+import copy
+import functools
 import json
 import math
 import os
@@ -8,13 +10,14 @@ from typing import Any
 
 import torch
 
-from .._checks import known_length
+from .._checks import known_length, only_numbers
 from .._compat import lightning as compat
 from .._compat.lightning import pl
 from .._compat.shards import fsdp1
-from .._data.loader import lease_in_place
+from .._data.loader import IterableLoader, lease_in_place
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
+from .._job.settings import Values
 from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._sidecar.ranks import ranks, several_hosts
 from .._types import Options, Unsupported
@@ -22,7 +25,6 @@ from .._weights.state import decode, encode
 from .lightning_averages import Averages, stochastic_averages
 from .lightning_schedulers import NEVER, Schedulers
 from .loop import Loop, connect
-from .settings import Settings, model_settings, optimizer_settings, plain_values
 
 
 def check_trainer(trainer: Any) -> None:
@@ -37,10 +39,12 @@ def check_trainer(trainer: Any) -> None:
     if any(isinstance(each, pl.callbacks.GradientAccumulationScheduler) for each in trainer.callbacks):
         raise Unsupported("GradientAccumulationScheduler is not supported, since the number of batches in a step must "
                           "not change; set the Trainer's accumulate_grad_batches instead")
-
-
-def settings_of(module: Any) -> dict[str, Any]:
-    return {**plain_values(module.hparams), **model_settings(module)}
+    for each in trainer.callbacks:
+        if isinstance(each, pl.callbacks.BackboneFinetuning) and not (
+                0 <= (trainer.max_epochs or -1) <= each.unfreeze_backbone_at_epoch or trainer.max_steps > 0):
+            raise Unsupported("BackboneFinetuning is not supported, since it adds a parameter group during training; "
+                              "give the optimizer a group for the backbone from the start, and let a scheduler keep "
+                              "its learning rate at 0 until it is needed")
 
 
 def _steps_of(trainer: Any, automatic: bool, added_epochs: int) -> Steps:
@@ -60,7 +64,7 @@ def _steps_of(trainer: Any, automatic: bool, added_epochs: int) -> Steps:
 class Fit(pl.Callback):
     """The first callback while the Trainer fits. It sets the Trainer's counters to the job's step."""
 
-    def __init__(self, trainer: Any, schedulers: list[Any], settings: dict[str, Any], options: Options,
+    def __init__(self, trainer: Any, schedulers: list[Any], settings: Values, options: Options,
                  evaluate: Callable[[], Any] | None) -> None:
         module = trainer.lightning_module
         self._trainer, self._module, self._evaluate, self._fit = trainer, module, evaluate, compat.FitLoop(trainer)
@@ -69,6 +73,7 @@ class Fit(pl.Callback):
         self._own = self._logged = self._validated = start  # this worker's steps; the numbers for the next logs
         self._optimizer_steps = self._global_step = trainer.global_step  # this worker's; as it was last set
         self._last = self._ended = self._finished = False  # of the batch, the epoch and the job
+        self._batch: tuple[Any, Any] | None = None  # the outputs of the last step and its batch, for the script's hooks
         self._estimating = False  # BatchNorm's statistics, in an epoch that a callback has added after the job's last
         self._loader = loader = self._longest_loader()
         # Lightning's own handler would end the ranks at different steps, and all workers at Slurm's time limit.
@@ -78,20 +83,20 @@ class Fit(pl.Callback):
         steps = _steps_of(trainer, self._automatic, sum(each.adds_epoch for each in stochastic))
         self._averages = Averages(trainer, stochastic, steps.per_epoch)
         self._schedulers = Schedulers(trainer, steps, stochastic)
-        own = Settings(connect().connection, {**optimizer_settings(trainer.optimizers), **settings}, size)
         self._loop = loop = Loop([module], list(trainer.optimizers), schedulers, loader, size, steps, start, options,
-                                 own, {"schedulers": self._schedulers, "averages": self._averages})
+                                 settings, {"schedulers": self._schedulers, "averages": self._averages})
         self._schedulers.begin(loop)
         self._fit.restart(loop.steps.batches)
         loop.begin_epoch()
         self._chief = _Chief(loop, trainer)
+        self._called = loop.step  # the last step for which the script's on_train_batch_end has run
         self._chief.update()
 
     def _longest_loader(self) -> Any:
         """The loader whose batches make an epoch. Shorter ones start again at their end."""
         loader = max(self._fit.loaders(), key=lambda each: known_length(each) or math.inf)
         if not isinstance(loader, torch.utils.data.DataLoader):
-            raise Unsupported(f"the training set must be a torch.utils.data.DataLoader, got {type(loader).__name__}")
+            self._fit.replace_loader(loader, loader := IterableLoader(loader))
         return loader
 
     def on_train_epoch_start(self, *_: Any, **__: Any) -> None:
@@ -129,9 +134,10 @@ class Fit(pl.Callback):
     def on_before_optimizer_step(self, *_: Any, **__: Any) -> None:
         self._schedulers.update(self._loop.step)
 
-    def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, *_: Any, **__: Any) -> None:
+    def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, batch: Any, *_: Any, **__: Any) -> None:
         if self._estimating:
             return
+        self._batch = (outputs, batch) if self._script_hooks("on_train_batch_end") else None
         if isinstance(outputs, dict) and isinstance(outputs.get("loss"), torch.Tensor):
             self._loop.worker.log(outputs["loss"] * self._loop.steps.accumulated)
         if (made := trainer.global_step - self._global_step) or not self._automatic:  # else gradients accumulate
@@ -141,17 +147,20 @@ class Fit(pl.Callback):
         else:
             self._chief.keep_role()  # checkpoints may be due by time
 
-    def _end_step(self, last: bool) -> None:
+    def _end_step(self, last: bool, has_batch: bool = True) -> None:
         """Moves the Trainer to its next step. That is in an earlier epoch if the chief has to make up for one."""
         loop, chief, trainer, steps = self._loop, self._chief, self._trainer, self._loop.steps
         loop.advance(1, last)
         if loop.over:
+            self._call_script(loop.step - 1, has_batch)  # the last step has the final model
             self.on_train_end()
         before, saves = chief.step, self._fit.checkpoint_intervals()
         intervals = [steps.per_epoch, steps.per_epoch * (trainer.check_val_every_n_epoch or 1)]
         stops = [last_multiple(loop.step, every) for every in intervals + (saves if self._automatic else [])]
         step = chief.advance([stops[1]] if last else [*stops, self._last_validation(loop.step)])
         epoch = min(loop.epoch, (step - 1) // steps.per_epoch) if chief.due(step) else loop.epoch
+        self._call_script(step - has_batch, has_batch)  # with a batch, Lightning calls them for `step`
+        self._called = max(self._called, step)
         self._ended = last or loop.over or step == (epoch + 1) * steps.per_epoch
         self._fit.set_position(epoch, self._position(step, epoch), self._ended)
         self._request_validation(due := chief.due(self._last_validation(step)))
@@ -159,6 +168,35 @@ class Fit(pl.Callback):
         self._logged = last_multiple(step, trainer.log_every_n_steps, before) or step
         self._set_step(step, self._logged, saves)
         self._averages.follow_steps()
+
+    def _script_hooks(self, name: str) -> list[Callable[..., None]]:
+        """Those of the script's own callbacks and of its module, if these have an `on_train_batch_end`."""
+        hooks: list[Callable[..., None]] = [functools.partial(getattr(each, name), self._trainer, self._module)
+                                            for each in self._trainer.callbacks if _ends_batches(each)]
+        return [*hooks, getattr(self._module, name)] if _ends_batches(self._module) else hooks
+
+    def _call_script(self, last: int, in_batch: bool) -> None:
+        """Calls these hooks for the steps of other workers up to this one, with the last batch of this worker.
+
+        `in_batch`: Lightning has called `on_train_batch_start`, and will call `on_train_batch_end`.
+        """
+        first, self._called = self._called + 1, max(self._called, last)
+        if self._batch is None or first > last:
+            return
+        outputs, batch = self._batch
+        calls = [(name, step) for step in range(first, last + 1 + in_batch)
+                 for name in ("on_train_batch_start", "on_train_batch_end")]
+        for name, step in calls[1:-1] if in_batch else calls:
+            ends = name == "on_train_batch_end"
+            self._fit.set_global_step(self._global_step_at(step - (not ends)))
+            index = self._position(step, (step - 1) // self._loop.steps.per_epoch) - 1
+            with compat.in_hook(self._module, name):
+                for hook in self._script_hooks(name):
+                    hook(*[copy.copy(outputs) if type(outputs) is dict else outputs] * ends, batch, index)
+        self._fit.set_global_step(self._global_step)
+
+    def _global_step_at(self, step: int) -> int:
+        return step * self._optimizer_steps // self._own if self._own else step
 
     def _position(self, step: int, epoch: int) -> int:
         steps = self._loop.steps
@@ -181,7 +219,7 @@ class Fit(pl.Callback):
 
     def _set_step(self, step: int, logged: int, saves: Iterable[int] = ()) -> None:
         """`saves`: intervals of `global_step`, which stops at a multiple that it would pass."""
-        step = step * self._optimizer_steps // self._own if self._own else step
+        step = self._global_step_at(step)
         for every in saves:
             step = last_multiple(step, every, self._global_step) or step
         self._global_step = step
@@ -192,6 +230,9 @@ class Fit(pl.Callback):
         self._set_step(self._validated, self._validated)
         self._chief.note_change()
 
+    def on_validation_batch_end(self, *_: Any, **__: Any) -> None:
+        self._loop.worker.connection.activity.note_progress()
+
     def on_save_checkpoint(self, *_: Any, **__: Any) -> None:
         self._chief.note_change()
 
@@ -201,7 +242,7 @@ class Fit(pl.Callback):
             return self._set_step(self._validated, self._validated)
         chief.keep_role()
         if not self._ended and not self._fit.stops_early():  # other workers have made the remaining steps
-            self._end_step(last=True)
+            self._end_step(last=True, has_batch=False)
             self._fit.validate_if_due()
         self._set_step(chief.step, chief.step + 1)
         self._averages.follow_epochs(self._finished)
@@ -250,7 +291,7 @@ class _Chief(Chief):
 
     def state(self) -> dict[str, Any]:
         state = {**super().state(), "versions": [each.version for each in self._trainer.loggers],
-                 "metrics": {name: float(value) for name, value in self._trainer.callback_metrics.items()},
+                 "metrics": only_numbers(self._trainer.callback_metrics),
                  "plateaus": [encode(config.scheduler.state_dict()) for config, _ in self._plateaus],
                  "monitors": [encode(each.state_dict()) for each in self._monitors]}
         return state if len(json.dumps(state)) <= MOST_CHIEF_STATE else {**state, "monitors": []}
@@ -270,10 +311,15 @@ class _Chief(Chief):
                 each.dirpath = own["dirpath"]
             each.load_state_dict(decode(own))
 
+    def _warn_of_metric(self, name: str) -> None:
+        self._connection.warn("MetricNotKnown", f"a hook has read callback_metrics[{name!r}] as NaN in a worker that "
+                              "does not validate; such a worker gets the chief's values only after its validation, so "
+                              "use them only if trainer.is_global_zero")
+
     def set_role(self, active: bool) -> None:
         trainer, module, starts = self._trainer, self._trainer.lightning_module, self.active is None
         compat.set_rank(trainer, ranks().rank + (not active))
-        compat.enable_monitors(trainer, self._monitors, active)
+        compat.enable_monitors(trainer, self._monitors, active, self._warn_of_metric)
         trainer.limit_val_batches = self._limit if active else 0
         for config, frequency in self._plateaus:
             config.frequency = frequency if active else NEVER
@@ -289,9 +335,15 @@ class _Chief(Chief):
                 bar.on_train_epoch_start(trainer, module)
 
 
+def _ends_batches(owner: Any) -> bool:
+    """Whether the script has given this callback or module an `on_train_batch_end`."""
+    module = getattr(type(owner).on_train_batch_end, "__module__", "")
+    return not module.startswith(("lightning.", "pytorch_lightning.", "grapevine."))
+
+
 def _result(metrics: dict[str, torch.Tensor]) -> dict[str, float]:
     """Renames the first metric with "val" and "acc" in its name to "accuracy", and likewise "loss"."""
-    found = {name: float(value) for name, value in metrics.items()}
+    found = only_numbers(metrics)
     for name, part in (("loss", "loss"), ("accuracy", "acc")):
         validated = [each for each in found if "val" in each.lower() and part in each.lower()]
         if name not in found and validated:

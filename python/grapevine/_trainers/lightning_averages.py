@@ -9,7 +9,7 @@ from torch.optim import swa_utils
 from .._compat import shards
 from .._compat.lightning import Swa, WeightAverage, pl
 from .._compat.torch import plain_name
-from .._weights.buffer import model_tensors
+from .._weights.tensors import model_tensors
 
 
 def stochastic_averages(trainer: Any) -> list[Swa]:

@@ -4,7 +4,6 @@ import copy
 import math
 import sys
 import types
-import warnings
 from typing import Any
 
 from .._checks import is_scheduler
@@ -27,7 +26,6 @@ class Schedulers:
         self._added: dict[int, tuple[Any, int]] = {}  # by place in the Trainer's list: a scheduler and its offset
         self._received: dict[int, dict[str, Any]] = {}  # by that place: states that are not loaded yet
         self._epoch = -1  # of the last batch
-        self._warned = False
 
     def begin(self, loop: Loop) -> None:
         """Follows the schedulers that the module has configured."""
@@ -40,11 +38,11 @@ class Schedulers:
         assert loop is not None
         self.update(loop.step if loop.epoch == self._epoch else loop.epoch_start)
         self._epoch = loop.epoch
-        if self._received and not self._warned:
-            self._warned, kinds = True, ", ".join(each["kind"] for each in self._received.values())
-            warnings.warn(f"a callback has added the scheduler {kinds} in other workers but not in this one, whose "
-                          "learning rate now stays as it is; a worker may join late or skip epochs, so compare the "
-                          "epoch or step with >= instead of ==", stacklevel=2)
+        if kinds := ", ".join(each["kind"] for each in self._received.values()):
+            loop.worker.connection.warn("SchedulerMissing", f"a callback has added the scheduler {kinds} in other "
+                                        "workers but not in this one, whose learning rate now stays as it is; a worker "
+                                        "may join late or skip epochs, so compare the epoch or step with >= instead of "
+                                        "==")
 
     def update(self, step: int) -> None:
         """Follows the schedulers that are new since the last call. They count from this step."""

@@ -1,19 +1,20 @@
 """Joins a framework's training loop to the job. It knows nothing of the framework."""
 
 import os
-import warnings
 from collections.abc import Callable
 from typing import Any
 
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
+from .._compat.torch import never_compiled
 from .._data.loader import lease_in_place, plan_of
 from .._job import current
 from .._job.clock import Clock, Steps
 from .._job.schedules import Schedules
+from .._job.settings import Values
 from .._job.worker import Worker
+from .._optimizers.probe import parameters
 from .._types import Options
-from .settings import Settings
 
 
 def connect() -> Worker:
@@ -28,10 +29,10 @@ def connect() -> Worker:
 
 class Loop(Clock):
     def __init__(self, models: list[Any], optimizers: list[Any], carry: list[Any], loader: Any, batch_size: int,
-                 steps: Steps, start: int, options: Options, settings: Settings, extras: dict[str, Any]) -> None:
+                 steps: Steps, start: int, options: Options, hyperparameters: Values, extras: dict[str, Any]) -> None:
         """Joins the job at the step `start`. From now on `loader` yields only this worker's batches.
 
-        `extras`: see `StateTransfer.extras`.
+        The last two arguments are those of `Worker.begin`.
         """
         self.worker = worker = connect()
         super().__init__(worker.batches, steps, start)
@@ -41,9 +42,7 @@ class Loop(Clock):
             total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch))
         lease_in_place(worker.batches, loader)
         worker.join(models, optimizers, carry, options)
-        worker.transfer.extras = {"settings": settings, **extras}
-        worker.begin(-(-total // steps.batches))
-        settings.check()
+        worker.begin(-(-total // steps.batches), self, extras, hyperparameters)
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         super().advance(own, ends_epoch)
@@ -52,7 +51,15 @@ class Loop(Clock):
     def submit(self, evaluate: Callable[[], Any]) -> None:
         """Ends the job with the result of `evaluate`. If the script trains again after that, it gets one warning."""
         self.worker.ending.submit(evaluate)
-        unsent = ["the job has ended with the script's first train() or fit(), and its result and checkpoint are of "
-                  "that one alone; the script now trains in a single worker. To use all workers for each trial of a "
-                  "search, start one job for each"]
-        register_optimizer_step_post_hook(lambda *_: warnings.warn(unsent.pop(), stacklevel=2) if unsent else None)
+        own = {id(each) for model in self.worker.replica.models for each in model.parameters()}
+        text = ("the job has ended with the script's first train() or fit(), and its result and checkpoint are of "
+                "that one alone; the script now trains in a single worker. To use all workers for each trial of a "
+                "search, start one job for each")
+
+        def warn(optimizer: Any, *_: Any) -> None:
+            if any(id(each) in own for each in parameters(optimizer)):
+                self.worker.connection.warn("TrainsAfterJob", text)
+            else:  # such as a linear probe
+                self.worker.connection.log_once(text)
+
+        register_optimizer_step_post_hook(never_compiled(warn))

@@ -1,7 +1,9 @@
 """One call of `train` of Hugging Face's Trainer in a job."""
 
 import contextlib
+import copy
 import json
+import os
 import pathlib
 import time
 from collections.abc import Callable
@@ -10,15 +12,16 @@ from typing import Any
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 from transformers.trainer_callback import DefaultFlowCallback, ExportableState
 
-from .._checks import is_scheduler, known_length
+from .._checks import is_scheduler, known_length, only_numbers
+from .._compat import patch
 from .._compat.transformers import STATE_FILE, Counters, remove_unfinished_checkpoints, trainer_of
 from .._compat.wrappers import unwrap
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
+from .._job.settings import Values, chosen, floats_in
 from .._types import Options
 from .counts import Counts
 from .loop import Loop, connect
-from .settings import Settings, join_search, model_settings, optimizer_settings, plain_values
 
 
 class ChiefControl(TrainerControl):
@@ -48,16 +51,58 @@ class Training(TrainerCallback):
         accumulated, self._has_length = args.gradient_accumulation_steps, bool(known_length(loader))
         steps = Steps(known_length(loader) or state.max_steps * accumulated, accumulated, state.max_steps)
         model, optimizer = objects["model"], unwrap(objects["optimizer"])
-        settings = _settings(args, state, model, optimizer)
+        if state.is_hyper_param_search:
+            _join_search()
         self._counts = counts = Counts(Counters(trainer_of(handler)), state.global_step, steps.per_epoch)
         self._loop = loop = Loop([model], [optimizer], [scheduler], loader, args.train_batch_size, steps,
-                                 state.global_step, options, settings, {"counts": counts})
+                                 state.global_step, options, _hyperparameters(args), {"counts": counts})
         if is_scheduler(scheduler):
             loop.schedules.add(scheduler, lambda: loop.step)
         loop.begin_epoch()
         state.global_step, state.epoch = loop.step, self._epoch(loop.step)
         self._chief = _Chief(loop, handler, args, state, control, objects, counts)
         self._chief.update()
+        self._called = loop.step  # the last step for which the script's callbacks have run
+        self._begun = False  # they have had `on_step_begin` since
+        patch(handler, "on_step_end", self._end_step)
+
+    def _end_step(self, *_: Any, **__: Any) -> Any:
+        """The Trainer calls this in place of all callbacks' `on_step_end`."""
+        self._own += 1
+        self._own_in_epoch += 1
+        self._counts.note_step()
+        self._control.should_epoch_stop = ends = self._loop.ends_epoch()
+        self._loop.advance(1, ends)
+        self._show(self._stops(self._loop.step))
+        if self._called >= self._state.global_step:  # the job's step has not moved
+            return self._call("on_step_end", [each for each in self._handler.callbacks if not _is_of_script(each)])
+        self._called = self._state.global_step
+        self._pair_begin()
+        return self._call("on_step_end", self._handler.callbacks)
+
+    def _call(self, event: str, callbacks: list[Any]) -> Any:
+        """A callback may add or remove others meanwhile."""
+        handler = copy.copy(self._handler)
+        handler.callbacks = callbacks
+        return handler.call_event(event, self._args, self._state, self._control)
+
+    def _pair_begin(self) -> None:
+        """Before `on_step_end`: the script's callbacks get an `on_step_begin` for each."""
+        if not self._begun:
+            self._state.global_step -= 1
+            self._call("on_step_begin", list(filter(_is_of_script, self._handler.callbacks)))
+            self._state.global_step += 1
+        self._begun = False
+
+    def _call_script(self, last: int) -> None:
+        """Calls its callbacks once for each step of the job up to this one, as each rank of DDP does."""
+        state, shown = self._state, (self._state.global_step, self._state.epoch)
+        while self._called < last and (callbacks := list(filter(_is_of_script, self._handler.callbacks))):
+            self._called += 1
+            state.global_step, state.epoch = self._called, self._epoch(self._called)
+            self._pair_begin()
+            self._call("on_step_end", callbacks)
+        self._called, (state.global_step, state.epoch) = max(self._called, last), shown
 
     def on_epoch_begin(self, *_: Any, **__: Any) -> None:
         self._own_in_epoch = 0
@@ -65,15 +110,8 @@ class Training(TrainerCallback):
         self._loop.begin_epoch()
 
     def on_step_begin(self, *_: Any, **__: Any) -> None:
+        self._begun = True
         self._chief.publish()
-
-    def on_step_end(self, *_: Any, **__: Any) -> None:
-        self._own += 1
-        self._own_in_epoch += 1
-        self._counts.note_step()
-        self._control.should_epoch_stop = ends = self._loop.ends_epoch()
-        self._loop.advance(1, ends)
-        self._show(self._stops(self._loop.step))
 
     def on_epoch_end(self, *_: Any, **__: Any) -> None:
         control, loop = self._control, self._loop
@@ -90,6 +128,7 @@ class Training(TrainerCallback):
             loop.advance(0, ends_epoch=True)
             if loop.over or self._state.global_step < loop.step:
                 self._show([])
+                self._call_script(self._state.global_step)
 
     def _epoch(self, step: int) -> float:
         """For a stream without a length, the Trainer adds the steps of the present pass as a share of `max_steps`."""
@@ -110,10 +149,12 @@ class Training(TrainerCallback):
         """Moves the Trainer to its next step, and lets it request all that is due."""
         state, control, chief, loop, flow = self._state, self._control, self._chief, self._loop, DefaultFlowCallback()
         if loop.over and not self._finished:
+            self._call_script(loop.step - 1)  # the last step has the final model
             self._finish()
         step = chief.advance(stops)
         self._counts.move_to(step)
         control.enabled, state.epoch = chief.due(step), self._epoch(step)
+        self._call_script(step - 1)
         for each in filter(chief.due, [*self._stops(step), step]):
             state.global_step = each
             flow.on_step_end(self._args, state, control)
@@ -131,6 +172,9 @@ class Training(TrainerCallback):
         if "loss" in logs:
             self._logged, self._own_logged = state.global_step, self._own
             self._loop.worker.log(float(logs["loss"]))
+
+    def on_prediction_step(self, *_: Any, **__: Any) -> None:
+        self._loop.worker.connection.activity.note_progress()
 
     def on_evaluate(self, *_: Any, **__: Any) -> None:
         self._chief.evaluations += 1
@@ -211,22 +255,27 @@ class _Chief(Chief):
                 each.on_train_begin(self._args, state, self._control, **self._objects)
 
 
-def _settings(args: TrainingArguments, state: TrainerState, model: Any, optimizer: Any) -> Settings:
+def _is_of_script(callback: Any) -> bool:
+    return not type(callback).__module__.startswith(("transformers.", "grapevine."))
+
+
+def _join_search() -> None:
+    """Returns on the first worker of each group only: the trials of the others may even have other models or epochs."""
     connection = connect().connection
-    if state.is_hyper_param_search:
-        join_search(connection)
-    # The other arguments include names of runs and folders, which often contain the time.
-    chosen = {name: value for name, value in vars(args).items() if isinstance(value, float)
-              or name in ("warmup_steps", "lr_scheduler_type", "gradient_accumulation_steps")}
-    values = {**plain_values(chosen), **plain_values(state.trial_params or {}), **optimizer_settings([optimizer]),
-              **model_settings(model)}
-    return Settings(connection, values, args.train_batch_size, searches=state.is_hyper_param_search)
+    if os.environ["GRAPEVINE_POD"].split("-")[-2] != "0":
+        connection.group.wait_for("stopped")  # which exits
+    connection.warn("SearchInOneWorker", "hyperparameter_search() runs in one worker; to use all, start one job for "
+                    "each trial")
+
+
+def _hyperparameters(args: TrainingArguments) -> Values:
+    return {**floats_in(vars(args)), **chosen(args, "warmup_steps", "lr_scheduler_type", "gradient_accumulation_steps")}
 
 
 def _metrics(history: list[dict[str, Any]], step: int | None = None) -> dict[str, float]:
     """Of the last evaluation, or of that at `step`; without its timings."""
     for entry in reversed(history):
         if step in (None, entry["step"]) and any(name.startswith("eval_") for name in entry):
-            return {name: float(value) for name, value in entry.items()
+            return {name: value for name, value in only_numbers(entry).items()
                     if name.startswith("eval_") and not name.endswith(("_runtime", "_per_second"))}
     return {}

@@ -1,74 +1,20 @@
-"""The tensors that workers average, and the memory that the script shares with its sidecar for them."""
+"""The memory that the script shares with its sidecar for the tensors that workers average."""
 
 import contextlib
 import time
 import zlib
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 import torch
 
 from .._compat import shards
-from .._compat.torch import is_persistent, own_tensors, plain_name
+from .._optimizers.optimizer_weights import OptimizerWeights
 from .._sidecar.group import Group
 from .._sidecar.protocol import MOST_DRAWS
 from .._types import Unsupported
-from .optimizer_weights import OptimizerWeights
 from .stage import BlockingStage, CudaStage, Part, Stage, pin, views
-
-# As safetensors names them.
-TYPES = {
-    torch.float64: "F64", torch.float32: "F32", torch.float16: "F16", torch.bfloat16: "BF16", torch.int64: "I64",
-    torch.int32: "I32", torch.int16: "I16", torch.int8: "I8", torch.uint8: "U8", torch.bool: "BOOL",
-}
-
-
-class Slot(NamedTuple):
-    """Finds a tensor by its module and name, since the script may replace the tensor object."""
-
-    name: str
-    module: torch.nn.Module
-    key: str
-    trained: bool
-
-    def full(self) -> torch.Tensor:
-        """As the model has it: perhaps sharded."""
-        if (found := own_tensors(self.module, self.trained).get(self.key)) is None:
-            raise Unsupported(f"{self.name} is no longer a tensor of the model")
-        return found
-
-    def tensor(self) -> torch.Tensor:
-        """This rank's part. It may change between forward and backward, as with optimisers of several models."""
-        return shards.local(self.full())
-
-
-def slots(models: list[torch.nn.Module], frozen: bool = False) -> Iterator[Slot]:
-    """Trained parameters first, then floating-point buffers: the shared buffer's order. `frozen`: only frozen ones."""
-    for trained in (True,) if frozen else (True, False):
-        seen: set[int] = set()
-        for number, model in enumerate(models):
-            prefix = f"{number}." if len(models) > 1 else ""
-            for path, module in model.named_modules():
-                for key, tensor in own_tensors(module, trained).items():
-                    if tensor is None or id(tensor) in seen or not tensor.is_floating_point() or not tensor.numel():
-                        continue
-                    if trained and tensor.requires_grad == frozen:
-                        continue
-                    # Skips masks and tables, which are the same in all workers.
-                    if not trained and not (is_persistent(module, key) and shards.local(tensor).isfinite().all()):
-                        continue
-                    seen.add(id(tensor))
-                    yield Slot(prefix + plain_name(f"{path}.{key}" if path else key), module, key, trained)
-
-
-def model_tensors(models: list[torch.nn.Module]) -> Iterator[tuple[str, torch.Tensor]]:
-    """All tensors in `state_dict`, under the names that `slots` uses."""
-    for number, model in enumerate(models):
-        prefix = f"{number}." if len(models) > 1 else ""
-        for name, value in model.state_dict().items():
-            if isinstance(value, torch.Tensor):
-                yield prefix + plain_name(name), value
+from .tensors import can_average, slots
 
 
 def needs_stage(device: torch.device) -> bool:
@@ -82,20 +28,21 @@ class SharedBuffer:
     """
 
     def __init__(self, models: list[torch.nn.Module], step_samples: int, with_frozen: bool, group: Group,
-                 optimizer_weights: OptimizerWeights | None = None) -> None:
-        """`step_samples`: how many samples the sidecar chooses for a step."""
+                 optimizer_weights: OptimizerWeights | None = None, local: Sequence[str] = ()) -> None:
+        """`step_samples`: how many samples the sidecar chooses for a step. `local`: see `slots`."""
         self.optimizer_weights = optimizer_weights or OptimizerWeights()
         self._group = group
         self._fsdp = shards.fsdp_modules(models)
         shards.reshard(self._fsdp)
-        for name, tensor in model_tensors(models):
-            if tensor.dtype not in TYPES:
-                raise Unsupported(f"{name} has dtype {tensor.dtype}, which workers cannot exchange")
-        own = list(slots(models))
+        for name, each in (named for model in models for named in model.named_parameters()):
+            if each.requires_grad and not can_average(each):
+                raise Unsupported(f"{name} has dtype {each.dtype} and layout {each.layout}, which workers cannot "
+                                  "average; train a dense parameter with at least 16 bits in its place")
+        own = list(slots(models, local=local))
         frozen = list(slots(models, frozen=True))
         self.slots = frozen + own if with_frozen else own
         self._frozen = [] if with_frozen else frozen
-        self._shapes = shapes = [slot.full().shape for slot in self.slots]
+        self._shapes = shapes = [slot.shape for slot in self.slots]
         if not shapes:
             raise Unsupported("the model has no parameter that requires a gradient")
         elements = sum(shape.numel() for shape in shapes)
@@ -229,7 +176,8 @@ class SharedBuffer:
         shards.reshard(self._fsdp)
         for slot in self._frozen:
             if slot.full().requires_grad:
-                raise Unsupported(f"{slot.name} was unfrozen during training; call join(..., exchange_frozen=True)")
+                raise Unsupported(f"{slot.name} was unfrozen during training; call join(..., exchange_frozen=True), "
+                                  "or use --set script.exchangeFrozen=true")
         tensors = [slot.tensor() for slot in self.slots]
         for slot, tensor, own, shape in zip(self.slots, tensors, self._own_shapes, self._shapes, strict=True):
             if tensor.shape != own:

@@ -12,7 +12,7 @@ import torch
 
 from .._compat import shards
 from .._sidecar.group import Group
-from .buffer import TYPES
+from .tensors import TYPES
 
 _LEAST_BYTES = 1 << 10  # smaller tensors are always copied
 _BLOCK = 1 << 20  # elements that are converted to int64 at a time

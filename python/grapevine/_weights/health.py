@@ -11,14 +11,15 @@ from typing import Any
 import torch
 
 from .._compat import shards
-from .buffer import TYPES
+from .._optimizers.reset import nan_settings
 from .state import encode
+from .tensors import as_real, can_average
 
 
 def _parts(tensors: Iterable[torch.Tensor]) -> Iterator[torch.Tensor]:
     """Those that can have a value that is not finite."""
-    return (part for part in map(shards.local, tensors)
-            if shards.is_plain(part) and part.dtype in TYPES and part.is_floating_point() and part.numel())
+    return (as_real(part) for part in map(shards.local, tensors)
+            if shards.is_plain(part) and can_average(part) and part.numel())
 
 
 def are_finite(tensors: Iterable[torch.Tensor]) -> bool:
@@ -40,12 +41,6 @@ def tensors_in(value: Any, name: str) -> dict[str, torch.Tensor]:
         warnings.simplefilter("ignore")  # of objects that cannot be saved
         encode(value, name, found)
     return found
-
-
-def nan_settings(optimizer: Any, group: dict[str, Any]) -> list[str]:
-    """The entries of a parameter group that have become NaN."""
-    defaults = getattr(optimizer, "defaults", {})
-    return [key for key, value in group.items() if is_nan(value) and not is_nan(defaults.get(key))]
 
 
 def has_finite_state(optimizer: Any) -> bool:

@@ -3,28 +3,28 @@
 import json
 import math
 import time
-from collections.abc import Callable
 from typing import Any
 
 import torch
-from torch.optim.optimizer import register_optimizer_step_post_hook
 
-from .._compat import shards, until_job_ends
-from .._compat.torch import around_step
+from .._compat import shards
+from .._optimizers.hooks import rate_factor
+from .._optimizers.measures import StepLength, StepRates, rate_of
+from .._optimizers.optimizer_weights import OptimizerWeights
+from .._optimizers.probe import parameters
+from .._optimizers.reset import OptimizerReset
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .optimizer_weights import OptimizerWeights
-from .probe import parameters
-from .rates import StepRates
-from .reset import OptimizerReset
-from .schedule_free import is_wrapper
-from .steps import ScaledRates, UnreportedSteps, is_capturing, rate_factor
+from .changes import Changes, Overwrites
+from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
+from .tensors import check_local_buffers, slots
 
 _LOSS_SECONDS = 1.0  # between two reports of the loss
 _FIRST_STEPS = 3  # of each optimiser, after which its state and the activations have been in memory together
+_FIRST_CHECK, _MOST_BETWEEN_CHECKS = 16, 2000  # steps; of what may deserve a warning
 
 
 class Replica:
@@ -32,19 +32,26 @@ class Replica:
         self._connection = connection
         self.models: list[torch.nn.Module] = []
         self.optimizers: list[torch.optim.Optimizer] = []
+        self.options = Options()  # from `take_settings` on, with those of the job
         self.began = False  # the models have the job's weights
         self.optimizer_weights = OptimizerWeights()
-        self._options = Options()
-        self._lr_scale = ""  # the job's, which overrides that of the options
+        self._job_lr_scale = ""
         self._sync: WeightSync | None = None
-        self._unreported = UnreportedSteps([])
+        self._unreported = UnreportedSteps([], connection.warn)
+        self._changes = Changes([], [], connection.warn)
+        self._overwrites = Overwrites([], connection.group)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
-        self._parameters: set[int] = set()  # their id()
+        self._length = StepLength([])
+        self._stepped: set[int] = set()  # the id() of the optimisers that have stepped in this iteration
         self._groups = 0  # of parameters, when training began
         self._steps = self._reported_steps = 0
+        self._next_check = _FIRST_CHECK
         self._loss: Any = None  # a number or a tensor
         self._loss_reported_at = -math.inf
+        connection.on("next", self._follow_plan)
+        connection.on("mixed", lambda _: self.sync.note_mixed())
+        connection.on("post", lambda _: self.sync.return_buffer())
 
     @property
     def sync(self) -> WeightSync:
@@ -52,61 +59,43 @@ class Replica:
         assert self._sync is not None
         return self._sync
 
-    def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], options: Options,
-             on_step: Callable[[torch.optim.Optimizer], None], paused: Callable[[], bool]) -> None:
-        """`on_step` is called after each step of an optimiser. While `paused`, steps have a learning rate of 0."""
-        def factor() -> float:
-            return 0.0 if paused() else rate_factor(self._lr_scale or options.lr_scale, self._connection.workers)
+    @property
+    def lr_scale(self) -> str:
+        return self._job_lr_scale or self.options.lr_scale
 
+    def rate_factor(self) -> float:
+        return rate_factor(self.lr_scale, self._connection.workers)
+
+    def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], options: Options) -> None:
         shards.check_supported(models, optimizers)
         shards.reshard(shards.fsdp_modules(models))
-        self.models, self.optimizers, self._options = models, optimizers, options
-        self._parameters = {id(each) for model in models for each in model.parameters()}
-        self._unreported = UnreportedSteps(optimizers)
+        self.models, self.optimizers, self.options = models, optimizers, options
+        self._unreported = UnreportedSteps(optimizers, self._connection.warn)
         self._rates = StepRates(optimizers)
-        until_job_ends(register_optimizer_step_post_hook(self._reject_other_optimizer))
-        for optimizer in optimizers:
-            ScaledRates(optimizer, factor)
-            self._watch(optimizer, on_step)
 
-    def _watch(self, optimizer: torch.optim.Optimizer, on_step: Callable[[torch.optim.Optimizer], None]) -> None:
-        def before() -> Callable[[], None] | None:
-            if not self.began or is_capturing():
-                return None
-            self.optimizer_weights.before_step(optimizer)
-            return self.optimizer_weights.begin_swap_check(optimizer) if self._connection.workers > 1 else None
-
-        def after() -> None:
-            if not is_capturing():
-                self.optimizer_weights.after_step(optimizer)
-                on_step(optimizer)
-
-        around_step(optimizer, before, after)
-
-    def _reject_other_optimizer(self, optimizer: torch.optim.Optimizer, *_: object) -> None:
-        if any(is_wrapper(each) and vars(each)["base"] is optimizer for each in self.optimizers):
-            return
-        if optimizer not in self.optimizers and any(id(each) in self._parameters for group in optimizer.param_groups
-                                                    for each in group["params"]):
-            raise Unsupported("this optimizer updates the model but was not passed to join(); create all optimizers "
-                              "before join() and pass them in a list. To change a learning rate, set it in "
-                              "param_groups")
+    def take_settings(self) -> None:
+        """Once the job has assigned an id."""
+        settings, own = self._connection.settings, self.options
+        self.options = own._replace(exchange_frozen=settings.get("exchange_frozen", own.exchange_frozen),
+                                    local_buffers=(*own.local_buffers, *settings.get("local_buffers", ())))
+        check_local_buffers(self.models, self.options.local_buffers)
 
     def begin(self, step_samples: int, data: Message) -> None:
         """Describes the model and the `data` to the job, and waits for the job's weights."""
         shards.reshard(shards.fsdp_modules(self.models))
         self.optimizer_weights = OptimizerWeights(self.models, self.optimizers)
         self._resets = [OptimizerReset(each) for each in self.optimizers]
-        connection, group = self._connection, self._connection.group
+        group, options = self._connection.group, self.options
         self._groups = sum(len(each.param_groups) for each in self.optimizers)
-        buffer = SharedBuffer(self.models, step_samples, self._options.exchange_frozen, group, self.optimizer_weights)
-        sync = self._sync = WeightSync(buffer, self._options, group,
-                                       lambda fields: group.send({"kind": "post", **fields, **self.report()}))
-        connection.on("next", self._follow_plan)
-        connection.on("box", self._follow_plan)
-        connection.on("box", lambda message: sync.receive(message["add"]))
-        connection.on("mixed", lambda _: sync.note_mixed())
-        connection.on("post", lambda _: sync.return_buffer())
+        buffer = SharedBuffer(self.models, step_samples, options.exchange_frozen, group, self.optimizer_weights,
+                              options.local_buffers)
+        self._length = length = StepLength(self.optimizers)
+        frozen = [] if options.exchange_frozen else list(slots(self.models, frozen=True))
+        self._changes = Changes(frozen, buffer.slots, self._connection.warn)
+        self._overwrites = Overwrites(buffer.slots, group)
+        sync = self._sync = WeightSync(
+            buffer, options, group,
+            lambda fields: group.send({"kind": "post", **fields, **length.report(), **self.report()}), length.take)
         sync.write()
         text = json.dumps({"tensors": buffer.describe(), **data, "every": math.ceil(min(sync.own_every or 0, 2**31))})
         model = Memory.make(len(text), text.encode())  # it may be too long for a message
@@ -115,9 +104,16 @@ class Replica:
         group.wait_for("box")
         self.began = True
 
+    def receive(self, message: Message) -> None:
+        """The sidecar has handed over the buffer."""
+        self._follow_plan(message)
+        self.sync.receive(message["add"])
+        if not (message["add"] or message.get("discarded")):
+            self._changes.restart()
+
     def _follow_plan(self, message: Message) -> None:
         plan = message["plan"]
-        self._lr_scale = plan["lr_scale"]
+        self._job_lr_scale = plan["lr_scale"]
         self.sync.follow(ExchangePlan(plan["every"], plan["fetches"], plan["wait"]))
 
     def reset_optimizers(self, discarded: bool = False) -> None:
@@ -140,22 +136,67 @@ class Replica:
         """The script gets a batch."""
         self._unreported.note_batch(self.sync.buffer.uses)
 
+    def before_step(self, optimizer: Any) -> None:
+        """A script may make many steps with one batch. Each further one of an optimiser begins a new iteration."""
+        if not self.began:
+            return
+        self._overwrites.compare()
+        if id(optimizer) in self._stepped:
+            self._exchange()
+        self._stepped.add(id(optimizer))
+        self.optimizer_weights.before_step(optimizer)
+        self._length.before_step(optimizer, samples=self._connection.had_peers)  # else no update is rejected
+
+    def after_step(self, optimizer: Any) -> None:
+        self._length.after_step()
+        self.optimizer_weights.after_step(optimizer)
+
     def note_step(self) -> None:
-        """An optimiser has changed the weights."""
+        """The weights have changed by a step that counts."""
         if not self.began:
             raise Error("optimizer.step() was called before the loop over grapevine.epochs(n) or grapevine.steps(n)")
         if sum(len(each.param_groups) for each in self.optimizers) != self._groups:
             raise Unsupported("a parameter group was added after the first epoch began, so workers that join later "
                               "would not have it; create all groups before join(), and freeze them until needed")
         self._unreported.note_step()
-        self._rates.note_step(rate_factor(self._lr_scale or self._options.lr_scale, self._connection.workers))
+        self._rates.note_step(self.rate_factor())
         if (outer := self.sync.outer) is not None and outer.is_next:
             self._rates.note_outer_step(outer.every)
         self._steps += 1
         if self._steps == _FIRST_STEPS * len(self.optimizers):
             self.sync.buffer.enlarge()
+        if self._steps == self._next_check:
+            self._next_check += min(self._steps, _MOST_BETWEEN_CHECKS)
+            self.check()
         with self._connection.uninterrupted():
             self.sync.note_step()
+        if self._overwrites.found:
+            self._exchange()
+
+    def end_iteration(self) -> None:
+        """The script comes for its next batch."""
+        adds = self.sync.adds
+        self._exchange()
+        if self.sync.adds != adds:
+            self._overwrites.sample()
+
+    def _exchange(self) -> None:
+        self._stepped.clear()
+        with self._connection.uninterrupted():
+            self.sync.end_iteration()
+
+    def check(self) -> None:
+        """Warns of what may go wrong when this model is averaged with others."""
+        if self._connection.had_peers:
+            shards.reshard(shards.fsdp_modules(self.models))
+            self._changes.check()
+            with_copies, unknown = self.optimizer_weights.doubtful()
+            for name in with_copies:
+                self._connection.warn("OptimizerMayUndoExchanges", f"{name} keeps a copy of the weights that grapevine "
+                                      "cannot change; if its steps use that, they undo a part of each exchange")
+            for name in unknown:
+                self._connection.log_once(f"grapevine could not examine {name}; if it computes the weights from a "
+                                          "state of its own, its steps undo the averaging with other workers")
 
     def note_loss(self, loss: Any) -> None:
         # It is read later, when a CUDA graph may have reused the memory of its output.
@@ -165,7 +206,7 @@ class Replica:
         """What has happened since the last call."""
         steps, self._reported_steps = self._steps - self._reported_steps, self._steps
         report: Message = {"steps": steps, "step_seconds": self.sync.step_seconds, **self._rates.report(),
-                           "learning_rate": float(self.optimizers[0].param_groups[0]["lr"])}
+                           "learning_rate": rate_of(self.optimizers[0].param_groups[0])}
         now = time.monotonic()
         if self._loss is not None and now - self._loss_reported_at >= _LOSS_SECONDS:
             self._loss_reported_at = now

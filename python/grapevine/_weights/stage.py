@@ -14,6 +14,7 @@ from typing import NamedTuple
 import torch
 
 from .._compat.torch import apply_pairs
+from .._optimizers.optimizer_weights import Scaled
 
 PIECE_ELEMENTS = 16 << 20  # of the small staging buffer: 64 MiB
 _RESERVE = 0.1  # of a GPU's memory stays free beside a full staging buffer, for longer batches and for evaluation
@@ -32,13 +33,6 @@ class Part(NamedTuple):
 
     def of(self, tensors: Sequence[torch.Tensor] | Mapping[int, torch.Tensor]) -> torch.Tensor:
         return tensors[self.number][self.within] if self.within else tensors[self.number]
-
-
-class Scaled(NamedTuple):
-    """Tensors to which a multiple of the shared buffer is added."""
-
-    tensors: Mapping[int, torch.Tensor]  # by the number of the tensor whose change they get
-    factor: float
 
 
 Target = Sequence[torch.Tensor] | Scaled

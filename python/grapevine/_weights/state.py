@@ -14,12 +14,14 @@ from collections.abc import Iterator
 from typing import Any
 
 import torch
+from torch.nn.utils import prune
 
 from .._compat import shards
+from .._compat.torch import own_tensors
 from .._sidecar.group import Group
 from .._sidecar.protocol import Memory
 from .._types import Error
-from .buffer import TYPES, model_tensors
+from .tensors import TYPES, as_real, model_tensors, modules
 
 _NAMED = {name: dtype for dtype, name in TYPES.items()}
 _TREE = "script"  # of the metadata
@@ -33,7 +35,12 @@ def encode(value: Any, name: str = "", tensors: dict[str, torch.Tensor] | None =
     """
     if value is None or isinstance(value, (bool, int, float, str)):
         return value
-    if isinstance(value, torch.Tensor) and value.dtype in TYPES:
+    if isinstance(value, torch.Tensor) and tensors is not None and value.is_sparse:
+        own = value.detach().coalesce()
+        return {"sparse": encode([own.indices(), own.values(), list(own.shape)], name, tensors)}
+    if isinstance(value, torch.Tensor) and tensors is not None and value.is_complex() and value.dtype not in TYPES:
+        return {"complex": encode(as_real(value.detach()), name, tensors)}
+    if isinstance(value, torch.Tensor) and value.dtype in TYPES and value.layout == torch.strided:
         if tensors is None:
             return {"tensor": value.tolist()}
         tensors[name] = value.detach()
@@ -68,6 +75,10 @@ def decode(value: Any, tensors: dict[str, torch.Tensor] | None = None) -> Any:
     (kind, content), = value.items()
     if kind == "array":
         return tensors[content].numpy()
+    if kind == "sparse":
+        return torch.sparse_coo_tensor(*decode(content, tensors), check_invariants=True)
+    if kind == "complex":
+        return torch.view_as_complex(decode(content, tensors))
     if kind == "tuple":
         return tuple(decode(content, tensors))
     pairs = {decode(key, tensors): decode(each, tensors) for key, each in content}
@@ -131,9 +142,25 @@ def read_state(data: mmap.mmap) -> tuple[dict[str, Any], dict[str, torch.Tensor]
 
 def load_models(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor]) -> None:
     """Overwrites the tensors that the state has."""
+    for prefix, module in modules(models):
+        _take_changes(module, prefix, tensors)
     for name, own in model_tensors(models):
         if name in tensors and (tensors[name].shape == own.shape or _is_registered(own, models)):
             shards.copy_into(own, tensors[name])
+
+
+def _take_changes(module: torch.nn.Module, prefix: str, tensors: dict[str, torch.Tensor]) -> None:
+    """Prunes the parameters that are pruned in the state and no others, and gives buffers the shape that they have."""
+    for key in list(own_tensors(module, parameters=True)):
+        plain = key.removesuffix("_orig")
+        if f"{prefix}{key}_orig" in tensors and f"{prefix}{key}_mask" in tensors:
+            prune.identity(module, key)
+        elif hasattr(module, f"{plain}_mask") and prefix + key not in tensors and prefix + plain in tensors:
+            prune.remove(module, plain)
+    for key, own in own_tensors(module, parameters=False).items():
+        saved = tensors.get(prefix + key)
+        if own is not None and saved is not None and own.dtype == saved.dtype and own.shape != saved.shape:
+            setattr(module, key, own.new_empty(saved.shape))
 
 
 def _is_registered(tensor: torch.Tensor, models: list[torch.nn.Module]) -> bool:
@@ -143,7 +170,7 @@ def _is_registered(tensor: torch.Tensor, models: list[torch.nn.Module]) -> bool:
     """
     address = shards.local(tensor).data_ptr()
     return any(shards.local(each).data_ptr() == address
-               for model in models for each in (*model.parameters(), *model.buffers()))
+               for model in models for each in (*model.parameters(), *model.buffers()) if each.layout == torch.strided)
 
 
 def parameter_types(optimizer: torch.optim.Optimizer) -> list[str]:
@@ -164,7 +191,7 @@ def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any], type
 
     def own_tensor(parameter: torch.Tensor, name: str, value: torch.Tensor) -> torch.Tensor:
         own = optimizer.state.get(parameter, {}).get(name)
-        if not isinstance(own, torch.Tensor) or (own.shape, own.dtype) != (value.shape, value.dtype):
+        if not isinstance(own, torch.Tensor) or value.is_sparse or (own.shape, own.dtype) != (value.shape, value.dtype):
             return shards.copy_for(parameter, value)
         shards.copy_into(own, value)
         return own
@@ -195,7 +222,7 @@ def _uncast(own: Any, loaded: Any, dtype: torch.dtype, saved_type: str | None) -
     """
     if isinstance(own, torch.Tensor) and isinstance(loaded, torch.Tensor):
         was_cast = own.dtype == dtype != loaded.dtype and own.shape == loaded.shape
-        return loaded.to(own.device) if was_cast and TYPES[loaded.dtype] != saved_type else own
+        return loaded.to(own.device) if was_cast and TYPES.get(loaded.dtype) != saved_type else own
     if isinstance(own, dict) and isinstance(loaded, dict):
         own.update({key: _uncast(own[key], loaded[key], dtype, saved_type) for key in own if key in loaded})
     elif type(own) in (list, tuple) and type(loaded) is type(own) and len(own) == len(loaded):

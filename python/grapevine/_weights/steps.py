@@ -1,48 +1,19 @@
-"""What happens around an optimiser's step: scaled learning rates, outer steps, and a check for unreported steps."""
+"""What follows an optimiser's steps: outer steps, and a check for steps that were not reported."""
 
 import gc
-import warnings
 from collections.abc import Callable, Iterable
 from typing import Any
 
 import torch
 
 from .._compat import shards
-from .._compat.torch import around_step
+from .._optimizers.optimizer_weights import OptimizerWeights
 from .._types import Nesterov, Options, Unsupported
-from .buffer import Slot
-from .optimizer_weights import OptimizerWeights
+from .tensors import Slot
 
-_POWERS = {"none": 0.0, "sqrt": 0.5, "linear": 1.0}
 _OUTER_EVERY = 50  # steps, by default
 _BATCHES = 25  # without a step, between two checks of the weights
 _CHECKS = 2  # in a row that find a change; a single one may come from a script that loads weights
-
-
-def rate_factor(lr_scale: str, workers: int) -> float:
-    return float(workers ** _POWERS[lr_scale])
-
-
-class ScaledRates:
-    """Multiplies an optimiser's learning rates during its step only: schedulers and the script see their own."""
-
-    def __init__(self, optimizer: torch.optim.Optimizer, factor: Callable[[], float]) -> None:
-        self._optimizer, self._factor = optimizer, factor
-        self._rates: list[Any] = []
-        around_step(optimizer, self._scale, self._restore)
-
-    def _scale(self) -> None:
-        self._restore()  # after a step that has raised an error
-        if (factor := self._factor()) == 1:
-            return
-        self._rates = [group["lr"] for group in self._optimizer.param_groups]
-        for group in self._optimizer.param_groups:
-            group["lr"] = group["lr"] * factor
-
-    def _restore(self) -> None:
-        for group, rate in zip(self._optimizer.param_groups, self._rates, strict=False):
-            group["lr"] = rate
-        self._rates = []
 
 
 class OuterStep:
@@ -127,11 +98,6 @@ class OuterStep:
                 momentum.zero_()
 
 
-def is_capturing() -> bool:
-    """Whether a step is only being recorded, so that it changes no weight now."""
-    return torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing()
-
-
 class UnreportedSteps:
     """Detects weights that keep changing while no step is reported, as when a CUDA graph replays the step.
 
@@ -139,8 +105,8 @@ class UnreportedSteps:
     GradScaler skips steps. Nor can the capture be relied on: it may come before `join`.
     """
 
-    def __init__(self, optimizers: list[torch.optim.Optimizer]) -> None:
-        self._optimizers = optimizers
+    def __init__(self, optimizers: list[torch.optim.Optimizer], warn: Callable[[str, str], None]) -> None:
+        self._optimizers, self._warn = optimizers, warn
         self._batches = 0  # since the last step
         self._norms: list[float] = []  # of the trained tensors, at the last check
         self._uses = 0  # of the shared buffer, at the last check
@@ -176,4 +142,4 @@ class UnreportedSteps:
         if any(issubclass(type(each), torch.cuda.CUDAGraph) for each in gc.get_objects()):
             raise Unsupported(f"{found}; call grapevine.stepped() after each replay of a CUDA graph with a step")
         self._warned = True
-        warnings.warn(f"{found}; call grapevine.stepped() after each update of the weights", stacklevel=2)
+        self._warn("StepsNotReported", f"{found}; call grapevine.stepped() after each update of the weights")

@@ -40,17 +40,20 @@ class WeightSync:
     hand-over fetches what a peer's exchange has changed as soon as that has ended.
     """
 
-    def __init__(self, buffer: SharedBuffer, options: Options, group: Group, post: Callable[[Message], None]) -> None:
+    def __init__(self, buffer: SharedBuffer, options: Options, group: Group, post: Callable[[Message], None],
+                 before_put: Callable[[], None] = lambda: None) -> None:
         """`post` tells the sidecar that it has the buffer, with these fields of "post"."""
         self.buffer = buffer
         self.outer = OuterStep.of(options, buffer.slots, buffer.optimizer_weights)
         self.own_every = self.outer.every if self.outer is not None else options.every  # the job may override it
+        self.adds = 0  # of other workers' changes
         self._plan = ExchangePlan()
         self._group = group
-        self._send_post = post
+        self._send_post, self._before_put = post, before_put
         self._at = _At.SIDECAR
         self._steps = 0  # since the last planned hand-over
         self._stepped_outer = False  # since then
+        self._in_iteration = 0  # steps since `end_iteration`
         self._fetches_left = 0  # until the next one
         self._mixed = False  # the sidecar has a change to fetch
         self._due = False  # the buffer is leaving for a planned hand-over
@@ -100,14 +103,21 @@ class WeightSync:
 
     def note_step(self) -> None:
         """An optimiser has made a step."""
-        if self._stepped_at is not None:
-            self._step_times.append(time.perf_counter() - self._stepped_at)
         self._steps += 1
+        self._in_iteration += 1
+        if self.outer is not None and self.outer.note_step():
+            self._stepped_outer = True
+
+    def end_iteration(self) -> None:
+        """The weights are as the script leaves them for its next forward pass, with any mask or clamp applied."""
+        steps, self._in_iteration = self._in_iteration, 0
+        if not steps:
+            return
+        if self._stepped_at is not None:
+            self._step_times.append((time.perf_counter() - self._stepped_at) / steps)
         if self._at in (_At.SIDECAR, _At.LEAVING) or self._fetches_left > 0:
             self._group.poll()
         self._add()
-        if self.outer is not None and self.outer.note_step():
-            self._stepped_outer = True
         if self._at is _At.ADDED:
             self._post_if_due()
         computing = 0.0
@@ -133,7 +143,7 @@ class WeightSync:
             return
         if self._at is _At.SIDECAR:
             self._group.ask({"kind": "box"})
-        self._steps = 0
+        self._steps = self._in_iteration = 0
         self.return_buffer()
 
     def fetch(self) -> None:
@@ -167,9 +177,11 @@ class WeightSync:
         if self._at is _At.HERE:
             self.buffer.add(self.outer.anchors if self.outer is not None else ())
             self._at = _At.ADDED
+            self.adds += 1
 
     def _post(self, due: bool) -> None:
         self._add()
+        self._before_put()
         self.buffer.put()
         self._at = _At.LEAVING
         self._due = due

@@ -1,6 +1,7 @@
-"""Trains normally, but its final evaluation has a loss of NaN."""
+"""Its final evaluation has a loss of NaN. With the argument "update", so have its training steps."""
 
 import math
+import sys
 
 import torch
 
@@ -13,6 +14,6 @@ loader = grapevine.share(torch.utils.data.DataLoader(torch.ones(8, 2), batch_siz
 for _ in grapevine.epochs(1):
     for batch in loader:
         optimizer.zero_grad()
-        model(batch).square().mean().backward()
+        (model(batch).square().mean() * (math.nan if "update" in sys.argv else 1)).backward()
         optimizer.step()
 grapevine.finish(lambda: {"loss": math.nan, "accuracy": 0.5})

@@ -11,10 +11,11 @@ from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, 
 
 import grapevine
 from grapevine._compat import shards
+from grapevine._optimizers.optimizer_weights import OptimizerWeights
 from grapevine._sidecar import group as _group
 from grapevine._weights import buffer, frozen, state
-from grapevine._weights.optimizer_weights import OptimizerWeights
 from grapevine._weights.steps import OuterStep
+from grapevine._weights.tensors import slots
 
 torch.distributed.init_process_group("gloo")
 line = init_device_mesh("cpu", (4,))
@@ -71,7 +72,7 @@ def check_state(kind, other):
     """A member that is sharded in another way makes the same next step."""
     models = [network(kind), network(other)]
     optimizers = [torch.optim.AdamW(each.parameters(), lr=0.1, foreach=False) for each in models]
-    outers = [OuterStep(grapevine.Nesterov(), 1, buffer.slots([each])) for each in models]
+    outers = [OuterStep(grapevine.Nesterov(), 1, slots([each])) for each in models]
     step(models[0], optimizers[0])
     outers[0].note_step()
     memory = state.write_state({"optimizer": optimizers[0].state_dict(), "outer": outers[0].state_dict()},

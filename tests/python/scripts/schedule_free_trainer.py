@@ -6,6 +6,8 @@ import others
 import torch
 import transformers
 
+from grapevine._compat.torch import wait_for_gloo
+
 torch.manual_seed(1)
 following = (2 * torch.randn(32, 32)).softmax(1)
 tokens = [torch.randint(32, (5000, 1))]
@@ -24,3 +26,4 @@ trainer.train()
 loss = trainer.evaluate()["eval_loss"]
 with open(os.environ["SAVED"] if trainer.is_world_process_zero() else os.devnull, "a") as saved:
     print(loss, file=saved)
+wait_for_gloo()  # as a worker does at its exit

@@ -29,13 +29,18 @@ _WEIGHT = -0.375  # far from sums of gradients and of their squares, which could
 _CHANGE = 0.5
 _NEAR = 0.05  # the largest difference between the weights and a copy of them
 _UNDONE = 0.1  # the smallest share of the change whose loss counts
+_LONG_STEPS = 60  # after which an optimiser that keeps pulling the weights back has undone nearly all of the change
 _PLAIN = (type(None), numbers.Number, str, bytes, enum.Enum, type, torch.dtype, torch.device, torch.Size,
           types.BuiltinFunctionType)
 
+Place = tuple[Any, ...]  # of an optimiser's tensors for its parameters: names of attributes, and perhaps a key
+
 
 class Finding(NamedTuple):
-    undoes: bool = False  # and not only by master weights
+    undoes: bool = False  # nearly all of a change, and not only by master weights
     master_key: Any = None  # of the master weights in each parameter's state
+    slow_weights: tuple[Place, ...] = ()  # they follow the weights, and take back a part of a change unless they get it
+    undoes_part: bool = False  # by slow weights that were not found
 
 
 def parameters(optimizer: Any) -> list[torch.Tensor]:
@@ -79,6 +84,33 @@ def other_tensors(optimizer: Any) -> list[torch.Tensor]:
     return [each for each in walk(optimizer) if each.is_floating_point()]
 
 
+def tensors_by_place(optimizer: Any, within: Place = ()) -> dict[Place, dict[torch.Tensor, torch.Tensor]]:
+    """The tensors that it keeps for its parameters: in a dict by parameter, such as its state, or in a list."""
+    own = parameters(optimizer)
+    ids = {id(each) for each in own}
+    found: dict[Place, dict[torch.Tensor, torch.Tensor]] = {}
+    for name, value in vars(optimizer).items():
+        pairs: Iterable[tuple[Any, Any]] = ()
+        if isinstance(value, dict):
+            pairs = value.items()
+        elif type(value) is list:
+            listed = [each for part in value for each in (part if type(part) is list else [part])]
+            pairs = zip(own, listed, strict=True) if len(listed) == len(own) else ()
+        elif isinstance(value, torch.optim.Optimizer) and not within:
+            found |= tensors_by_place(value, (name,))
+        for parameter, kept in (each for each in pairs if id(each[0]) in ids):
+            for key, each in kept.items() if isinstance(kept, dict) else [(None, kept)]:
+                if isinstance(each, torch.Tensor) and id(each) not in ids and each.shape == parameter.shape:
+                    found.setdefault((*within, name, key), {})[parameter] = each
+    return found
+
+
+def tensors_at(optimizer: Any, places: Iterable[Place]) -> list[dict[torch.Tensor, torch.Tensor]]:
+    """Two places may have the same tensors, if a wrapper shares the state of its inner optimiser."""
+    found = tensors_by_place(optimizer)
+    return list({id(next(iter(found[each].values()))): found[each] for each in places if each in found}.values())
+
+
 def probe(optimizer: Any) -> Finding | None:
     """None if the optimiser cannot be copied or its copy cannot step, as with kernels that need a GPU."""
     if type(optimizer).__module__.split(".")[:2] == ["torch", "optim"]:
@@ -110,12 +142,23 @@ def _examine(small: Any) -> Finding:
             each.detach().fill_(_WEIGHT)
     fresh = _clone(small)
     _step(small, _STILL)
-    if not _copies(small) or (best := _remaining(small, None)) - _remaining(small, []) < _UNDONE:
+    if not _copies(small) or (best := _remaining(small, _copies)) - _remaining(small) < _UNDONE:
         return Finding(undoes=_ignores_weights(small))
     for key in _keys_that_follow(fresh):
-        if best - _remaining(small, [key]) < _UNDONE:
+        if best - _remaining(small, _at([("state", key)])) < _UNDONE:
             return Finding(master_key=key)
-    return Finding(undoes=True)
+    if _remaining(small, steps=_LONG_STEPS) < _UNDONE:
+        return Finding(undoes=True)
+    copies = {id(each) for each in _copies(small)}
+    places = tuple(place for place, tensors in tensors_by_place(small).items()
+                   if all(id(each) in copies for each in tensors.values()))
+    if best - _remaining(small, _at(places)) < _UNDONE:
+        return Finding(slow_weights=places)
+    return Finding(undoes_part=True)
+
+
+def _at(places: Iterable[Place]) -> Callable[[Any], list[torch.Tensor]]:
+    return lambda small: [each for tensors in tensors_at(small, places) for each in tensors.values()]
 
 
 def _keys_that_follow(small: Any) -> list[Any]:
@@ -151,18 +194,16 @@ def _flat(tensors: Iterable[torch.Tensor]) -> torch.Tensor:
     return torch.cat([each.detach().double().flatten() for each in tensors])
 
 
-def _remaining(small: Any, keys: list[Any] | None) -> float:
-    """The share of a change that outlasts the next steps, if these entries of the state get it too. None: all copies.
+def _remaining(small: Any, also: Callable[[Any], list[torch.Tensor]] = lambda _: [], steps: int = _STEPS) -> float:
+    """The share of a change that outlasts the next steps, if the optimiser's tensors that `also` returns get it too.
 
     It is that of the parameter that loses most, since an optimiser may have master weights for only some.
     """
     same, changed = _clone(small), _clone(small)
-    copies = _copies(changed) if keys is None else [state[key] for state in changed.state.values() for key in keys
-                                                    if isinstance(state, dict) and key in state]
-    for each in (*parameters(changed), *copies):
+    for each in (*parameters(changed), *also(changed)):
         each.detach().add_(_CHANGE)
     for each in (same, changed):
-        _step(each, _STILL)
+        _step(each, _STILL, steps)
     return min((after.detach().float() - before.detach().float()).mean().item() / _CHANGE
                for before, after in zip(parameters(same), parameters(changed), strict=True) if before.requires_grad)
 
@@ -184,7 +225,7 @@ def _step(small: Any, rate: float, count: int = _STEPS) -> None:
 
     torch.default_generator.manual_seed(0)
     for group in small.param_groups:
-        group.update({"lr": rate}, **{name: False for name in ("fused", "capturable") if name in group})
+        group.update({"lr": rate}, **dict.fromkeys(group.keys() & {"fused", "capturable", "relative_step"}, False))
     required = _needs_closure(small)
     for _ in range(count):
         closure()

@@ -1,8 +1,8 @@
 """The weights that optimisers keep besides the model's. Whatever changes the model has to change them too."""
 
 import contextlib
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 import torch
 
@@ -12,9 +12,15 @@ from .._types import Unsupported
 from .masters import StateMasters, check_pairs, pair_separate_masters, undoes_exchanges
 from .probe import Finding, probe
 from .schedule_free import ScheduleFree, is_schedule_free, is_wrapper
-from .stage import Scaled
 
 _CHECKED_STEPS = (2, 8, 32)  # of an optimiser, before which its use is checked
+
+
+class Scaled(NamedTuple):
+    """Tensors to which a multiple of each change of the weights is added."""
+
+    tensors: Mapping[int, torch.Tensor]  # by the number of the tensor whose change they get
+    factor: float
 
 
 class OptimizerWeights:
@@ -47,9 +53,11 @@ class OptimizerWeights:
                               "package schedulefree; use one of those. If it is inside that package's "
                               "ScheduleFreeWrapper, pass the wrapper to join()")
 
-    def begin_swap_check(self, optimizer: Any) -> Callable[[], None] | None:
-        """See `SwapCheck.before_step`."""
-        return self._in_state[id(optimizer)].begin_swap_check() if id(optimizer) in self._in_state else None
+    def doubtful(self) -> tuple[list[str], list[str]]:
+        """The names of the optimisers that have a copy which exchanges do not change, and of others that may have."""
+        copies = [each for each in self._in_state.values() if each.has_hidden_copy()]
+        unknown = [each for each in self._in_state.values() if each.is_unknown and each not in copies]
+        return [type(each.optimizer).__name__ for each in copies], [type(each.optimizer).__name__ for each in unknown]
 
     def after_step(self, optimizer: Any) -> None:
         if id(optimizer) in self._in_state:
@@ -72,11 +80,17 @@ class OptimizerWeights:
 
     def scaled(self, parameters: Iterable[torch.Tensor]) -> list[Scaled]:
         """The tensors that get a multiple of each change of the weights."""
-        if not self._schedule_free:
+        if not (groups := [*(each for optimizer in self._schedule_free for each in optimizer.factors()),
+                           *((1.0, each) for each in self._slow_weights())]):
             return []
         numbers = {each: number for number, each in enumerate(parameters)}
         return [Scaled({numbers[each]: z for each, z in self._of_model(tensors) if each in numbers}, factor)
-                for optimizer in self._schedule_free for factor, tensors in optimizer.factors()]
+                for factor, tensors in groups]
+
+    def _slow_weights(self) -> list[dict[torch.Tensor, torch.Tensor]]:
+        """This rank's parts, by parameter."""
+        return [{each: shards.local(slow) for each, slow in tensors.items()}
+                for found in self._in_state.values() for tensors in found.slow_weights()]
 
     @contextlib.contextmanager
     def reading(self) -> Iterator[None]:
@@ -112,6 +126,8 @@ class OptimizerWeights:
                 z.add_(weights, alpha=factor)
             for each in self._schedule_free:
                 each.restart() if discarded else each.repair()
+        for tensors in self._slow_weights():
+            apply_pairs("copy_", [(slow, shards.local(each)) for each, slow in tensors.items()])
 
     def keys_in_state(self, optimizer: Any) -> list[Any]:
         """Of the copies of the weights in each parameter's state."""

@@ -3,6 +3,7 @@
 Counts of steps are reset with the moments: Adam's bias correction needs both, or its next steps would be far too large.
 """
 
+import math
 from collections import defaultdict
 from collections.abc import Container
 from typing import Any
@@ -10,7 +11,6 @@ from typing import Any
 import torch
 
 from .._compat import shards
-from .health import nan_settings
 
 # The initial values of the state of PyTorch's common optimisers.
 _INITIAL = {"mu_product": 1.0, **dict.fromkeys(
@@ -18,6 +18,17 @@ _INITIAL = {"mu_product": 1.0, **dict.fromkeys(
      "acc_delta", "row_var", "col_var", "variance"), 0.0)}
 # Entries of a parameter group in which Prodigy and D-Adaptation estimate a learning rate from the gradients.
 _ESTIMATES = ("k", "d", "d_max", "d_hat", "d_numerator", "d_denom", "numerator_weighted", "gsq_weighted")
+
+
+def nan_settings(optimizer: Any, group: dict[str, Any]) -> list[str]:
+    """The entries of a parameter group that have become NaN."""
+    def is_nan(value: object) -> bool:
+        if isinstance(value, torch.Tensor):
+            return bool(value.isnan().any())
+        return isinstance(value, float) and math.isnan(value)
+
+    defaults = getattr(optimizer, "defaults", {})
+    return [key for key, value in group.items() if is_nan(value) and not is_nan(defaults.get(key))]
 
 
 def _is_fillable(value: object) -> bool:

@@ -1,24 +1,31 @@
-"""Master weights: an optimiser's more precise copy of the weights, which overwrites the model in each step."""
+"""An optimiser's own copies of the weights.
 
-from collections.abc import Callable, Iterable
+Master weights are more precise, and overwrite the model in each step. Slow weights, as those of Lookahead, follow the
+model and pull it back.
+"""
+
+from collections.abc import Iterable
 from typing import Any
 
 import torch
 
 from .._compat import shards
 from .._types import Unsupported
-from .probe import Finding, copies_in_state, other_tensors, parameters, probe, rounds_to
-from .swap import SwapCheck
+from .probe import Finding, copies_in_state, other_tensors, parameters, probe, rounds_to, tensors_at, tensors_by_place
 
 _SEARCHES = (1, 2, 4, 8, 16, 32, 64)  # steps after which master weights are looked for, if the probe could not run
-_PARTLY, _WHOLLY = 0.15, 0.9  # shares of a swap that a step has undone; master weights undo all of it
-_UNDONE_SWAPS = 2  # after which an optimiser is refused; a single one may be an unusually large update
+_ENOUGH_STEPS = 8  # for that search to find those of any optimiser that has them in its state
 
 
 def _is_finer(master: torch.Tensor, weights: torch.Tensor) -> bool:
     """False for a mere copy of the initial weights, and for zeros."""
     exact = shards.local(master)
     return not torch.equal(exact, exact.to(weights.dtype).to(exact.dtype))
+
+
+def _is_near(kept: torch.Tensor, weights: torch.Tensor) -> bool:
+    return (kept.is_floating_point() and shards.is_plain(kept) and kept.shape == weights.shape
+            and bool((kept.to(weights.device).float() - weights.float()).norm() < weights.float().norm() / 2))
 
 
 def undoes_exchanges(optimizer: Any) -> Unsupported:
@@ -28,27 +35,39 @@ def undoes_exchanges(optimizer: Any) -> Unsupported:
 
 
 class StateMasters:
-    """Those that an optimiser keeps in each parameter's state, under any key."""
+    """Those that an optimiser keeps in each parameter's state, under any key; and its slow weights."""
 
     def __init__(self, optimizer: Any) -> None:
         self.optimizer = optimizer
         found = probe(optimizer)
         self._searching = found is None
-        undoes, self.key = found or Finding()
+        undoes, self.key, self._slow, self._undoes_part = found or Finding()
         if undoes:
             raise undoes_exchanges(optimizer)
-        self._steps = self._undone_swaps = 0
-        self._swap = SwapCheck(optimizer)
-
-    def begin_swap_check(self) -> Callable[[], None] | None:
-        return self._swap.before_step() if self._searching else None
+        self._steps = 0
+        self._sums: dict[Any, float] = {}  # of the entries that equalled the weights at the last search, by key
 
     def after_step(self) -> None:
         self._steps += 1
-        if (lost := self._swap.after_step()) > _PARTLY:
-            self._note_undone_swap(lost)
         if self._searching and self._steps in _SEARCHES:
             self._search()
+
+    def slow_weights(self) -> list[dict[torch.Tensor, torch.Tensor]]:
+        """Each by parameter."""
+        return tensors_at(self.optimizer, self._slow) if self._slow else []
+
+    @property
+    def is_unknown(self) -> bool:
+        """Neither the probe nor the search can tell whether its steps undo exchanges."""
+        return self._searching and not self._slow and self._steps >= _ENOUGH_STEPS
+
+    def has_hidden_copy(self) -> bool:
+        """Whether it keeps a copy of the weights that exchanges do not change. Waits for a GPU."""
+        if not self.is_unknown:
+            return self._undoes_part
+        largest = (max(tensors.items(), key=lambda pair: pair[0].numel())
+                   for tensors in tensors_by_place(self.optimizer).values())
+        return any(_is_near(shards.local(kept), shards.local(each)) for each, kept in largest)
 
     def adopt(self, key: Any) -> None:
         """Takes the key that another worker has found, since the job's weights come before the first step.
@@ -69,15 +88,6 @@ class StateMasters:
         return [(each, self.optimizer.state.get(each, {})) for each in parameters(self.optimizer)
                 if each.requires_grad and (each.element_size() == 2 or not only_16_bits)]
 
-    def _note_undone_swap(self, lost: float) -> None:
-        keys = list(copies_in_state(self._states(only_16_bits=False))) if lost > _WHOLLY else []
-        if not keys:
-            self._undone_swaps += 1
-            if self._undone_swaps == _UNDONE_SWAPS:
-                raise undoes_exchanges(self.optimizer)
-        elif len(keys) == 1:  # a copy of the initial weights differs from them only later
-            self.key, self._searching = keys[0], False
-
     def _search(self) -> None:
         """Recognises master weights by their values."""
         states = self._states(only_16_bits=True)
@@ -91,6 +101,15 @@ class StateMasters:
             if any(id(each) not in in_state and rounds_to(each, weights) and _is_finer(each, weights)
                    for each in other_tensors(self.optimizer)):
                 raise undoes_exchanges(self.optimizer)
+        self._search_equal_copies()
+
+    def _search_equal_copies(self) -> None:
+        """An entry that changes and always equals the weights may overwrite them. It does no harm to keep it equal."""
+        copies = copies_in_state(self._states(only_16_bits=False))
+        before, self._sums = self._sums, {key: sum(shards.local(each).float().sum().item() for each, _ in pairs)
+                                          for key, pairs in copies.items()}
+        self._slow = self._slow or tuple(("state", key) for key, now in self._sums.items()
+                                         if before.get(key, now) != now)
 
 
 def pair_separate_masters(models: list[torch.nn.Module], optimizers: list[Any]) -> dict[torch.Tensor, torch.Tensor]:

@@ -1,0 +1,59 @@
+"""The lines that tell the user, at the start, what a job does with the script."""
+
+from .._compat.torch import own_tensors
+from .._data.batches import Batches
+from .._optimizers.hooks import rate_factor
+from .._optimizers.measures import rate_of
+from .._weights.replica import Replica
+from .._weights.tensors import modules, some_of
+
+_FACTORS = {"sqrt": "the square root of the number of workers", "linear": "the number of workers"}
+
+
+def _counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 'es' if noun == 'batch' else 's'}"
+
+
+def _averaged(replica: Replica) -> str:
+    slots = [each for each in replica.sync.buffer.slots if each.is_averaged]
+    weights = sum(each.full().numel() for each in slots if each.trained)
+    buffers = [each.name for each in slots if not each.trained]
+    return f"averaged: {_counted(weights, 'weight')}" + (f", and the buffers {some_of(buffers)}" if buffers else "")
+
+
+def _local(replica: Replica) -> str:
+    averaged = {id(each.full()) for each in replica.sync.buffer.slots}
+    frozen = sum(each.numel() for model in replica.models for each in model.parameters() if id(each) not in averaged)
+    buffers = [prefix + key for prefix, module in modules(replica.models)
+               for key, each in own_tensors(module, parameters=False).items()
+               if each is not None and id(each) not in averaged and each.is_floating_point()]
+    return "not averaged: the optimizer's state" + "".join([
+        f"; {_counted(frozen, 'frozen weight')}" * bool(frozen), f"; the buffers {some_of(buffers)}" * bool(buffers)])
+
+
+def _data(batches: Batches) -> str:
+    plan, stream = batches.plan, batches.stream
+    if stream is not None and stream.parts:
+        return f"data: each worker reads one of {stream.parts} parts of the stream's shards at a time"
+    if stream is not None:
+        return "data: all workers read the whole stream, and each of its batches goes to one of them"
+    if plan.dataset:
+        return f"data: in each epoch, each of the {_counted(plan.dataset, 'sample')} goes to one worker"
+    if batches.order is not None:
+        return f"data: in each epoch, each of the loader's {_counted(plan.batches, 'batch')} goes to one worker"
+    return "data: not divided; each worker draws its own batches, with other seeds for the global random generators"
+
+
+def _rate(replica: Replica, workers: int) -> str:
+    groups = [group for each in replica.optimizers for group in each.param_groups]
+    own = (rate_of({"lr": group.get("initial_lr", group.get("lr"))}) for group in groups)
+    if not (rates := list(dict.fromkeys(f"{rate:.3g}" for rate in own if rate is not None))):
+        return "learning rate: chosen by the optimizer, without a factor"
+    if replica.lr_scale not in _FACTORS:
+        return f"learning rate: {some_of(rates)}, without a factor"
+    return (f"learning rate: {some_of(rates)}, times {_FACTORS[replica.lr_scale]} "
+            f"({rate_factor(replica.lr_scale, workers):.3g} with {_counted(workers, 'worker')})")
+
+
+def summary(replica: Replica, batches: Batches, workers: int) -> list[str]:
+    return [_averaged(replica), _local(replica), _data(batches), _rate(replica, workers)]

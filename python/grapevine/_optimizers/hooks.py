@@ -1,0 +1,90 @@
+"""The one pair of hooks around each step of the script's optimisers, and the factor of their learning rates."""
+
+import functools
+from collections.abc import Callable
+from typing import Any
+
+import torch
+from torch.optim.optimizer import register_optimizer_step_post_hook
+
+from .._compat import until_job_ends
+from .._compat.torch import around_step, never_compiled
+from .._types import Unsupported
+from .probe import parameters
+
+_POWERS = {"none": 0.0, "sqrt": 0.5, "linear": 1.0}
+
+
+def rate_factor(lr_scale: str, workers: int) -> float:
+    return float(workers ** _POWERS[lr_scale])
+
+
+def is_capturing() -> bool:
+    """Whether a step is only being recorded, so that it changes no weight now."""
+    return torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing()
+
+
+def _inner_optimizers(optimizer: Any) -> list[Any]:
+    """Those that a wrapper such as SAM has as attributes."""
+    values = [each for value in vars(optimizer).values() for each in (value if type(value) is list else [value])]
+    return [each for each in values if isinstance(each, torch.optim.Optimizer) and each is not optimizer]
+
+
+class StepHooks:
+    """A step of an inner optimiser or of a base class is part of the step that calls it.
+
+    The learning rates are multiplied during the step only, so schedulers and the script see their own.
+    """
+
+    def __init__(self, optimizers: list[Any], before: Callable[[Any], None], after: Callable[[Any], None],
+                 factor: Callable[[], float] = lambda: 1.0) -> None:
+        """`before` and `after` get one of `optimizers`."""
+        self._before, self._after, self._factor = before, after, factor
+        self._depth = dict.fromkeys(map(id, optimizers), 0)  # calls of step() that have not returned
+        self._rates: dict[int, list[tuple[dict[str, Any], Any]]] = {}  # by optimiser: each scaled group, and its rate
+        self._known = {id(each): each for each in optimizers}
+        for optimizer in optimizers:
+            inner = {id(each): each for each in _inner_optimizers(optimizer) if id(each) not in self._known}
+            self._known |= inner
+            for each in (optimizer, *inner.values()):
+                around_step(each, functools.partial(self._enter, optimizer), functools.partial(self._leave, optimizer))
+
+    def reject_others(self, models: list[torch.nn.Module]) -> None:
+        """From now on, any other optimiser that updates these models raises."""
+        own = {id(each) for model in models for each in model.parameters()}
+
+        def check(optimizer: Any, *_: object) -> None:
+            if (id(optimizer) not in self._known and not any(self._depth.values())
+                    and any(id(each) in own for each in parameters(optimizer))):
+                raise Unsupported("this optimizer updates the model but was not passed to join(); create all "
+                                  "optimizers before join() and pass them in a list. To change a learning rate, set "
+                                  "it in param_groups")
+
+        until_job_ends(register_optimizer_step_post_hook(never_compiled(check)))
+
+    def forget_failed_steps(self) -> None:
+        """Call it outside of any step. PyTorch calls no hook after one that has raised an error."""
+        for key in self._depth:
+            self._end(key)
+
+    def _enter(self, optimizer: Any) -> None:
+        key = id(optimizer)
+        if not self._depth[key]:
+            self._before(optimizer)
+            if (factor := self._factor()) != 1:
+                self._rates[key] = [(each, each["lr"]) for each in optimizer.param_groups if each.get("lr") is not None]
+                for group, rate in self._rates[key]:
+                    group["lr"] = rate * factor
+        self._depth[key] += 1
+
+    def _leave(self, optimizer: Any) -> None:
+        key = id(optimizer)
+        self._depth[key] -= 1
+        if self._depth[key] <= 0:
+            self._end(key)
+            self._after(optimizer)
+
+    def _end(self, key: int) -> None:
+        self._depth[key] = 0
+        for group, rate in self._rates.pop(key, ()):
+            group["lr"] = rate

@@ -1,0 +1,157 @@
+"""What the sidecar needs to know about the steps in an update to judge it: see worker/train/update_guard.h."""
+
+import math
+from typing import Any
+
+import torch
+
+from .._compat import shards
+from .._sidecar.protocol import Message
+from .probe import parameters
+
+_JUMP = 4.0  # a rate that grows by more than this factor in one step
+_MOST_STEP = 10.0  # of Adam and RMSprop for one weight, as a multiple of the learning rate
+_SAMPLED_TENSORS, _SAMPLED_ELEMENTS = 3, 256
+
+
+def rate_of(group: dict[str, Any]) -> float | None:
+    """None for an optimiser that chooses the learning rate itself."""
+    return None if group.get("lr") is None else float(group["lr"])
+
+
+def _number(group: dict[str, Any], name: str) -> float:
+    return value if isinstance(value := group.get(name), (int, float)) else 0.0
+
+
+def _divides_by_gradient(group: dict[str, Any]) -> bool:
+    return "betas" in group or "alpha" in group and "eps" in group
+
+
+class StepRates:
+    """Sums the learning rates of steps, and notices when earlier updates stop being a measure for the next ones.
+
+    That is when a parameter is trained for the first time, or the rate of a parameter group jumps up.
+    """
+
+    def __init__(self, optimizers: list[torch.optim.Optimizer]) -> None:
+        self._optimizers = optimizers
+        self._rates: dict[int, float] = {}  # by group: its last one above 0
+        self._untrained: dict[int, list[torch.Tensor]] = {}  # by group: parameters that have had no gradient
+        self._steps = 0
+        self._highest = 0.0
+        self._sum = self._decay = self._bound = 0.0
+        self._elements: dict[int, int] = {}  # by group
+        self._changed = False
+
+    def note_step(self, factor: float) -> None:
+        """`factor`: what the rates were multiplied by during the step."""
+        self._steps += 1
+        largest, decay, squares, changed = 0.0, 0.0, 0.0, False
+        for number, group in enumerate(group for each in self._optimizers for group in each.param_groups):
+            if not (rate := 1.0 if (own := rate_of(group)) is None else own) > 0:
+                continue
+            largest = max(largest, factor * rate)
+            if own is not None:
+                decay = max(decay, rate * _number(group, "weight_decay") / max(1 - _number(group, "momentum"), 0.01))
+            if own is not None and _divides_by_gradient(group):
+                if number not in self._elements:
+                    self._elements[number] = sum(each.numel() for each in group["params"] if each.requires_grad)
+                squares += self._elements[number] * rate**2
+            changed |= rate > _JUMP * self._rates.get(number, 0.0)
+            self._rates[number] = rate
+            if before := self._untrained.get(number, group["params"]):
+                self._untrained[number] = [each for each in before if each.grad is None]
+                changed |= len(self._untrained[number]) < len(before)
+        self._changed |= changed and self._steps > len(self._optimizers)  # a first step has nothing to differ from
+        self._highest = max(self._highest, largest)
+        self._sum += largest
+        self._decay += factor * decay
+        self._bound += factor * _MOST_STEP * math.sqrt(squares)
+
+    def note_outer_step(self, steps: int) -> None:
+        """It changes the weights about as much as the `steps` before it. Its momentum remembers higher rates."""
+        self._sum += steps * self._highest
+
+    def report(self) -> Message:
+        """What has happened since the last call."""
+        sums = {"rate_sum": self._sum, "decay_sum": self._decay, "bound_sum": self._bound}
+        changed, self._changed = self._changed, False
+        self._sum = self._decay = self._bound = 0.0
+        return {**{name: each for name, each in sums.items() if math.isfinite(each)}, "training_changed": changed}
+
+
+class _Sample:
+    """Some neighbouring elements of a parameter, and the sum of what steps have added to them."""
+
+    def __init__(self, parameter: torch.Tensor) -> None:
+        self._parameter = parameter
+        self._find()
+        self.sum = torch.zeros_like(self.view, dtype=torch.float32)
+
+    def _find(self) -> None:
+        part = shards.local(self._parameter)
+        count = min(part.numel(), _SAMPLED_ELEMENTS)
+        self._address = part.data_ptr()
+        self.view = part.as_strided((count,), (1,), part.storage_offset() + (part.numel() - count) // 2)
+
+    def restart(self) -> None:
+        """The script may have moved the parameter."""
+        if shards.local(self._parameter).data_ptr() != self._address:
+            self._find()
+            self.sum = torch.zeros_like(self.view, dtype=torch.float32)
+        self.sum.zero_()
+
+
+def _can_sample(parameter: torch.Tensor) -> bool:
+    part = shards.local(parameter)
+    return (parameter.requires_grad and shards.is_plain(parameter) and part.is_floating_point() and part.numel() > 0
+            and part.element_size() > 1 and 0 not in part.stride())
+
+
+class StepLength:
+    """Estimates how far the optimisers have moved the weights, without what the script has changed between steps."""
+
+    def __init__(self, optimizers: list[Any]) -> None:
+        self._samples: dict[int, list[_Sample]] = {}  # by the optimiser's id()
+        for optimizer in optimizers:
+            usable = [each for each in parameters(optimizer) if _can_sample(each)]
+            usable = [each for each in usable if each.dim() > 1] or usable
+            count = min(len(usable), _SAMPLED_TENSORS)
+            self._samples[id(optimizer)] = [_Sample(usable[(2 * each + 1) * len(usable) // (2 * count)])
+                                            for each in range(count)]
+        self._all = [each for samples in self._samples.values() for each in samples]
+        trained = sum(each.numel() for own in optimizers for each in parameters(own) if each.requires_grad)
+        self._scale = trained / max(sum(each.view.numel() for each in self._all), 1)
+        self._in_step: list[_Sample] = []
+        self._has_steps = self._has_sums = False  # since `take`
+        self._norms: list[torch.Tensor] | None = None
+
+    def before_step(self, optimizer: Any, samples: bool) -> None:
+        """Without `samples`, the step counts as having no length."""
+        self._has_steps = True
+        self._has_sums |= samples
+        self._in_step = self._samples[id(optimizer)] if samples else []
+        for each in self._in_step:
+            each.sum.sub_(each.view)
+
+    def after_step(self) -> None:
+        for each in self._in_step:
+            each.sum.add_(each.view)
+        self._in_step = []
+
+    def take(self) -> None:
+        """Before the weights are copied for the sidecar. A GPU has computed the estimate once that has finished."""
+        sampled = self._all if self._has_sums else []
+        self._norms = [each.sum.norm().to("cpu", non_blocking=True) for each in sampled]
+        if not (self._has_steps and self._all):  # as when a CUDA graph replays them
+            self._norms = None
+        for each in sampled:
+            each.restart()
+        self._has_steps = self._has_sums = False
+
+    def report(self) -> Message:
+        """Of the steps before the last `take`."""
+        if self._norms is None:
+            return {}
+        length = math.sqrt(self._scale * sum(float(each) ** 2 for each in self._norms))
+        return {"step_length": length} if math.isfinite(length) else {}

@@ -1,0 +1,90 @@
+"""Notices tensors that the script changes without an optimiser, by samples of their values."""
+
+from collections.abc import Callable
+
+import torch
+
+from .._compat import shards
+from .._compat.torch import keeps_statistics
+from .._sidecar.group import Group
+from .tensors import Slot, some_of
+
+_ELEMENTS = 1021  # of each tensor; a prime, so that they are in different columns
+_CHANGED = 0.01  # relative; less may be rounding by a cast or an exchange
+_TENSORS, _ITERATIONS = 8, 16  # that `Overwrites` looks at
+
+
+def _sample(slot: Slot) -> torch.Tensor | None:
+    part = slot.tensor()
+    if not shards.is_plain(part):
+        return None
+    places = torch.arange(min(part.numel(), _ELEMENTS), device=part.device) * max(part.numel() - 1, 0)
+    return part.take(places // max(len(places) - 1, 1)).float().nan_to_num()
+
+
+class Changes:
+    """Compares a sample of each tensor with its first values. It looks at this rank's parts only."""
+
+    def __init__(self, frozen: list[Slot], averaged: list[Slot], warn: Callable[[str, str], None]) -> None:
+        """`frozen`: the parameters that are not averaged."""
+        self._warn = warn
+        self._frozen = frozen
+        self._buffers = [each for each in averaged if not each.trained and not keeps_statistics(each.module)
+                         and each.key not in ("running_mean", "running_var")]
+        self._first: dict[str, torch.Tensor | None] = {}
+
+    def restart(self) -> None:
+        """The tensors have the job's values."""
+        self._first = {each.name: _sample(each) for each in (*self._frozen, *self._buffers)}
+
+    def check(self) -> None:
+        """Waits for a GPU."""
+        if names := self._changed(self._frozen):
+            self._frozen = []
+            self._warn("FrozenWeightsChanged", f"the script changes the frozen parameters {some_of(names)}, which are "
+                       "not averaged, so they differ between workers. Unless they only follow the trained ones, use "
+                       "--set script.exchangeFrozen=true or exchange_frozen=True")
+        if names := self._changed([each for each in self._buffers if each.is_averaged]):
+            self._buffers = []
+            self._warn("BuffersAveraged", f"the buffers {some_of(names)} change, and workers average them. That is "
+                       "right for moving averages, but wrong for queues and memory banks; to keep one local, use "
+                       f"--set 'script.localBuffers=[{names[0]}]' or local_buffers=[\"{names[0]}\"]")
+
+    def _changed(self, slots: list[Slot]) -> list[str]:
+        pairs = [(each.name, first, now) for each in slots
+                 if (first := self._first.get(each.name)) is not None and (now := _sample(each)) is not None]
+        return [name for name, first, now in pairs
+                if first.shape == now.shape and (now.to(first.device) - first).norm() > _CHANGED * first.norm()]
+
+
+class Overwrites:
+    """Finds a script that sets the weights between taking a batch and its step, as binary networks do from a copy.
+
+    It would lose the changes that are added at the end of an iteration, so it has to get them within its step.
+    All ranks call each method.
+    """
+
+    def __init__(self, averaged: list[Slot], group: Group) -> None:
+        trained = [each for each in averaged if each.trained]
+        trained = [each for each in trained if len(each.shape) > 1] or trained
+        self._slots, self._group = trained[::max(1, len(trained) // _TENSORS)], group
+        self._samples: list[torch.Tensor | None] | None = None
+        self._left, self._in_a_row = _ITERATIONS, 0
+
+    @property
+    def found(self) -> bool:
+        return self._in_a_row >= 2  # a single change may be an edit
+
+    def sample(self) -> None:
+        """Changes were added at the end of an iteration."""
+        if self._left and not self.found:
+            self._samples = [_sample(each) for each in self._slots]
+
+    def compare(self) -> None:
+        """Before a step. Waits for a GPU in the first iterations."""
+        if self._samples is None:
+            return
+        pairs = list(zip(self._samples, map(_sample, self._slots), strict=True))
+        kept = all(old is None or new is None or old.shape != new.shape or old.equal(new) for old, new in pairs)
+        self._in_a_row = 0 if self._group.meet(kept) else self._in_a_row + 1
+        self._samples, self._left = None, self._left - 1

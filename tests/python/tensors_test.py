@@ -1,0 +1,118 @@
+"""Tests which tensors a job averages when the script changes them, and what it warns of."""
+
+import unittest
+import warnings
+
+import torch
+from torch.nn.utils import parametrize, prune
+
+import grapevine
+from exchanging_sidecar import ExchangeTest, flat, network, step, worker
+from fake_sidecar import batches, end
+
+
+class Test(ExchangeTest):
+    def setUp(self):
+        super().setUp()
+        self.model = network()
+        self.model.register_buffer("queue", torch.ones(4))
+
+    def trained(self, after_step=lambda: None, members=2, settings=None, **options):
+        """Other workers add 1 to each averaged number in each of 3 exchanges. Returns the sidecar."""
+        optimizer = torch.optim.SGD([each for each in self.model.parameters() if each.requires_grad], lr=0)
+        with self.exchanging(4, change=1.0, members=members) as sidecar, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            sidecar._answers[0]["settings"] = settings or {}
+            grapevine.join(self.model, optimizer, **options)
+            for _ in grapevine.steps(4):
+                step(self.model, optimizer)
+                after_step()
+            worker().replica.check()
+        return sidecar
+
+    def test_a_changing_buffer_is_averaged_with_a_warning_unless_the_worker_is_alone(self):
+        self.assertEqual(self.trained().warnings, ["BuffersAveraged"])
+        self.assertEqual(self.model.queue.tolist(), 4 * [4])
+        self.assertEqual(self.trained(members=1).warnings, [])
+
+    def test_the_script_the_job_and_the_list_of_ddp_keep_a_buffer_local(self):
+        def check(**options):
+            self.assertEqual(self.trained(lambda: self.model.queue.add_(0.5), **options).warnings, [])
+            self.assertEqual(self.model.queue.tolist(), 4 * [3])
+            self.model.queue.fill_(1)
+
+        check(local_buffers=["queue"])
+        check(settings={"local_buffers": ["que*"]})
+        self.model._ddp_params_and_buffers_to_ignore = ["queue"]
+        check()
+
+    def test_a_name_that_is_no_buffer_is_an_error(self):
+        with self.assertRaisesRegex(ValueError, "'qeue' matches no buffer of the model, which has queue"):
+            self.trained(local_buffers=["qeue"])
+        self.assertRaisesRegex(TypeError, "must be a list of names", self.trained, local_buffers="queue")
+
+    def test_statistics_cause_no_warning(self):
+        self.model = torch.nn.Sequential(torch.nn.BatchNorm1d(2))
+        self.assertEqual(self.trained().warnings, [])
+
+    def test_a_frozen_parameter_that_the_script_changes_causes_a_warning_unless_it_is_averaged(self):
+        frozen = self.model[0].weight.requires_grad_(False)
+        self.assertEqual(self.trained(local_buffers=["*"]).warnings, [])
+        self.assertEqual(self.trained(lambda: frozen.mul_(2), local_buffers=["*"]).warnings, ["FrozenWeightsChanged"])
+        sidecar = self.trained(lambda: frozen.mul_(2), settings={"exchange_frozen": True}, local_buffers=["*"])
+        self.assertEqual((sidecar.warnings, len(sidecar.model["tensors"])), ([], 2))
+
+    def test_a_buffer_that_changes_its_shape_or_is_removed_is_no_longer_averaged(self):
+        self.trained(lambda: setattr(self.model, "queue", torch.ones(7)))
+        self.assertEqual(self.model.queue.tolist(), 7 * [1])
+        self.trained(lambda: self.model._buffers.pop("queue", None))
+
+    def test_a_parameter_that_gets_another_name_is_still_averaged(self):
+        for rename in (lambda: prune.identity(self.model[0], "weight"),
+                       lambda: parametrize.register_parametrization(self.model[1], "weight", torch.nn.Identity())):
+            parameters = list(self.model.parameters())
+            before = flat(parameters)
+            self.trained(rename, local_buffers=["*"])
+            torch.testing.assert_close(flat(parameters), before + 3)
+
+    def test_complex_parameters_are_averaged_and_sparse_buffers_are_left_alone(self):
+        self.model = torch.nn.ParameterList([torch.zeros(2, dtype=each) for each in (torch.cfloat, torch.cdouble)])
+        self.model.register_buffer("edges", torch.eye(3).to_sparse())
+        self.trained()
+        self.assertEqual([each.tolist() for each in self.model], 2 * [2 * [3 + 3j]])
+
+    def test_the_sidecar_gets_the_weights_as_the_script_leaves_them(self):
+        sidecar = self.trained(lambda: self.model[0].weight.data.fill_(7), local_buffers=["*"])
+        self.assertEqual(sidecar.sent[:20].tolist(), 20 * [7 + 1])
+
+    def test_a_script_that_sets_the_weights_from_a_copy_of_its_own_gets_the_changes_within_its_steps(self):
+        def make_step(model, optimizer):
+            model[0].weight.data = kept.clone()
+            step(model, optimizer)
+            kept.copy_(model[0].weight.data)
+
+        kept = torch.zeros_like(self.model[0].weight)
+        self.train(self.model, torch.optim.SGD(self.model.parameters(), lr=0), 12, make_step, change=1.0)
+        self.assertEqual(kept.unique().tolist(), [11 - 2])  # it takes two lost changes to notice that
+
+    def test_many_steps_with_one_batch_are_exchanged_one_by_one(self):
+        optimizer, before = torch.optim.SGD(self.model.parameters(), lr=0), flat(self.model.parameters())
+        found = self.train(self.model, optimizer, 1, lambda *both: [step(*both) for _ in range(5)], change=1.0)
+        torch.testing.assert_close(found, before + 4)
+
+    def test_batch_norm_statistics_are_estimated_again_after_averaging(self):
+        model = torch.nn.BatchNorm1d(1, momentum=1e-4)
+        optimizer = torch.optim.SGD(model.parameters(), lr=0)
+        with self.job(batches(0), end(2)):
+            loader = grapevine.loader(torch.full((8, 1), 5.0), 4)
+            grapevine.join(model, optimizer)
+            for _ in grapevine.epochs(1):
+                for batch in loader:
+                    model(batch).sum().backward()
+                    optimizer.step()
+            grapevine.finish()
+        self.assertEqual(model.running_mean.item(), 5)
+
+
+if __name__ == "__main__":
+    unittest.main()

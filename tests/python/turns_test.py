@@ -1,0 +1,106 @@
+"""Tests what the other workers do while the chief validates, against a fake sidecar."""
+
+import unittest
+import warnings
+from unittest import mock
+
+import torch
+
+import grapevine
+from fake_sidecar import SidecarTest, batches, end
+
+
+def in_turn(turn, *done):
+    state = {"epochs": 0, "turn": turn, "takes_turns": True}
+    return [{**each, "chief_evaluates": True} for each in batches(*done, chief=False, state=state)]
+
+
+class Test(SidecarTest):
+    def setUp(self):
+        super().setUp()
+        self.model = torch.nn.Linear(1, 1)
+        self.optimizer = torch.optim.SGD(self.model.parameters(), lr=1)
+
+    def train(self, end_epoch=lambda: None):
+        """Five epochs of ten batches. Returns the learning rate of each step."""
+        loader, rates = grapevine.loader(range(10)), []
+        grapevine.join(self.model, self.optimizer)
+        for _ in grapevine.epochs(5):
+            for _ in loader:
+                rates.append(self.optimizer.param_groups[0]["lr"])
+                self.optimizer.step()
+            end_epoch()
+        return rates
+
+    def waits(self, messages, **settings):
+        """How often the worker sleeps, if the chief ends its turn after the third time; and its warnings."""
+        def sleep(_):
+            if clock.sleep.call_count == 3:
+                sidecar._job["chief_evaluates"] = False
+
+        with (self.job(messages, end(50, chief=False)[:1], member=2, **settings) as sidecar, warnings.catch_warnings(),
+              mock.patch("grapevine._data.batches.time") as clock):
+            warnings.simplefilter("ignore")
+            clock.sleep.side_effect, sidecar.starts_on_request = sleep, True
+            self.assertEqual(len(self.train(grapevine.turn)), len(messages))
+        return clock.sleep.call_count, sidecar.warnings
+
+    def test_a_worker_waits_once_the_epoch_after_that_of_the_turn_is_over(self):
+        self.assertEqual(self.waits(in_turn(1, 5, 19, 28)), (0, []))
+        self.assertEqual(self.waits(in_turn(1, 5, 30)), (3, ["WaitsForTurns"]))
+
+    def test_it_does_not_wait_for_a_chief_that_is_slow_elsewhere_or_if_the_job_says_so(self):
+        self.assertEqual(self.waits([{**each, "chief_evaluates": False} for each in in_turn(0, 5, 40)]), (0, []))
+        self.assertEqual(self.waits(in_turn(1, 5, 30), wait_for_turns=False), (0, []))
+
+    def test_all_workers_lower_the_rate_as_the_chiefs_plateau_scheduler_does_and_a_successor_continues_it(self):
+        def plateau(*losses):
+            self.setUp()
+            scheduler, losses = torch.optim.lr_scheduler.ReduceLROnPlateau(self.optimizer, "min", 0.5, 1), iter(losses)
+            return lambda: scheduler.step(next(losses))
+
+        with self.job(batches(0, 10, 20, 30), end(40)[:1]) as first:
+            self.assertEqual(self.train(plateau(1, 2, 2, 2)), [1, 1, 1, 0.5])
+        with self.job(batches(0, 1, chief=False, state=first.published[-1]), batches(10, 11, 20), end(30)[:1],
+                      member=2):
+            self.assertEqual(self.train(plateau(0, 2, 2)), [0.5, 0.5, 0.5, 0.5, 0.25])
+
+    def test_workers_follow_a_plateau_scheduler_that_warms_up_from_zero(self):
+        class WarmUp(torch.optim.lr_scheduler.ReduceLROnPlateau):
+            def step(self, loss):
+                self.optimizer.param_groups[0]["lr"] += 0.25
+
+        self.optimizer.param_groups[0]["lr"] = 0.0
+        with self.job(batches(0, 10), end(20)[:1]) as chief:
+            self.train(lambda: WarmUp(self.optimizer).step(1))
+        self.optimizer.param_groups[0]["lr"] = 0.0
+        with self.job(batches(25, chief=False, state=chief.published[-1]), end(30, chief=False)[:1], member=2):
+            self.assertEqual(self.train(), [0.5])
+
+    def test_a_compiled_model_is_not_compiled_again_for_each_validation(self):
+        def backend(graph, _):
+            graphs.append(graph)
+            return graph.forward
+
+        graphs = []
+        self.addCleanup(torch._dynamo.utils.counters.clear)
+        compiled = torch.compile(self.model, backend=backend, fullgraph=True)
+        compiled(torch.ones(1))
+        with self.job(batches(0, 10, 20, 30), end(40)[:1]):
+            self.train(lambda: compiled(torch.ones(1)))
+        self.assertEqual(len(graphs), 1)
+
+    def test_a_forward_pass_outside_a_step_is_progress(self):
+        def validate():
+            before = sidecar._activity[1]
+            self.model(torch.ones(1))
+            counted.append((sidecar._activity[1] - before) // 256)
+
+        counted = []
+        with self.job(batches(0), end(10)[:1]) as sidecar:
+            self.train(validate)
+        self.assertEqual((counted, len(torch.nn.modules.module._global_forward_pre_hooks)), ([1], 0))
+
+
+if __name__ == "__main__":
+    unittest.main()
