@@ -129,6 +129,9 @@ def check_job(program, job, required):
     require(not unexpected, f"unexpected warnings: {sorted(unexpected)}")
     missing = set(required) - {each["reason"] for each in job.report.get("warnings", [])}
     require(not missing, f"the report lacks the warnings {sorted(missing)}")
+    require(not job.report["diverged"], job.report["diverged"])
+    require(not job.report["unhealthy_workers"], f"unhealthy workers: {job.report['unhealthy_workers']}")
+    require(len(job.report["summary"]) == 4, f"the report has the summary {job.report['summary']}")
 
 
 def compare(way, program, folder):

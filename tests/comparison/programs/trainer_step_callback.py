@@ -1,0 +1,34 @@
+"""A callback of the Trainer acts at each multiple of 32 steps, and another one applies a mask after each step."""
+
+import pathlib
+
+import torch
+import transformers
+
+
+class Model(torch.nn.Linear):
+    def forward(self, x, labels):
+        return {"loss": (super().forward(x) - labels).square().mean()}
+
+
+class Periodic(transformers.TrainerCallback):
+    def on_step_end(self, args, state, control, **_):
+        if state.global_step % 32 == 0:
+            print("a multiple:", state.global_step)
+            pathlib.Path(f"multiple-{state.global_step}").touch()
+
+
+class Mask(transformers.TrainerCallback):
+    def on_step_end(self, args, state, control, model, **_):
+        model.weight.data.triu_()
+
+
+torch.manual_seed(0)
+model = Model(4, 4)
+data = [{"x": x, "labels": x} for x in torch.randn(800, 4)]
+arguments = transformers.TrainingArguments("out", learning_rate=0.05, save_strategy="no", use_cpu=True, report_to=[],
+                                           disable_tqdm=True)
+transformers.Trainer(model, arguments, train_dataset=data, callbacks=[Periodic(), Mask()]).train()
+
+assert len(list(pathlib.Path().glob("multiple-*"))) == 300 // 32
+assert not model.weight.tril(-1).any() and (model.weight - torch.eye(4)).abs().max() < 0.05, model.weight
