@@ -86,6 +86,16 @@ class DocsTest(unittest.TestCase):
         page = (ROOT / "docs/troubleshooting.md").read_text()
         self.assertEqual(set(re.findall(r"^- `(\w+)`", page, re.M)), reasons_in_sources())
 
+    def test_each_warning_of_a_script_is_explained_and_none_is_made_up(self):
+        section = (ROOT / "docs/troubleshooting.md").read_text().split("## Warnings of a script")[1].split("\n## ")[0]
+        sources = "".join(file.read_text() for file in (ROOT / "python/grapevine").rglob("*.py"))
+        self.assertEqual(set(re.findall(r"^\| `(\w+)`", section, re.M)),
+                         set(re.findall(r'warn\(\s*"((?:[A-Z][a-z]+)+)",', sources)))
+
+    def test_the_table_of_what_works_has_each_program_of_the_comparison(self):
+        named = re.findall(r"comparison/programs/(\w+)\.py", (ROOT / "docs/compatibility.md").read_text())
+        self.assertEqual(set(named), {each.stem for each in (ROOT / "tests/comparison/programs").glob("*.py")})
+
     def test_links_lead_somewhere(self):
         for page in {*PAGES, *ROOT.glob("*/README.md")}:
             for link in re.findall(r"\]\((?!https?://)([^)]+)\)", page.read_text()):
