@@ -20,7 +20,7 @@ model.register_forward_pre_hook(lambda *_: others.wait_for(int(os.environ.get("M
 options = transformers.TrainingArguments(
     "out", use_cpu=True, report_to="none", disable_tqdm=True, save_strategy="no", eval_strategy="epoch",
     num_train_epochs=2, per_device_train_batch_size=8, per_device_eval_batch_size=250, optim="schedule_free_adamw",
-    learning_rate=0.02, lr_scheduler_type="constant", warmup_steps=20)
+    learning_rate=0.007, lr_scheduler_type="constant", warmup_steps=20)
 trainer = transformers.Trainer(model, options, train_dataset=samples[:4000], eval_dataset=samples[4000:])
 trainer.train()
 loss = trainer.evaluate()["eval_loss"]
