@@ -122,7 +122,7 @@ def watch_output():
     def warning(message, category=None, stacklevel=1, *args, **options):
         caller = sys._getframe(1)
         if caller.f_globals.get("__name__", "").startswith("grapevine"):
-            record("warning", caller.f_locals.get("reason", str(message)))
+            record("warning", caller.f_back.f_locals.get("reason", str(message)))
         own_warn(message, category, stacklevel + 1, *args, **options)
 
     builtins.print, warnings.warn = printing, warning

@@ -8,6 +8,7 @@ torch.manual_seed(0)
 inputs = torch.randn(800, 8)
 loader = grapevine.loader(inputs, batch_size=8)
 model = torch.nn.Sequential(torch.nn.Linear(8, 4))
+model[0].weight.data += 1.2 * torch.eye(4, 8)  # as after training in floating point
 model.qconfig = torch.ao.quantization.get_default_qat_qconfig("x86")
 torch.ao.quantization.prepare_qat(model, inplace=True)
 optimizer = torch.optim.SGD(model.parameters(), 0.1)
@@ -20,4 +21,4 @@ for epoch in grapevine.epochs(3):
 grapevine.finish()
 
 with torch.no_grad():
-    assert torch.nn.functional.mse_loss(model(inputs), inputs[:, :4]) < 0.2
+    assert torch.nn.functional.mse_loss(model(inputs), inputs[:, :4]) < 0.03
