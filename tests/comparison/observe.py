@@ -106,8 +106,7 @@ def watch_steps():
                for group in optimizer.param_groups for each in group["params"]):
             record("step", [float(group.get("lr") or 0) for group in optimizer.param_groups])
 
-    register_optimizer_step_pre_hook(lambda *arguments: None if torch.compiler.is_compiling() else
-                                     before_step(*arguments))
+    register_optimizer_step_pre_hook(torch.compiler.disable(before_step))
 
 
 def watch_output():
