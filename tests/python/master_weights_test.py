@@ -13,7 +13,7 @@ from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 import grapevine
 from exchanging_sidecar import ExchangeTest, flat, network, step, worker
-from grapevine._optimizers.probe import probe
+from grapevine._optimizers.probe import Finding, probe
 
 BF16 = torch.bfloat16
 SMALL = 2.0**-12  # most weights of the network lose it in bfloat16
@@ -104,6 +104,25 @@ class Lookahead(torch.optim.Optimizer):
         self.steps += 1
         for each in self.param_groups[0]["params"] if self.steps % 6 == 0 else ():
             each.copy_(self.slow.setdefault(each, each.clone()).lerp_(each, 0.5))
+
+
+class TwoPasses(torch.optim.Optimizer):
+    """Like SAM: it keeps a copy of the weights for the time of a step, and needs a closure that looks optional."""
+
+    def __init__(self, parameters):
+        super().__init__(parameters, {"lr": SMALL})
+        self.inner = torch.optim.SGD(self.param_groups)
+        self.param_groups = self.inner.param_groups
+
+    @torch.no_grad()
+    def step(self, closure=None):
+        for each in self.param_groups[0]["params"]:
+            self.state[each]["before"] = each.clone()
+            each.add_(0.01)
+        closure()
+        for each in self.param_groups[0]["params"]:
+            each.copy_(self.state[each]["before"])
+        self.inner.step()
 
 
 class SlowInList(Custom):
@@ -325,6 +344,13 @@ class RefusalTest(ExchangeTest):
             with self.subTest(kind):
                 self.with_another_worker(kind, opaque=opaque)
                 self.assertEqual(self.warned, ["OptimizerMayUndoExchanges"])
+
+    def test_wrappers_that_need_a_closure_or_have_no_step_are_examined(self):
+        without_step = type("Wrapper", (torch.optim.Optimizer,), {})(network().parameters(), {})
+        without_step.inner = torch.optim.SGD(without_step.param_groups)
+        self.assertEqual([probe(TwoPasses(network().parameters())), probe(without_step)], 2 * [Finding()])
+        without_step.inner = FromSums(network().parameters())
+        self.assertIsNone(probe(without_step))
 
     def test_one_that_cannot_be_examined_keeps_its_updates(self):
         for base, rate in ((torch.optim.Adam, 1e-3), (torch.optim.SGD, 1e-3), (torch.optim.SGD, 1), (Clamping, SMALL)):

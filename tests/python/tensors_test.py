@@ -1,5 +1,6 @@
 """Tests which tensors a job averages when the script changes them, and what it warns of."""
 
+import itertools
 import unittest
 import warnings
 
@@ -85,15 +86,28 @@ class Test(ExchangeTest):
         sidecar = self.trained(lambda: self.model[0].weight.data.fill_(7), local_buffers=["*"])
         self.assertEqual(sidecar.sent[:20].tolist(), 20 * [7 + 1])
 
-    def test_a_script_that_sets_the_weights_from_a_copy_of_its_own_gets_the_changes_within_its_steps(self):
-        def make_step(model, optimizer):
-            model[0].weight.data = kept.clone()
-            step(model, optimizer)
+    def changes_in_own_copy(self, steps, make_step):
+        """`make_step` gets the optimiser, and a function that sets the weights from the script's copy."""
+        def step_and_keep(model, optimizer):
+            make_step(optimizer, lambda: setattr(model[0].weight, "data", kept.clone()))
             kept.copy_(model[0].weight.data)
 
-        kept = torch.zeros_like(self.model[0].weight)
-        self.train(self.model, torch.optim.SGD(self.model.parameters(), lr=0), 12, make_step, change=1.0)
-        self.assertEqual(kept.unique().tolist(), [11 - 2])  # it takes two lost changes to notice that
+        kept = self.model[0].weight.data.zero_().clone()
+        self.train(self.model, torch.optim.SGD(self.model.parameters(), lr=0), steps, step_and_keep, change=1.0)
+        return kept.unique().tolist()
+
+    def test_a_script_that_sets_the_weights_from_a_copy_of_its_own_gets_the_changes_within_its_steps(self):
+        for name, make_step in {"before": lambda optimizer, restore: (restore(), optimizer.step()),
+                                "in a closure": lambda optimizer, restore: optimizer.step(restore),
+                                "in a named one": lambda optimizer, restore: optimizer.step(closure=restore)}.items():
+            with self.subTest(name):  # it takes two lost changes to notice that
+                self.assertEqual(self.changes_in_own_copy(12, make_step), [11 - 2])
+
+    def test_so_does_one_that_begins_with_that_late(self):
+        steps = itertools.count()
+        found = self.changes_in_own_copy(200, lambda optimizer, restore: (next(steps) > 40 and restore(),
+                                                                          optimizer.step()))
+        self.assertEqual(found, [199 - 12])
 
     def test_many_steps_with_one_batch_are_exchanged_one_by_one(self):
         optimizer, before = torch.optim.SGD(self.model.parameters(), lr=0), flat(self.model.parameters())

@@ -2,6 +2,7 @@
 
 import contextlib
 import csv
+import functools
 import math
 import pathlib
 import sys
@@ -177,6 +178,21 @@ class WeightAverage:
 def in_hook(module: Any, name: str) -> contextlib.AbstractContextManager[None]:
     """Within, the module's `log` behaves as it does in the hook of this name."""
     return changed(module, _current_fx_name=name)
+
+
+def intercept_hook(owner: Any, name: str, handle: Callable[[Callable[[], Any]], Any]) -> None:
+    """`handle` gets each call of this hook. The class is patched, so that the owner can still be copied and saved."""
+    own = getattr(owner, name)
+
+    @functools.wraps(own)
+    def handled(*args: Any, **kwargs: Any) -> Any:
+        return handle(lambda: own(*args, **kwargs))
+
+    if name in vars(owner):  # as in a LambdaCallback
+        return patch(owner, name, handled)
+    of_class = getattr(type(owner), name)
+    patch(type(owner), name, functools.wraps(of_class)(
+        lambda self, *args, **kwargs: handled(*args, **kwargs) if self is owner else of_class(self, *args, **kwargs)))
 
 
 def set_rank(trainer: Any, rank: int) -> None:

@@ -5,6 +5,7 @@ import functools
 import pathlib
 import sys
 import time
+import types
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeVar, cast
@@ -97,9 +98,35 @@ def never_compiled(function: _Function) -> _Function:
     return cast(_Function, torch.compiler.disable(function)) if "torch._dynamo" in sys.modules else function
 
 
-def around_step(optimizer: Any, before: Callable[[], None], after: Callable[[], None]) -> None:
-    """Calls these in each `optimizer.step()` until the job ends, also for a wrapper that has no hooks."""
-    first: Callable[..., None] = never_compiled(lambda *_: before())
+def around_step(optimizer: Any, before: Callable[[], None], after: Callable[[], None],
+                with_gradients: Callable[[], None]) -> None:
+    """Calls these in each `optimizer.step()` until the job ends, also for a wrapper that has no hooks.
+
+    `with_gradients` comes before `before`, or after each call of the closure if the step has one.
+    """
+    after_closure = never_compiled(with_gradients)
+
+    def followed(closure: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(closure)
+        def call(*args: Any, **kwargs: Any) -> Any:
+            loss = closure(*args, **kwargs)
+            after_closure()
+            return loss
+
+        return call
+
+    @never_compiled
+    def first(_: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[tuple[Any, ...], dict[str, Any]]:
+        """`args` begin with the optimiser."""
+        if _is_closure(kwargs.get("closure")):
+            kwargs = {**kwargs, "closure": followed(kwargs["closure"])}
+        elif len(args) > 1 and _is_closure(args[1]):
+            args = (args[0], followed(args[1]), *args[2:])
+        else:
+            with_gradients()
+        before()
+        return args, kwargs
+
     last: Callable[..., None] = never_compiled(lambda *_: after())
     if hasattr(optimizer, "_optimizer_step_post_hooks"):
         until_job_ends(optimizer.register_step_pre_hook(first), optimizer.register_step_post_hook(last))
@@ -107,12 +134,17 @@ def around_step(optimizer: Any, before: Callable[[], None], after: Callable[[], 
     step = optimizer.step
 
     def hooked(*args: Any, **kwargs: Any) -> Any:
-        first()
-        loss = step(*args, **kwargs)
+        args, kwargs = first(optimizer, (optimizer, *args), kwargs)
+        loss = step(*args[1:], **kwargs)
         last()
         return loss
 
     patch(optimizer, "step", hooked)
+
+
+def _is_closure(value: Any) -> bool:
+    """Any other callable object, such as a model, may have attributes that the optimiser needs."""
+    return isinstance(value, (types.FunctionType, types.MethodType, functools.partial))
 
 
 class ForwardHook:

@@ -72,8 +72,12 @@ class Worker:
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
         self._hooks = StepHooks(optimizers, self._before_step, self._after_step,
-                                lambda: 0.0 if self.batches.extra else self.replica.rate_factor())
+                                lambda: 0.0 if self.batches.extra else self.replica.rate_factor(), self._with_gradients)
         self._hooks.reject_others(models)
+
+    def _with_gradients(self) -> None:
+        if not is_capturing():
+            self.replica.note_gradients()
 
     def _before_step(self, optimizer: torch.optim.Optimizer) -> None:
         if self._rates is not None:

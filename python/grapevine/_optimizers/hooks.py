@@ -10,7 +10,7 @@ from torch.optim.optimizer import register_optimizer_step_post_hook
 from .._compat import until_job_ends
 from .._compat.torch import around_step, never_compiled
 from .._types import Unsupported
-from .probe import parameters
+from .probe import inner_optimizers, parameters
 
 _POWERS = {"none": 0.0, "sqrt": 0.5, "linear": 1.0}
 
@@ -24,12 +24,6 @@ def is_capturing() -> bool:
     return torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing()
 
 
-def _inner_optimizers(optimizer: Any) -> list[Any]:
-    """Those that a wrapper such as SAM has as attributes."""
-    values = [each for value in vars(optimizer).values() for each in (value if type(value) is list else [value])]
-    return [each for each in values if isinstance(each, torch.optim.Optimizer) and each is not optimizer]
-
-
 class StepHooks:
     """A step of an inner optimiser or of a base class is part of the step that calls it.
 
@@ -37,17 +31,18 @@ class StepHooks:
     """
 
     def __init__(self, optimizers: list[Any], before: Callable[[Any], None], after: Callable[[Any], None],
-                 factor: Callable[[], float] = lambda: 1.0) -> None:
-        """`before` and `after` get one of `optimizers`."""
+                 factor: Callable[[], float] = lambda: 1.0, with_gradients: Callable[[], None] = lambda: None) -> None:
+        """`before` and `after` get one of `optimizers`. `with_gradients`: see `around_step`."""
         self._before, self._after, self._factor = before, after, factor
         self._depth = dict.fromkeys(map(id, optimizers), 0)  # calls of step() that have not returned
         self._rates: dict[int, list[tuple[dict[str, Any], Any]]] = {}  # by optimiser: each scaled group, and its rate
         self._known = {id(each): each for each in optimizers}
         for optimizer in optimizers:
-            inner = {id(each): each for each in _inner_optimizers(optimizer) if id(each) not in self._known}
+            inner = {id(each): each for each in inner_optimizers(optimizer) if id(each) not in self._known}
             self._known |= inner
             for each in (optimizer, *inner.values()):
-                around_step(each, functools.partial(self._enter, optimizer), functools.partial(self._leave, optimizer))
+                around_step(each, functools.partial(self._enter, optimizer), functools.partial(self._leave, optimizer),
+                            with_gradients)
 
     def reject_others(self, models: list[torch.nn.Module]) -> None:
         """From now on, any other optimiser that updates these models raises."""

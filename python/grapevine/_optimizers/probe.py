@@ -47,6 +47,12 @@ def parameters(optimizer: Any) -> list[torch.Tensor]:
     return [each for group in optimizer.param_groups for each in group["params"]]
 
 
+def inner_optimizers(optimizer: Any) -> list[Any]:
+    """Those that a wrapper such as SAM has as attributes."""
+    values = [each for value in vars(optimizer).values() for each in (value if type(value) is list else [value])]
+    return [each for each in values if isinstance(each, torch.optim.Optimizer) and each is not optimizer]
+
+
 def rounds_to(value: Any, weights: torch.Tensor) -> bool:
     """Whether it is a tensor that gives the weights when it is rounded up or down to their type. Waits for a GPU."""
     if not (isinstance(value, torch.Tensor) and value.is_floating_point() and weights.is_floating_point()
@@ -115,6 +121,9 @@ def probe(optimizer: Any) -> Finding | None:
     """None if the optimiser cannot be copied or its copy cannot step, as with kernels that need a GPU."""
     if type(optimizer).__module__.split(".")[:2] == ["torch", "optim"]:
         return Finding()
+    if inspect.unwrap(getattr(type(optimizer), "step", probe)) is inspect.unwrap(torch.optim.Optimizer.step):
+        inner = inner_optimizers(optimizer)  # only they make steps
+        return Finding() if inner and all(probe(each) == Finding() for each in inner) else None
     with _without_side_effects(), eagerly():
         try:
             return _examine(_copy(optimizer, _corner, {}))
@@ -226,15 +235,10 @@ def _step(small: Any, rate: float, count: int = _STEPS) -> None:
     torch.default_generator.manual_seed(0)
     for group in small.param_groups:
         group.update({"lr": rate}, **dict.fromkeys(group.keys() & {"fused", "capturable", "relative_step"}, False))
-    required = _needs_closure(small)
+    closures = [closure] if list(inspect.signature(small.step).parameters)[:1] == ["closure"] else []
     for _ in range(count):
         closure()
-        small.step(*[closure] * required)
-
-
-def _needs_closure(optimizer: Any) -> bool:
-    closure = inspect.signature(optimizer.step).parameters.get("closure")
-    return closure is not None and closure.default is closure.empty
+        small.step(*closures)
 
 
 def _clone(small: Any) -> Any:

@@ -1,7 +1,5 @@
 """One call of `fit` of Lightning's Trainer in a job."""
 
-import copy
-import functools
 import json
 import math
 import os
@@ -23,6 +21,7 @@ from .._sidecar.ranks import ranks, several_hosts
 from .._types import Options, Unsupported
 from .._weights.state import decode, encode
 from .lightning_averages import Averages, stochastic_averages
+from .lightning_hooks import BatchHooks
 from .lightning_schedulers import NEVER, Schedulers
 from .loop import Loop, connect
 
@@ -73,7 +72,6 @@ class Fit(pl.Callback):
         self._own = self._logged = self._validated = start  # this worker's steps; the numbers for the next logs
         self._optimizer_steps = self._global_step = trainer.global_step  # this worker's; as it was last set
         self._last = self._ended = self._finished = False  # of the batch, the epoch and the job
-        self._batch: tuple[Any, Any] | None = None  # the outputs of the last step and its batch, for the script's hooks
         self._estimating = False  # BatchNorm's statistics, in an epoch that a callback has added after the job's last
         self._loader = loader = self._longest_loader()
         # Lightning's own handler would end the ranks at different steps, and all workers at Slurm's time limit.
@@ -89,6 +87,7 @@ class Fit(pl.Callback):
         self._fit.restart(loop.steps.batches)
         loop.begin_epoch()
         self._chief = _Chief(loop, trainer)
+        self._hooks = BatchHooks(trainer, loop.worker.connection.warn)
         self._called = loop.step  # the last step for which the script's on_train_batch_end has run
         self._chief.update()
 
@@ -137,7 +136,7 @@ class Fit(pl.Callback):
     def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, batch: Any, *_: Any, **__: Any) -> None:
         if self._estimating:
             return
-        self._batch = (outputs, batch) if self._script_hooks("on_train_batch_end") else None
+        self._hooks.note_batch(outputs, batch)
         if isinstance(outputs, dict) and isinstance(outputs.get("loss"), torch.Tensor):
             self._loop.worker.log(outputs["loss"] * self._loop.steps.accumulated)
         if (made := trainer.global_step - self._global_step) or not self._automatic:  # else gradients accumulate
@@ -169,31 +168,29 @@ class Fit(pl.Callback):
         self._set_step(step, self._logged, saves)
         self._averages.follow_steps()
 
-    def _script_hooks(self, name: str) -> list[Callable[..., None]]:
-        """Those of the script's own callbacks and of its module, if these have an `on_train_batch_end`."""
-        hooks: list[Callable[..., None]] = [functools.partial(getattr(each, name), self._trainer, self._module)
-                                            for each in self._trainer.callbacks if _ends_batches(each)]
-        return [*hooks, getattr(self._module, name)] if _ends_batches(self._module) else hooks
-
     def _call_script(self, last: int, in_batch: bool) -> None:
-        """Calls these hooks for the steps of other workers up to this one, with the last batch of this worker.
+        """Calls the script's hooks for the steps of other workers up to this one.
 
         `in_batch`: Lightning has called `on_train_batch_start`, and will call `on_train_batch_end`.
         """
         first, self._called = self._called + 1, max(self._called, last)
-        if self._batch is None or first > last:
+        if not self._hooks.has_batch or first > last:
             return
-        outputs, batch = self._batch
-        calls = [(name, step) for step in range(first, last + 1 + in_batch)
-                 for name in ("on_train_batch_start", "on_train_batch_end")]
-        for name, step in calls[1:-1] if in_batch else calls:
-            ends = name == "on_train_batch_end"
-            self._fit.set_global_step(self._global_step_at(step - (not ends)))
-            index = self._position(step, (step - 1) // self._loop.steps.per_epoch) - 1
-            with compat.in_hook(self._module, name):
-                for hook in self._script_hooks(name):
-                    hook(*[copy.copy(outputs) if type(outputs) is dict else outputs] * ends, batch, index)
+        for step in range(first, last + 1):
+            if not in_batch:
+                self._start_other_step(step)
+            self._fit.set_global_step(self._global_step_at(step))
+            self._hooks.end(self._batch_index(step))
+            if in_batch:
+                self._start_other_step(step + 1)
         self._fit.set_global_step(self._global_step)
+
+    def _start_other_step(self, step: int) -> None:
+        self._fit.set_global_step(self._global_step_at(step - 1))
+        self._hooks.start(self._batch_index(step))
+
+    def _batch_index(self, step: int) -> int:
+        return self._position(step, (step - 1) // self._loop.steps.per_epoch) - 1
 
     def _global_step_at(self, step: int) -> int:
         return step * self._optimizer_steps // self._own if self._own else step
@@ -333,12 +330,6 @@ class _Chief(Chief):
             if active and not starts:
                 bar.on_train_start(trainer, module)
                 bar.on_train_epoch_start(trainer, module)
-
-
-def _ends_batches(owner: Any) -> bool:
-    """Whether the script has given this callback or module an `on_train_batch_end`."""
-    module = getattr(type(owner).on_train_batch_end, "__module__", "")
-    return not module.startswith(("lightning.", "pytorch_lightning.", "grapevine."))
 
 
 def _result(metrics: dict[str, torch.Tensor]) -> dict[str, float]:

@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import functools
 import json
 import os
 import pathlib
@@ -22,6 +23,7 @@ from .._job.settings import Values, chosen, floats_in
 from .._types import Options
 from .counts import Counts
 from .loop import Loop, connect
+from .repeats import Repeats
 
 
 class ChiefControl(TrainerControl):
@@ -64,6 +66,7 @@ class Training(TrainerCallback):
         self._chief.update()
         self._called = loop.step  # the last step for which the script's callbacks have run
         self._begun = False  # they have had `on_step_begin` since
+        self._repeats = Repeats(loop.worker.connection.warn)
         patch(handler, "on_step_end", self._end_step)
 
     def _end_step(self, *_: Any, **__: Any) -> Any:
@@ -71,6 +74,7 @@ class Training(TrainerCallback):
         self._own += 1
         self._own_in_epoch += 1
         self._counts.note_step()
+        self._repeats.note_batch()
         self._control.should_epoch_stop = ends = self._loop.ends_epoch()
         self._loop.advance(1, ends)
         self._show(self._stops(self._loop.step))
@@ -82,9 +86,13 @@ class Training(TrainerCallback):
 
     def _call(self, event: str, callbacks: list[Any]) -> Any:
         """A callback may add or remove others meanwhile."""
-        handler = copy.copy(self._handler)
-        handler.callbacks = callbacks
-        return handler.call_event(event, self._args, self._state, self._control)
+        handler, control = copy.copy(self._handler), self._control
+        call = self._repeats.end if event == "on_step_end" else self._repeats.repeat
+        for each in callbacks:
+            handler.callbacks = [each]
+            hook = functools.partial(handler.call_event, event, self._args, self._state, control)
+            control = (call(each, hook) if _is_of_script(each) else hook()) or control
+        return control
 
     def _pair_begin(self) -> None:
         """Before `on_step_end`: the script's callbacks get an `on_step_begin` for each."""

@@ -11,7 +11,8 @@ from .tensors import Slot, some_of
 
 _ELEMENTS = 1021  # of each tensor; a prime, so that they are in different columns
 _CHANGED = 0.01  # relative; less may be rounding by a cast or an exchange
-_TENSORS, _ITERATIONS = 8, 16  # that `Overwrites` looks at
+_TENSORS = 8  # that `Overwrites` looks at
+_FIRST_ADDS, _ADDS_BETWEEN = 16, 50  # after which it looks: each of the first ones, and then one in so many
 
 
 def _sample(slot: Slot) -> torch.Tensor | None:
@@ -69,7 +70,7 @@ class Overwrites:
         trained = [each for each in trained if len(each.shape) > 1] or trained
         self._slots, self._group = trained[::max(1, len(trained) // _TENSORS)], group
         self._samples: list[torch.Tensor | None] | None = None
-        self._left, self._in_a_row = _ITERATIONS, 0
+        self._adds = self._in_a_row = 0
 
     @property
     def found(self) -> bool:
@@ -77,14 +78,15 @@ class Overwrites:
 
     def sample(self) -> None:
         """Changes were added at the end of an iteration."""
-        if self._left and not self.found:
+        self._adds += 1
+        if not self.found and (self._adds <= _FIRST_ADDS or self._adds % _ADDS_BETWEEN == 0 or self._in_a_row):
             self._samples = [_sample(each) for each in self._slots]
 
     def compare(self) -> None:
-        """Before a step. Waits for a GPU in the first iterations."""
+        """Before an optimiser changes the weights. Waits for a GPU if there is a sample."""
         if self._samples is None:
             return
         pairs = list(zip(self._samples, map(_sample, self._slots), strict=True))
         kept = all(old is None or new is None or old.shape != new.shape or old.equal(new) for old, new in pairs)
         self._in_a_row = 0 if self._group.meet(kept) else self._in_a_row + 1
-        self._samples, self._left = None, self._left - 1
+        self._samples = None

@@ -136,11 +136,14 @@ class Replica:
         """The script gets a batch."""
         self._unreported.note_batch(self.sync.buffer.uses)
 
+    def note_gradients(self) -> None:
+        """The weights are as an optimiser is about to use them."""
+        self._overwrites.compare()
+
     def before_step(self, optimizer: Any) -> None:
         """A script may make many steps with one batch. Each further one of an optimiser begins a new iteration."""
         if not self.began:
             return
-        self._overwrites.compare()
         if id(optimizer) in self._stepped:
             self._exchange()
         self._stepped.add(id(optimizer))

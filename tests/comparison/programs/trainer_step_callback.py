@@ -1,4 +1,5 @@
-"""A callback of the Trainer acts at each multiple of 32 steps, and another one applies a mask after each step."""
+"""Callbacks of the Trainer: one acts at multiples of 32 steps, one applies a mask, one uses up what it stored."""
+# warns: CallbackNotRepeated
 
 import pathlib
 
@@ -23,12 +24,22 @@ class Mask(transformers.TrainerCallback):
         model.weight.data.triu_()
 
 
+class GradientNorm(transformers.TrainerCallback):
+    def on_pre_optimizer_step(self, args, state, control, model, **_):
+        self.norm = model.weight.grad.norm()
+
+    def on_step_end(self, args, state, control, **_):
+        norms.append(self.norm)
+        del self.norm
+
+
+norms = []
 torch.manual_seed(0)
 model = Model(4, 4)
 data = [{"x": x, "labels": x} for x in torch.randn(800, 4)]
 arguments = transformers.TrainingArguments("out", learning_rate=0.05, save_strategy="no", use_cpu=True, report_to=[],
                                            disable_tqdm=True)
-transformers.Trainer(model, arguments, train_dataset=data, callbacks=[Periodic(), Mask()]).train()
+transformers.Trainer(model, arguments, train_dataset=data, callbacks=[GradientNorm(), Periodic(), Mask()]).train()
 
 assert len(list(pathlib.Path().glob("multiple-*"))) == 300 // 32
 assert not model.weight.tril(-1).any() and (model.weight - torch.eye(4)).abs().max() < 0.05, model.weight
