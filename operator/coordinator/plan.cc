@@ -114,7 +114,8 @@ progress::LedgerOptions PlanOf(const JobConfig& config, const topology::v1::Buil
           .data_epochs = script.data_epochs(),
           .batches = InBatchesOf(batching, built, script.batches()),
           .batches_before = InBatchesOf(batching, built, script.batches_before()),
-          .by_data_epoch = script.by_data_epoch()};
+          .by_data_epoch = script.by_data_epoch(),
+          .near_data_epoch = !script.by_data_epoch()};
 }
 
 std::string WhyUnlike(const topology::v1::Built& built, const progress::LedgerOptions* plan) {

@@ -100,7 +100,13 @@ int64_t Ledger::LeaseBatches(MemberId member, size_t members) const {
   const int64_t step = BatchesInStep(member);
   auto by_time = static_cast<double>(kFirstSteps * step);
   if (rate != rates_.end() && rate->second > 0) {
-    by_time = ToSeconds(kLeaseTime) * rate->second / static_cast<double>(options_.batch_size);
+    const double per_second = rate->second / static_cast<double>(options_.batch_size);
+    by_time = ToSeconds(kLeaseTime) * per_second;
+    if (options_.near_data_epoch) {
+      const double part =
+          static_cast<double>(batches_per_epoch_) / (2.0 * static_cast<double>(members));
+      by_time = std::clamp(part, ToSeconds(kShortLease) * per_second, by_time);
+    }
   }
   int64_t left = free_.size();
   if (options_.by_data_epoch) {

@@ -51,6 +51,8 @@ struct LedgerOptions {
   int64_t batches_before = 0;     // done before the job began; at most `batches`
   // Members work on one data epoch at a time, so that each of them has a part in each.
   bool by_data_epoch = false;
+  // Members stay near the same data epoch, since what they do may depend on its number.
+  bool near_data_epoch = false;
 
   api::Batching batching() const { return {samples_per_epoch, batch_size}; }
 };
@@ -71,6 +73,7 @@ int64_t BatchesPerEpoch(const api::Batching& batching);
 class Ledger {
  public:
   static constexpr Duration kLeaseTime = 10s;     // of work at the member's rate, at most
+  static constexpr Duration kShortLease = 250ms;  // see Grant()
   static constexpr Duration kRecallTimeout = 2s;  // after it, unreported batches are free again
   static constexpr Duration kPatience = 10s;      // see Expire(); doubled each time it runs out
   static constexpr int64_t kFirstSteps = 16;      // for a member whose rate is not known
@@ -86,8 +89,9 @@ class Ledger {
 
   // The next run of free batches, oldest first: min(kLeaseTime at the member's rate, what is left
   // to grant / (2 x members)), in whole steps of the member and at least one. `by_data_epoch`: what
-  // is left of the data epoch. A member may hold several leases. nullopt if nothing is free or
-  // while suspended; then see Recall(). `members` is the roster's size.
+  // is left of the data epoch. `near_data_epoch`: also at most max(kShortLease at that rate, a data
+  // epoch / (2 x members)). A member may hold several leases. nullopt if nothing is free or while
+  // suspended; then see Recall(). `members` is the roster's size.
   std::optional<Lease> Grant(MemberId member, size_t members);
 
   // `batches_done` counts from the lease's start and only grows; a repeated or older value credits

@@ -46,6 +46,9 @@ TEST(Plan, IsThatOfTheSpecOrOfTheScript) {
   EXPECT_EQ(plan.batches, 24);
   EXPECT_EQ(plan.batches_before, 13);
   EXPECT_TRUE(plan.by_data_epoch);
+  topology::v1::Built own_loop = Built(24, 13);
+  own_loop.mutable_script()->set_by_data_epoch(false);
+  EXPECT_TRUE(ScriptsPlan(own_loop).near_data_epoch);
   EXPECT_EQ(ScriptsPlan(Built(-1, -5)).batches_before, 0);
 }
 

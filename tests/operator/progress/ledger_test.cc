@@ -88,6 +88,18 @@ TEST(LedgerTest, DataEpochsAreKeptApartWhereMembersWorkOnOneAtATime) {
   EXPECT_EQ(ledger.Grant(1, 2)->ranges.front().data_epoch, 1);
 }
 
+TEST(LedgerTest, LeasesAreAPartOfADataEpochWhereMembersStayNearOne) {
+  Ledger ledger(
+      {.samples_per_epoch = 1000, .batch_size = 10, .data_epochs = 100, .near_data_epoch = true});
+  const auto granted_at = [&ledger](double batches_per_second) {
+    ledger.SetRate(1, 10 * batches_per_second);
+    return ledger.Grant(1, 2)->batches();
+  };
+  EXPECT_EQ(granted_at(1), 10);      // kLeaseTime
+  EXPECT_EQ(granted_at(50), 25);     // 100 / (2 x 2)
+  EXPECT_EQ(granted_at(1000), 250);  // kShortLease
+}
+
 TEST(LedgerTest, AJobMayEndWithinADataEpochAndBeginWithinOne) {
   Ledger ledger({.samples_per_epoch = 100,
                  .batch_size = 10,
