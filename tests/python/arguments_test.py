@@ -102,7 +102,7 @@ class ArgumentsTest(RunTest):
         logs = "".join(each.read_text() for each in self.folder.glob("checkpoints/*/logs/*"))
         for line in report["summary"]:
             self.assertIn(line, output)
-            self.assertIn(line, logs)
+            self.assertIn(f" info  script: {line} job=", logs)
 
     def test_it_fails_the_job_if_an_update_was_not_finite_too(self):
         report = self.run_script("nan_loss.py", "--workers", "1", arguments=["update"], status=1)

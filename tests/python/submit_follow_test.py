@@ -108,6 +108,8 @@ class UnhealthyWorkersTest(unittest.TestCase):
         self.assertEqual(list(shown.of_job(job, 2)), [replaced])
         job["status"]["conditions"] = [{"type": "Succeeded", "status": "True", "reason": "Diverged", "message": "why"}]
         self.assertEqual(list(progress.outcome(job, [])), ["Succeeded (Diverged): why", replaced])
+        job["status"]["conditions"].append(warning)
+        self.assertEqual(list(progress.outcome(job, []))[1:], ["warning: a GPU is unused", replaced])
 
 
 class Answer(http.server.BaseHTTPRequestHandler):
@@ -224,6 +226,13 @@ class FollowTest(SubmitTest):
         self.pod("0-0", "2026-01-01T00:00:00.000Z info  training job=team/job member=1", warning, exitCode=0)
         self.succeed()
         self.assertEqual(self.assert_ends(self.start("--attach job"), 0).printed, f"[0-0] {warning}\n")
+
+    def test_what_the_job_does_with_the_script_is_shown_once(self):
+        for slot in range(2):
+            self.pod(f"{slot}-0", f"2026-01-01T00:00:00.000Z info  script: averaged: 3 weights job=a/b member={slot}",
+                     exitCode=0)
+        self.succeed()
+        self.assertEqual(self.assert_ends(self.start("--attach job"), 0).said.count("script: averaged: 3 weights\n"), 1)
 
     def test_a_large_job_shows_some_pods_and_the_one_with_the_result(self):
         names = [f"{slot}-0" for slot in range(MAX_READERS + 4)]

@@ -8,7 +8,7 @@ namespace grapevine::script {
 
 void ScriptNotices::SetSummary(const std::string& lines) {
   std::istringstream text(lines);
-  for (std::string line; std::getline(text, line);) LogInfo("{}", line);
+  for (std::string line; std::getline(text, line);) LogInfo("script: {}", line);
   MutexLock lock(mutex_);
   summary_ = lines;
 }

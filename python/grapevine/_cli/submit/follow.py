@@ -23,7 +23,8 @@ _TICK_SECONDS = 0.1
 # Pods are large trees without cycles. By default, the garbage collector would spend more time on them than the parser.
 _OBJECTS_BETWEEN_COLLECTIONS = 200_000
 # The sidecar writes to the same log as the script. Its info lines are hidden, and its warnings are shown.
-_SIDECAR_INFO = re.compile(r"\d{4}-[\d:.T-]+Z info  .* job=[\w/-]+( member=\d+)?")
+_SIDECAR_INFO = re.compile(r"\d{4}-[\d:.T-]+Z info  (.*) job=[\w/-]+( member=\d+)?")
+_SUMMARY = "script: "  # begins the info lines that say what the job does with the script
 
 
 class Follower:
@@ -176,5 +177,7 @@ class Follower:
     def _show(self, pod: str, line: str) -> None:
         if line.startswith(start.PREFIX):
             self._say_once(line.removeprefix(start.PREFIX))
-        elif not _SIDECAR_INFO.fullmatch(line):
+        elif not (info := _SIDECAR_INFO.fullmatch(line)):
             print(f"[{pod.removeprefix(self._name + '-')}] {line}", flush=True)
+        elif info[1].startswith(_SUMMARY):
+            self._say_once(info[1])

@@ -30,6 +30,11 @@ def _unhealthy_workers(job: Object) -> list[str]:
     return lines
 
 
+def _warnings(job: Object, *types: str) -> list[str]:
+    messages = [_UNHEALTHY_LIST.sub("", each["message"]) for each in _true(job, *types)]
+    return [f"warning: {each}" for each in messages if each] + _unhealthy_workers(job)
+
+
 def is_over(job: Object) -> bool:
     return bool(_true(job, "Succeeded", "Failed"))
 
@@ -46,7 +51,7 @@ def outcome(job: Object, pods: list[Object]) -> Iterator[str]:
     """Yields the final lines about a job that has ended."""
     end = _true(job, "Succeeded", "Failed")[0]
     yield f"{end['type']} ({end['reason']}): {end['message']}"
-    yield from _unhealthy_workers(job)
+    yield from _warnings(job, "WorkerWarning")
     result = at(job, "status", "result") or {}
     numbers = {name: result[name] for name in ("accuracy", "loss") if name in result} | result.get("metrics", {})
     if numbers:
@@ -88,8 +93,7 @@ class Progress:
 
     def of_job(self, job: Object, now: float) -> Iterator[str]:
         conditions = [f"{each['type']}: {each['message']}" for each in _true(job, *_STATES)[:1]]
-        warnings = [_UNHEALTHY_LIST.sub("", each["message"]) for each in _true(job, *_WARNINGS)]
-        conditions += [f"warning: {each}" for each in warnings if each] + _unhealthy_workers(job)
+        conditions += _warnings(job, *_WARNINGS)
         if not at(job, "status", "conditions") and now >= _OPERATOR_SECONDS:
             conditions.append("the job has no status yet; check that an operator is running and watches this namespace")
         yield from (each for each in conditions if each not in self._conditions)
