@@ -20,9 +20,10 @@ import time
 ROOT = pathlib.Path(__file__).parents[2]
 GRAPEVINE = pathlib.Path(os.environ.get("GRAPEVINE_PROGRAMS", ROOT / "build/release")) / "grapevine"
 WORKLOAD = pathlib.Path(__file__).with_name("pytorch_workload.py")
-SPEEDS = [("resnet18", 8, 8), ("resnet18", 128, 2), ("mlp", 64, 100), ("transformer", 16, 2)]  # batch, steps in a turn
+SPEEDS = [("mlp", 64, 50), ("resnet18", 8, 4), ("transformer", 16, 1)]  # batch, steps in a turn
 GPU_STEPS = 25 if os.environ.get("DEVICE", "cpu") != "cpu" else 1  # times as many
 TURNS = 16
+PAIRS, WANTED_ERROR = (5, 30), 0.01  # the least and the most; the standard error at which they are enough
 SEEDS = 3
 WANTED = 0.95
 MNIST = os.environ.get("GRAPEVINE_MNIST")
@@ -111,18 +112,26 @@ def measure_import():
     print(f"import grapevine: {imported - bare:.0f} ms")
 
 
+def speed_of_pair(workload, batch, steps):
+    """The samples/s in a job, relative to the plain script's. They take turns, since this machine's speed varies."""
+    options = {"WORKLOAD": workload, "BATCH": batch, "STEPS": 2 * TURNS * steps}
+    with Run(**options) as plain, Run(*under_grapevine(1), **options) as gossip:
+        scripts = [Script(plain), Script(gossip)]
+        # First the one begins, then the other: whoever comes second may have the slower machine.
+        turns = [[script.take_turn(steps) for script in scripts[::order]][::order] for order in TURNS // 2 * (1, -1)]
+    plain_seconds, job_seconds = map(sum, zip(*turns[2:], strict=True))  # the first turns warm up
+    return plain_seconds / job_seconds
+
+
 def measure_speed():
-    """Two scripts take turns of a second or so, since this machine may be faster at one time than at another."""
-    for workload, batch, cpu_steps in SPEEDS:
-        steps = cpu_steps * GPU_STEPS
-        options = {"WORKLOAD": workload, "BATCH": batch, "STEPS": 2 * TURNS * steps}
-        with Run(**options) as plain, Run(*under_grapevine(1), **options) as gossip:
-            scripts = [Script(plain), Script(gossip)]
-            # First the one begins, then the other: whoever comes second may have the slower machine.
-            turns = [[script.take_turn(steps) for script in scripts[::order]] for order in TURNS // 2 * (1, -1)]
-        ratios = sorted((turn[0] / turn[1]) ** (-1) ** at for at, turn in enumerate(turns) if at > 0)
-        print(f"{workload}, batch {batch}: {statistics.median(ratios):.3f} of the plain script's samples/s "
-              f"(half of the turns: {ratios[len(ratios) // 4]:.3f} to {ratios[-len(ratios) // 4]:.3f})", flush=True)
+    """Starts new pairs of processes until the mean is exact enough."""
+    for workload, batch, steps in SPEEDS:
+        ratios, error = [], 1.0
+        while len(ratios) < PAIRS[0] or error >= WANTED_ERROR and len(ratios) < PAIRS[1]:
+            ratios.append(speed_of_pair(workload, batch, steps * GPU_STEPS))
+            error = statistics.stdev(ratios) / len(ratios) ** 0.5 if len(ratios) > 1 else 1.0
+        print(f"{workload}, batch {batch}: {statistics.mean(ratios):.3f} of the plain script's samples/s "
+              f"(standard error {error:.3f}, {len(ratios)} pairs)", flush=True)
 
 
 def ended(process):
