@@ -31,7 +31,7 @@ endfunction()
 # keep several cores busy are named here. Some run again with earlier frameworks, or the oldest PyTorch
 # (`./dev tools oldest`).
 set(on_two_cores churn cuda effective_workers ending ending_trainer examples finetune group learning lightning loops
-  run schedule_free_trainer step_loop thin_links trainer trainer_command trainer_ranks wheel)
+  run schedule_free_trainer step_loop stream_ranks thin_links trainer trainer_command trainer_ranks wheel)
 list(TRANSFORM on_two_cores APPEND _test)
 file(GLOB files CONFIGURE_DEPENDS *_test.py)
 foreach(file ${files})

@@ -138,6 +138,18 @@ class Test(SidecarTest):
         code = "from torch.distributed.run import parse_args; print(parse_args(['train.py']).standalone)"
         self.assertEqual(self.run_it("launch", code).splitlines()[-1], "True")
 
+    def test_torchrun_is_left_alone_in_a_command_for_several_nodes(self):
+        code = "import os; print(os.environ.get('PET_STANDALONE'))"
+        for options, found in (("--nnodes 2", "None"), ("--nnodes=1:4", "None"), ("--num_machines 10", "None"),
+                               ("--nnodes 1", "1"), ("--master-port 29500", "1")):
+            self.assertEqual(self.run_it(sys.executable, "-c", code, *options.split()), found, options)
+
+    def test_a_process_cannot_connect_after_another_one_of_its_worker_has_given_the_result(self):
+        write("run.sh", f"""#!/bin/sh
+            {sys.executable} -c 'from grapevine._job import launcher; launcher.note_result()'
+            {sys.executable} -c 'import grapevine; grapevine.status()'""")
+        self.assertIn("another process of this worker has already trained the job", self.run_it("./run.sh", status=1))
+
 
 if __name__ == "__main__":
     main()

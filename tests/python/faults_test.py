@@ -9,6 +9,7 @@ class Test(RunTest):
     def test_a_faulty_script_fails_with_the_cause(self):
         for fault, words in {
             "raise": "ValueError: the cat ate the batch",
+            "long error": "ValueError: the cause",
             "join twice": "join() was already called",
             "shape": "weight must keep its shape [1, 3], got [2, 3]",
             "other optimizer": "this optimizer updates the model but was not passed to join()",

@@ -50,6 +50,8 @@ for epoch in grapevine.epochs(20):
         others.wait_for(int(os.environ.get("MEMBERS", "1")))
         if "raise" in faults and epoch == 1:
             raise ValueError("the cat ate the batch")
+        if "long error" in faults and epoch == 1:
+            raise ValueError("the cause\n" + "a detail\n" * 300)
         if "shape" in faults and epoch == 1:
             model.weight = torch.nn.Parameter(torch.ones(2, 3))
         if "other optimizer" in faults and epoch == 1:
