@@ -111,20 +111,24 @@ def watch_steps():
 
 def watch_output():
     """Records what the program itself prints, and the package's warnings."""
-    own_print, own_warn = print, warnings.warn
+    own_print = print
 
     def printing(*values, **options):
         if sys._getframe(1).f_code.co_filename == PROGRAM and "file" not in options:
             record("print", " ".join(map(str, values)))
         own_print(*values, **options)
 
-    def warning(message, category=None, stacklevel=1, *args, **options):
-        caller = sys._getframe(1)
-        if caller.f_globals.get("__name__", "").startswith("grapevine"):
-            record("warning", caller.f_back.f_locals.get("reason", str(message)))
-        own_warn(message, category, stacklevel + 1, *args, **options)
+    def recorded(own_warn):
+        def warning(message, *args, **options):
+            caller = sys._getframe(1)
+            if caller.f_globals.get("__name__", "").startswith("grapevine"):
+                record("warning", caller.f_back.f_locals.get("reason", str(message)))
+            own_warn(message, *args, **options)
 
-    builtins.print, warnings.warn = printing, warning
+        return warning
+
+    builtins.print = printing
+    warnings.warn, warnings.warn_explicit = recorded(warnings.warn), recorded(warnings.warn_explicit)
 
 
 def save_weights():

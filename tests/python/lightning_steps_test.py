@@ -117,7 +117,7 @@ def logged(name):
 
 
 class Test(SidecarTest):
-    def fit(self, module=None, others=(), every=None, resume=None, **options):
+    def fit(self, module=None, others=(), every=None, resume=None, data=range(20), **options):
         """By default 2 epochs of 20 steps. `every`: steps between checkpoints; by default each validation has one."""
         rank_zero_only.rank = 0  # as in a new process
         self.module = module or Module()
@@ -129,7 +129,7 @@ class Test(SidecarTest):
                 "max_epochs": 2, "accelerator": "cpu", "logger": loggers.CSVLogger("."), "num_sanity_val_steps": 0,
                 "enable_model_summary": False, "callbacks": [self.kept, *others, grapevine.lightning.GossipCallback()],
                 **options})
-            self.trainer.fit(self.module, torch.utils.data.DataLoader(range(20)), torch.utils.data.DataLoader([0]),
+            self.trainer.fit(self.module, torch.utils.data.DataLoader(data), torch.utils.data.DataLoader([0]),
                              ckpt_path=resume)
         return self.module
 
@@ -144,6 +144,13 @@ class Test(SidecarTest):
         self.assertEqual((logged("val_loss"), logged("train_loss")), (steps, [10, 20, 30, 40]))
         self.assertEqual((self.trainer.global_step, self.trainer.current_epoch, self.scheduled()), (40, 2, 40))
         self.assertEqual(sidecar.result, {"loss": 9, "accuracy": 0.5, "metrics": {"train_loss": 1}})
+
+    def test_a_stream_that_ends_inside_the_jobs_epoch_causes_a_warning(self):
+        stream = type("Stream", (torch.utils.data.IterableDataset,), {"__iter__": lambda _: iter(range(4))})()
+        for limit, expected in ((None, ["StreamEndsInEpoch"]), (4, [])):
+            with self.subTest(limit), self.job(batches(*range(8)), end(8)) as sidecar:
+                self.fit(data=stream, max_epochs=None, max_steps=8, limit_train_batches=limit)
+            self.assertEqual(sidecar.warnings, expected)
 
     def test_a_chief_that_loses_its_role_in_a_step_saves_no_more(self):
         stalls = callbacks.LambdaCallback(
@@ -357,7 +364,7 @@ class Test(SidecarTest):
             sidecar.donated = donor.state
             self.assertEqual(self.fit(module(0.25)).trained, [0])
         self.assertEqual(sidecar.warnings, ["SettingsDiffer"])
-        self.assertIn(": optimizer.rate is 0.25 instead of 0.5;", log.warn.call_args.args[0])
+        self.assertIn(": optimizer.rate is 0.25 instead of 0.5;", log.warn_explicit.call_args.args[0])
 
     def test_each_worker_calls_the_scripts_on_train_batch_end_for_each_step_since_it_joined(self):
         class Steps(lightning.Callback):

@@ -86,6 +86,29 @@ class Test(ExchangeTest):
         sidecar = self.trained(lambda: self.model[0].weight.data.fill_(7), local_buffers=["*"])
         self.assertEqual(sidecar.sent[:20].tolist(), 20 * [7 + 1])
 
+    def warnings_at_end(self, kind, after_step=lambda: None):
+        with self.exchanging(20, change=1e-3, members=2) as sidecar, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            grapevine.join(self.model, optimizer := kind(self.model.parameters(), lr=0), local_buffers=["*"])
+            for _ in grapevine.steps(20):
+                step(self.model, optimizer)
+                after_step()
+            worker().replica.check_at_end()
+        return sidecar.warnings
+
+    def test_zeros_that_other_workers_do_not_keep_cause_a_warning(self):
+        weights = self.model[0].weight.data
+        self.assertEqual(self.warnings_at_end(torch.optim.SGD, weights.triu_), ["MasksDiffer"])
+        weights.zero_()  # only at the start
+        self.assertEqual(self.warnings_at_end(torch.optim.SGD), [])
+
+    def test_lbfgs_causes_a_warning(self):
+        self.assertEqual(self.warnings_at_end(torch.optim.LBFGS), ["OptimizerNeedsOneWorker"])
+
+    def test_a_script_without_an_optimizer_is_refused(self):
+        with self.exchanging(1), self.assertRaisesRegex(grapevine.Unsupported, "a job needs an optimizer"):
+            grapevine.join(self.model, [])
+
     def changes_in_own_copy(self, steps, make_step):
         """`make_step` gets the optimiser, and a function that sets the weights from the script's copy."""
         def step_and_keep(model, optimizer):
@@ -114,18 +137,36 @@ class Test(ExchangeTest):
         found = self.train(self.model, optimizer, 1, lambda *both: [step(*both) for _ in range(5)], change=1.0)
         torch.testing.assert_close(found, before + 4)
 
-    def test_batch_norm_statistics_are_estimated_again_after_averaging(self):
-        model = torch.nn.BatchNorm1d(1, momentum=1e-4)
+    def final_statistics(self, model, forward):
+        """After training on numbers around 5. Returns the warnings."""
         optimizer = torch.optim.SGD(model.parameters(), lr=0)
-        with self.job(batches(0), end(2)):
-            loader = grapevine.loader(torch.full((8, 1), 5.0), 4)
+        with self.job(batches(0, 1), end(4)) as sidecar, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            loader = grapevine.loader(torch.tensor([[4.0], [6.0], [4.5], [5.5]]).repeat(4, 1), 4)
             grapevine.join(model, optimizer)
             for _ in grapevine.epochs(1):
                 for batch in loader:
-                    model(batch).sum().backward()
+                    forward(batch).sum().backward()
                     optimizer.step()
             grapevine.finish()
+        return sidecar.warnings
+
+    def test_batch_norm_statistics_are_estimated_again_after_averaging(self):
+        model = torch.nn.BatchNorm1d(1, momentum=1.0)
+        self.assertEqual(self.final_statistics(model, lambda batch: model(batch + 0.125)), [])
         self.assertEqual(model.running_mean.item(), 5)
+
+    def test_they_stay_if_the_loop_transforms_the_batches(self):
+        model = torch.nn.BatchNorm1d(1, momentum=1.0)
+        for forward, mean in ((lambda batch: model(batch - 4), 1), (lambda batch: model(4 * batch - 15), 5)):
+            found = self.final_statistics(model, forward)
+            self.assertEqual((found, model.running_mean.item()), (["StatisticsNotEstimated"], mean))
+
+    def test_they_stay_in_a_layer_that_the_script_calls_by_itself(self):
+        model = torch.nn.BatchNorm1d(1, momentum=1.0)
+        model.head = torch.nn.BatchNorm1d(1, momentum=1.0)
+        self.assertEqual(self.final_statistics(model, lambda batch: model.head(model(batch) + 3)), [])
+        self.assertAlmostEqual(model.head.running_mean.item(), 3, places=5)
 
 
 if __name__ == "__main__":

@@ -32,10 +32,10 @@ class Test(SidecarTest):
             end_epoch()
         return rates
 
-    def waits(self, messages, **settings):
-        """How often the worker sleeps, if the chief ends its turn after the third time; and its warnings."""
+    def waits(self, messages, sleeps=3, **settings):
+        """How often the worker sleeps, if the chief ends its turn after so many times; and its warnings."""
         def sleep(_):
-            if clock.sleep.call_count == 3:
+            if clock.sleep.call_count == sleeps:
                 sidecar._job["chief_evaluates"] = False
 
         with (self.job(messages, end(50, chief=False)[:1], member=2, **settings) as sidecar, warnings.catch_warnings(),
@@ -47,7 +47,26 @@ class Test(SidecarTest):
 
     def test_a_worker_waits_once_the_epoch_after_that_of_the_turn_is_over(self):
         self.assertEqual(self.waits(in_turn(1, 5, 19, 28)), (0, []))
-        self.assertEqual(self.waits(in_turn(1, 5, 30)), (3, ["WaitsForTurns"]))
+        self.assertEqual(self.waits(in_turn(1, 5, 30)), (3, []))
+        self.assertEqual(self.waits(in_turn(1, 5, 30), sleeps=20), (20, ["WaitsForTurns"]))
+
+    def test_a_rate_that_the_script_sets_on_the_chief_only_causes_a_warning(self):
+        def warnings_of_other_worker(end_epoch):
+            self.optimizer.param_groups[0]["lr"] = 1
+            with self.job(batches(1, chief=False), batches(2, 11, 12, chief=False, state=chief.published[-1]),
+                          end(20, chief=False)[:1], member=2) as sidecar, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                self.train(end_epoch)
+            return sidecar.warnings
+
+        def lower():
+            self.optimizer.param_groups[0]["lr"] /= 4
+
+        with self.job(batches(0, 10), end(20)[:2]) as chief:
+            self.train(lambda: grapevine.turn() and lower())
+        self.assertEqual(chief.warnings, [])
+        self.assertEqual(warnings_of_other_worker(lambda: grapevine.turn() and lower()), ["RateOnlyOnChief"])
+        self.assertEqual(warnings_of_other_worker(lower), [])
 
     def test_it_does_not_wait_for_a_chief_that_is_slow_elsewhere_or_if_the_job_says_so(self):
         self.assertEqual(self.waits([{**each, "chief_evaluates": False} for each in in_turn(0, 5, 40)]), (0, []))

@@ -22,7 +22,7 @@ struct ScriptModel {
   int64_t samples = 0;            // that count in each epoch
   int64_t dataset_samples = 0;    // that batches are drawn from; 0: the script draws by itself
   int64_t batch_size = 0;         // of one process
-  int64_t processes = 1;          // that each train on a batch of their own in a step
+  int64_t processes = 1;          // batches in a draw: for each rank, and in a row
   int64_t epochs = 0;
   int64_t batches = 0;         // of the whole job; 0: all of its epochs
   int64_t batches_before = 0;  // that were done before the job began

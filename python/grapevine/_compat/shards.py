@@ -112,6 +112,9 @@ def check_data_parallel(models: list[torch.nn.Module]) -> None:
 
 
 def check_supported(models: list[torch.nn.Module], optimizers: list[Any]) -> None:
+    if not optimizers:
+        raise Unsupported("a job needs an optimizer; in place of an update by hand, use torch.optim.SGD, or pass an "
+                          "unused one and call grapevine.stepped() after each update")
     names = [type(each).__name__ for each in [*models, *optimizers]]
     if "FullyShardedDataParallel" in names or any(hasattr(each, "_fsdp_flattened") or hasattr(each, "_is_flat_param")
                                                   for model in models for each in model.parameters()):

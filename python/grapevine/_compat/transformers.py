@@ -18,7 +18,7 @@ from .wrappers import is_redirected
 TRANSFORMERS = Library("transformers", "4.57", "5.27")
 _NAMES = ("trainer:skip_first_batches", "trainer:get_last_checkpoint", "trainer_utils:get_last_checkpoint",
           "trainer_callback:CallbackHandler.on_train_begin", "trainer_callback:CallbackHandler.callbacks",
-          "trainer_callback:CallbackHandler.call_event",
+          "trainer_callback:CallbackHandler.call_event", "trainer_callback:CallbackHandler.on_optimizer_step",
           "trainer_callback:TrainerState.best_global_step", "trainer:Trainer.current_flos")
 STATE_FILE = "trainer_state.json"  # the last file that is written to a checkpoint
 

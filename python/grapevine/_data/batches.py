@@ -38,10 +38,12 @@ class Batches:
         self._connection, self._group, self._replica = connection, connection.group, replica
         self._end_iteration = end_iteration
         self.is_held: Callable[[], bool] = lambda: False  # whether this worker has to wait before its next step
+        self.held_seconds = 0.0  # for which it has done so
         self.ranks, self._activity = connection.group.ranks, connection.activity
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.order: Order | None = None  # of the script's own sampler
         self.stream: Stream | None = None
+        self.by_index = False  # the script's batches are the elements of a sequence
         self._generator: torch.Generator | None = None  # with which the script's own loader shuffles
         self.epochs = 0  # of the job
         self.epoch = 0
@@ -51,14 +53,14 @@ class Batches:
         self.passes = 0  # such loops that it has begun
         self.over = False  # the job has no more batches
         self.taken = 0  # batches delivered in all
-        self.done = 0  # batches that are done and not reported yet
+        self.done = 0  # draws of the sidecar that are done and not reported yet
         self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
         self.extra = False  # it has got that batch, which does not count as progress
         self._extra_draws: list[Draw] = []
         self._drawn: deque[Draw] = deque()
         self._prepared: deque[Draw] = deque()
         self._may_start: deque[bool] = deque()
-        self._delivered = 0  # since the last step
+        self._delivered = self._completed = 0  # since the last step: batches, and whole draws of the sidecar
         self._taken_by_step = self._taken_before_pass = 0  # `taken` at the last step, and when the last pass began
         self._most_in_step = self._most_without_step = 0  # batches: for one step, and in a pass that had none
         self._job_epochs = 0.0  # done by all workers together, according to the last message
@@ -106,8 +108,9 @@ class Batches:
         if self.stream is not None:
             self.stream.begin(self._connection.settings.get("own_shards", self.own_shards))
         seed_for_this_worker(self._generator)
-        return {"samples": plan.samples, "batch_size": plan.batch_size, "processes": plan.parts,
-                "dataset": plan.dataset, "shuffle": plan.shuffle, "data_epochs": epochs, "by_data_epoch": plan.by_epoch,
+        return {"samples": plan.samples, "batch_size": plan.batch_size, "dataset": plan.dataset,
+                "processes": plan.parts * plan.together, "shuffle": plan.shuffle, "data_epochs": epochs,
+                "by_data_epoch": plan.by_epoch,
                 "batches": plan.of_all_parts(plan.total), "batches_before": plan.of_all_parts(plan.before)}
 
     def warn_of_new_size(self) -> None:
@@ -203,14 +206,17 @@ class Batches:
                 with self._connection.uninterrupted():
                     self._replica.sync.flush()
                 time.sleep(_HELD_SECONDS)
+                self.held_seconds += _HELD_SECONDS
             self._ask(0, wait=False)
         if self.over:
             return False
-        self._prepared.popleft()
-        if not self._may_start.popleft():
+        last = self._prepared.popleft().last
+        if not (self._may_start.popleft() if last else self._may_start[0]):
             return False
         self._replica.note_batch()
         self._delivered += 1
+        self._completed += last
+        self.held_seconds = 0.0
         self.taken += 1
         self.needs_batch = False
         return True
@@ -242,7 +248,7 @@ class Batches:
         self._report({"kind": "finish"})
 
     def _count_delivered(self) -> None:
-        self.done, self._delivered = self.done + self._delivered, 0
+        self.done, self._delivered, self._completed = self.done + self._completed, 0, 0
 
     def _end_pass(self) -> None:
         """Counts delivered batches as done, even without a step, and keeps the others for the next pass."""
@@ -276,5 +282,6 @@ class Batches:
     def _receive(self, message: Message) -> None:
         self._job_epochs, self._since_message, self.over = message["data_epochs"], 0, message["over"]
         for number, (epoch, position, count, leased) in enumerate(message.get("drawn", [])):
-            self._drawn.append(Draw(epoch, position, leased, self._replica.sync.buffer.samples(number, count)))
+            samples = self._replica.sync.buffer.samples(number, count)
+            self._drawn += self.plan.split(Draw(epoch, position, leased, samples))
         self._may_start.extend(message.get("started", []))

@@ -8,6 +8,7 @@ import random
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
+import torch
 from torch.utils.data import DataLoader, IterableDataset
 
 from .._checks import check_loader, known_length
@@ -24,7 +25,7 @@ from .._compat.wrappers import (
 )
 from .batches import Batches, Source
 from .order import Endless, Order
-from .plan import Draw, Plan
+from .plan import Draw, Plan, batches_in
 from .signals import shield
 from .stream import Stream
 
@@ -194,7 +195,7 @@ def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any
     loader: DataLoader[Any] = DataLoader(dataset, batch_size, **options)
     samples = len(dataset)
     counted = samples - samples % batch_size if drop_last else samples
-    count = counted // batch_size + (counted % batch_size >= 2)  # the coordinator drops a last batch of one sample
+    count = batches_in(counted, batch_size)
     rank, size = assigned.ranks
     assigned.set_plan(plan := Plan(counted, batch_size, -(-count // size), samples, shuffle, parts=size, part=rank))
     fewest = min(plan.fewest(drop_last), samples)
@@ -225,18 +226,31 @@ def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Itera
     return _FixedLength(batches, count) if assigned is None else _SharedIterable(assigned, batches, count)
 
 
+def _is_sequence(batches: Any) -> bool:
+    """A subclass may iterate in another way than by its indices."""
+    kind = type(batches)
+    return (kind in (list, tuple, range, torch.Tensor) or (kind.__module__, kind.__name__) == ("numpy", "ndarray")
+            ) and len(batches) > 0
+
+
 class _SharedIterable(_FixedLength):
-    """Batches that come from no DataLoader. Each worker draws its own."""
+    """Batches that come from no DataLoader. Those of a sequence are divided; otherwise each worker draws its own."""
 
     def __init__(self, assigned: Batches, batches: Iterable[Any], count: int) -> None:
         super().__init__(batches, count)
         self._assigned, batch_size = assigned, getattr(batches, "batch_size", None) or 1
         assigned.set_plan(Plan(count * batch_size, batch_size, count), getattr(batches, "generator", None))
+        assigned.by_index = _is_sequence(batches)
 
     def __iter__(self) -> Iterator[Any]:
         return self._assigned.iterate(Source(self._available), super().__iter__)
 
     def _available(self) -> Iterator[Any]:
-        self._assigned.prepare()
-        if self._assigned.deliver():
+        assigned, draw = self._assigned, self._assigned.prepare()
+        if not assigned.deliver():
+            return
+        if assigned.by_index:
+            number = draw.epoch * self._length + draw.position // assigned.plan.batch_size
+            yield self._wrapped[number % len(self._wrapped)]
+        else:
             yield next(self._source)

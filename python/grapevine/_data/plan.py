@@ -11,6 +11,12 @@ class Draw(NamedTuple):
     position: int  # of the first sample in the epoch
     leased: bool
     samples: list[int]  # their indices; their positions if the script has its own sampler
+    last: bool = True  # of the batches that were assigned together
+
+
+def batches_in(samples: int, batch_size: int) -> int:
+    """As the coordinator counts them: it drops a last batch of one sample."""
+    return samples // batch_size + (samples % batch_size >= 2)
 
 
 class Plan(NamedTuple):
@@ -27,6 +33,13 @@ class Plan(NamedTuple):
     before: int = 0  # of them, done before the job began
     by_epoch: bool = False  # workers train on one epoch at a time
     steps: int = 0  # of a scheduler in an epoch; 0: one for each batch
+    together: int = 1  # batches of the loop that follow each other, and that the same worker has to get
+
+    def split(self, draw: Draw) -> list[Draw]:
+        """The sidecar draws `together` batches as one."""
+        size, count = self.batch_size * self.parts, len(draw.samples)
+        return [Draw(draw.epoch, draw.position + first, draw.leased, draw.samples[first:first + size],
+                     first + size >= count) for first in range(0, count, size)]
 
     def own_part(self, draw: Draw) -> list[int]:
         """This rank's samples. If there are too few, it repeats another rank's batch, since all ranks must step."""
@@ -47,6 +60,6 @@ class Plan(NamedTuple):
         """How many batches all ranks have together while the loop has so many."""
         if not batches:
             return 0
-        per_epoch = self.samples // self.batch_size
+        per_epoch = batches_in(self.samples, self.batch_size)
         epochs, rest = divmod(batches, self.batches)
         return epochs * per_epoch + min(rest * self.parts, per_epoch)

@@ -1,30 +1,23 @@
 """How a worker ends: with the final average and the job's result, or by leaving early."""
 
 import contextlib
-import itertools
 import math
 import os
 import signal
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any
-
-import torch
 
 from .._checks import as_result, check_finish, print_result
 from .._compat import undo_patches
-from .._compat.torch import batch_norms
 from .._data.batches import Batches
 from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Message
-from .._weights.health import are_finite
 from .._weights.replica import Replica
 from . import launcher
 from .recovery import Recovery
-
-_STATISTICS_BATCHES = 100  # that normalisation statistics are estimated from
 
 
 def _whole_job_stops() -> bool:
@@ -55,7 +48,7 @@ class Ending:
         check_finish(self._replica.began, self._finished)
         self._finished = True
         self._connection.activity.enter(Place.OTHER)
-        self._replica.check()
+        self._replica.check_at_end()
         self._batches.finish()
         self._group.wait_for("finalize")
         self._replica.sync.buffer.take()
@@ -121,47 +114,3 @@ class Ending:
             self._exiting = True
             self.leave()
             raise SystemExit(0)
-
-
-class Statistics:
-    """Estimates BatchNorm's statistics again at the end: their average is not right for the averaged model."""
-
-    def __init__(self, connection: Connection, models: list[torch.nn.Module]) -> None:
-        self._connection, self._models = connection, models
-        self._tracked = {layer: int(layer.num_batches_tracked or 0) for model in models for layer in batch_norms(model)}
-
-    def estimate(self, batches: Iterable[Any] | None, restore: Callable[[], None]) -> None:
-        """`restore` sets the models back if that fails."""
-        for model in self._models if self._connection.had_peers else ():
-            # Layers that the script keeps in eval() have trained with their statistics, so those stay.
-            layers = [each for each in batch_norms(model) if int(each.num_batches_tracked or 0) != self._tracked[each]]
-            if not layers or batches is None:
-                continue
-            try:
-                self._run(model, layers, batches)
-            except Exception as error:  # the model may need other arguments
-                restore()
-                self._warn(f"the model cannot be called with the loader's batches ({error!r})")
-            if not are_finite(each for layer in layers for each in layer.buffers()):
-                restore()
-                self._warn("their new estimate is not finite")
-
-    def _warn(self, cause: str) -> None:
-        self._connection.warn("StatisticsNotEstimated", "BatchNorm statistics are averaged over the workers and not "
-                              f"estimated again, because {cause}")
-
-    @staticmethod
-    @torch.no_grad()
-    def _run(model: torch.nn.Module, layers: list[Any], batches: Iterable[Any]) -> None:
-        with contextlib.ExitStack() as undo:
-            for module in model.modules():
-                undo.callback(setattr, module, "training", module.training)
-            model.eval()
-            for layer in layers:
-                undo.callback(setattr, layer, "momentum", layer.momentum)
-                layer.reset_running_stats()
-                layer.momentum = None  # the mean of all batches
-                layer.train()
-            device = next(model.parameters()).device
-            for batch in itertools.islice(batches, _STATISTICS_BATCHES):
-                model((batch[0] if isinstance(batch, (list, tuple)) else batch).to(device))

@@ -11,6 +11,8 @@ from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
 from .transfer import StateTransfer
 
+_LONG_WAIT = 0.5  # seconds; a shorter one may only be for news of the chief
+
 
 class EpochLoop:
     """If the script calls `turn`, the chief has a turn for each epoch, in their order.
@@ -144,7 +146,8 @@ class EpochLoop:
         if not (self.running and connection.chief_evaluates) or connection.is_chief:
             return False
         chief.update()
-        if waits := chief.takes_turns and self._clock.reported >= (chief.turn + 2) * self._clock.steps.per_epoch:
+        waits = chief.takes_turns and self._clock.reported >= (chief.turn + 2) * self._clock.steps.per_epoch
+        if waits and self._batches.held_seconds >= _LONG_WAIT:
             connection.warn("WaitsForTurns", "the code under turn() takes longer than an epoch, so the other workers "
                             "wait for the chief; make it shorter, or use --set script.waitForTurns=false to give it "
                             "models of later epochs")

@@ -6,6 +6,7 @@ import torch
 
 from .._data.batches import Batches
 from .schedules import LoopSchedules
+from .script_chief import ScriptChief
 
 _ODD_STEPS = 3  # in a row; a GradScaler skips single steps
 
@@ -17,20 +18,36 @@ def _rates(optimizer: torch.optim.Optimizer) -> list[float]:
 
 
 class RateCheck:
-    """Warns if the script changes a rate between two steps of an epoch, and no scheduler has made a step."""
+    """Warns of rates that the script sets without a scheduler, if they then differ from those of the script alone."""
 
-    def __init__(self, batches: Batches, schedules: LoopSchedules, warn: Callable[[str, str], None]) -> None:
-        self._batches, self._schedules, self._warn = batches, schedules, warn
+    def __init__(self, batches: Batches, schedules: LoopSchedules, chief: ScriptChief,
+                 warn: Callable[[str, str], None]) -> None:
+        self._batches, self._schedules, self._chief, self._warn = batches, schedules, chief, warn
+        self.knows_step = False  # the script has asked for the job's step
         self._last: dict[int, tuple[int, int, list[float]]] = {}  # by the optimiser's id(), after its last step
+        self._changed_in = 0  # the last epoch in which a rate was new
 
     def before_step(self, optimizer: torch.optim.Optimizer) -> None:
-        if not self._batches.in_pass or id(optimizer) not in self._last:
+        batches, chief, now = self._batches, self._chief, _rates(optimizer)
+        if not batches.in_pass:
             return
-        passes, changes, rates = self._last[id(optimizer)]
-        if (passes, changes) == (self._batches.passes, self._schedules.changes) and rates != _rates(optimizer):
+        passes, changes, rates = self._last.get(id(optimizer), (0, -1, []))
+        if rates != now:
+            self._changed_in = batches.epoch
+        by_script = rates != now and changes == self._schedules.changes
+        if by_script and passes == batches.passes and not self.knows_step:
             self._warn("RateFromOwnSteps", "the script changes the learning rate during an epoch without asking for "
                        "the job's step, and a counter of its own has only this worker's steps; compute the rate from "
                        "`step = grapevine.status().step`")
+        if by_script and passes != batches.passes and chief.active and now:
+            chief.note_rate(batches.epoch, now[0])
+        elif not chief.active and chief.set_rate is not None:
+            epoch, rate = chief.set_rate
+            if self._changed_in < epoch <= batches.epoch and all(
+                    rate not in own for _, _, own in self._last.values()):
+                self._warn("RateOnlyOnChief", "the script has set the learning rate on the chief but not on another "
+                           "worker, as under turn() or in an epoch that this one has skipped; use a scheduler, such as "
+                           "ReduceLROnPlateau, or compute the rate from the epoch")
 
     def note_step(self, optimizer: torch.optim.Optimizer) -> None:
         self._last[id(optimizer)] = self._batches.passes, self._schedules.changes, _rates(optimizer)

@@ -42,6 +42,7 @@ class ScriptChief(Chief):
         plateaus.is_chief, plateaus.on_step = lambda: bool(self.active), self.note_change
         self.turn = 0  # the first epoch whose turn no chief has finished
         self.takes_turns = False  # the script calls turn(), here or on an earlier chief
+        self.set_rate: list[Any] | None = None  # the last epoch for which the chief's script has set a rate, and that
         self._carry = carry
         self._intervals: set[int] = set()
         self._unchanged = [_as_text(each) for each in carry]  # since this worker got them or gave up the role
@@ -74,6 +75,10 @@ class ScriptChief(Chief):
         self.turn += 1
         self.note_change()
 
+    def note_rate(self, epoch: int, rate: float) -> None:
+        self.set_rate = [epoch, rate]
+        self.note_change()
+
     def go_back(self) -> None:
         super().go_back()
         self._unchanged = [_as_text(each) for each in self._carry]
@@ -91,12 +96,12 @@ class ScriptChief(Chief):
                                       f"too large for a new chief to get it; such objects may have {_MOST_CARRY} "
                                       "characters together")
         return {**super().state(), "turn": self.turn, "takes_turns": self.takes_turns, "carry": carry,
-                "plateaus": plateaus}
+                "plateaus": plateaus, "set_rate": self.set_rate}
 
     def load_state(self, state: dict[str, Any]) -> None:
         self.turn = max(self.turn, state.get("turn", 0))
         self.takes_turns |= state.get("takes_turns", False)
-        self._inherited = state.get("carry", {})
+        self._inherited, self.set_rate = state.get("carry", {}), state.get("set_rate")
         self._plateaus.follow(state.get("plateaus", {}))
 
     def set_role(self, active: bool) -> None:

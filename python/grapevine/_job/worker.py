@@ -22,13 +22,14 @@ from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
 from .._weights.replica import Replica
 from .clock import Clock, Steps
-from .ending import Ending, Statistics
+from .ending import Ending
 from .epoch_loop import EpochLoop
 from .loop_checks import AccumulationCheck, RateCheck
 from .recovery import Recovery
 from .schedules import LoopSchedules, Plateaus
 from .script_chief import ScriptChief
 from .settings import Settings, Values
+from .statistics import Statistics
 from .step_loop import StepLoop, plan_of_steps
 from .summary import summary
 from .transfer import StateTransfer
@@ -51,7 +52,7 @@ class Worker:
         self._clock: Clock | None = None  # from `begin` on
         self._schedules: LoopSchedules | None = None
         self._loop: EpochLoop | StepLoop | None = None  # None under a framework
-        self._rates: RateCheck | None = None  # in a loop over epochs, until the script asks for the job's step
+        self._rates: RateCheck | None = None  # in a loop over epochs
         self._accumulation: AccumulationCheck | None = None
         self._step_is_used = False  # by a loop over epochs
         self._averaged = False  # the last turn has begun with the final average
@@ -156,7 +157,7 @@ class Worker:
         self.transfer.extras = {"settings": settings, **extras}
         self.recovery.note_healthy()
         data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
-        replica.begin(plan.batch_size * plan.parts, data)
+        replica.begin(plan.batch_size * plan.parts * plan.together, data)
         self._clock, self._statistics = clock, Statistics(connection, replica.models)
         settings.check()
         connection.summarize(summary(replica, self.batches, max(connection.replicas, connection.workers)))
@@ -175,7 +176,7 @@ class Worker:
         self._accumulation, self._step_is_used = AccumulationCheck(batches, accumulate, warn), max_steps is not None
         with self._around_loop(count, clock := Clock(batches, steps, -1)) as (chief, schedules):
             self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules)
-            self._rates = RateCheck(batches, schedules, warn)
+            self._rates = RateCheck(batches, schedules, chief, warn)
             for epoch in self._loop.run(count):
                 yield epoch
                 batches.check_all_were_trained(accumulate)
@@ -224,7 +225,7 @@ class Worker:
         self.replica.sync.flush()  # the script may have made a step after its last batch
         self.ending.final_average()
         self._averaged = True
-        self._statistics.estimate(self._training_set, self.ending.restore_average)
+        self._statistics.estimate(self._training_set)
 
     def log(self, loss: Any) -> None:
         self.replica.note_loss(loss)
@@ -236,7 +237,9 @@ class Worker:
         if self._clock is None:
             return Status(member=self.connection.wait_for_id(), members=self.connection.workers, data_epoch=0,
                           progress=0.0, exchanges=0, staleness=0.0, distance=0.0, alone=False)
-        found, loop, self._rates = self.connection.status(), self._loop, None
+        found, loop = self.connection.status(), self._loop
+        if self._rates is not None:
+            self._rates.knows_step = True
         self._step_is_used |= self.batches.in_pass
         step = loop.step if loop is not None else self._clock.reported
         return Status(member=found["member"], members=found["members"], step=step,
@@ -247,7 +250,7 @@ class Worker:
     def finish(self, evaluate: Callable[[], Any] | None) -> None:
         def evaluate_final_model() -> Any:
             if not averaged:
-                self._statistics.estimate(self._training_set, self.ending.restore_average)
+                self._statistics.estimate(self._training_set)
             return evaluate() if evaluate else None
 
         averaged, self._averaged = self._averaged, False

@@ -95,7 +95,7 @@ class Connection:
         """A warning for this worker's log only. Returns whether it is new, and this is rank 0."""
         if new := text not in self._warned and self.group.ranks.rank == 0:
             self._warned.add(text)
-            warnings.warn(text, stacklevel=2)
+            warnings.warn_explicit(text, UserWarning, "grapevine", 0)  # no line of any source has caused it
         return new
 
     def summarize(self, lines: list[str]) -> None:

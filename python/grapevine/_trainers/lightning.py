@@ -150,6 +150,7 @@ class Fit(pl.Callback):
         """Moves the Trainer to its next step. That is in an earlier epoch if the chief has to make up for one."""
         loop, chief, trainer, steps = self._loop, self._chief, self._trainer, self._loop.steps
         loop.advance(1, last)
+        loop.warn_if_stream_ended("set the Trainer's limit_train_batches={}")
         if loop.over:
             self._call_script(loop.step - 1, has_batch)  # the last step has the final model
             self.on_train_end()

@@ -29,17 +29,18 @@ def connect() -> Worker:
 
 class Loop(Clock):
     def __init__(self, models: list[Any], optimizers: list[Any], carry: list[Any], loader: Any, batch_size: int,
-                 steps: Steps, start: int, options: Options, hyperparameters: Values, extras: dict[str, Any]) -> None:
+                 steps: Steps, start: int, options: Options, hyperparameters: Values, extras: dict[str, Any],
+                 together: int = 1) -> None:
         """Joins the job at the step `start`. From now on `loader` yields only this worker's batches.
 
-        The last two arguments are those of `Worker.begin`.
+        `hyperparameters` and `extras`: see `Worker.begin`. `together`: see `Plan`.
         """
         self.worker = worker = connect()
         super().__init__(worker.batches, steps, start)
         self.schedules = Schedules()
         total = steps.batches_for(steps.total)
         worker.batches.set_plan(plan_of(loader, batch_size, steps.batches)._replace(
-            total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch))
+            total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch, together=together))
         lease_in_place(worker.batches, loader)
         worker.join(models, optimizers, carry, options)
         worker.begin(-(-total // steps.batches), self, extras, hyperparameters)
@@ -47,6 +48,15 @@ class Loop(Clock):
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         super().advance(own, ends_epoch)
         self.schedules.follow()
+
+    def warn_if_stream_ended(self, remedy: str) -> None:
+        """For a framework that would end its epoch there. `remedy` has a field for the stream's length."""
+        stream = self.worker.batches.stream
+        if stream is not None and not stream.parts and (length := stream.length) and length < self.steps.batches:
+            self.worker.connection.warn(
+                "StreamEndsInEpoch", f"the stream ends after {length} batches, where the script alone begins a new "
+                f"epoch, but an epoch of the job has {self.steps.batches}, so what follows an epoch comes too late; "
+                + remedy.format(length))
 
     def submit(self, evaluate: Callable[[], Any]) -> None:
         """Ends the job with the result of `evaluate`. If the script trains again after that, it gets one warning."""

@@ -17,7 +17,7 @@ class Repeats:
         self._failed: set[int] = set()
 
     def note_batch(self) -> None:
-        """This worker has trained on a batch."""
+        """This worker has trained on a batch, and each callback may have one more call for that."""
         self._ended = set()
 
     def end(self, callback: Any, hook: Callable[[], Any]) -> Any:

@@ -57,7 +57,8 @@ class Training(TrainerCallback):
             _join_search()
         self._counts = counts = Counts(Counters(trainer_of(handler)), state.global_step, steps.per_epoch)
         self._loop = loop = Loop([model], [optimizer], [scheduler], loader, args.train_batch_size, steps,
-                                 state.global_step, options, _hyperparameters(args), {"counts": counts})
+                                 state.global_step, options, _hyperparameters(args), {"counts": counts},
+                                 _batches_of_generation(args))
         if is_scheduler(scheduler):
             loop.schedules.add(scheduler, lambda: loop.step)
         loop.begin_epoch()
@@ -67,7 +68,19 @@ class Training(TrainerCallback):
         self._called = loop.step  # the last step for which the script's callbacks have run
         self._begun = False  # they have had `on_step_begin` since
         self._repeats = Repeats(loop.worker.connection.warn)
+        self._stepped = loop.step - 1  # the last `global_step` that they have seen in `on_optimizer_step`
+        patch(handler, "on_optimizer_step", self._follow_optimizer_step)
         patch(handler, "on_step_end", self._end_step)
+
+    def _follow_optimizer_step(self, *_: Any, **__: Any) -> Any:
+        """In place of all callbacks' `on_optimizer_step`. The script's also get the steps of other workers."""
+        state, now = self._state, self._state.global_step
+        passed, self._stepped = range(self._stepped + 1, now), max(self._stepped, now)
+        self._repeats.note_batch()
+        for state.global_step in passed:
+            self._call("on_optimizer_step", list(filter(_is_of_script, self._handler.callbacks)))
+        state.global_step = now
+        return self._call("on_optimizer_step", self._handler.callbacks)
 
     def _end_step(self, *_: Any, **__: Any) -> Any:
         """The Trainer calls this in place of all callbacks' `on_step_end`."""
@@ -77,6 +90,8 @@ class Training(TrainerCallback):
         self._repeats.note_batch()
         self._control.should_epoch_stop = ends = self._loop.ends_epoch()
         self._loop.advance(1, ends)
+        if "epoch" in (self._args.eval_strategy, self._args.save_strategy):
+            self._loop.warn_if_stream_ended("evaluate and save by steps instead")
         self._show(self._stops(self._loop.step))
         if self._called >= self._state.global_step:  # the job's step has not moved
             return self._call("on_step_end", [each for each in self._handler.callbacks if not _is_of_script(each)])
@@ -87,7 +102,7 @@ class Training(TrainerCallback):
     def _call(self, event: str, callbacks: list[Any]) -> Any:
         """A callback may add or remove others meanwhile."""
         handler, control = copy.copy(self._handler), self._control
-        call = self._repeats.end if event == "on_step_end" else self._repeats.repeat
+        call = self._repeats.repeat if event == "on_step_begin" else self._repeats.end
         for each in callbacks:
             handler.callbacks = [each]
             hook = functools.partial(handler.call_event, event, self._args, self._state, control)
@@ -274,6 +289,11 @@ def _join_search() -> None:
         connection.group.wait_for("stopped")  # which exits
     connection.warn("SearchInOneWorker", "hyperparameter_search() runs in one worker; to use all, start one job for "
                     "each trial")
+
+
+def _batches_of_generation(args: TrainingArguments) -> int:
+    """TRL's GRPO and RLOO repeat each batch of prompts so often, and generate only for the first of these."""
+    return int(getattr(args, "steps_per_generation", None) or 1) * int(getattr(args, "num_iterations", None) or 1)
 
 
 def _hyperparameters(args: TrainingArguments) -> Values:

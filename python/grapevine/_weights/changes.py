@@ -1,6 +1,7 @@
 """Notices tensors that the script changes without an optimiser, by samples of their values."""
 
-from collections.abc import Callable
+import contextlib
+from collections.abc import Callable, Iterator
 
 import torch
 
@@ -13,6 +14,7 @@ _ELEMENTS = 1021  # of each tensor; a prime, so that they are in different colum
 _CHANGED = 0.01  # relative; less may be rounding by a cast or an exchange
 _TENSORS = 8  # that `Overwrites` looks at
 _FIRST_ADDS, _ADDS_BETWEEN = 16, 50  # after which it looks: each of the first ones, and then one in so many
+_LOST_ZEROS = 0.05  # the share that counts
 
 
 def _sample(slot: Slot) -> torch.Tensor | None:
@@ -56,6 +58,43 @@ class Changes:
                  if (first := self._first.get(each.name)) is not None and (now := _sample(each)) is not None]
         return [name for name, first, now in pairs
                 if first.shape == now.shape and (now.to(first.device) - first).norm() > _CHANGED * first.norm()]
+
+
+class Zeros:
+    """Finds workers that keep different weights at zero, as when each prunes by its own gradients.
+
+    Their average has fewer zeros than any of them. It looks at this rank's parts only.
+    """
+
+    def __init__(self, averaged: list[Slot], warn: Callable[[str, str], None]) -> None:
+        self._slots, self._warn = [each for each in averaged if each.trained], warn
+        self._adds, self._next = 0, 1
+        self._lost: list[dict[str, int]] = []  # at the last two looks: the zeros of each tensor that has lost some
+
+    @contextlib.contextmanager
+    def around_add(self) -> Iterator[None]:
+        """Of other workers' changes. From time to time it waits for a GPU."""
+        self._adds += 1
+        if self._adds < self._next:
+            yield
+            return
+        self._next += min(self._adds, _ADDS_BETWEEN + self._adds // 10)
+        before = {slot: zeros for slot in self._slots if (zeros := _zeros(slot))}
+        yield
+        lost = {slot.name: zeros for slot, zeros in before.items() if _zeros(slot) < (1 - _LOST_ZEROS) * zeros}
+        self._lost = [*self._lost[-1:], lost]
+
+    def check(self) -> None:
+        """At the end. Zeros that have returned since an earlier loss were set by the script."""
+        earlier, last = self._lost if len(self._lost) == 2 else ({}, {})
+        if names := [name for name, zeros in last.items() if zeros >= earlier.get(name, zeros + 1)]:
+            self._warn("MasksDiffer", f"workers keep different elements of {some_of(names)} at zero, so the final "
+                       "model has fewer zeros than the script sets; apply the mask again before you save the model")
+
+
+def _zeros(slot: Slot) -> int:
+    part = slot.tensor()
+    return part.numel() - int(part.count_nonzero()) if shards.is_plain(part) else 0
 
 
 class Overwrites:

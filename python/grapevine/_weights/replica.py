@@ -17,7 +17,7 @@ from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .changes import Changes, Overwrites
+from .changes import Changes, Overwrites, Zeros
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
 from .tensors import check_local_buffers, slots
@@ -40,6 +40,7 @@ class Replica:
         self._unreported = UnreportedSteps([], connection.warn)
         self._changes = Changes([], [], connection.warn)
         self._overwrites = Overwrites([], connection.group)
+        self._zeros = Zeros([], connection.warn)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
         self._length = StepLength([])
@@ -93,9 +94,11 @@ class Replica:
         frozen = [] if options.exchange_frozen else list(slots(self.models, frozen=True))
         self._changes = Changes(frozen, buffer.slots, self._connection.warn)
         self._overwrites = Overwrites(buffer.slots, group)
+        self._zeros = Zeros(buffer.slots, self._connection.warn)
         sync = self._sync = WeightSync(
             buffer, options, group,
-            lambda fields: group.send({"kind": "post", **fields, **length.report(), **self.report()}), length.take)
+            lambda fields: group.send({"kind": "post", **fields, **length.report(), **self.report()}), length.take,
+            self._zeros.around_add)
         sync.write()
         text = json.dumps({"tensors": buffer.describe(), **data, "every": math.ceil(min(sync.own_every or 0, 2**31))})
         model = Memory.make(len(text), text.encode())  # it may be too long for a message
@@ -193,6 +196,10 @@ class Replica:
         if self._connection.had_peers:
             shards.reshard(shards.fsdp_modules(self.models))
             self._changes.check()
+            if any(isinstance(each, torch.optim.LBFGS) for each in self.optimizers):
+                self._connection.warn("OptimizerNeedsOneWorker", "LBFGS estimates the curvature from its own steps, "
+                                      "and exchanges falsify that, so it may diverge; use one worker or another "
+                                      "optimizer")
             with_copies, unknown = self.optimizer_weights.doubtful()
             for name in with_copies:
                 self._connection.warn("OptimizerMayUndoExchanges", f"{name} keeps a copy of the weights that grapevine "
@@ -200,6 +207,10 @@ class Replica:
             for name in unknown:
                 self._connection.log_once(f"grapevine could not examine {name}; if it computes the weights from a "
                                           "state of its own, its steps undo the averaging with other workers")
+
+    def check_at_end(self) -> None:
+        self.check()
+        self._zeros.check()
 
     def note_loss(self, loss: Any) -> None:
         # It is read later, when a CUDA graph may have reused the memory of its output.

@@ -4,6 +4,7 @@ import enum
 import time
 from collections import deque
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from typing import NamedTuple
 
 from .._sidecar.group import Group
@@ -41,7 +42,8 @@ class WeightSync:
     """
 
     def __init__(self, buffer: SharedBuffer, options: Options, group: Group, post: Callable[[Message], None],
-                 before_put: Callable[[], None] = lambda: None) -> None:
+                 before_put: Callable[[], None] = lambda: None,
+                 around_add: Callable[[], AbstractContextManager[None]] = nullcontext) -> None:
         """`post` tells the sidecar that it has the buffer, with these fields of "post"."""
         self.buffer = buffer
         self.outer = OuterStep.of(options, buffer.slots, buffer.optimizer_weights)
@@ -49,7 +51,7 @@ class WeightSync:
         self.adds = 0  # of other workers' changes
         self._plan = ExchangePlan()
         self._group = group
-        self._send_post, self._before_put = post, before_put
+        self._send_post, self._before_put, self._around_add = post, before_put, around_add
         self._at = _At.SIDECAR
         self._steps = 0  # since the last planned hand-over
         self._stepped_outer = False  # since then
@@ -175,7 +177,8 @@ class WeightSync:
     def _add(self) -> None:
         """Adds the other workers' changes to the model, if they are here."""
         if self._at is _At.HERE:
-            self.buffer.add(self.outer.anchors if self.outer is not None else ())
+            with self._around_add():
+                self.buffer.add(self.outer.anchors if self.outer is not None else ())
             self._at = _At.ADDED
             self.adds += 1
 

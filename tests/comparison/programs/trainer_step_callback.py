@@ -18,6 +18,11 @@ class Periodic(transformers.TrainerCallback):
             print("a multiple:", state.global_step)
             pathlib.Path(f"multiple-{state.global_step}").touch()
 
+    def on_optimizer_step(self, args, state, control, **_):
+        if state.global_step % 32 == 1:
+            print("after a multiple:", state.global_step)
+            pathlib.Path(f"after-{state.global_step}").touch()
+
 
 class Mask(transformers.TrainerCallback):
     def on_step_end(self, args, state, control, model, **_):
@@ -42,4 +47,5 @@ arguments = transformers.TrainingArguments("out", learning_rate=0.05, save_strat
 transformers.Trainer(model, arguments, train_dataset=data, callbacks=[GradientNorm(), Periodic(), Mask()]).train()
 
 assert len(list(pathlib.Path().glob("multiple-*"))) == 300 // 32
+assert len(list(pathlib.Path().glob("after-*"))) >= 300 // 32  # no worker may get a batch after the last one
 assert not model.weight.tril(-1).any() and (model.weight - torch.eye(4)).abs().max() < 0.05, model.weight

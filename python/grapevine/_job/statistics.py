@@ -1,0 +1,79 @@
+"""Estimates BatchNorm's statistics again at the end: their average is not right for the averaged model."""
+
+import contextlib
+import itertools
+from collections.abc import Iterable
+from typing import Any
+
+import torch
+
+from .._compat.torch import batch_norms
+from .._sidecar.connection import Connection
+from .._weights.health import are_finite
+
+_BATCHES = 100
+_MOST_SHIFT, _MOST_FACTOR = 0.5, 2.0  # of the first layer's mean, in standard deviations, and of its variance
+
+
+def _count(layer: Any) -> int:
+    return int(layer.num_batches_tracked or 0)
+
+
+def _agrees(layer: Any, trained: dict[str, torch.Tensor]) -> bool:
+    """Whether the layer has seen about the same values as in training, in a typical channel."""
+    variance = trained["running_var"].float() + layer.eps
+    shift = (layer.running_mean - trained["running_mean"]).abs() / variance.sqrt()
+    factor = (layer.running_var.float() + layer.eps) / variance
+    return bool(shift.mean() <= _MOST_SHIFT and factor.log().abs().mean().exp() <= _MOST_FACTOR)
+
+
+@torch.no_grad()
+def _run(model: torch.nn.Module, layers: list[Any], batches: Iterable[Any]) -> None:
+    with contextlib.ExitStack() as undo:
+        for module in model.modules():
+            undo.callback(setattr, module, "training", module.training)
+        model.eval()
+        for layer in layers:
+            undo.callback(setattr, layer, "momentum", layer.momentum)
+            layer.reset_running_stats()
+            layer.momentum = None  # the mean of all batches
+            layer.train()
+        device = next(model.parameters()).device
+        for batch in itertools.islice(batches, _BATCHES):
+            model((batch[0] if isinstance(batch, (list, tuple)) else batch).to(device))
+
+
+def _estimate(model: torch.nn.Module, trained: dict[Any, dict[str, torch.Tensor]], batches: Iterable[Any]) -> str:
+    """`trained`: the buffers of each layer. Returns why the estimate cannot be used, if so."""
+    try:
+        _run(model, list(trained), batches)
+    except Exception as error:  # the model may need other arguments
+        return f"the model cannot be called with the loader's batches ({error!r})"
+    if not (used := [each for each in trained if _count(each)]):
+        return "a call of the model does not use these layers"
+    if not are_finite(each for layer in used for each in layer.buffers()):
+        return "their new estimate is not finite"
+    if not _agrees(used[0], trained[used[0]]):
+        return "the loader's batches give other statistics than training has, as when the loop transforms them"
+    return ""
+
+
+class Statistics:
+    def __init__(self, connection: Connection, models: list[torch.nn.Module]) -> None:
+        self._connection, self._models = connection, models
+        self._counts = {layer: _count(layer) for model in models for layer in batch_norms(model)}
+
+    def estimate(self, batches: Iterable[Any] | None) -> None:
+        """Calls each model with the first element of some batches. Where that fails, the averages stay."""
+        for model in self._models if self._connection.had_peers else ():
+            # Layers that the script keeps in eval() have trained with their statistics, so those stay.
+            trained = {layer: {name: each.clone() for name, each in layer.named_buffers(recurse=False)}
+                       for layer in batch_norms(model) if _count(layer) != self._counts.get(layer, 0)}
+            if not trained or batches is None:
+                continue
+            if cause := _estimate(model, trained, batches):
+                self._connection.warn("StatisticsNotEstimated", "BatchNorm statistics are averaged over the workers "
+                                      f"and not estimated again, because {cause}")
+            for layer, buffers in trained.items():
+                for name, each in buffers.items() if cause or not _count(layer) else ():
+                    layer.get_buffer(name).copy_(each)
