@@ -29,14 +29,14 @@ class ExchangingSidecar(fake_sidecar.FakeSidecar):
 
     def send(self, message, files=()):
         super().send(message, files)
-        if message["kind"] in ("model", "post", "finalized"):
+        if message["kind"] in ("model", "weights", "finalized"):
             self.sent = self.weights.clone()
         if message["kind"] == "model" and self.donor is not None:
             self._answers[-1]["file"] = os.dup(self.donor.file)
-        if message["kind"] in ("model", "post") and self.replacement is not None:
+        if message["kind"] in ("model", "weights") and self.replacement is not None:
             self.weights.copy_(self.replacement)
             self.replacement = None
-        elif message["kind"] == "post":
+        elif message["kind"] == "weights":
             self.weights.fill_(self.change)
             self._answers[-1]["add"] = True
 

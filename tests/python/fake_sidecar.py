@@ -26,14 +26,14 @@ def batches(*done, chief=True, state=None):
 
     A loop asks for a batch at the end of its previous step, so it sees that number there. `state`: an earlier chief's.
     """
-    said = {} if state is None else {"said": json.dumps(state)}
-    return [{"kind": "next", "done": each, "over": False, "speaks": chief, **said} for each in done]
+    published = {} if state is None else {"chief_state": json.dumps(state)}
+    return [{"kind": "next", "done": each, "over": False, "is_chief": chief, **published} for each in done]
 
 
 def end(done, chief=True, finalizes=True):
     """The job ends after so many batches."""
-    last = [{"kind": "finalize", "speaks": chief, "inherited_turn": -1}, {"kind": "saved"}] if finalizes else [STOPPED]
-    return [{"kind": "next", "done": done, "over": True, "speaks": chief}, *last]
+    last = [{"kind": "finalize", "is_chief": chief}, {"kind": "saved"}] if finalizes else [STOPPED]
+    return [{"kind": "next", "done": done, "over": True, "is_chief": chief}, *last]
 
 
 def donate():
@@ -51,7 +51,7 @@ class FakeSidecar:
         self.warnings = []  # their reasons
         self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid", "replicas": 3,
                                             "settings": settings or {}}])
-        self._job = {"done": 0, "over": False, "speaks": False}
+        self._job = {"done": 0, "over": False, "is_chief": False}
         self._member, self._buffer = member, None
         self.donated = self.checkpoint = None  # a state from `donate`, with which the worker starts
         self.left = None  # its message, if it has left the job
@@ -75,8 +75,8 @@ class FakeSidecar:
             self._answers.append({"kind": "activity", "file": memory.file})
             if self.checkpoint is not None:
                 self._answers.append({"kind": "load", "file": os.dup(self.checkpoint.file)})
-        if kind in ("model", "post"):
-            self._answers.append({"kind": "box", "add": False, **_PLAN})
+        if kind in ("model", "weights"):
+            self._answers.append({"kind": "buffer", "add": False, **_PLAN})
             if kind == "model" and self.donated is not None:
                 self._answers[-1]["file"] = os.dup(self.donated.file)
         elif kind == "leave":
@@ -86,7 +86,7 @@ class FakeSidecar:
         elif kind == "status":
             self._answers.append({"kind": "status", "member": self._member, "members": 3, "progress": 0, "exchanges": 0,
                                   "staleness": 0, "distance": 0})
-        elif kind == "say":
+        elif kind == "publish":
             self.published.append(json.loads(message["text"]))
         elif kind == "finalized":
             self.result = {name: value for name, value in message.items() if name != "kind"}
@@ -115,7 +115,7 @@ class FakeSidecar:
 
     def _next(self, **more):
         epochs = self._job["done"] * self.model["batch_size"] / self.model["samples"]
-        return {**self._job, "kind": "next", "data_epochs": epochs, "inherited_turn": -1, **_PLAN, **more}
+        return {**self._job, "kind": "next", "data_epochs": epochs, **_PLAN, **more}
 
     def _draw(self):
         size = self.model["batch_size"]
@@ -145,7 +145,7 @@ class SidecarTest(unittest.TestCase):
             stack.enter_context(mock.patch.dict(os.environ, GRAPEVINE_HUB="fake", GRAPEVINE_POD="train-0-0"))
             stack.enter_context(mock.patch.object(_job, "_current", None))
             stack.enter_context(mock.patch("grapevine._sidecar.group.Sidecar", lambda: sidecar))
-            self.clock = stack.enter_context(mock.patch("grapevine._job.chief.time")).monotonic
+            self.clock = stack.enter_context(mock.patch("grapevine._sidecar.role.time")).monotonic
             self.clock.return_value = 0
             yield sidecar
         self.assertEqual(list(sidecar.unplayed), [])

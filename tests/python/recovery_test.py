@@ -32,13 +32,13 @@ class DiscardingSidecar(ExchangingSidecar):
     def send(self, message, files=()):
         if message["kind"] == "state":
             self.states.append((message, read_state(mmap.mmap(files[0], 0)) if files else None))
-        discards = message["kind"] == "post" and not (self.weights.abs() < 100).all()
+        discards = message["kind"] == "weights" and not (self.weights.abs() < 100).all()
         if discards:
             self.replacement, self.discarded = self.good, self.discarded + 1
         super().send(message, files)
         if discards:
             self._answers[-1]["discarded"], self.sent = True, self.good
-        elif message["kind"] in ("model", "post"):
+        elif message["kind"] in ("model", "weights"):
             self.good = self.sent
 
     def ask_for_state(self):

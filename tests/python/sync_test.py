@@ -22,7 +22,7 @@ class Surroundings:
 
     def _hand_over(self, message):
         self._away = True
-        self.calls.append("post" if message["due"] else "fetch")
+        self.calls.append("hand over" if message["due"] else "fetch")
 
     def _answer(self):
         if self._away:
@@ -37,8 +37,8 @@ class Surroundings:
         self.calls.append(f"wait {seconds}")
         self.poll()
 
-    def ask(self, message):
-        self.calls.append(f"ask for {message['kind']}")
+    def ask(self, message, answer):
+        self.calls.append(f"ask for {answer}")
         self._answer()
 
     def add(self, also):
@@ -73,33 +73,33 @@ class WeightSyncTest(unittest.TestCase):
     def test_a_short_exchange_is_in_the_model_before_the_next_forward_pass(self):
         self.weights.follow(ExchangePlan(wait=0.01))
         for _ in range(3):
-            self.assertEqual(self.worker.step(), ["put", "post", "wait 0.01", "add"])
+            self.assertEqual(self.worker.step(), ["put", "hand over", "wait 0.01", "add"])
 
     def test_the_weights_leave_at_the_end_of_an_iteration_with_all_its_steps(self):
         self.weights.follow(ExchangePlan(every=2))
         self.assertEqual([self.worker.after(self.weights.note_step) for _ in range(2)], [[], []])
-        self.assertEqual([self.worker.after(self.weights.end_iteration) for _ in range(2)], [["put", "post"], []])
+        self.assertEqual([self.worker.after(self.weights.end_iteration) for _ in range(2)], [["put", "hand over"], []])
 
     def test_a_late_answer_is_waited_for_once_and_added_after_a_later_step(self):
         self.weights.follow(ExchangePlan(wait=0.01))
         self.worker.answers = False
-        self.assertEqual(self.worker.step(), ["put", "post", "wait 0.01"])
+        self.assertEqual(self.worker.step(), ["put", "hand over", "wait 0.01"])
         self.assertEqual(self.worker.step(), [])
         self.worker.answers = True
-        self.assertEqual(self.worker.step(), ["add", "put", "post", "wait 0.01", "add"])
+        self.assertEqual(self.worker.step(), ["add", "put", "hand over", "wait 0.01", "add"])
 
     def test_a_long_exchange_is_added_when_it_ends_and_not_when_the_next_is_due(self):
         self.weights.follow(ExchangePlan(every=3))
         self.assertEqual([self.worker.step() for _ in range(6)],
-                         [[], [], ["put", "post"], ["add"], [], ["put", "post"]])
+                         [[], [], ["put", "hand over"], ["add"], [], ["put", "hand over"]])
 
     def test_weights_that_a_gpu_has_written_leave_with_the_next_batch(self):
         self.worker.written = False
         self.assertEqual(self.worker.step(), ["put"])
         self.assertEqual(self.worker.after(self.weights.note_batch), [])
         self.worker.written = True
-        self.assertEqual(self.worker.after(self.weights.note_batch), ["post"])
-        self.assertEqual(self.worker.step(), ["add", "put", "post"])
+        self.assertEqual(self.worker.after(self.weights.note_batch), ["hand over"])
+        self.assertEqual(self.worker.step(), ["add", "put", "hand over"])
 
     def test_fetches_are_limited_and_never_waited_for(self):
         self.weights.follow(ExchangePlan(every=5, fetches=1, wait=0.01))
@@ -115,7 +115,7 @@ class WeightSyncTest(unittest.TestCase):
         self.worker.answers = False
         self.worker.step()
         self.worker.step()
-        self.assertEqual(self.worker.after(self.weights.flush), ["ask for box", "add", "put", "fetch"])
+        self.assertEqual(self.worker.after(self.weights.flush), ["ask for buffer", "add", "put", "fetch"])
 
 
 if __name__ == "__main__":

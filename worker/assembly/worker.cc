@@ -280,7 +280,6 @@ void Worker::SetProgress(const proto::Progress& progress) {
   const uint64_t chief = progress.speaker() != 0 ? progress.speaker() : 1;
   job_->script_trainer->SetChief({.is_chief = chief == job_->member,
                                   .message = progress.said(),
-                                  .inherited_turn = progress.inherited_turn() - 1,
                                   .resign = progress.resign(),
                                   .evaluates = progress.chief_evaluates()});
   job_->script_trainer->SetStalled(progress.stalled());

@@ -19,44 +19,46 @@ namespace grapevine::script {
 // Both ends are always of the same release. "Buffer" is the shared buffer.
 //
 // clang-format off
-//   kind       from     fields                                        answer
-//   ---------  -------  --------------------------------------------  -----------------------------
-//   log        sidecar  memory: the last line of its log, always
-//   assigned   sidecar  member, job, replicas; settings: of the job
-//   model      script   memory: see ScriptModel; the buffer           box, once it is a member
-//   activity   sidecar  memory: see ScriptActivity
-//   box        sidecar  hands back the buffer: add, members, plan;    post, at a later step
-//                       discarded: the update was; memory: a state
-//   post       script   hands over the buffer: steps, step_seconds,   box
-//                       learning_rate, loss; copy_seconds; due: as
-//                       planned, so exchanges follow; waits: for
-//                       them; listens: it wants `mixed`; rate_sum,
-//                       decay_sum, bound_sum, step_length,
-//                       training_changed: see train::UpdateGuard
-//   box        script   it cannot wait for exchanges                  box, if the sidecar owns it
-//   mixed      sidecar  an exchange has changed the store since `box` post, at a later step
-//   post       sidecar  requests the buffer                           post, if the script owns it
-//   next       script   want, start, wait, skip, done; as post        next: see ScriptBatches
-//   next       sidecar  drawn, started, over, members, data_epochs;
-//                       plan; speaks, said, inherited_turn: see Chief;
-//                       chief_evaluates; term: see ScriptActivity
-//   say        script   text: the chief's message
-//   summary    script   text: see ScriptNotices
-//   warning    script   reason, text: the same
-//   state      sidecar  whole: with the weights; stored: see          state: whole, frozen; memory:
-//                       ScriptStates; memory: digests to leave out    see SavedState. Or: error.
-//                                                                     resets: of its optimisers
-//   frozen     script   memory: its digests, which have changed
-//   load       sidecar  memory: such a state                          loaded
-//   status     script                                                 status: see the options
-//   finish     script   done; as post                                 finalize, on one member
-//   finalize   sidecar  speaks, said, inherited_turn, term            finalized
-//   finalized  script   loss, accuracy, metrics                       saved
-//   again      sidecar  the job goes back, and this script cannot
-//   leave      script   done; reason, for the job's event
-//   raised     script   error: what ends the script
-//   exit       script   it exits by itself, so it was not killed
-//   stopped    sidecar  how, reason; its last message
+//   kind             from     fields                                        answer
+//   ---------------  -------  --------------------------------------------  -----------------------
+//   log              sidecar  memory: the last line of its log, always
+//   assigned         sidecar  member, job, replicas; settings: of the job
+//   model            script   memory: see ScriptModel; the buffer           buffer, as a member
+//   activity         sidecar  memory: see ScriptActivity
+//   buffer           sidecar  hands back the buffer: add, members, plan;    weights, after a step
+//                             discarded: the update was; memory: a state
+//   weights          script   hands over the buffer: steps, step_seconds,   buffer
+//                             learning_rate, loss; copy_seconds; due: as
+//                             planned, so exchanges follow; waits: for
+//                             them; listens: it wants `mixed`; rate_sum,
+//                             decay_sum, bound_sum, step_length,
+//                             training_changed: see train::UpdateGuard
+//   request_buffer   script   it cannot wait for exchanges                  buffer, if it is there
+//   request_weights  sidecar                                                weights, likewise
+//   mixed            sidecar  an exchange has changed the store since       weights, after a step
+//                             `buffer`
+//   next             script   want, start, wait, skip, done; as `weights`   next: see ScriptBatches
+//   next             sidecar  drawn, started, over, members, data_epochs;
+//                             plan; is_chief, chief_state, chief_evaluates:
+//                             see Chief; term: see ScriptActivity
+//   publish          script   text: the chief's state
+//   summary          script   text: see ScriptNotices
+//   warning          script   reason, text: the same
+//   state            sidecar  whole: with the weights; stored: see          state: whole, frozen;
+//                             ScriptStates; memory: digests to leave out    memory: see SavedState;
+//                                                                           resets: of optimisers.
+//                                                                           Or: error.
+//   frozen           script   memory: its digests, which have changed
+//   load             sidecar  memory: such a state                          loaded
+//   status           script                                                 status: see the options
+//   finish           script   done; as `weights`                            finalize, on one member
+//   finalize         sidecar  is_chief, chief_state, term                   finalized
+//   finalized        script   loss, accuracy, metrics                       saved
+//   went_back        sidecar  the job goes back, and this script cannot
+//   leave            script   done; reason, for the job's event
+//   raised           script   error: what ends the script
+//   exit             script   it exits by itself, so it was not killed
+//   stopped          sidecar  how, reason; its last message
 // clang-format on
 struct Message {
   nlohmann::json body;

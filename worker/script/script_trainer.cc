@@ -116,7 +116,7 @@ void ScriptTrainer::Finish() {
     // The script then hands over its steps at its next call, and not only in finish(), which may
     // come much later. One that waits for a batch has handed them over.
     const bool waits = request_ && request_->waits;
-    if (!at_end_ && !buffer_.owned() && !waits) link_.Send({{"kind", "post"}});
+    if (!at_end_ && !buffer_.owned() && !waits) link_.Send({{"kind", "request_weights"}});
     Serve();
   });
 }
@@ -124,7 +124,7 @@ void ScriptTrainer::Finish() {
 void ScriptTrainer::Wake() {
   link_.Post([this] {
     // The job begins again from a checkpoint, and the script has left its loop.
-    if (at_end_ && !finished_ && leases_.unstarted() > 0) link_.Send({{"kind", "again"}});
+    if (at_end_ && !finished_ && leases_.unstarted() > 0) link_.Send({{"kind", "went_back"}});
     Serve();
   });
 }
@@ -226,13 +226,12 @@ std::string ScriptTrainer::chief_message() const {
 void ScriptTrainer::AddChief(json& message) {
   const ScriptActivity::Role role = activity_.role();
   MutexLock lock(mutex_);
-  message["speaks"] = role.is_chief;
+  message["is_chief"] = role.is_chief;
   message["term"] = role.term;
-  message["inherited_turn"] = chief_.inherited_turn;
   message["chief_evaluates"] = chief_.evaluates && clock_.Now() - chief_known_at_ < kChiefNewsLast;
   if (chief_.message == forwarded_message_) return;
   forwarded_message_ = chief_.message;
-  message["said"] = forwarded_message_;
+  message["chief_state"] = forwarded_message_;
 }
 
 uint32_t ScriptTrainer::Members() const {
@@ -309,9 +308,9 @@ void ScriptTrainer::On(const Message& message) {
                 .waits = body.value("wait", json(false)) == true,
                 .skips = body.value("skip", json(false)) == true};
     Serve();
-  } else if (kind == "post") {
-    OnPost(body);
-  } else if (kind == "box") {
+  } else if (kind == "weights") {
+    OnWeights(body);
+  } else if (kind == "request_buffer") {
     buffer_.EndWait();
     Serve();
   } else if (kind == "loaded") {
@@ -322,7 +321,7 @@ void ScriptTrainer::On(const Message& message) {
     states_.OnFrozen(message);
   } else if (kind == "status") {
     link_.Send(Status());
-  } else if (kind == "say") {
+  } else if (kind == "publish") {
     {
       MutexLock lock(mutex_);
       chief_message_ = body.value("text", "");
@@ -338,7 +337,7 @@ void ScriptTrainer::On(const Message& message) {
     if (buffer_.merged() && !paused_) HandBack();  // the script may have made steps since
     buffer_.FinishPass();
     at_end_ = true;
-    buffer_.owned() ? EndWork() : link_.Send({{"kind", "post"}});
+    buffer_.owned() ? EndWork() : link_.Send({{"kind", "request_weights"}});
   } else if (kind == "finalized") {
     OnFinalized(body);
   } else if (kind != "leave") {
@@ -346,7 +345,7 @@ void ScriptTrainer::On(const Message& message) {
   }
 }
 
-void ScriptTrainer::OnPost(const json& body) {
+void ScriptTrainer::OnWeights(const json& body) {
   if (restored_) return;  // sent before the script was told of the checkpoint to load
   if (const auto seconds = NumberIn(body, "copy_seconds")) {
     MutexLock lock(mutex_);
@@ -426,7 +425,7 @@ void ScriptTrainer::Serve() {
     if (!buffer_.busy() && (new_weights_ || !awaits_exchanges)) HandBack();
   }
   // The script waits for a batch, so it hands over the buffer only if asked.
-  if (new_weights_ && request_ && buffer_.Request()) link_.Send({{"kind", "post"}});
+  if (new_weights_ && request_ && buffer_.Request()) link_.Send({{"kind", "request_weights"}});
   if (request_ && !new_weights_) AnswerNext();
 }
 
@@ -486,9 +485,9 @@ void ScriptTrainer::HandBack() {
 void ScriptTrainer::SendBuffer(bool adds) {
   begun_ = true;
   buffer_.Release();
-  json box{{"kind", "box"}, {"add", adds}, {"members", Members()}, {"plan", Plan()}};
-  if (!adds && !new_weights_) box["discarded"] = true;
-  link_.Send(box, std::exchange(donated_, nullptr));
+  json message{{"kind", "buffer"}, {"add", adds}, {"members", Members()}, {"plan", Plan()}};
+  if (!adds && !new_weights_) message["discarded"] = true;
+  link_.Send(message, std::exchange(donated_, nullptr));
 }
 
 // Adds the script's update to the store.

@@ -49,11 +49,10 @@ struct ScriptOverrides {
 
 // The chief is the worker that evaluates, saves and logs for the job: see topology::v1::Progress.
 struct Chief {
-  bool is_chief = false;        // whether this worker is the chief
-  std::string message;          // the chief's last one to all workers; empty: unchanged
-  int64_t inherited_turn = -1;  // the epoch whose grapevine.turn() it has from a lost worker
-  uint64_t resign = 0;          // the id of a request to give up the role; 0: none
-  bool evaluates = false;       // the chief does, or saves
+  bool is_chief = false;   // whether this worker is the chief
+  std::string message;     // the chief's last one to all workers; empty: unchanged
+  uint64_t resign = 0;     // the id of a request to give up the role; 0: none
+  bool evaluates = false;  // the chief does, or saves
 };
 
 // Trains through a script, which computes in a process of its own. Script and sidecar share
@@ -146,7 +145,7 @@ class ScriptTrainer final : public train::Trainer {
   };
 
   void On(const Message& message);
-  void OnPost(const nlohmann::json& body);
+  void OnWeights(const nlohmann::json& body);
   void OnLoaded();
   void OnFinalized(const nlohmann::json& body);
   void NoteWork(const nlohmann::json& body);

@@ -45,7 +45,7 @@ class Worker:
         self.transfer = StateTransfer(self.connection, self.replica, self.batches, self._on_load)
         self.recovery = Recovery(self.connection, self.replica, self.transfer)
         self.ending = Ending(self.connection, self.replica, self.batches, self.recovery)
-        self.connection.on("box", self._on_buffer)
+        self.connection.on("buffer", self._on_buffer)
         self._hooks = StepHooks([], self._before_step, self._after_step)
         self._training_set: Iterable[Any] | None = None
         self._statistics = Statistics(self.connection, [])

@@ -45,7 +45,7 @@ class Connection:
     def _receive(self, message: Message) -> None:
         with self.uninterrupted():
             kind = message["kind"]
-            if kind == "again":
+            if kind == "went_back":
                 raise Error("the job resumes from an earlier checkpoint, but this script has already left its loop")
             if kind == "assigned":
                 self.member, self.job = message["member"], message["job"]
@@ -54,16 +54,16 @@ class Connection:
                 self.activity.attach(message["file"])
             if kind == "status":
                 self._status = message
-            if kind == "box" and self._unsent is not None:
+            if kind == "buffer" and self._unsent is not None:
                 unsent, self._unsent = self._unsent, None
                 for each in unsent:
                     self.group.send_at_once(each)
-            if kind in ("box", "next"):
+            if kind in ("buffer", "next"):
                 self.workers = message["members"]
                 self.had_peers |= self.workers > 1
             if kind in ("next", "finalize"):
-                self.is_chief = message["speaks"] or kind == "finalize"
-                self.chief_state = message.get("said", self.chief_state)
+                self.is_chief = message["is_chief"] or kind == "finalize"
+                self.chief_state = message.get("chief_state", self.chief_state)
                 self.chief_evaluates = message.get("chief_evaluates", False)
                 self.activity.term = message.get("term", 0)
                 self.activity.has_final_model |= kind == "finalize"
@@ -81,7 +81,7 @@ class Connection:
 
     def publish(self, state: str) -> None:
         """As the chief: sets `chief_state` in all workers, also in those that join later."""
-        self.group.send_at_once({"kind": "say", "text": state})
+        self.group.send_at_once({"kind": "publish", "text": state})
 
     def warn(self, reason: str, text: str) -> None:
         """For what concerns the job's result: it reaches this worker's log, the job's status and its report.

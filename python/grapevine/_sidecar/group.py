@@ -90,10 +90,10 @@ class Group(abc.ABC):
         while self._take(0) is not None:
             pass
 
-    def ask(self, message: Message) -> Message:
-        """Sends a message and returns the answer: the next message of the same kind."""
+    def ask(self, message: Message, answer: str = "") -> Message:
+        """Sends a message and returns the next one of the kind `answer`, by default of the same kind."""
         self.send(message)
-        return self.wait_for(message["kind"])
+        return self.wait_for(answer or message["kind"])
 
     def wait_for(self, kind: str) -> Message:
         """Waits for a message of this kind, and returns it after `receive` has handled it."""

@@ -52,7 +52,7 @@ class Replica:
         self._loss_reported_at = -math.inf
         connection.on("next", self._follow_plan)
         connection.on("mixed", lambda _: self.sync.note_mixed())
-        connection.on("post", lambda _: self.sync.return_buffer())
+        connection.on("request_weights", lambda _: self.sync.return_buffer())
 
     @property
     def sync(self) -> WeightSync:
@@ -97,14 +97,14 @@ class Replica:
         self._zeros = Zeros(buffer.slots, self._connection.warn)
         sync = self._sync = WeightSync(
             buffer, options, group,
-            lambda fields: group.send({"kind": "post", **fields, **length.report(), **self.report()}), length.take,
+            lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}), length.take,
             self._zeros.around_add)
         sync.write()
         text = json.dumps({"tensors": buffer.describe(), **data, "every": math.ceil(min(sync.own_every or 0, 2**31))})
         model = Memory.make(len(text), text.encode())  # it may be too long for a message
         group.send({"kind": "model"}, [model.file, buffer.memory.file])
         model.close()
-        group.wait_for("box")
+        group.wait_for("buffer")
         self.began = True
 
     def receive(self, message: Message) -> None:

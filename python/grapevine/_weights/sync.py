@@ -41,17 +41,17 @@ class WeightSync:
     hand-over fetches what a peer's exchange has changed as soon as that has ended.
     """
 
-    def __init__(self, buffer: SharedBuffer, options: Options, group: Group, post: Callable[[Message], None],
+    def __init__(self, buffer: SharedBuffer, options: Options, group: Group, send: Callable[[Message], None],
                  before_put: Callable[[], None] = lambda: None,
                  around_add: Callable[[], AbstractContextManager[None]] = nullcontext) -> None:
-        """`post` tells the sidecar that it has the buffer, with these fields of "post"."""
+        """`send` tells the sidecar that it has the buffer, with these fields of "weights"."""
         self.buffer = buffer
         self.outer = OuterStep.of(options, buffer.slots, buffer.optimizer_weights)
         self.own_every = self.outer.every if self.outer is not None else options.every  # the job may override it
         self.adds = 0  # of other workers' changes
         self._plan = ExchangePlan()
         self._group = group
-        self._send_post, self._before_put, self._around_add = post, before_put, around_add
+        self._send, self._before_put, self._around_add = send, before_put, around_add
         self._at = _At.SIDECAR
         self._steps = 0  # since the last planned hand-over
         self._stepped_outer = False  # since then
@@ -121,7 +121,7 @@ class WeightSync:
             self._group.poll()
         self._add()
         if self._at is _At.ADDED:
-            self._post_if_due()
+            self._hand_over_if_due()
         computing = 0.0
         if self._at is _At.LEAVING and self._due and self._plan.wait > 0:
             computing = self._wait_for_exchanges()
@@ -132,7 +132,7 @@ class WeightSync:
     def return_buffer(self) -> None:
         """Hands over the buffer with the weights as they are, if it is here."""
         if self._at in (_At.HERE, _At.ADDED):
-            self._post(due=False)
+            self._hand_over(due=False)
         if self._at is _At.LEAVING:
             self.buffer.wait()
             self._release()
@@ -144,25 +144,25 @@ class WeightSync:
         if self._steps == 0:
             return
         if self._at is _At.SIDECAR:
-            self._group.ask({"kind": "box"})
+            self._group.ask({"kind": "request_buffer"}, "buffer")
         self._steps = self._in_iteration = 0
         self.return_buffer()
 
     def fetch(self) -> None:
         """Adds the other workers' changes to the model without a step. Waits for the buffer."""
         if self._at is _At.SIDECAR:  # it may have been sent long ago
-            self._group.ask({"kind": "box"})
+            self._group.ask({"kind": "request_buffer"}, "buffer")
         self.return_buffer()
-        self._group.ask({"kind": "box"})
+        self._group.ask({"kind": "request_buffer"}, "buffer")
         self._add()
 
-    def _post_if_due(self) -> None:
+    def _hand_over_if_due(self) -> None:
         if self._steps >= self._plan.every if self.outer is None else self._stepped_outer:
             self._steps, self._stepped_outer, self._fetches_left = 0, False, self._plan.fetches
-            self._post(due=True)
+            self._hand_over(due=True)
         elif self._mixed and self._fetches_left > 0:
             self._fetches_left -= 1
-            self._post(due=False)
+            self._hand_over(due=False)
 
     def _wait_for_exchanges(self) -> float:
         """Returns for how long it has waited for a GPU to end the step, which counts as time of a step."""
@@ -170,7 +170,7 @@ class WeightSync:
         self.buffer.wait()
         computing = time.perf_counter() - began
         self._release(waits=True)
-        self._group.wait_briefly_for("box", self._plan.wait)
+        self._group.wait_briefly_for("buffer", self._plan.wait)
         self._add()
         return computing
 
@@ -182,7 +182,7 @@ class WeightSync:
             self._at = _At.ADDED
             self.adds += 1
 
-    def _post(self, due: bool) -> None:
+    def _hand_over(self, due: bool) -> None:
         self._add()
         self._before_put()
         self.buffer.put()
@@ -191,5 +191,5 @@ class WeightSync:
 
     def _release(self, waits: bool = False) -> None:
         self._at = _At.SIDECAR
-        self._send_post({"due": self._due, "waits": waits, "listens": self._fetches_left > 0,
+        self._send({"due": self._due, "waits": waits, "listens": self._fetches_left > 0,
                          "copy_seconds": self.buffer.stopped_seconds()})

@@ -85,7 +85,7 @@ refuse("epochs() or steps() was already called", next, grapevine.epochs(1))
 assert steps == 2 * 512 / 8, steps
 if in_job:
     assert 1 <= Loss.reads <= time.monotonic() - began + 1, Loss.reads
-    assert 1 < sent["post"] < steps / 4, sent  # without `every` there would be one for most steps
+    assert 1 < sent["weights"] < steps / 4, sent  # without `every` there would be one for most steps
     with concurrent.futures.ThreadPoolExecutor() as threads:
         threads.submit(refuse, "only the thread that trains", grapevine.status).result()
     while shown() != 0.5:

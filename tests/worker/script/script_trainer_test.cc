@@ -73,7 +73,7 @@ class ScriptTrainerTest : public testing::Test {
   void HandOverAndHold(const std::vector<float>& weights) {
     holds_ = true;
     SetBuffer(weights);
-    script_.Send({{"kind", "post"}, {"due", true}});
+    script_.Send({{"kind", "weights"}, {"due", true}});
     EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status");
   }
   void EndExchanges(size_t hand_over) {
@@ -102,7 +102,7 @@ TEST_F(ScriptTrainerTest, CountsTheScriptsWorkAndThePeersOnce) {
   Begin();
   store_.LoadWeights(0, std::vector<float>{2, 2});  // a peer has moved the first weight by 1
   SetBuffer({1.5, 2, 4});                           // and the script two others
-  const json back = Ask({{"kind", "post"}, {"due", true}, {"steps", 3}, {"loss", 0.5}});
+  const json back = Ask({{"kind", "weights"}, {"due", true}, {"steps", 3}, {"loss", 0.5}});
   EXPECT_EQ(back["add"], true);
   EXPECT_THAT(Store(), ElementsAre(2.5, 2, 4));
   EXPECT_THAT(Buffer(), ElementsAre(1, 0, 0));  // what the script has to add
@@ -127,12 +127,12 @@ TEST_F(ScriptTrainerTest, LooksAheadOnlyAfterAnExchange) {
   trainer_->SetProgress(4, 0);
   Begin();
   SetBuffer({3, 2, 3});
-  Ask({{"kind", "post"}, {"due", true}, {"steps", 1}});
+  Ask({{"kind", "weights"}, {"due", true}, {"steps", 1}});
   EXPECT_THAT(Buffer(), ElementsAre(0, 0, 0));
   store_.CountExchange();
   SetBuffer({5, 2, 3});
   Ask({{"kind", "next"}, {"want", 1}, {"steps", 1}});
-  Ask({{"kind", "post"}, {"due", true}, {"steps", 1}});
+  Ask({{"kind", "weights"}, {"due", true}, {"steps", 1}});
   EXPECT_THAT(Buffer(), ElementsAre(testing::FloatNear(Lookahead(4, 1), 1e-6f), 0, 0));
   EXPECT_GT(Buffer()[0], 0);
   EXPECT_THAT(Store(), ElementsAre(5, 2, 3));
@@ -141,8 +141,8 @@ TEST_F(ScriptTrainerTest, LooksAheadOnlyAfterAnExchange) {
 TEST_F(ScriptTrainerTest, HandsBackAtOnceToAScriptThatAsks) {
   Begin();
   HandOverAndHold({3, 2, 3});
-  EXPECT_EQ(Ask({{"kind", "box"}})["add"], true);
-  script_.Send({{"kind", "box"}});  // has crossed the answer
+  EXPECT_EQ(Ask({{"kind", "request_buffer"}})["add"], true);
+  script_.Send({{"kind", "request_buffer"}});  // has crossed the answer
   HandOverAndHold({4, 2, 3});
   EndExchanges(0);
   EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status") << "these were of the hand-over before";
@@ -154,10 +154,10 @@ TEST_F(ScriptTrainerTest, LosesNoStepIfTheJobEndsWhileExchangesAreAwaited) {
   Begin();
   HandOverAndHold({3, 2, 3});
   trainer_->Finish();
-  EXPECT_EQ(script_.Receive()["kind"], "box");
-  EXPECT_EQ(script_.Receive()["kind"], "post");
+  EXPECT_EQ(script_.Receive()["kind"], "buffer");
+  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
   SetBuffer({3, 5, 3});
-  EXPECT_EQ(Ask({{"kind", "post"}, {"due", true}})["kind"], "box");
+  EXPECT_EQ(Ask({{"kind", "weights"}, {"due", true}})["kind"], "buffer");
   EXPECT_THAT(Store(), ElementsAre(3, 5, 3));
 }
 
@@ -184,7 +184,7 @@ TEST_F(LargeScriptTrainerTest, AnswersRequestsForBatchesWhileItMerges) {
   store_.Apply([this](size_t offset, std::span<float>, std::span<float>) {
     if (offset > 0) return;
     // The merge cannot get past this chunk meanwhile.
-    script_.Send({{"kind", "post"}, {"due", true}});
+    script_.Send({{"kind", "weights"}, {"due", true}});
     EXPECT_EQ(Ask({{"kind", "next"}, {"want", 1}})["kind"], "next");
   });
   EXPECT_EQ(script_.Receive()["add"], true);
@@ -195,12 +195,12 @@ TEST_F(LargeScriptTrainerTest, AnswersRequestsForBatchesWhileItMerges) {
 TEST_F(LargeScriptTrainerTest, LosesNoStepIfTheJobEndsDuringAMerge) {
   Begin();
   SetBuffer({5});
-  script_.Send({{"kind", "post"}, {"due", true}});
+  script_.Send({{"kind", "weights"}, {"due", true}});
   script_.Send({{"kind", "finish"}});
-  EXPECT_EQ(script_.Receive()["kind"], "box");
-  EXPECT_EQ(script_.Receive()["kind"], "post");
+  EXPECT_EQ(script_.Receive()["kind"], "buffer");
+  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
   SetBuffer({6, 2, 3});
-  script_.Send({{"kind", "post"}});
+  script_.Send({{"kind", "weights"}});
   Ask({{"kind", "status"}});
   script_.link->Do([this] {
     ASSERT_EQ(last_steps_.size(), 1u);
@@ -237,17 +237,17 @@ TEST_F(ScriptTrainerTest, TellsTheScriptWhetherTheChiefEvaluates) {
 
 TEST_F(ScriptTrainerTest, TellsAScriptThatListensOfAnExchangeOnceAndItsFetchOwesNone) {
   Begin();
-  Ask({{"kind", "post"}, {"due", true}});
+  Ask({{"kind", "weights"}, {"due", true}});
   trainer_->NoteExchange(1ms, 1);
   EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status") << "it does not listen";
   SetBuffer({1, 2, 3});
-  Ask({{"kind", "post"}, {"due", true}, {"listens", true}});
+  Ask({{"kind", "weights"}, {"due", true}, {"listens", true}});
   store_.LoadWeights(0, std::vector<float>{2, 2});
   trainer_->NoteExchange(1ms, 1);
   trainer_->NoteExchange(1ms, 1);
   EXPECT_EQ(script_.Receive()["kind"], "mixed");
   SetBuffer({1, 2, 4});
-  EXPECT_EQ(Ask({{"kind", "post"}})["kind"], "box");
+  EXPECT_EQ(Ask({{"kind", "weights"}})["kind"], "buffer");
   EXPECT_THAT(Buffer(), ElementsAre(1, 0, 0));
   EXPECT_THAT(Store(), ElementsAre(2, 2, 4));
   EXPECT_EQ(steps_, 2);
@@ -256,7 +256,7 @@ TEST_F(ScriptTrainerTest, TellsAScriptThatListensOfAnExchangeOnceAndItsFetchOwes
 TEST_F(ScriptTrainerTest, KeepsSoundWeightsFromAScriptThatHasLostIts) {
   Begin();
   SetBuffer({1, std::numeric_limits<float>::quiet_NaN(), 3});
-  nlohmann::json answer = Ask({{"kind", "post"}, {"due", true}});
+  nlohmann::json answer = Ask({{"kind", "weights"}, {"due", true}});
   EXPECT_EQ(answer["add"], false);
   EXPECT_EQ(answer["discarded"], true);
   EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
@@ -266,21 +266,21 @@ TEST_F(ScriptTrainerTest, KeepsSoundWeightsFromAScriptThatHasLostIts) {
   for (int i = 0; i < 19; ++i) {
     SetBuffer({std::numeric_limits<float>::infinity(), 0, 0});
     EXPECT_TRUE(failure_.ok());
-    Ask({{"kind", "post"}});
+    Ask({{"kind", "weights"}});
   }
   EXPECT_FALSE(failure_.ok());
 }
 
 TEST_F(ScriptTrainerTest, AResetOfTheOptimiserCountsAsASkippedStep) {
   Begin();
-  EXPECT_FALSE(Ask({{"kind", "post"}, {"resets", 1}}).contains("discarded"));
+  EXPECT_FALSE(Ask({{"kind", "weights"}, {"resets", 1}}).contains("discarded"));
   EXPECT_EQ(trainer_->counts().skipped_steps, 1);
 }
 
 TEST_F(ScriptTrainerTest, AddsNoChunkOfAnUpdateThatIsNotFinite) {
   Begin();
   SetBuffer({5, 5, std::numeric_limits<float>::quiet_NaN()});
-  EXPECT_EQ(Ask({{"kind", "post"}})["discarded"], true);
+  EXPECT_EQ(Ask({{"kind", "weights"}})["discarded"], true);
   EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
 }
 
@@ -289,7 +289,7 @@ TEST_F(ScriptTrainerTest, DoesNotGiveUpWhileTheCoordinatorWouldReplaceIt) {
   Begin();
   for (int i = 0; i < 30; ++i) {
     SetBuffer({std::numeric_limits<float>::infinity(), 0, 0});
-    Ask({{"kind", "post"}});
+    Ask({{"kind", "weights"}});
   }
   EXPECT_TRUE(failure_.ok());
   EXPECT_EQ(trainer_->counts().skipped_steps, 30);
@@ -299,7 +299,7 @@ TEST_F(ScriptTrainerTest, RejectsALargeUpdateUnlessTheScriptExplainsIt) {
   trainer_->SetGuard({.rejects = true, .peers = {.length = 1, .size = 1}});
   Begin();
   SetBuffer({1001, 2, 3});
-  const json back = Ask({{"kind", "post"}, {"due", true}, {"rate_sum", 2}});
+  const json back = Ask({{"kind", "weights"}, {"due", true}, {"rate_sum", 2}});
   EXPECT_EQ(back["add"], false);
   EXPECT_EQ(back["discarded"], true);
   EXPECT_THAT(Store(), ElementsAre(1, 2, 3));
@@ -310,9 +310,9 @@ TEST_F(ScriptTrainerTest, RejectsALargeUpdateUnlessTheScriptExplainsIt) {
 
   SetBuffer({1001, 2, 3});
   Ask({{"kind", "next"}, {"want", 1}, {"rate_sum", 6}});
-  EXPECT_FALSE(Ask({{"kind", "post"}, {"rate_sum", 6}}).contains("discarded"));
+  EXPECT_FALSE(Ask({{"kind", "weights"}, {"rate_sum", 6}}).contains("discarded"));
   SetBuffer({2001, 2, 3});
-  EXPECT_EQ(Ask({{"kind", "post"}, {"rate_sum", 1}, {"training_changed", true}})["add"], true);
+  EXPECT_EQ(Ask({{"kind", "weights"}, {"rate_sum", 1}, {"training_changed", true}})["add"], true);
   EXPECT_THAT(Store(), ElementsAre(2001, 2, 3));
 }
 
@@ -320,7 +320,7 @@ TEST_F(ScriptTrainerTest, NeverRejectsAChangeOfTheSizeOfRoundingToBFloat16) {
   trainer_->SetGuard({.rejects = true, .peers = {.length = 1e-9, .size = 1e-9}});
   Begin();
   SetBuffer({1 + 1.0f / 256, 2 + 2.0f / 256, 3 + 3.0f / 256});
-  EXPECT_EQ(Ask({{"kind", "post"}, {"rate_sum", 1}})["add"], true);
+  EXPECT_EQ(Ask({{"kind", "weights"}, {"rate_sum", 1}})["add"], true);
 }
 
 TEST_F(ScriptTrainerTest, NamesTheSamplesOfEachBatch) {
@@ -368,21 +368,21 @@ TEST_F(ScriptTrainerTest, SkipsTheRestForAScriptThatStopsEarly) {
   script_.link->Do([] {});
   EXPECT_EQ(leases_.Progress()[0].batches_done, 3);
   trainer_->Finish();
-  EXPECT_EQ(script_.Receive()["kind"], "post");
+  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
   EXPECT_EQ(script_.Receive()["over"], true);
 }
 
 TEST_F(ScriptTrainerTest, TakesTheStepsAtTheEndAndTellsOfTheLastOne) {
   Begin();
   trainer_->Finish();
-  EXPECT_EQ(script_.Receive()["kind"], "post");
+  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
   SetBuffer({2, 2, 3});
-  EXPECT_EQ(Ask({{"kind", "post"}})["kind"], "box");
+  EXPECT_EQ(Ask({{"kind", "weights"}})["kind"], "buffer");
   EXPECT_THAT(Store(), ElementsAre(2, 2, 3));
-  EXPECT_EQ(Ask({{"kind", "finish"}})["kind"], "post");
+  EXPECT_EQ(Ask({{"kind", "finish"}})["kind"], "request_weights");
   script_.link->Do([this] { EXPECT_THAT(last_steps_, IsEmpty()); });
   SetBuffer({2, 5, 3});  // with the gradients that it had accumulated
-  script_.Send({{"kind", "post"}});
+  script_.Send({{"kind", "weights"}});
   Ask({{"kind", "status"}});
   trainer_->Finish();  // again, under a new member id
   script_.link->Do([this] {
@@ -393,14 +393,13 @@ TEST_F(ScriptTrainerTest, TakesTheStepsAtTheEndAndTellsOfTheLastOne) {
 TEST_F(ScriptTrainerTest, TellsTheScriptWhetherItIsTheChiefAndForwardsEachMessageOnce) {
   Begin();
   const json request = {{"kind", "next"}, {"want", 1}};
-  EXPECT_EQ(Ask(request)["speaks"], false);
-  trainer_->SetChief({.is_chief = true, .message = "loss 1", .inherited_turn = 3});
+  EXPECT_EQ(Ask(request)["is_chief"], false);
+  trainer_->SetChief({.is_chief = true, .message = "loss 1"});
   json answer = Ask(request);
-  EXPECT_EQ(answer["speaks"], true);
-  EXPECT_EQ(answer["said"], "loss 1");
-  EXPECT_EQ(answer["inherited_turn"], 3);
-  EXPECT_FALSE(Ask(request).contains("said"));
-  script_.Send({{"kind", "say"}, {"text", "loss 0.5"}});
+  EXPECT_EQ(answer["is_chief"], true);
+  EXPECT_EQ(answer["chief_state"], "loss 1");
+  EXPECT_FALSE(Ask(request).contains("chief_state"));
+  script_.Send({{"kind", "publish"}, {"text", "loss 0.5"}});
   Ask(request);
   EXPECT_EQ(trainer_->chief_message(), "loss 0.5");
 }
@@ -420,8 +419,8 @@ TEST_F(ScriptTrainerTest, AChiefThatHasResignedFinalizesOnlyIfItIsNamedAgain) {
   trainer_->SetChief({.is_chief = true});
   trainer_->Finalize([](const absl::StatusOr<train::Finalized>&) {});
   trainer_->SetChief({.is_chief = true, .resign = 7});
-  EXPECT_EQ(Ask({{"kind", "finish"}})["kind"], "post");
-  script_.Send({{"kind", "post"}});
+  EXPECT_EQ(Ask({{"kind", "finish"}})["kind"], "request_weights");
+  script_.Send({{"kind", "weights"}});
   EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status");
   EXPECT_EQ(trainer_->activity().place(), ScriptActivity::Place::kWaiting);
   trainer_->SetChief({.is_chief = true});
@@ -431,19 +430,19 @@ TEST_F(ScriptTrainerTest, AChiefThatHasResignedFinalizesOnlyIfItIsNamedAgain) {
 TEST_F(ScriptTrainerTest, TakesTheFinalWeightsFromTheScriptThatEvaluates) {
   Begin();
   trainer_->Finish();
-  EXPECT_EQ(script_.Receive()["kind"], "post");
+  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
   std::promise<absl::StatusOr<train::Finalized>> found;
   trainer_->Finalize(
       [&](absl::StatusOr<train::Finalized> result) { found.set_value(std::move(result)); });
-  script_.Send({{"kind", "post"}});
+  script_.Send({{"kind", "weights"}});
   script_.Receive();
   SetBuffer({1, 2, 3});
-  script_.Send({{"kind", "post"}});
+  script_.Send({{"kind", "weights"}});
   script_.Receive();
   script_.Send({{"kind", "finish"}});
   // It had the buffer: it gives it back with what it has done.
-  EXPECT_EQ(script_.Receive()["kind"], "post");
-  script_.Send({{"kind", "post"}});
+  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
+  script_.Send({{"kind", "weights"}});
   EXPECT_EQ(script_.Receive()["kind"], "finalize");
   SetBuffer({7, 8, 9});
   EXPECT_EQ(
