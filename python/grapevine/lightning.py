@@ -41,7 +41,7 @@ class GossipCallback(compat.EarlyCallback):
             return
         check_trainer(trainer)
         trainer.callbacks = [self, *(each for each in trainer.callbacks if each not in own)]
-        first = connect().connection.member == 1  # it is expected to become the chief
+        first = connect().connection.role.is_expected
         self._sanity_steps = trainer.num_sanity_val_steps
         trainer.num_sanity_val_steps = self._sanity_steps if first else 0
         self._settings = floats_in(trainer.lightning_module.hparams)

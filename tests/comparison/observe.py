@@ -72,7 +72,7 @@ def disturb():
     wait_until(lambda members: members >= 3 or killed.exists(), 300)
     wait_until(lambda _: WORKER == LATE or passes_of(LATE) >= 2, 0.5)
     if passes_of() >= PASSES / 2 and passes_of(LATE) >= 2:
-        if sys.modules["grapevine._job"].current().connection.is_chief:
+        if sys.modules["grapevine._job"].current().connection.role.is_named:
             killed.write_text(WORKER)
             os.kill(os.getpid(), signal.SIGKILL)
         wait_until(lambda _: killed.exists(), 0.5)

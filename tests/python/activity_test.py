@@ -13,6 +13,7 @@ from fake_sidecar import SidecarTest, batches, end
 from grapevine._sidecar.activity import Activity, Place
 from grapevine._sidecar.protocol import Memory
 from grapevine._sidecar.ranks import Ranks
+from grapevine._sidecar.role import Role
 
 HANGS_IN_C = """
 import ctypes, os, signal, sys
@@ -94,15 +95,18 @@ class Test(SidecarTest):
     def test_a_rank_may_write_while_another_one_keeps_the_role(self):
         memory = Memory.make(4096)
         self.addCleanup(memory.close)
-        first, second = Activity(Ranks(0, 2)), Activity(Ranks(1, 2))
-        for each in (first, second):
-            each.attach(os.dup(memory.file))
-        self.assertTrue(first.begin_evaluation())
+        activities = Activity(Ranks(0, 2)), Activity(Ranks(1, 2))
+        first, second = map(Role, activities)
+        for activity, role in zip(activities, (first, second), strict=True):
+            activity.attach(os.dup(memory.file))
+            self.assertFalse(role.may_write())
+            role.receive({"kind": "next", "is_chief": True})
+        self.assertTrue(first.may_write())
         memory.map[0] = 1
-        self.assertTrue(second.begin_evaluation())
-        for each in (first, second):
+        self.assertTrue(second.may_write())
+        for each in activities:
             each.enter(Place.STEP)
-        self.assertEqual((first.begin_evaluation(), second.begin_evaluation()), (False, False))
+        self.assertEqual((first.may_write(), second.may_write()), (False, False))
 
     def test_a_signal_that_the_script_does_not_use_prints_its_stacks(self):
         memory = Memory.make(4096)

@@ -1,7 +1,6 @@
 """The one worker that evaluates, saves and logs, and how another worker takes over from it."""
 
 import json
-import time
 from collections.abc import Iterable
 from typing import Any
 
@@ -9,11 +8,9 @@ from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .clock import Clock
 
-_START_SECONDS = 5.0  # within which workers that were started together are ready
-
 
 class Chief:
-    """Every worker has one, and it is `active` on the worker that the coordinator names.
+    """Every worker has one. It is `active` once it has begun to do the work of the worker's `Role`.
 
     The chief publishes its state, with the step up to which it has done all that was due. Its successor continues from
     that step, so it makes up for what a lost chief had not finished. Frameworks override the last three methods.
@@ -28,12 +25,11 @@ class Chief:
         self._published = clock.step  # the same, as far as all workers know
         self._term = 0  # in which it has become active
         self._text = ""  # of the state that was loaded last
-        self._wait_until = time.monotonic() + _START_SECONDS
 
     def update(self) -> None:
         """Loads the chief's state, takes or gives up the role, and publishes."""
-        connection = self._connection
-        if self.active and self._term != connection.activity.term:  # another worker may have had the role meanwhile
+        connection, role = self._connection, self._connection.role
+        if self.active and self._term != role.term:  # another worker may have had the role meanwhile
             self._change_role(False)
         if not self.active and connection.chief_state != self._text:
             self._text = connection.chief_state
@@ -41,10 +37,9 @@ class Chief:
             per_epoch = self._clock.steps.per_epoch  # release 0.3 sends no "epochs"
             self._published = round(state["epochs"] * per_epoch) if "epochs" in state else self._clock.step
             self.load_state(state)
-        active = connection.is_chief
-        # The coordinator names worker 1 as soon as that is ready, and it may have opened the job's logs already.
-        if active and not (self.active or connection.member == 1 or self._text or self._clock.over):
-            active = connection.group.agree(time.monotonic() >= self._wait_until)
+        active = role.is_named
+        if active and not (self.active or self._text or self._clock.over):
+            active = connection.group.agree(role.may_be_first())
         if active != self.active:
             self._change_role(active)
         self.publish()
@@ -52,7 +47,7 @@ class Chief:
     def _change_role(self, active: bool) -> None:
         self.set_role(active)
         self.active, self._changed, self._done = active, True, self._published
-        self._term = self._connection.activity.term
+        self._term = self._connection.role.term
 
     def keep_role(self) -> None:
         """All ranks call it before the chief may write. It then keeps its role until it takes its next batch.
@@ -62,15 +57,15 @@ class Chief:
         connection = self._connection
         if not self.active:
             return
-        if connection.group.agree(connection.activity.begin_evaluation()):
+        if connection.group.agree(connection.role.may_write()):
             connection.activity.enter(Place.EVALUATION)
         else:
-            connection.is_chief = False
+            connection.role.give_up()
             self._change_role(False)
 
     def may_write(self) -> bool:
         """Like `keep_role`, but a single rank may ask."""
-        return bool(self.active) and self._connection.may_write()
+        return bool(self.active) and self._connection.role.may_write()
 
     def check_role(self) -> None:
         """Like `keep_role`, for the start of a step, during which the chief can lose its role."""

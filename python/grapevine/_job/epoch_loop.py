@@ -143,7 +143,7 @@ class EpochLoop:
     def _waits_for_chief(self) -> bool:
         """Otherwise its turns for earlier epochs would all have the final model."""
         connection, chief = self._connection, self.chief
-        if not (self.running and connection.chief_evaluates) or connection.is_chief:
+        if not (self.running and connection.chief_evaluates) or connection.role.is_named:
             return False
         chief.update()
         waits = chief.takes_turns and self._clock.reported >= (chief.turn + 2) * self._clock.steps.per_epoch

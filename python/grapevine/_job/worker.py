@@ -213,7 +213,7 @@ class Worker:
         loop = self._loop
         checks.check_turn(isinstance(loop, StepLoop) and loop.running)
         if not isinstance(loop, EpochLoop) or not loop.running:
-            return self.connection.may_write()
+            return self.connection.role.may_write()
         turn = loop.turn()
         if loop.is_last_turn() and not self._averaged:
             self._average_for_last_turn()

@@ -36,12 +36,10 @@ class Activity:
     """No method communicates, so a rank may call one that the others do not."""
 
     def __init__(self, ranks: Ranks) -> None:
-        self.term = 0  # in which this worker last was the chief
-        self.has_final_model = False  # it then stays the chief
         self._rank, self._ranks = ranks.rank, min(ranks.size, MOST_RANKS)
         self._words = memoryview(bytearray(4 * (1 + _WORDS_OF_RANK * MOST_RANKS))).cast("I")  # until `attach`
         self._own = 1 + _WORDS_OF_RANK * (ranks.rank % MOST_RANKS)
-        self._place, self._count = Place.OTHER, 0
+        self.place, self._count = Place.OTHER, 0
         self._process = os.getpid()
         self._forward_passes: ForwardHook | None = None  # from the first step on
 
@@ -49,7 +47,7 @@ class Activity:
         """Takes ownership of the sidecar's file."""
         self._words = memoryview(mmap.mmap(file, 0)).cast("I")
         os.close(file)
-        self.enter(self._place)
+        self.enter(self.place)
         if self._rank < MOST_RANKS and (number := _register_stack_signal()):
             self._words[self._own + 2] = number
             self._words[self._own + 1] = os.getpid()
@@ -61,7 +59,7 @@ class Activity:
             self._words[self._own] = self._words[self._own + 1] = 0
 
     def enter(self, place: Place) -> None:
-        self._place = place
+        self.place = place
         self.note_progress()
         if self._forward_passes is not None:  # a long validation is no stall
             self._forward_passes.switch(place in (Place.EVALUATION, Place.OTHER))
@@ -70,7 +68,7 @@ class Activity:
 
     def note_progress(self) -> None:
         self._count = (self._count + 1) % 2**24
-        self._words[self._own] = self._count << 8 | self._place
+        self._words[self._own] = self._count << 8 | self.place
 
     def watch(self, load: Callable[[], Iterable[Any]]) -> Iterator[Any]:
         """Yields the batches of `load`. The script is in its step while it has one."""
@@ -81,21 +79,11 @@ class Activity:
             self.enter(Place.LOADER)
         self.enter(Place.OTHER)
 
-    def begin_evaluation(self) -> bool:
-        """For the chief, before it writes. False if it has lost its role; otherwise it keeps that until `enter`."""
-        if self.has_final_model or self._place is Place.EVALUATION:
-            return True
-        if not self._has_role():
-            return False
-        before = self._place
-        self.enter(Place.EVALUATION)
-        if self._has_role():  # the sidecar may have taken it between the last two lines
-            return True
-        self.enter(before)
-        return False
+    @property
+    def term(self) -> int:
+        """The sidecar raises it when this worker stops being the chief."""
+        return int(self._words[0])
 
-    def _has_role(self) -> bool:
-        """The worker also has it while another rank evaluates."""
+    def other_rank_evaluates(self) -> bool:
         places = range(1, 1 + _WORDS_OF_RANK * self._ranks, _WORDS_OF_RANK)
-        return self._words[0] == self.term or any(self._words[each] % 256 == Place.EVALUATION
-                                                  for each in places if each != self._own)
+        return any(self._words[each] % 256 == Place.EVALUATION for each in places if each != self._own)

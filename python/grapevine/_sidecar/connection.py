@@ -11,6 +11,7 @@ from .._types import Error, Unsupported
 from .activity import Activity
 from .group import open_group
 from .protocol import Message
+from .role import Role
 
 _MOST_WARNING = 1000  # characters
 
@@ -21,13 +22,13 @@ class Connection:
     def __init__(self) -> None:
         self.group = open_group(self._receive)
         self.activity = Activity(self.group.ranks)
+        self.role = Role(self.activity)
         self.member = 0  # this worker's id, once the job has assigned one
         self.job = ""  # its uid
         self.settings: dict[str, Any] = {}  # what the job sets in place of the script's options; it comes with the id
         self.replicas = 1  # the workers that the job asked for at that time
         self.workers = 1  # that train now
         self.had_peers = False  # at any time since this worker joined
-        self.is_chief = False
         self.chief_evaluates = False  # or saves, and is not stalled
         self.chief_state = ""  # what the chief has published last
         self._status: Message = {}
@@ -49,6 +50,7 @@ class Connection:
                 raise Error("the job resumes from an earlier checkpoint, but this script has already left its loop")
             if kind == "assigned":
                 self.member, self.job = message["member"], message["job"]
+                self.role.is_expected = self.member == 1
                 self.settings, self.replicas = message.get("settings", {}), message.get("replicas", 1)
             if kind == "activity":
                 self.activity.attach(message["file"])
@@ -62,11 +64,9 @@ class Connection:
                 self.workers = message["members"]
                 self.had_peers |= self.workers > 1
             if kind in ("next", "finalize"):
-                self.is_chief = message["is_chief"] or kind == "finalize"
+                self.role.receive(message)
                 self.chief_state = message.get("chief_state", self.chief_state)
                 self.chief_evaluates = message.get("chief_evaluates", False)
-                self.activity.term = message.get("term", 0)
-                self.activity.has_final_model |= kind == "finalize"
             for handler in self._handlers[kind]:
                 handler(message)
 
@@ -74,10 +74,6 @@ class Connection:
         if not self.member:
             self.group.wait_for("assigned")
         return self.member
-
-    def may_write(self) -> bool:
-        """Whether this worker is the chief. If so, it stays that until it takes its next batch."""
-        return self.is_chief and self.activity.begin_evaluation()
 
     def publish(self, state: str) -> None:
         """As the chief: sets `chief_state` in all workers, also in those that join later."""

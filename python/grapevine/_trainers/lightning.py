@@ -321,7 +321,7 @@ class _Chief(Chief):
         trainer.limit_val_batches = self._limit if active else 0
         for config, frequency in self._plateaus:
             config.frequency = frequency if active else NEVER
-        if trainer.is_global_zero and not (starts and self._connection.member == 1):  # its loggers are open
+        if trainer.is_global_zero and not (starts and self._connection.role.is_expected):  # its loggers are open
             for logger in trainer.loggers:
                 compat.reopen(logger)
                 if module.hparams:
