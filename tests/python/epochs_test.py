@@ -260,6 +260,9 @@ class RateTest(LoopTest):
     def test_a_rate_from_a_counter_causes_one_warning(self):
         self.assertEqual(self.warnings_of(lambda _, own: self.set_rate(1 / own)), 1)
 
+    def test_so_it_does_if_the_script_reads_only_the_number_of_workers(self):
+        self.assertEqual(self.warnings_of(lambda _, own: self.set_rate(grapevine.status().members / own)), 1)
+
     def test_so_does_a_warm_up_by_hand_beside_a_scheduler(self):
         scheduler = lr_scheduler.StepLR(self.optimizer, 1)
         self.assertEqual((self.warnings_of(lambda _, own: self.set_rate(own)), scheduler.last_epoch), (1, 0))

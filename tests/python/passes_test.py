@@ -8,6 +8,7 @@ import torch
 
 import grapevine
 from fake_sidecar import SidecarTest, batches, end
+from grapevine._data.loader import IterableLoader
 
 
 class Samples(torch.utils.data.Dataset):
@@ -61,6 +62,13 @@ class Test(SidecarTest):
     def test_the_job_is_warned_of_a_pass_that_has_used_up_its_batches_without_a_step(self):
         _, said = self.train(on_epoch=lambda loader, epoch: epoch == 1 and list(loader))
         self.assertEqual(said, ["BatchesNotTrained"])
+
+    def test_an_attribute_that_the_script_sets_reaches_its_own_iterable(self):
+        own = type("Batches", (), {"mixes": True, "__iter__": lambda self: iter([self.mixes])})()
+        with self.job():
+            for shared in (grapevine.share(own, 1), IterableLoader(own)):
+                own.mixes, shared.mixes = True, False
+                self.assertEqual(list(shared), [False])
 
     def test_the_job_is_warned_of_a_dataset_whose_size_has_changed(self):
         _, said = self.train(on_epoch=lambda loader, epoch: setattr(loader.dataset, "size", 8 + epoch))

@@ -1,6 +1,7 @@
 """Tests steps(), due() and a loop's start exactly: outside a job, and against a fake sidecar."""
 
 import unittest
+import warnings
 from unittest import mock
 
 import torch
@@ -82,6 +83,22 @@ class Test(SidecarTest):
                     transfer.load(transfer.save(with_weights=True).map)
             grapevine.finish()
         self.assertEqual(seen, [(0, True), (30, True), (11, False), (20, True)])
+
+    def test_training_by_the_remainder_of_numbers_with_gaps_causes_a_warning(self):
+        def warnings_of(numbers, trains):
+            with self.job(batches(*numbers), end(1000)[:1]) as sidecar, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                grapevine.join(self.model, self.optimizer)
+                for own, step in enumerate(grapevine.steps(1000)):
+                    if trains(own, step):
+                        self.optimizer.step()
+            return sidecar.warnings
+
+        gaps = [each for each in range(500) if each % 7 < 5]
+        self.assertEqual(warnings_of(gaps, lambda _, step: step % 4 == 3), ["StepsByRemainder"])
+        self.assertEqual(warnings_of(gaps, lambda own, _: own % 4 == 3), [])
+        self.assertEqual(warnings_of(range(200), lambda _, step: step % 4 == 3), [])
+        self.assertEqual(warnings_of(range(0, 400, 2), lambda *_: True), [])
 
     def test_nothing_is_due_on_other_workers(self):
         due = []

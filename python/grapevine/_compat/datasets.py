@@ -1,14 +1,47 @@
-"""How one of Hugging Face's iterable datasets was made, and a copy of it that has a position of its own."""
+"""How a dataset was made, and a copy of one of Hugging Face's iterable datasets that has a position of its own."""
 
 import copy
 import sys
+import zlib
 from collections.abc import Iterator
 from typing import Any
+
+import torch
+from torch.utils.data import ConcatDataset, TensorDataset
 
 # `shard` applies these to each shard. After skip(), the shards would contain held-out samples, and interleaved ones
 # would each end with their shortest source.
 _OF_THE_WHOLE = {"SkipExamplesIterable", "TakeExamplesIterable", "RepeatExamplesIterable",
                  "CyclingMultiSourcesExamplesIterable", "RandomlyCyclingMultiSourcesExamplesIterable"}
+_SAMPLED = 64  # indices of each selection
+
+
+def selection_digest(*parts: Any) -> int:
+    """Of the samples that these datasets and samplers have taken from a larger set; 0 if that cannot be seen.
+
+    It reads no sample, since that may open files which the loader's processes must not inherit.
+    """
+    found = [each for part in parts for each in _selections(part, depth=8)]
+    return zlib.crc32(repr(found).encode()) if found else 0
+
+
+def _selections(part: Any, depth: int) -> Iterator[Any]:
+    """Those of PyTorch's Subset, SubsetRandomSampler and TensorDataset, of Hugging Face and of PyTorch Geometric."""
+    own = getattr(part, "__dict__", {})
+    indices: Any = own.get("indices", own.get("_indices"))
+    if type(indices).__module__.startswith("datasets."):
+        indices = indices.column(0).to_numpy()
+    if isinstance(indices, (list, range, torch.Tensor)) or type(indices).__name__ == "ndarray":
+        yield [int(each) for each in indices[:_SAMPLED] if _is_index(each)]
+    if type(part) is TensorDataset:  # floating-point numbers may be rounded differently on other nodes
+        yield [each[:_SAMPLED].flatten()[:_SAMPLED].tolist() for each in part.tensors
+               if type(each) is torch.Tensor and each.layout == torch.strided and each.dtype == torch.int64]
+    for inner in (part.datasets if type(part) is ConcatDataset else [own.get("dataset")]) if depth else ():
+        yield from _selections(inner, depth - 1) if inner is not None else ()
+
+
+def _is_index(value: Any) -> bool:
+    return isinstance(value, int) or getattr(value, "ndim", None) == 0 and "int" in str(value.dtype)
 
 
 def _is_stage(value: Any) -> bool:

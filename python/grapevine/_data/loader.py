@@ -13,6 +13,7 @@ from torch.utils.data import DataLoader, IterableDataset
 
 from .._checks import check_loader, known_length
 from .._compat import changed, patch
+from .._compat.datasets import selection_digest
 from .._compat.wrappers import (
     KeptProcesses,
     Unsharded,
@@ -40,6 +41,12 @@ class _Wrapper:
         if name.startswith("_"):
             raise AttributeError(name)
         return getattr(self._wrapped, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        if name.startswith("_") or not hasattr(self._wrapped, name):
+            super().__setattr__(name, value)
+        else:
+            setattr(self._wrapped, name, value)
 
 
 class _FixedLength(_Wrapper):
@@ -81,6 +88,7 @@ def _sampled(assigned: Batches, loader: Any, batches: Callable[[], Iterator[Any]
     `batches` begins an iteration of `loader`. A pass may take several of them, which share their processes.
     """
     sampler, processes, size = _AssignedSampler(assigned, loader, samples), KeptProcesses(loader), _size(loader)
+    assigned.selection = selection_digest(loader.dataset, loader.sampler)
     shield(loader)
 
     def available() -> Iterator[Any]:
@@ -181,11 +189,18 @@ class IterableLoader(DataLoader[Any]):
 
     def __init__(self, batches: Iterable[Any]) -> None:
         super().__init__(_Batches(batches), batch_size=None, collate_fn=lambda batch: batch)
+        self._is_built = True
 
     def __getattr__(self, name: str) -> Any:
         if "dataset" not in vars(self):
             raise AttributeError(name)
         return getattr(self.dataset, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        if vars(self).get("_is_built") and name not in vars(self) and hasattr(self.dataset, name):
+            setattr(self.dataset, name, value)
+        else:
+            super().__setattr__(name, value)
 
 
 def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:

@@ -1,4 +1,4 @@
-"""Warns if a worker's script has other hyperparameters than the job's, as when it draws them at random."""
+"""Warns if a worker has other hyperparameters or samples than the job, as when its script draws them at random."""
 
 import contextlib
 import enum
@@ -44,9 +44,10 @@ class Settings:
     """A worker gets those of the job with its first state. Only workers of one command and size are compared."""
 
     def __init__(self, connection: Connection, optimizers: Iterable[torch.optim.Optimizer], batch_size: int,
-                 values: Values) -> None:
-        """`values`: those of a framework."""
+                 values: Values, selection: int) -> None:
+        """`values`: those of a framework. `selection`: a digest of the training set."""
         self._connection, self._values = connection, dict(values)
+        self._selection = self._selection_of_job = selection
         for each in optimizers:  # as they were created; the numbers in their groups change during training
             for name, value in floats_in(getattr(each, "defaults", {}), f"{type(each).__name__}.").items():
                 self._values.setdefault(name, []).extend(value)
@@ -54,10 +55,12 @@ class Settings:
         self._of_job: Values = {}
 
     def state_dict(self) -> dict[str, Any]:
-        return {"kind": self._kind, "values": self._values}
+        return {"kind": self._kind, "values": self._values, "selection": self._selection}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         self._of_job = state["values"] if state["kind"] == self._kind else {}
+        if state["kind"] == self._kind:
+            self._selection_of_job = state.get("selection", self._selection)
 
     def check(self) -> None:
         """Call it before the first step."""
@@ -66,6 +69,10 @@ class Settings:
                      if job.get(name, own[name]) != own[name]]:
             self._connection.warn("SettingsDiffer", "a worker has other hyperparameters than the job had so far: "
                                   f"{some_of(found)}; if the script draws them at random, seed that")
+        if self._selection != self._selection_of_job:
+            self._connection.warn("DatasetsDiffer", "a worker has other training samples or another order of them than "
+                                  "the job had so far, so the job may train on samples that the script holds out; "
+                                  "seed what shuffles or splits the dataset")
 
 
 def _text(values: list[Any]) -> str:

@@ -18,7 +18,15 @@ from .._sidecar.protocol import Memory, Message
 from .._types import Error
 from .._weights.frozen import FrozenTensors, address
 from .._weights.replica import Replica
-from .._weights.state import load_models, load_optimizer, parameter_types, read_state, write_state
+from .._weights.state import (
+    in_own_order,
+    load_models,
+    load_optimizer,
+    parameter_names,
+    parameter_types,
+    read_state,
+    write_state,
+)
 from .._weights.tensors import Slot, model_tensors, slots
 from .schedules import follow
 
@@ -43,11 +51,13 @@ class StateTransfer:
         self.extras: dict[str, Any] = {}  # this package's objects with a state_dict; a state may lack any of them
         self.epochs = EpochState()
         self._rates: list[list[float]] = []  # as the script has set them, by optimiser and group
+        self._names: list[list[str]] = []  # of each optimiser's parameters
         self._frozen = FrozenTensors(self._group)
         connection.on("load", self._replace)
 
     def join(self, carry: list[Any]) -> None:
         self.carry = carry
+        self._names = [parameter_names(self._replica.models, each) for each in self._replica.optimizers]
         self._rates = [[rate_of(group) or 0.0 for group in each.param_groups] for each in self._replica.optimizers]
 
     def find_frozen(self) -> list[int]:
@@ -120,6 +130,7 @@ class StateTransfer:
                    "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
                    "optimizer_weights": replica.optimizer_weights.state_dict(with_weights),
                    "parameter_types": [parameter_types(each) for each in replica.optimizers],
+                   "parameter_names": self._names,
                    "rates": self._rates, "dataset": batches.plan.dataset, "turn": self.epochs.turn}
         if batches.stream is not None:
             objects["stream_places"] = batches.stream.state_dict()
@@ -152,8 +163,10 @@ class StateTransfer:
                        f"{objects['dataset']}; some samples will be repeated and others skipped")
         with replica.optimizer_weights.loading(objects.get("optimizer_weights")):
             types = objects.get("parameter_types", [None] * len(replica.optimizers))
-            for optimizer, state, saved_types in zip(replica.optimizers, objects["optimizers"], types, strict=True):
-                load_optimizer(optimizer, state, saved_types, replica.optimizer_weights.has_masters_in_state(optimizer))
+            saved = zip(objects["optimizers"], types, objects.get("parameter_names", self._names), strict=True)
+            for optimizer, own_names, each in zip(replica.optimizers, self._names, saved, strict=True):
+                load_optimizer(optimizer, *in_own_order(*each, own_names),
+                               replica.optimizer_weights.has_masters_in_state(optimizer))
         for own, state in zip(self.carry, objects["carry"], strict=True):
             if any(own is each for each in kept):
                 follow(own, min(state["last_epoch"], objects["data_epoch"]))  # right for one that counts epochs

@@ -24,7 +24,7 @@ from .._weights.replica import Replica
 from .clock import Clock, Steps
 from .ending import Ending
 from .epoch_loop import EpochLoop
-from .loop_checks import AccumulationCheck, RateCheck
+from .loop_checks import AccumulationCheck, RateCheck, RemainderCheck, WatchedStatus
 from .recovery import Recovery
 from .schedules import LoopSchedules, Plateaus
 from .script_chief import ScriptChief
@@ -54,6 +54,7 @@ class Worker:
         self._loop: EpochLoop | StepLoop | None = None  # None under a framework
         self._rates: RateCheck | None = None  # in a loop over epochs
         self._accumulation: AccumulationCheck | None = None
+        self._remainders = RemainderCheck(self.connection.warn)
         self._step_is_used = False  # by a loop over epochs
         self._averaged = False  # the last turn has begun with the final average
         shield_all_loaders()
@@ -91,6 +92,8 @@ class Worker:
             return
         if self._rates is not None:
             self._rates.note_step(optimizer)
+        if isinstance(self._loop, StepLoop):
+            self._remainders.note_step(optimizer, self._loop.step, self.batches.taken)
         self.replica.after_step(optimizer)
         self._count_step()
 
@@ -153,7 +156,7 @@ class Worker:
         replica.take_settings()
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
-        settings = Settings(connection, replica.optimizers, plan.batch_size, hyperparameters)
+        settings = Settings(connection, replica.optimizers, plan.batch_size, hyperparameters, self.batches.selection)
         self.transfer.extras = {"settings": settings, **extras}
         self.recovery.note_healthy()
         data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
@@ -238,14 +241,17 @@ class Worker:
             return Status(member=self.connection.wait_for_id(), members=self.connection.workers, data_epoch=0,
                           progress=0.0, exchanges=0, staleness=0.0, distance=0.0, alone=False)
         found, loop = self.connection.status(), self._loop
+        step = loop.step if loop is not None else self._clock.reported
+        status = Status(member=found["member"], members=found["members"], step=step,
+                        data_epoch=loop.epoch if isinstance(loop, EpochLoop) else self.batches.epoch,
+                        progress=found["progress"], exchanges=found["exchanges"], staleness=found["staleness"],
+                        distance=found["distance"], alone=False)
+        return WatchedStatus(status, self._note_step_read)
+
+    def _note_step_read(self) -> None:
+        self._step_is_used |= self.batches.in_pass
         if self._rates is not None:
             self._rates.knows_step = True
-        self._step_is_used |= self.batches.in_pass
-        step = loop.step if loop is not None else self._clock.reported
-        return Status(member=found["member"], members=found["members"], step=step,
-                      data_epoch=loop.epoch if isinstance(loop, EpochLoop) else self.batches.epoch,
-                      progress=found["progress"], exchanges=found["exchanges"], staleness=found["staleness"],
-                      distance=found["distance"], alone=False)
 
     def finish(self, evaluate: Callable[[], Any] | None) -> None:
         def evaluate_final_model() -> Any:

@@ -177,6 +177,25 @@ def parameter_types(optimizer: torch.optim.Optimizer) -> list[str]:
     return [TYPES.get(each.dtype, "") for group in optimizer.param_groups for each in group["params"]]
 
 
+def parameter_names(models: list[torch.nn.Module], optimizer: torch.optim.Optimizer) -> list[str]:
+    """Empty for one that is not in the models."""
+    names = {id(each): prefix + key for prefix, module in modules(models)
+             for key, each in own_tensors(module, parameters=True).items()}
+    return [names.get(id(each), "") for group in optimizer.param_groups for each in group["params"]]
+
+
+def in_own_order(state: dict[str, Any], types: list[str] | None, names: list[str],
+                 own_names: list[str]) -> tuple[dict[str, Any], list[str] | None]:
+    """An optimiser's state and `parameter_types`, for one that has its parameters in another order, as from a set."""
+    if names == own_names or sorted(names) != sorted(own_names) or len(set(names)) < len(names):
+        return state, types
+    numbers = dict(zip(names, (each for group in state["param_groups"] for each in group["params"]), strict=True))
+    ordered = (numbers[each] for each in own_names)
+    groups = [{**group, "params": [next(ordered) for _ in group["params"]]} for group in state["param_groups"]]
+    by_name = dict(zip(names, types or (), strict=False))
+    return {**state, "param_groups": groups}, types and [by_name[each] for each in own_names]
+
+
 def load_optimizer(optimizer: torch.optim.Optimizer, state: dict[str, Any], types: list[str] | None = None,
                    has_masters: bool = False) -> None:
     """Copies each tensor once, and only the part that this rank needs.
