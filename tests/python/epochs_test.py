@@ -103,6 +103,19 @@ class TurnTest(LoopTest):
         with self.job(batches(31, 45), end(50)):
             self.assertEqual(self.train(start=2), ([3, 2, 3, 4], [2, 3, 4]))
 
+    def test_a_scheduler_advances_over_skipped_epochs_that_count_from_1(self):
+        optimizer = torch.optim.SGD(self.model.parameters(), lr=1)
+        scheduler, rates = lr_scheduler.StepLR(optimizer, 1, 0.5), {}
+        with self.job(batches(10, 40, chief=False), end(50, chief=False)[:1], member=2):
+            loader = grapevine.loader(range(10))
+            grapevine.join(self.model, optimizer, scheduler)
+            for epoch in grapevine.epochs(5, start=1):
+                for _ in loader:
+                    optimizer.step()
+                    rates[epoch] = scheduler.get_last_lr()[0]
+                scheduler.step()
+        self.assertEqual(rates, {1: 1, 4: 0.125})
+
     def test_other_workers_skip_epochs_and_have_no_turn(self):
         with self.job(batches(0, 25, chief=False), end(50, chief=False, finalizes=False), member=2):
             self.assertEqual(self.train(finish=lambda: self.assertRaises(SystemExit, grapevine.finish)), ([0, 2], []))

@@ -22,10 +22,10 @@ class EpochLoop:
     """
 
     def __init__(self, connection: Connection, replica: Replica, batches: Batches, transfer: StateTransfer,
-                 clock: Clock, chief: ScriptChief, schedules: LoopSchedules) -> None:
+                 clock: Clock, chief: ScriptChief, schedules: LoopSchedules, epoch_schedules: EpochSchedules) -> None:
         self._connection, self._replica, self._batches, self._state = connection, replica, batches, transfer.epochs
         self._clock, self.chief = clock, chief
-        self._schedules, self._epoch_schedules = schedules, EpochSchedules(transfer.carry)
+        self._schedules, self._epoch_schedules = schedules, epoch_schedules
         self.epoch = batches.epoch  # that the script sees
         self.running = False
         self._left_turns = False  # the loop has ended here, and the last turn was another worker's

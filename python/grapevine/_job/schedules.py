@@ -192,20 +192,26 @@ class LoopSchedules(Schedules):
 class EpochSchedules:
     """The schedulers in `carry` that a hand-written loop steps once an epoch."""
 
-    def __init__(self, carry: list[Any]) -> None:
+    def __init__(self, carry: list[Any], start: int) -> None:
+        """Before they get the job's state. `start`: the script's first epoch."""
         self._carry = carry
+        # A script may count its epochs from 1, while a scheduler begins at 0.
+        self._behind = {id(each): max(start - each.last_epoch, 0) for each in carry if is_scheduler(each)}
+
+    def _is_at(self, value: Any, epoch: int) -> bool:
+        return id(value) in self._behind and bool(value.last_epoch == epoch - self._behind[id(value)])
 
     def skip(self, first: int, end: int) -> None:
         """Steps them through the epochs that have passed without this worker."""
         for scheduler in self._carry:
-            if is_scheduler(scheduler) and scheduler.last_epoch == first:
-                follow(scheduler, end)
+            if self._is_at(scheduler, first):
+                follow(scheduler, end - self._behind[id(scheduler)])
 
     def snapshot(self, epoch: int) -> list[Any]:
         """At the beginning of this epoch: the state of each, and the rates that it has set."""
         return [copy.deepcopy([each.state_dict(), [{key: value for key, value in group.items() if key != "params"}
                                                    for group in each.optimizer.param_groups]])
-                if is_scheduler(each) and each.last_epoch == epoch else None for each in self._carry]
+                if self._is_at(each, epoch) else None for each in self._carry]
 
     def undo_last_step(self, snapshot: list[Any]) -> None:
         """For those that a donor had already stepped for the next epoch."""

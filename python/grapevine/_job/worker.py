@@ -26,7 +26,7 @@ from .ending import Ending
 from .epoch_loop import EpochLoop
 from .loop_checks import AccumulationCheck, RateCheck, RemainderCheck, WatchedStatus
 from .recovery import Recovery
-from .schedules import LoopSchedules, Plateaus
+from .schedules import EpochSchedules, LoopSchedules, Plateaus
 from .script_chief import ScriptChief
 from .settings import Settings, Values
 from .statistics import Statistics
@@ -176,9 +176,11 @@ class Worker:
             steps, count = steps._replace(total=max_steps), -(-max_steps // steps.per_epoch)
             batches.end_at(steps.batches_for(max_steps))
         batches.start_at(start)
+        by_epoch = EpochSchedules(self.transfer.carry, start)
         self._accumulation, self._step_is_used = AccumulationCheck(batches, accumulate, warn), max_steps is not None
         with self._around_loop(count, clock := Clock(batches, steps, -1)) as (chief, schedules):
-            self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules)
+            self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules,
+                                   by_epoch)
             self._rates = RateCheck(batches, schedules, chief, warn)
             for epoch in self._loop.run(count):
                 yield epoch

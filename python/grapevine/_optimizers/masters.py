@@ -133,8 +133,9 @@ def pair_separate_masters(models: list[torch.nn.Module], optimizers: list[Any]) 
         strays += len(pairs)
     if strays:
         raise Unsupported(f"the optimizer updates {strays} tensors that belong to no model passed to join(), so they "
-                          "would not be averaged; pass all models in a list. If they are master weights, each must "
-                          "have the shape, the device and the values of one parameter")
+                          "would not be averaged; pass all models in a list, and make a single tensor an nn.Parameter "
+                          "in an nn.ParameterList. If they are master weights, each must have the shape, the device "
+                          "and the values of one parameter")
     return pairs
 
 

@@ -23,4 +23,5 @@ for epoch in grapevine.epochs(10, start=1, max_steps=5 * 51 + 2):
 grapevine.finish()
 
 assert sorted(each.name for each in pathlib.Path().glob("epoch-*")) == [f"epoch-{each}" for each in range(1, 6)]
+assert scheduler.last_epoch == 5
 assert (model.weight - 1).abs().max() < 0.05, model.weight
