@@ -13,7 +13,7 @@ from torch.utils.data import DataLoader, DistributedSampler
 
 from . import _checks as checks
 from ._compat import force, shards, subclass
-from ._compat.wrappers import accelerate_runs, redirect, unwrap
+from ._compat.wrappers import accelerate_runs, intercepted_skipping, redirect, unwrap
 from ._data.loader import share
 from ._optimizers.hooks import StepHooks, is_capturing
 from ._optimizers.optimizer_weights import OptimizerWeights
@@ -39,7 +39,7 @@ def _distributed_loader(dataset: Any, batch_size: int, shuffle: bool | None = No
 class Standalone:
     def __init__(self) -> None:
         self._epoch, self._progress = 0, 0.0
-        self._step = 0
+        self._step = self._skipped = 0
         self._in_steps = self._in_epochs = False
         self._max_steps: int | None = None
         self._training_set: Iterable[Any] = ()
@@ -100,6 +100,7 @@ class Standalone:
         with contextlib.ExitStack() as undo:
             undo.callback(setattr, self, "_in_epochs", False)
             self._in_epochs = True
+            undo.enter_context(intercepted_skipping(lambda _, skipped: self._note_skipped(skipped // accumulate)))
             counters = {id(each): self._counter() for each in self._optimizers}
             self._hooks.append(StepHooks(self._optimizers, lambda _: None, lambda each: counters[id(each)]()))
             if max_steps is not None and self._can_limit:
@@ -119,9 +120,15 @@ class Standalone:
         for each in self._hooks:
             each.forget_failed_steps()
 
+    def _note_skipped(self, steps: int) -> bool:
+        """The script resumes within an epoch. accelerate leaves out the batches itself."""
+        self._skipped += steps
+        self._step += steps
+        return False
+
     def _counter(self) -> Callable[[], None]:
         """A hook for one optimiser. The step is that of the optimiser that has made the most."""
-        steps = itertools.count(self._step + 1)
+        steps = (each + self._skipped for each in itertools.count(self._step + 1))
         return lambda: self._count_steps(next(steps)) if self._in_epochs and not is_capturing() else None
 
     def _count_steps(self, step: int) -> None:

@@ -220,6 +220,19 @@ class StepTest(LoopTest):
         with self.alone():
             self.assertEqual(self.train(max_steps=5), ([1, 2, 3, 4, 5], [4], 5))
 
+    def test_it_counts_own_steps_that_the_coordinator_has_not_heard_of(self):
+        late = [{**each, "position": at} for at in range(6) for each in batches(0)]
+        with self.job(late, end(30)):
+            self.assertEqual(self.train()[:2], ([1, 2, 3, 4, 5, 6], [4]))
+
+    def test_steps_with_another_loader_cause_a_warning(self):
+        with self.job(batches(0), end(10)), self.assertWarnsRegex(UserWarning, "without the loader that grapevine"):
+            self.join()
+            for epoch, _ in enumerate(grapevine.epochs(2)):
+                for _ in self.loader if epoch else range(10):
+                    self.optimizer.step()
+            grapevine.finish()
+
     def test_in_a_job_it_counts_the_steps_of_all_workers(self):
         with self.job(batches(0, 2, 5, 6, 12, 24), end(25)) as sidecar:
             self.assertEqual(self.train(max_steps=25), ([1, 3, 4, 7, 12, 24], [4, 12, 24], 25))

@@ -15,7 +15,9 @@ ACCELERATE = Library("accelerate", "1.12", "1.16")
 FABRIC = Library("lightning.fabric", "2.6", "2.6")
 _ACCELERATE_NAMES = ("optimizer:AcceleratedOptimizer.optimizer", "scheduler:AcceleratedScheduler.scheduler",
                      "data_loader:BatchSamplerShard", "data_loader:DataLoaderShard.base_dataloader",
-                     "state:PartialState._shared_state", "accelerator:Accelerator._is_accelerate_prepared")
+                     "state:PartialState._shared_state", "accelerator:Accelerator._is_accelerate_prepared",
+                     "accelerator:skip_first_batches", "state:GradientState._add_dataloader",
+                     "state:GradientState._remove_dataloader")
 _FABRIC_NAMES = ("wrappers:_FabricModule.module", "wrappers:_FabricOptimizer.optimizer",
                  "wrappers:_FabricDataLoader._dataloader", "utilities.distributed:DistributedSamplerWrapper",
                  "utilities.distributed:_DatasetSamplerWrapper._sampler")
@@ -103,13 +105,20 @@ def replace_loader(batches: Any, change: Callable[[DataLoader[Any], Any], DataLo
 
 
 def redirect(loader: Any, batches: Callable[[], Iterator[Any]], length: Callable[[], int] | None = None,
-             assign: Callable[[Any, str, Any], None] = force) -> DataLoader[Any]:
-    """Makes a DataLoader of any class yield other batches, and returns it. Libraries still recognise its class."""
+             assign: Callable[[Any, str, Any], None] = force,
+             is_last: Callable[[], bool] = lambda: False) -> DataLoader[Any]:
+    """Makes a DataLoader of any class yield other batches, and returns it. Libraries still recognise its class.
+
+    `is_last`: whether the batch that the script has is the last of its pass.
+    """
+    def iterate(self: Any) -> Iterator[Any]:
+        return _as_prepared(batches(), vars(self)[_PREPARED], is_last) if _PREPARED in vars(self) else batches()
+
     kind = type(loader)
     vars(loader).pop(_PREPARED, None)
     assign(loader, "__class__", subclass(
-        kind, __iter__=lambda self: map(_to_device, batches()) if vars(self).get(_PREPARED) else batches(),
-        __len__=lambda self: kind.__len__(self) if length is None else length(), **{_PREPARED: True}))
+        kind, __iter__=iterate, __len__=lambda self: kind.__len__(self) if length is None else length(),
+        **{_PREPARED: True}))
     return cast(DataLoader[Any], loader)
 
 
@@ -117,11 +126,44 @@ def is_redirected(loader: Any) -> bool:
     return getattr(type(loader), _PREPARED, False)
 
 
-def _to_device(batch: Any) -> Any:
-    from accelerate import PartialState
+class _Pass:
+    """What accelerate asks of the loader that is being read. It ends an accumulation at the last batch."""
+
+    remainder = -1
+
+    def __init__(self, state: Any, is_last: Callable[[], bool]) -> None:
+        self._state, self._is_last = state, is_last
+
+    @property
+    def end_of_dataloader(self) -> bool:
+        return bool(self._state.num_steps > 1 and self._is_last())
+
+
+def _as_prepared(batches: Iterator[Any], to_device: bool, is_last: Callable[[], bool]) -> Iterator[Any]:
+    from accelerate.state import GradientState, PartialState
     from accelerate.utils import send_to_device
 
-    return send_to_device(batch, PartialState().device)
+    state = GradientState()
+    state._add_dataloader(own := _Pass(state, is_last))
+    try:
+        for batch in batches:
+            yield send_to_device(batch, PartialState().device) if to_device else batch
+    finally:
+        state._remove_dataloader(own)
+
+
+@contextlib.contextmanager
+def intercepted_skipping(skips: Callable[[Any, int], bool]) -> Iterator[None]:
+    """Within, accelerate's `skip_first_batches` calls `skips`, and returns the loader itself if that is true."""
+    def skip(dataloader: Any, num_batches: int = 0) -> Any:
+        return dataloader if skips(dataloader, num_batches) else own(dataloader, num_batches)
+
+    own: Any = getattr(sys.modules.get("accelerate.data_loader"), "skip_first_batches", None)
+    with contextlib.ExitStack() as undo:
+        for module in map(sys.modules.get, ("accelerate", "accelerate.accelerator", "__main__")):
+            if own is not None and getattr(module, "skip_first_batches", None) is own:
+                undo.enter_context(changed(module, skip_first_batches=skip))
+        yield
 
 
 class Unsharded(NamedTuple):

@@ -57,6 +57,8 @@ class Batches:
         self.done = 0  # draws of the sidecar that are done and not reported yet
         self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
         self.extra = False  # it has got that batch, which does not count as progress
+        self.leased = False  # the job counts the batch that was delivered last
+        self._skipped_to = 0, 0  # an epoch, and a position in it
         self._extra_draws: list[Draw] = []
         self._drawn: deque[Draw] = deque()
         self._prepared: deque[Draw] = deque()
@@ -78,6 +80,11 @@ class Batches:
     def start_at(self, epoch: int) -> None:
         """The script resumes from a checkpoint of its own. The job uses this only from its first worker."""
         self.epoch, self.plan = epoch, self.plan._replace(before=epoch * self.plan.batches)
+
+    def start_within(self, epoch: int, batches: int) -> None:
+        """The script's own checkpoint has had so many batches of this epoch. They count as done without a step."""
+        self.plan = self.plan._replace(before=epoch * self.plan.batches + batches)
+        self._skipped_to = epoch, batches * self.plan.batch_size * self.plan.parts
 
     def end_at(self, batches: int) -> None:
         """The job ends after so many batches of the script's loop."""
@@ -130,6 +137,16 @@ class Batches:
         """Whether the batch that `peek` has found is one for this worker's epoch."""
         return bool(self._drawn) and not self.over and self._drawn[0].epoch <= self.epoch
 
+    def ends_epoch(self) -> bool:
+        """Whether this worker has no more batches in its epoch. Waits until that is known."""
+        if self.has_prepared():
+            return self.over
+        draw = self.peek(wait=True)
+        return self.over or draw is None or draw.epoch > self.epoch
+
+    def is_last_of_pass(self) -> bool:
+        return self.in_pass and self.ends_epoch()
+
     def epochs_begun(self) -> int:
         """The epochs that `done_by_job` amounts to, rounded up."""
         return -(-self.done_by_job() // self.plan.batches)
@@ -155,7 +172,12 @@ class Batches:
         try:
             self._end_iteration()  # the script may have left its last pass early
             while (draw := self.peek(wait=True)) is not None and draw.epoch <= self.epoch:
-                yield from self._serve(source)
+                if draw.leased and draw.epoch == self._skipped_to[0] and draw.position < self._skipped_to[1]:
+                    self.prepare()
+                    if self._start() and draw.last:
+                        self.done += 1
+                else:
+                    yield from self._serve(source)
             if self.needs_batch:
                 self.needs_batch, self.extra = False, True
                 self._extra_draws = [self.plan.extra_draw(self.epoch, self.passes)]
@@ -202,6 +224,18 @@ class Batches:
             return True
         with self._connection.uninterrupted():
             self._replica.sync.note_batch()
+        draw = self._prepared[0]
+        if not self._start():
+            return False
+        self._replica.note_batch()
+        self._delivered += 1
+        self._completed += draw.last
+        self.taken += 1
+        self.leased, self.needs_batch, self.held_seconds = draw.leased, False, 0.0
+        return True
+
+    def _start(self) -> bool:
+        """Removes the oldest prepared batch, and returns whether it may start."""
         while not self._may_start and not self.over:
             if self._must_wait():
                 with self._connection.uninterrupted():
@@ -211,16 +245,7 @@ class Batches:
             self._ask(0, wait=False)
         if self.over:
             return False
-        last = self._prepared.popleft().last
-        if not (self._may_start.popleft() if last else self._may_start[0]):
-            return False
-        self._replica.note_batch()
-        self._delivered += 1
-        self._completed += last
-        self.held_seconds = 0.0
-        self.taken += 1
-        self.needs_batch = False
-        return True
+        return self._may_start.popleft() if self._prepared.popleft().last else self._may_start[0]
 
     def _must_wait(self) -> bool:
         return not self._delivered and self.is_held()

@@ -75,10 +75,7 @@ class Clock:
 
     def ends_epoch(self) -> bool:
         """Whether this worker has no more batches in its epoch. Waits until that is known."""
-        if self._batches.has_prepared():
-            return self.over
-        draw = self._batches.peek(wait=True)
-        return self.over or draw is None or draw.epoch > self._batches.epoch
+        return self._batches.ends_epoch()
 
     def rewind(self) -> bool:
         """True once after a state was loaded. `step` is then the one before the job's, so that this is due again."""
@@ -87,9 +84,9 @@ class Clock:
         self._rewound_at, self.step = self.loads, self.reported - 1
         return True
 
-    def follow(self) -> None:
+    def follow(self, own: int) -> None:
         """Like `advance`, for a loop whose epochs may differ from the job's. It stays below the last step."""
-        self.step = max(self.step, min(self.reported, self.steps.total - 1))
+        self.step = max(self.step, min(max(self.reported, self.step + own), self.steps.total - 1))
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         """Updates `step` after `own` steps of this worker.

@@ -1,7 +1,9 @@
 """A hand-written loop over the job's epochs."""
 
 from collections.abc import Iterator
+from typing import Any
 
+from .._compat.wrappers import is_redirected
 from .._data.batches import Batches
 from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
@@ -32,6 +34,7 @@ class EpochLoop:
         self._answer: bool | None = None  # of the last `turn` in this epoch
         self._asked = False  # this rank has called `turn`
         self._all_ranks_ask = False  # as of the last epoch
+        self._steps = 0  # of all optimisers
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         if connection.settings.get("wait_for_turns", True):
             batches.is_held = self._waits_for_chief
@@ -82,9 +85,20 @@ class EpochLoop:
     def _begin(self, epoch: int) -> None:
         """The job's progress is known now. Its first worker may have had a lower start than this one."""
         self.chief.turn = self._state.turn = min(self.epoch, epoch) if self._state.turn is None else self._state.turn
-        self._clock.step = self._clock.first - 1
+        self._restart_clock(self._clock.first)
+
+    def _restart_clock(self, step: int) -> None:
+        self._clock.step = step - 1
         self.chief.go_back()
-        self._advance()
+        self._advance(own=1)
+
+    def skips(self, loader: Any, batches: int) -> bool:
+        """The script resumes within this epoch. Returns whether the job leaves out these batches of the loader."""
+        if not is_redirected(loader):
+            return False
+        self._batches.start_within(self.epoch, batches)
+        self._restart_clock(max(self._clock.steps.made_by(self._batches.plan.before), self._clock.step))
+        return True
 
     def _next_turn(self, count: int) -> int:
         return self.chief.turn if self.chief.takes_turns and self.chief.active else count
@@ -95,11 +109,15 @@ class EpochLoop:
         if chief.takes_turns and chief.active and (self._schedules.repeats or not self._batches.has_batch()):
             with self._connection.uninterrupted():
                 self._replica.sync.fetch()  # which a step would do
-        self._batches.needs_batch = True
+        self._batches.needs_batch, passes, steps = True, self._batches.passes, self._steps
         try:
             yield epoch
         finally:
             self._batches.needs_batch = self._batches.extra = False
+        if self._steps > steps + 1 and self._batches.passes == passes:
+            self._connection.warn("LoaderNotUsed", "the script has trained for an epoch without the loader that "
+                                  "grapevine has returned, so each worker has trained on all batches, and the job has "
+                                  "counted none; do not build another loader from it")
         # A script may call `turn` on rank 0 only.
         asked, answer = group.agree([self._asked, self._answer])
         chief.takes_turns |= bool(asked)
@@ -130,14 +148,15 @@ class EpochLoop:
 
     def note_step(self) -> None:
         """With several optimisers, only the first step after a batch counts."""
+        self._steps += 1
         if self.running and self._stepped_at != (now := (self._batches.passes, self._batches.taken)):
             self._stepped_at = now
-            self._advance()
+            self._advance(own=int(self._batches.leased and not self._batches.extra))
 
-    def _advance(self) -> None:
+    def _advance(self, own: int) -> None:
         if self._clock.rewind():
             self.chief.go_back()
-        self._clock.follow()
+        self._clock.follow(own)
         self.chief.next_step()
 
     def _waits_for_chief(self) -> bool:

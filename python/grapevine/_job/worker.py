@@ -182,9 +182,10 @@ class Worker:
             self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules,
                                    by_epoch)
             self._rates = RateCheck(batches, schedules, chief, warn)
-            for epoch in self._loop.run(count):
-                yield epoch
-                batches.check_all_were_trained(accumulate)
+            with wrappers.intercepted_skipping(self._loop.skips):
+                for epoch in self._loop.run(count):
+                    yield epoch
+                    batches.check_all_were_trained(accumulate)
 
     def steps(self, count: int, start: int) -> Iterator[int]:
         checks.check_steps(self._training_set is not None)
