@@ -110,7 +110,8 @@ def share(batches: Iterable[Any], length: int | None = None, *, own_shards: bool
     dataset, each batch comes once an epoch. With an iterable dataset, each comes once in a pass over the dataset:
     a worker skips the batches of the others. With `own_shards` it reads only a part of the dataset's shards instead,
     which is faster, but samples may be repeated or left out. The job's spec can override that.
-    From an iterable that is no DataLoader, each worker draws independently. Outside a job, only `length` has an effect.
+    A list, tuple, range, tensor or array is divided by index. From any other iterable, each worker draws independently.
+    Outside a job, only `length` has an effect.
 
     Under torchrun, pass this rank's batches, as from a DistributedSampler. One batch of each rank then counts as one.
     """

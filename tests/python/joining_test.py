@@ -47,6 +47,10 @@ class Test(SidecarTest):
                 self.assertEqual(self.train(make([0, 2, 4, 6]), state)[2], [])
                 self.assertEqual(self.train(make([0, 2, 5, 6]), state)[2], ["DatasetsDiffer"])
 
+    def test_indices_of_an_unknown_kind_are_ignored(self):
+        odd = type("Table", (), {"__module__": "datasets.table", "__len__": lambda _: 4, "__getitem__": lambda *_: 0})
+        self.assertEqual(self.train(DataLoader(Subset(range(8), odd())))[2], [])
+
     def test_the_status_is_a_plain_value(self):
         self.train(DataLoader(range(4)))
         plain = grapevine.Status(**vars(self.status))

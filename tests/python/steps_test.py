@@ -90,7 +90,7 @@ class Test(SidecarTest):
                 warnings.simplefilter("ignore")
                 grapevine.join(self.model, self.optimizer)
                 for own, step in enumerate(grapevine.steps(1000)):
-                    if trains(own, step):
+                    for _ in range(trains(own, step)):
                         self.optimizer.step()
             return sidecar.warnings
 
@@ -98,6 +98,7 @@ class Test(SidecarTest):
         self.assertEqual(warnings_of(gaps, lambda _, step: step % 4 == 3), ["StepsByRemainder"])
         self.assertEqual(warnings_of(gaps, lambda own, _: own % 4 == 3), [])
         self.assertEqual(warnings_of(range(200), lambda _, step: step % 4 == 3), [])
+        self.assertEqual(warnings_of(range(200), lambda own, _: 3 * (own % 5 == 0)), [])
         self.assertEqual(warnings_of(range(0, 400, 2), lambda *_: True), [])
 
     def test_nothing_is_due_on_other_workers(self):

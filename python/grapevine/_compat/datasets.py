@@ -21,7 +21,10 @@ def selection_digest(*parts: Any) -> int:
 
     It reads no sample, since that may open files which the loader's processes must not inherit.
     """
-    found = [each for part in parts for each in _selections(part, depth=8)]
+    try:
+        found = [each for part in parts for each in _selections(part, depth=8)]
+    except Exception:  # attributes of these names may be anything
+        return 0
     return zlib.crc32(repr(found).encode()) if found else 0
 
 
@@ -29,7 +32,7 @@ def _selections(part: Any, depth: int) -> Iterator[Any]:
     """Those of PyTorch's Subset, SubsetRandomSampler and TensorDataset, of Hugging Face and of PyTorch Geometric."""
     own = getattr(part, "__dict__", {})
     indices: Any = own.get("indices", own.get("_indices"))
-    if type(indices).__module__.startswith("datasets."):
+    if type(indices).__module__ == "datasets.table":
         indices = indices.column(0).to_numpy()
     if isinstance(indices, (list, range, torch.Tensor)) or type(indices).__name__ == "ndarray":
         yield [int(each) for each in indices[:_SAMPLED] if _is_index(each)]

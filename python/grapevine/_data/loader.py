@@ -266,7 +266,8 @@ class _SharedIterable(_FixedLength):
         if not assigned.deliver():
             return
         if assigned.by_index:
-            number = draw.epoch * self._length + draw.position // assigned.plan.batch_size
+            epoch = draw.epoch - assigned.plan.before // self._length  # the script alone begins at the first element
+            number = epoch * self._length + draw.position // assigned.plan.batch_size
             yield self._wrapped[number % len(self._wrapped)]
         else:
             yield next(self._source)

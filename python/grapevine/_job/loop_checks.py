@@ -44,9 +44,10 @@ def _rates(optimizer: torch.optim.Optimizer) -> list[float]:
 class RateCheck:
     """Warns of rates that the script sets without a scheduler, if they then differ from those of the script alone."""
 
-    def __init__(self, batches: Batches, schedules: LoopSchedules, chief: ScriptChief,
-                 warn: Callable[[str, str], None]) -> None:
+    def __init__(self, batches: Batches, optimizers: list[torch.optim.Optimizer], schedules: LoopSchedules,
+                 chief: ScriptChief, warn: Callable[[str, str], None]) -> None:
         self._batches, self._schedules, self._chief, self._warn = batches, schedules, chief, warn
+        self._optimizers = optimizers
         self.knows_step = False  # the script has asked for the job's step
         self._last: dict[int, tuple[int, int, list[float]]] = {}  # by the optimiser's id(), after its last step
         self._changed_in = 0  # the last epoch in which a rate was new
@@ -67,8 +68,7 @@ class RateCheck:
             chief.note_rate(batches.epoch, now[0])
         elif not chief.active and chief.set_rate is not None:
             epoch, rate = chief.set_rate
-            if self._changed_in < epoch <= batches.epoch and all(
-                    rate not in own for _, _, own in self._last.values()):
+            if self._changed_in < epoch <= batches.epoch and all(rate not in _rates(each) for each in self._optimizers):
                 self._warn("RateOnlyOnChief", "the script has set the learning rate on the chief but not on another "
                            "worker, as under turn() or in an epoch that this one has skipped; use a scheduler, such as "
                            "ReduceLROnPlateau, or compute the rate from the epoch")
@@ -97,6 +97,8 @@ class RemainderCheck:
 
     def note_step(self, optimizer: torch.optim.Optimizer, number: int, iterations: int) -> None:
         steps = self._steps.setdefault(id(optimizer), _Steps(number, iterations))
+        if iterations == steps.iterations:  # the first step, or a further one in an iteration
+            return
         steps.divisor = math.gcd(steps.divisor, number - steps.number)
         steps.irregular += (interval := iterations - steps.iterations) != steps.interval
         steps.number, steps.iterations, steps.interval = number, iterations, interval

@@ -196,22 +196,26 @@ class EpochSchedules:
         """Before they get the job's state. `start`: the script's first epoch."""
         self._carry = carry
         # A script may count its epochs from 1, while a scheduler begins at 0.
-        self._behind = {id(each): max(start - each.last_epoch, 0) for each in carry if is_scheduler(each)}
+        self._behind = [max(start - each.last_epoch, 0) if is_scheduler(each) else 0 for each in carry]
 
-    def _is_at(self, value: Any, epoch: int) -> bool:
-        return id(value) in self._behind and bool(value.last_epoch == epoch - self._behind[id(value)])
+    def state_dict(self) -> dict[str, Any]:
+        return {"behind": self._behind}
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        self._behind = state["behind"]
 
     def skip(self, first: int, end: int) -> None:
         """Steps them through the epochs that have passed without this worker."""
-        for scheduler in self._carry:
-            if self._is_at(scheduler, first):
-                follow(scheduler, end - self._behind[id(scheduler)])
+        for scheduler, behind in zip(self._carry, self._behind, strict=True):
+            if is_scheduler(scheduler) and scheduler.last_epoch == first - behind:
+                follow(scheduler, end - behind)
 
     def snapshot(self, epoch: int) -> list[Any]:
         """At the beginning of this epoch: the state of each, and the rates that it has set."""
         return [copy.deepcopy([each.state_dict(), [{key: value for key, value in group.items() if key != "params"}
                                                    for group in each.optimizer.param_groups]])
-                if self._is_at(each, epoch) else None for each in self._carry]
+                if is_scheduler(each) and each.last_epoch == epoch - behind else None
+                for each, behind in zip(self._carry, self._behind, strict=True)]
 
     def undo_last_step(self, snapshot: list[Any]) -> None:
         """For those that a donor had already stepped for the next epoch."""

@@ -178,10 +178,11 @@ class Worker:
         batches.start_at(start)
         by_epoch = EpochSchedules(self.transfer.carry, start)
         self._accumulation, self._step_is_used = AccumulationCheck(batches, accumulate, warn), max_steps is not None
-        with self._around_loop(count, clock := Clock(batches, steps, -1)) as (chief, schedules):
+        clock = Clock(batches, steps, -1)
+        with self._around_loop(count, clock, epoch_schedules=by_epoch) as (chief, schedules):
             self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules,
                                    by_epoch)
-            self._rates = RateCheck(batches, schedules, chief, warn)
+            self._rates = RateCheck(batches, self.replica.optimizers, schedules, chief, warn)
             with wrappers.intercepted_skipping(self._loop.skips):
                 for epoch in self._loop.run(count):
                     yield epoch
@@ -201,11 +202,11 @@ class Worker:
         return self._loop.chief.interval_due(every)
 
     @contextlib.contextmanager
-    def _around_loop(self, epochs: int, clock: Clock) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
+    def _around_loop(self, epochs: int, clock: Clock, **extras: Any) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
         # Not 0 if the script resumes from a checkpoint of its own.
         first = {id(each): each.last_epoch for each in self.transfer.carry if checks.is_scheduler(each)}
         plateaus = Plateaus(self.replica.optimizers)
-        self.begin(epochs, clock, {"plateaus": plateaus}, {})
+        self.begin(epochs, clock, {"plateaus": plateaus, **extras}, {})
         self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, first, plateaus)
         yield ScriptChief(self.connection, clock, self.transfer.carry, plateaus), self._schedules
         self._schedules.finish()

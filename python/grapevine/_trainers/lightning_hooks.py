@@ -5,6 +5,7 @@ import functools
 from collections.abc import Callable
 from typing import Any
 
+from .._compat import changed
 from .._compat import lightning as compat
 from .repeats import Repeats
 
@@ -19,6 +20,7 @@ class BatchHooks:
         self._intercepted: set[int] = set()  # the id() of callbacks and of the module
         self._outputs: Any = None
         self._batch: Any = None
+        self._own = True  # a call comes from Lightning
         self.has_batch = False
 
     def note_batch(self, outputs: Any, batch: Any) -> None:
@@ -30,16 +32,19 @@ class BatchHooks:
     def start(self, index: int) -> None:
         with compat.in_hook(self._module, _START):
             for each in self._owners():
-                self._repeats.repeat(each, functools.partial(self._hook(each, _START), self._batch, index))
+                self._repeats.repeat(each, _START, functools.partial(self._hook(each, _START), self._batch, index))
 
     def end(self, index: int) -> None:
-        with compat.in_hook(self._module, _END):
+        with compat.in_hook(self._module, _END), changed(self, _own=False):
             for each in self._owners():
                 if id(each) not in self._intercepted:  # Lightning's own call follows, and is a repeated one then
                     self._intercepted.add(id(each))
-                    compat.intercept_hook(each, _END, functools.partial(self._repeats.end, each))
+                    compat.intercept_hook(each, _END, functools.partial(self._call_end, each))
                 outputs = copy.copy(self._outputs) if type(self._outputs) is dict else self._outputs
                 self._hook(each, _END)(outputs, self._batch, index)
+
+    def _call_end(self, owner: Any, hook: Callable[[], Any]) -> Any:
+        return self._repeats.call(owner, _END, hook, self._own)
 
     def _hook(self, owner: Any, name: str) -> Callable[..., Any]:
         hook: Callable[..., Any] = getattr(owner, name)

@@ -3,39 +3,47 @@
 from collections.abc import Callable
 from typing import Any
 
+# What code raises that finds a value gone or a list empty. A script that wants to stop has errors of its own.
+_USED_UP = (AttributeError, IndexError, KeyError, RuntimeError, TypeError, ValueError, ZeroDivisionError)
+
 
 class Repeats:
-    """After one batch, a callback is called once for each step that the job has made meanwhile.
+    """After one batch, a hook is called once for each step that the job has made meanwhile.
 
-    Its first call may use up what the batch has left for it. So one that raises an error in a further call is from then
-    on called once for each batch.
+    Its first call may use up what the batch has left for it. One that then fails in a further call gets only the last
+    call for each batch from then on.
     """
 
     def __init__(self, warn: Callable[[str, str], None]) -> None:
         self._warn = warn
-        self._ended: set[int] | None = None  # the id() of the callbacks that have had their call for the last batch
-        self._failed: set[int] = set()
+        self._called: set[tuple[int, str]] | None = None  # since the last batch: the id() of callbacks, and their hooks
+        self._failed: set[tuple[int, str]] = set()
 
     def note_batch(self) -> None:
-        """This worker has trained on a batch, and each callback may have one more call for that."""
-        self._ended = set()
+        """This worker has trained on a batch."""
+        self._called = set()
 
-    def end(self, callback: Any, hook: Callable[[], Any]) -> Any:
-        """Calls its hook for the end of a step."""
-        if self._ended is None or id(callback) in self._ended:
-            return self.repeat(callback, hook)
-        self._ended.add(id(callback))
+    def call(self, callback: Any, name: str, hook: Callable[[], Any], own: bool) -> Any:
+        """`own`: it is the call that the framework makes for the batch. None if the hook has not returned."""
+        key = id(callback), name
+        if key in self._failed and not own:
+            return None
+        if self._called is None or key in self._called:
+            return self.repeat(callback, name, hook)
+        self._called.add(key)
         return hook()
 
-    def repeat(self, callback: Any, hook: Callable[[], Any]) -> Any:
-        """Calls one of its hooks that has had its call for the last batch. None if that has not returned."""
-        if id(callback) in self._failed:
+    def repeat(self, callback: Any, name: str, hook: Callable[[], Any]) -> Any:
+        """For a hook that has had its call for the last batch."""
+        if (key := (id(callback), name)) in self._failed:
             return None
         try:
             return hook()
-        except Exception as error:  # any error of the script's own code
-            self._failed.add(id(callback))
-            self._warn("CallbackNotRepeated", f"{type(callback).__name__} has raised {error!r} when it was called for "
-                       "a step of another worker, so from now on it is called only for this worker's steps; a test "
-                       "such as global_step % k == 0 then misses some")
+        except _USED_UP as error:
+            if type(error) not in _USED_UP:
+                raise
+            self._failed.add(key)
+            self._warn("CallbackNotRepeated", f"{type(callback).__name__}.{name} has raised {error!r} when it was "
+                       "called for a step of another worker, so from now on it is called only for this worker's steps; "
+                       "a test such as global_step % k == 0 then misses some")
             return None

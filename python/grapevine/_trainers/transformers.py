@@ -78,9 +78,9 @@ class Training(TrainerCallback):
         passed, self._stepped = range(self._stepped + 1, now), max(self._stepped, now)
         self._repeats.note_batch()
         for state.global_step in passed:
-            self._call("on_optimizer_step", list(filter(_is_of_script, self._handler.callbacks)))
+            self._call("on_optimizer_step", list(filter(_only_follows_steps, self._handler.callbacks)))
         state.global_step = now
-        return self._call("on_optimizer_step", self._handler.callbacks)
+        return self._call("on_optimizer_step", self._handler.callbacks, own=True)
 
     def _end_step(self, *_: Any, **__: Any) -> Any:
         """The Trainer calls this in place of all callbacks' `on_step_end`."""
@@ -97,16 +97,16 @@ class Training(TrainerCallback):
             return self._call("on_step_end", [each for each in self._handler.callbacks if not _is_of_script(each)])
         self._called = self._state.global_step
         self._pair_begin()
-        return self._call("on_step_end", self._handler.callbacks)
+        return self._call("on_step_end", self._handler.callbacks, own=True)
 
-    def _call(self, event: str, callbacks: list[Any]) -> Any:
-        """A callback may add or remove others meanwhile."""
+    def _call(self, event: str, callbacks: list[Any], own: bool = False) -> Any:
+        """A callback may add or remove others meanwhile. `own`: see `Repeats.call`."""
         handler, control = copy.copy(self._handler), self._control
-        call = self._repeats.repeat if event == "on_step_begin" else self._repeats.end
+        call = self._repeats.repeat if event == "on_step_begin" else functools.partial(self._repeats.call, own=own)
         for each in callbacks:
             handler.callbacks = [each]
             hook = functools.partial(handler.call_event, event, self._args, self._state, control)
-            control = (call(each, hook) if _is_of_script(each) else hook()) or control
+            control = (call(each, event, hook) if _is_of_script(each) else hook()) or control
         return control
 
     def _pair_begin(self) -> None:
@@ -282,6 +282,12 @@ def _is_of_script(callback: Any) -> bool:
     return not type(callback).__module__.startswith(("transformers.", "grapevine."))
 
 
+def _only_follows_steps(callback: Any) -> bool:
+    """One that also acts before an optimiser's step relies on pairs of calls, and that hook must not be repeated."""
+    before = getattr(type(callback), "on_pre_optimizer_step", None)
+    return _is_of_script(callback) and before is TrainerCallback.on_pre_optimizer_step
+
+
 def _join_search() -> None:
     """Returns on the first worker of each group only: the trials of the others may even have other models or epochs."""
     connection = connect().connection
@@ -293,7 +299,10 @@ def _join_search() -> None:
 
 def _batches_of_generation(args: TrainingArguments) -> int:
     """TRL's GRPO and RLOO repeat each batch of prompts so often, and generate only for the first of these."""
-    return int(getattr(args, "steps_per_generation", None) or 1) * int(getattr(args, "num_iterations", None) or 1)
+    if not any(kind.__module__.startswith("trl.") for kind in type(args).__mro__):
+        return 1
+    steps = getattr(args, "steps_per_generation", None)
+    return int(steps * getattr(args, "num_iterations", 1)) if steps else 1
 
 
 def _hyperparameters(args: TrainingArguments) -> Values:
