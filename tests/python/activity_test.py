@@ -16,14 +16,15 @@ from grapevine._sidecar.ranks import Ranks
 from grapevine._sidecar.role import Role
 
 HANGS_IN_C = """
-import ctypes, os, signal, sys
+import ctypes, gc, os, signal, sys
 from grapevine._sidecar.activity import Activity
 from grapevine._sidecar.ranks import Ranks
 signal.signal(signal.SIGRTMAX - 4, print)
 Activity(Ranks(1, 2)).attach(int(sys.argv[1]))
-def hangs_here():
+gc.disable()  # the signal must find no other frame than that of this function
+def hangs_here(read=ctypes.PyDLL(None).read, buffer=ctypes.create_string_buffer(1)):
     print(flush=True)
-    ctypes.PyDLL(None).read(0, ctypes.create_string_buffer(1), 1)  # holds the interpreter's lock
+    read(0, buffer, 1)  # holds the interpreter's lock
 hangs_here()
 """
 

@@ -17,12 +17,12 @@ grapevine.join(model, optimizer, lr_scale="none", every=EVERY)
 for _ in grapevine.epochs(1):
     while grapevine.status().members < 2:
         time.sleep(0.05)
+    member, before = grapevine.status().member, model.weight.item()
     for _ in loader:
         time.sleep(0.01)
-        member, before = grapevine.status().member, model.weight.item()
         model.weight.grad = torch.full_like(model.weight, -member)
         optimizer.step()
-        changed = abs(model.weight.item() - before - member) > 0.01
+        changed, before = abs(model.weight.item() - before - member) > 0.01, model.weight.item()
         with open(pathlib.Path(os.environ["TRAINED"], str(member)), "a") as notes:
             print(grapevine.status().exchanges, int(changed), file=notes)
 grapevine.finish()
