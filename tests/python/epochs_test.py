@@ -2,6 +2,7 @@
 
 import contextlib
 import pickle
+import itertools
 import unittest
 import warnings
 from unittest import mock
@@ -226,12 +227,27 @@ class StepTest(LoopTest):
             self.assertEqual(self.train()[:2], ([1, 2, 3, 4, 5, 6], [4]))
 
     def test_steps_with_another_loader_cause_a_warning(self):
-        with self.job(batches(0), end(10)), self.assertWarnsRegex(UserWarning, "without the loader that grapevine"):
+        with self.job(batches(0), end(10)), self.assertWarnsRegex(UserWarning, "steps outside of the first pass"):
             self.join()
             for epoch, _ in enumerate(grapevine.epochs(2)):
                 for _ in self.loader if epoch else range(10):
                     self.optimizer.step()
             grapevine.finish()
+
+    def test_so_do_steps_in_a_second_pass_but_not_one_for_the_gradients_that_are_left(self):
+        def train(more):
+            self.join()
+            for _ in grapevine.epochs(1):
+                for _ in self.loader:
+                    self.optimizer.step()
+                for _ in itertools.islice(self.loader, more):
+                    self.optimizer.step()
+            grapevine.finish()
+
+        with self.job(batches(0), end(10)):
+            train(more=1)
+        with self.job(batches(0), end(10)), self.assertWarnsRegex(UserWarning, "steps outside of the first pass"):
+            train(more=9)
 
     def test_in_a_job_it_counts_the_steps_of_all_workers(self):
         with self.job(batches(0, 2, 5, 6, 12, 24), end(25)) as sidecar:

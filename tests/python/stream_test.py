@@ -19,6 +19,7 @@ import grapevine
 import grapevine.transformers
 from fake_sidecar import FakeSidecar, SidecarTest, batches, end
 from grapevine import _job
+from grapevine._compat.datasets import selection_digest
 from grapevine._weights.state import read_state
 
 
@@ -258,6 +259,14 @@ class DatasetsTest(StreamTest):
         self.train(loader(), [3010], 2, state)
         self.assertLess(pathlib.Path("read").stat().st_size, 400)
         self.check_warnings("lacks the samples of its shuffle buffer")
+
+    def test_a_table_has_another_digest_in_another_order_but_not_with_other_paths(self):
+        def table(texts, folder):
+            return datasets.Dataset.from_dict({"text": texts, "file": [f"/{folder}/{each}" for each in texts]})
+
+        own = table(["a", "b", "c"], "here")
+        others = table(["a", "b", "c"], "there"), table(["b", "a", "c"], "here"), own.select([0, 2, 1])
+        self.assertEqual([selection_digest(each) == selection_digest(own) for each in others], [True, False, False])
 
     def test_own_shards_are_shuffled_together(self):
         loader = DataLoader(self.counting(600, 60).shuffle(seed=1, buffer_size=200), 20, collate_fn=numbers_of)

@@ -36,11 +36,21 @@ def _selections(part: Any, depth: int) -> Iterator[Any]:
         indices = indices.column(0).to_numpy()
     if isinstance(indices, (list, range, torch.Tensor)) or type(indices).__name__ == "ndarray":
         yield [int(each) for each in indices[:_SAMPLED] if _is_index(each)]
+    if type(own.get("_data")).__module__ == "datasets.table":  # in memory, or mapped into it
+        first = (column[0] for column in own["_data"].slice(0, 1).to_pydict().values())
+        yield [each for each in first if _is_portable(each)]
     if type(part) is TensorDataset:  # floating-point numbers may be rounded differently on other nodes
         yield [each[:_SAMPLED].flatten()[:_SAMPLED].tolist() for each in part.tensors
                if type(each) is torch.Tensor and each.layout == torch.strided and each.dtype == torch.int64]
     for inner in (part.datasets if type(part) is ConcatDataset else [own.get("dataset")]) if depth else ():
         yield from _selections(inner, depth - 1) if inner is not None else ()
+
+
+def _is_portable(value: Any) -> bool:
+    """Whether it is the same on all nodes, unlike a path or a computed float."""
+    if isinstance(value, list):
+        return all(isinstance(each, int) for each in value)
+    return isinstance(value, int) or isinstance(value, str) and "/" not in value
 
 
 def _is_index(value: Any) -> bool:

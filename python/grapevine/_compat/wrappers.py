@@ -106,10 +106,10 @@ def replace_loader(batches: Any, change: Callable[[DataLoader[Any], Any], DataLo
 
 def redirect(loader: Any, batches: Callable[[], Iterator[Any]], length: Callable[[], int] | None = None,
              assign: Callable[[Any, str, Any], None] = force,
-             is_last: Callable[[], bool] = lambda: False) -> DataLoader[Any]:
+             is_last: Callable[[int], bool] = lambda _: False) -> DataLoader[Any]:
     """Makes a DataLoader of any class yield other batches, and returns it. Libraries still recognise its class.
 
-    `is_last`: whether the batch that the script has is the last of its pass.
+    `is_last`: whether the script's batch ends an epoch that is no multiple of so many batches.
     """
     def iterate(self: Any) -> Iterator[Any]:
         return _as_prepared(batches(), vars(self)[_PREPARED], is_last) if _PREPARED in vars(self) else batches()
@@ -131,15 +131,15 @@ class _Pass:
 
     remainder = -1
 
-    def __init__(self, state: Any, is_last: Callable[[], bool]) -> None:
+    def __init__(self, state: Any, is_last: Callable[[int], bool]) -> None:
         self._state, self._is_last = state, is_last
 
     @property
     def end_of_dataloader(self) -> bool:
-        return bool(self._state.num_steps > 1 and self._is_last())
+        return self._is_last(self._state.num_steps)
 
 
-def _as_prepared(batches: Iterator[Any], to_device: bool, is_last: Callable[[], bool]) -> Iterator[Any]:
+def _as_prepared(batches: Iterator[Any], to_device: bool, is_last: Callable[[int], bool]) -> Iterator[Any]:
     from accelerate.state import GradientState, PartialState
     from accelerate.utils import send_to_device
 

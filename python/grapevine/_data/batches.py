@@ -12,7 +12,7 @@ from .._sidecar.protocol import MOST_DRAWS, Message
 from .._types import Unsupported
 from .._weights.replica import Replica
 from .order import Order
-from .plan import Draw, Plan
+from .plan import Draw, Plan, batches_in
 from .randomness import seed_for_this_worker
 from .stream import Stream
 
@@ -57,7 +57,7 @@ class Batches:
         self.done = 0  # draws of the sidecar that are done and not reported yet
         self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
         self.extra = False  # it has got that batch, which does not count as progress
-        self.leased = False  # the job counts the batch that was delivered last
+        self.last = Draw(0, 0, False, [])  # that was delivered
         self._skipped_to = 0, 0  # an epoch, and a position in it
         self._extra_draws: list[Draw] = []
         self._drawn: deque[Draw] = deque()
@@ -137,15 +137,11 @@ class Batches:
         """Whether the batch that `peek` has found is one for this worker's epoch."""
         return bool(self._drawn) and not self.over and self._drawn[0].epoch <= self.epoch
 
-    def ends_epoch(self) -> bool:
-        """Whether this worker has no more batches in its epoch. Waits until that is known."""
-        if self.has_prepared():
-            return self.over
-        draw = self.peek(wait=True)
-        return self.over or draw is None or draw.epoch > self.epoch
-
-    def is_last_of_pass(self) -> bool:
-        return self.in_pass and self.ends_epoch()
+    def ends_short_step(self, accumulated: int) -> bool:
+        """Whether the script has the last batch of an epoch whose last step has fewer batches than the others."""
+        draw = self.last
+        return (self.in_pass and not self.extra and self.plan.batches % accumulated > 0 and draw.leased
+                and batches_in(self.plan.samples - draw.position, self.plan.batch_size) <= self.plan.parts)
 
     def epochs_begun(self) -> int:
         """The epochs that `done_by_job` amounts to, rounded up."""
@@ -231,7 +227,7 @@ class Batches:
         self._delivered += 1
         self._completed += draw.last
         self.taken += 1
-        self.leased, self.needs_batch, self.held_seconds = draw.leased, False, 0.0
+        self.last, self.needs_batch, self.held_seconds = draw, False, 0.0
         return True
 
     def _start(self) -> bool:

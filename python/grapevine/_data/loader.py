@@ -222,7 +222,7 @@ def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any
     whole = functools.partial(DataLoader.__iter__, loader)
     source = _sampled(assigned, loader, whole, own_samples)
     return redirect(loader, lambda: assigned.iterate(source, whole),
-                    lambda: count if awaits_prepare(loader) else plan.batches, is_last=assigned.is_last_of_pass)
+                    lambda: count if awaits_prepare(loader) else plan.batches, is_last=assigned.ends_short_step)
 
 
 def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Iterable[Any]:
@@ -235,7 +235,7 @@ def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Itera
         assigned.set_plan(plan_of(read, batch_size, count), own.generator)
         source = _assign_to(assigned, loader if read is own else read, continues=True)
         return redirect(loader, lambda: assigned.iterate(source, plain.__iter__), plain.__len__,
-                        is_last=assigned.is_last_of_pass)
+                        is_last=assigned.ends_short_step)
 
     if (loader := replace_loader(batches, changed_copy)) is not None:
         return loader

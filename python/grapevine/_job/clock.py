@@ -75,7 +75,10 @@ class Clock:
 
     def ends_epoch(self) -> bool:
         """Whether this worker has no more batches in its epoch. Waits until that is known."""
-        return self._batches.ends_epoch()
+        if self._batches.has_prepared():
+            return self.over
+        draw = self._batches.peek(wait=True)
+        return self.over or draw is None or draw.epoch > self._batches.epoch
 
     def rewind(self) -> bool:
         """True once after a state was loaded. `step` is then the one before the job's, so that this is due again."""

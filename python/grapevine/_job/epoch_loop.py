@@ -34,7 +34,7 @@ class EpochLoop:
         self._answer: bool | None = None  # of the last `turn` in this epoch
         self._asked = False  # this rank has called `turn`
         self._all_ranks_ask = False  # as of the last epoch
-        self._steps = 0  # of all optimisers
+        self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         if connection.settings.get("wait_for_turns", True):
             batches.is_held = self._waits_for_chief
@@ -109,15 +109,17 @@ class EpochLoop:
         if chief.takes_turns and chief.active and (self._schedules.repeats or not self._batches.has_batch()):
             with self._connection.uninterrupted():
                 self._replica.sync.fetch()  # which a step would do
-        self._batches.needs_batch, passes, steps = True, self._batches.passes, self._steps
+        self._batches.needs_batch, self._uncounted, passes = True, 0, self._batches.passes
         try:
             yield epoch
         finally:
             self._batches.needs_batch = self._batches.extra = False
-        if self._steps > steps + 1 and self._batches.passes == passes:
-            self._connection.warn("LoaderNotUsed", "the script has trained for an epoch without the loader that "
-                                  "grapevine has returned, so each worker has trained on all batches, and the job has "
-                                  "counted none; do not build another loader from it")
+        if self._uncounted > len(self._replica.optimizers) and (self._connection.had_peers
+                                                                or self._batches.passes == passes):
+            self._connection.warn("StepsNotCounted", "the script makes steps outside of the first pass over the loader "
+                                  "that grapevine has returned, so each worker makes all of them, and the job counts "
+                                  "none; train in one `for batch in loader` in each epoch, which has fewer batches "
+                                  "than len(loader)")
         # A script may call `turn` on rank 0 only.
         asked, answer = group.agree([self._asked, self._answer])
         chief.takes_turns |= bool(asked)
@@ -148,10 +150,10 @@ class EpochLoop:
 
     def note_step(self) -> None:
         """With several optimisers, only the first step after a batch counts."""
-        self._steps += 1
+        self._uncounted += not self._batches.in_pass
         if self.running and self._stepped_at != (now := (self._batches.passes, self._batches.taken)):
             self._stepped_at = now
-            self._advance(own=int(self._batches.leased and not self._batches.extra))
+            self._advance(own=int(self._batches.last.leased and not self._batches.extra))
 
     def _advance(self, own: int) -> None:
         if self._clock.rewind():

@@ -112,30 +112,37 @@ class StateMasters:
                                          if before.get(key, now) != now)
 
 
-def pair_separate_masters(models: list[torch.nn.Module], optimizers: list[Any]) -> dict[torch.Tensor, torch.Tensor]:
-    """By parameter, the tensors that optimisers update in its place, and that the script copies into the model.
+def outside_of(models: list[torch.nn.Module],
+               optimizers: list[Any]) -> tuple[dict[torch.Tensor, torch.Tensor], list[torch.Tensor]]:
+    """The tensors that optimisers update and the models lack: master weights by their parameter, and all others.
 
-    They are recognised by their values. Those with equal values are paired in order: see `check_pairs`.
+    Master weights are recognised by their values. Those with equal values are paired in order: see `check_pairs`.
     """
     own = dict.fromkeys(each for model in models for each in model.parameters())
     updated = dict.fromkeys(each for optimizer in optimizers for each in parameters(optimizer))
     free = [each for each in own if each not in updated and each.requires_grad]
     pairs: dict[torch.Tensor, torch.Tensor] = {}
-    strays = 0
+    strays = []
     for master in (each for each in updated if each.requires_grad and each not in own):
         number = next((number for number, each in enumerate(free)
                        if master.device == each.device and rounds_to(master, each)), None)
         if number is None:
-            strays += 1
+            strays.append(master)
         else:
             pairs[free.pop(number)] = master
     if all(master.dtype == each.dtype for each, master in pairs.items()):  # such as a copy of the model
-        strays += len(pairs)
+        return {}, [each for each in updated if each.requires_grad and each not in own]
+    return pairs, strays
+
+
+def pair_separate_masters(models: list[torch.nn.Module], optimizers: list[Any]) -> dict[torch.Tensor, torch.Tensor]:
+    """By parameter, the tensors that optimisers update in its place, and that the script copies into the model."""
+    pairs, strays = outside_of(models, optimizers)
     if strays:
-        raise Unsupported(f"the optimizer updates {strays} tensors that belong to no model passed to join(), so they "
-                          "would not be averaged; pass all models in a list, and make a single tensor an nn.Parameter "
-                          "in an nn.ParameterList. If they are master weights, each must have the shape, the device "
-                          "and the values of one parameter")
+        raise Unsupported(f"the optimizer updates {len(strays)} tensors that belong to no model passed to join(), so "
+                          "they would not be averaged; pass all models in a list, and make a single tensor an "
+                          "nn.Parameter in an nn.ParameterList. If they are master weights, each must have the shape, "
+                          "the device and the values of one parameter")
     return pairs
 
 

@@ -4,6 +4,7 @@ import os
 from collections.abc import Callable
 from typing import Any
 
+import torch
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
 from .._compat.torch import never_compiled
@@ -13,6 +14,7 @@ from .._job.clock import Clock, Steps
 from .._job.schedules import Schedules
 from .._job.settings import Values
 from .._job.worker import Worker
+from .._optimizers.masters import outside_of
 from .._optimizers.probe import parameters
 from .._types import Options
 
@@ -25,6 +27,12 @@ def connect() -> Worker:
     os.environ.setdefault("WANDB_RUN_ID", worker.connection.job)  # every chief logs to the same run
     os.environ.setdefault("WANDB_RESUME", "allow")
     return worker
+
+
+def _further_parameters(models: list[Any], optimizers: list[Any]) -> list[torch.nn.Module]:
+    """Those of a loss, for example. A framework's script has no call in which it could name their module."""
+    found = [each for each in outside_of(models, optimizers)[1] if isinstance(each, torch.nn.Parameter)]
+    return [torch.nn.ParameterList(found)] if found else []
 
 
 class Loop(Clock):
@@ -42,7 +50,7 @@ class Loop(Clock):
         worker.batches.set_plan(plan_of(loader, batch_size, steps.batches)._replace(
             total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch, together=together))
         lease_in_place(worker.batches, loader)
-        worker.join(models, optimizers, carry, options)
+        worker.join([*models, *_further_parameters(models, optimizers)], optimizers, carry, options)
         worker.begin(-(-total // steps.batches), self, extras, hyperparameters)
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
