@@ -1,8 +1,8 @@
 """Tests turn(), the step and the warnings of a loop over epochs exactly: outside a job, and against a fake sidecar."""
 
 import contextlib
-import pickle
 import itertools
+import pickle
 import unittest
 import warnings
 from unittest import mock

@@ -149,7 +149,8 @@ class Batches:
 
     def done_by_job(self) -> int:
         """The batches that all workers together have done, as far as this one knows."""
-        known = round(self._job_epochs * self.plan.batches) + self._since_message
+        skipped = self.plan.before if self._skipped_to[1] else 0  # the coordinator may not have heard of them yet
+        known = max(round(self._job_epochs * self.plan.batches), skipped) + self._since_message
         return min(known, self.plan.total or self.epochs * self.plan.batches)
 
     def iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
