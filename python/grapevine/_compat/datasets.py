@@ -33,7 +33,7 @@ def _selections(part: Any, depth: int) -> Iterator[Any]:
     own = getattr(part, "__dict__", {})
     indices: Any = own.get("indices", own.get("_indices"))
     if type(indices).__module__ == "datasets.table":
-        indices = indices.column(0).to_numpy()
+        indices = indices.slice(0, _SAMPLED).column(0).to_numpy()
     if isinstance(indices, (list, range, torch.Tensor)) or type(indices).__name__ == "ndarray":
         yield [int(each) for each in indices[:_SAMPLED] if _is_index(each)]
     if type(own.get("_data")).__module__ == "datasets.table":  # in memory, or mapped into it

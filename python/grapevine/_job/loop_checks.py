@@ -53,9 +53,9 @@ class RateCheck:
         self._changed_in = 0  # the last epoch in which a rate was new
 
     def before_step(self, optimizer: torch.optim.Optimizer) -> None:
-        batches, chief, now = self._batches, self._chief, _rates(optimizer)
-        if not batches.in_pass:
+        if not self._batches.in_pass:
             return
+        batches, chief, now = self._batches, self._chief, _rates(optimizer)
         passes, changes, rates = self._last.get(id(optimizer), (0, -1, []))
         if rates != now:
             self._changed_in = batches.epoch

@@ -121,9 +121,10 @@ def outside_of(models: list[torch.nn.Module],
     own = dict.fromkeys(each for model in models for each in model.parameters())
     updated = dict.fromkeys(each for optimizer in optimizers for each in parameters(optimizer))
     free = [each for each in own if each not in updated and each.requires_grad]
+    outside = [each for each in updated if each.requires_grad and each not in own]
     pairs: dict[torch.Tensor, torch.Tensor] = {}
     strays = []
-    for master in (each for each in updated if each.requires_grad and each not in own):
+    for master in outside:
         number = next((number for number, each in enumerate(free)
                        if master.device == each.device and rounds_to(master, each)), None)
         if number is None:
@@ -131,7 +132,7 @@ def outside_of(models: list[torch.nn.Module],
         else:
             pairs[free.pop(number)] = master
     if all(master.dtype == each.dtype for each, master in pairs.items()):  # such as a copy of the model
-        return {}, [each for each in updated if each.requires_grad and each not in own]
+        return {}, outside
     return pairs, strays
 
 

@@ -78,7 +78,9 @@ class Training(TrainerCallback):
         passed, self._stepped = range(self._stepped + 1, now), max(self._stepped, now)
         self._repeats.note_batch()
         for state.global_step in passed:
-            self._call("on_optimizer_step", list(filter(_only_follows_steps, self._handler.callbacks)))
+            if not (callbacks := list(filter(_only_follows_steps, self._handler.callbacks))):
+                break
+            self._call("on_optimizer_step", callbacks)
         state.global_step = now
         return self._call("on_optimizer_step", self._handler.callbacks, own=True)
 

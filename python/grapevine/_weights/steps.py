@@ -111,6 +111,7 @@ class UnreportedSteps:
         self._norms: list[float] = []  # of the trained tensors, at the last check
         self._uses = 0  # of the shared buffer, at the last check
         self._changes = 0  # checks in a row that have found one
+        self._reported = False  # after which it no longer waits for a GPU to measure
 
     def note_step(self) -> None:
         self._batches, self._norms = 0, []
@@ -118,7 +119,7 @@ class UnreportedSteps:
     def note_batch(self, uses: int) -> None:
         """`uses`: see `SharedBuffer.uses`. Changes from other workers do not count."""
         self._batches += 1
-        if self._batches % _BATCHES:
+        if self._batches % _BATCHES or self._reported:
             return
         before, self._norms = self._norms, self._measure()
         changed = sum(old != new for old, new in zip(before, self._norms, strict=False))
@@ -139,4 +140,5 @@ class UnreportedSteps:
         found = "the weights keep changing, but optimizer.step() does not run, so this worker does not exchange them"
         if any(issubclass(type(each), torch.cuda.CUDAGraph) for each in gc.get_objects()):
             raise Unsupported(f"{found}; call grapevine.stepped() after each replay of a CUDA graph with a step")
+        self._reported = True
         self._warn("StepsNotReported", f"{found}; call grapevine.stepped() after each update of the weights")
