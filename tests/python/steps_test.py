@@ -101,6 +101,13 @@ class Test(SidecarTest):
         self.assertEqual(warnings_of(range(200), lambda own, _: 3 * (own % 5 == 0)), [])
         self.assertEqual(warnings_of(range(0, 400, 2), lambda *_: True), [])
 
+    def test_an_iteration_without_an_optimizer_step_is_reported_before_the_next_one(self):
+        with self.job(batches(0, 1, 2), end(3)[:1]) as sidecar, mock.patch.object(sidecar, "send", wraps=sidecar.send):
+            grapevine.join(self.model, self.optimizer)
+            list(grapevine.steps(3))
+            sent = [each.args[0] for each in sidecar.send.call_args_list]
+        self.assertEqual([each["done"] for each in sent if each["kind"] == "next" and not each["wait"]], [0, 1, 1, 1])
+
     def test_nothing_is_due_on_other_workers(self):
         due = []
         with self.job(batches(0, 10, 25, chief=False), end(40, chief=False, finalizes=False), member=2):

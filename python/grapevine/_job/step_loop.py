@@ -55,4 +55,5 @@ class StepLoop:
         step = chief.next_step()
         self._step = step if chief.has_work() else _near_end(step, draw, clock.steps.total - 1)
         yield self._step
+        self._batches.note_step()  # also without an optimiser's step, as while a replay buffer is filled
         chief.publish()
