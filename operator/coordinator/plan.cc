@@ -45,6 +45,13 @@ int64_t InBatchesOf(const api::Batching& job, const topology::v1::Built& built, 
   return batches / per_epoch * jobs_per_epoch + std::min(rest, jobs_per_epoch);
 }
 
+// The number that release 0.4.0's Python package sends for so many batches: it leaves out the short
+// last batch of each data epoch.
+int64_t WithoutShortBatches(const api::Batching& batching, int64_t batches) {
+  const int64_t per_epoch = progress::BatchesPerEpoch(batching);
+  return batches / per_epoch * (batching.samples / batching.batch_size) + batches % per_epoch;
+}
+
 std::string WhyOutOfBounds(const topology::v1::Built& built) {
   const topology::v1::Script& script = built.script();
   const int64_t fewest = script.batch_size() == 1 ? 1 : kFewestSamples;
@@ -84,8 +91,10 @@ std::string WhyOtherScript(const topology::v1::Built& built, const progress::Led
     return fmt::format("the script trains {} epochs, the job {}", script.data_epochs(),
                        plan.data_epochs);
   }
-  // Exactly, since a new coordinator takes the number from any member.
-  if (InBatchesOf(plan.batching(), built, script.batches()) != plan.batches) {
+  // No other difference is allowed, since a new coordinator takes the number from any member.
+  const int64_t own = InBatchesOf(plan.batching(), built, script.batches());
+  const auto [fewer, more] = std::minmax(own, plan.batches);
+  if (fewer != more && fewer != WithoutShortBatches(plan.batching(), more)) {
     return fmt::format(
         "the script trains on {} batches of {} samples, the job on {} of {}; if workers differ in "
         "size, give a number of epochs instead of steps",

@@ -94,6 +94,22 @@ TEST(Plan, RefusesOtherDataAndOtherTotalsWhateverTheBatchSize) {
   EXPECT_THAT(WhyUnlike(built, &plan), HasSubstr("batches of 4 samples, the job's of 10"));
 }
 
+TEST(Plan, AcceptsScriptsThatCountWithAndWithoutShortBatchesInEitherOrder) {
+  const auto with = [](int64_t batches) {
+    topology::v1::Built built = Built(batches, 0);
+    built.set_samples(105);  // 11 batches in an epoch
+    return built;
+  };
+  for (const auto& [first, second] : {std::pair(25, 23), std::pair(23, 25), std::pair(22, 20)}) {
+    const progress::LedgerOptions plan = ScriptsPlan(with(first));
+    EXPECT_EQ(WhyUnlike(with(second), &plan), "") << first << " and " << second;
+  }
+  const progress::LedgerOptions plan = ScriptsPlan(with(25));
+  for (const int64_t other : {0, 22, 24, 26}) {
+    EXPECT_THAT(WhyUnlike(with(other), &plan), HasSubstr("the job on 25")) << other;
+  }
+}
+
 TEST(Plan, KeepsTheBatchesThatProgressIsCountedIn) {
   topology::v1::Built built = Cutting(4, 60, 30);
   *built.mutable_checkpoint()->mutable_progress()->mutable_batching() = ToProto({100, 10});
