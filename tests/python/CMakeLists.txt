@@ -14,8 +14,8 @@ function(python_test name)
   endif()
   set(labels python)
   set(quick arguments buffer chief children compat epochs examples frozen import joining layers master_weights order
-    passes recovery repeats schedules sigterm stage step_rates steps submit_folder submit_start sync tensors turns
-    wheel)
+    passes recovery repeats saves schedules sigterm stage step_rates steps submit_folder submit_start sync tensors
+    turns wheel)
   list(TRANSFORM quick APPEND _test)
   if(NOT name IN_LIST quick)
     list(APPEND labels slow)

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import os
 import pathlib
 import sys
 import time
@@ -200,6 +201,23 @@ def intercept_scheduler_steps(handle: Callable[[Any, Callable[[], None], bool], 
         kinds += (each for each in kind.__subclasses__() if each not in kinds)
         if "step" in vars(kind):
             patch(kind, "step", intercepted(kind.step))
+
+
+def around_saves(around: Callable[[str], contextlib.AbstractContextManager[None]]) -> None:
+    """Enters `around(path)` whenever PyTorch or safetensors saves to a path, until the job ends."""
+    def watched(save: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(save)
+        def call(*args: Any, **kwargs: Any) -> Any:
+            path = args[1] if len(args) > 1 else kwargs.get("f")
+            with around(os.fsdecode(path)) if isinstance(path, (str, os.PathLike)) else contextlib.nullcontext():
+                return save(*args, **kwargs)
+
+        return call
+
+    # Libraries import safetensors' save_file by its name, so the function that it calls is replaced.
+    for module, name in ((torch, "save"), (sys.modules.get("safetensors.torch"), "serialize_file")):
+        if hasattr(module, name):
+            patch(module, name, watched(getattr(module, name)))
 
 
 def wait_for_gloo() -> None:

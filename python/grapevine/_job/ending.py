@@ -18,6 +18,7 @@ from .._sidecar.protocol import Message
 from .._weights.replica import Replica
 from . import launcher
 from .recovery import Recovery
+from .saves import SaveCheck
 
 
 def _whole_job_stops() -> bool:
@@ -34,9 +35,11 @@ def _whole_job_stops() -> bool:
 
 
 class Ending:
-    def __init__(self, connection: Connection, replica: Replica, batches: Batches, recovery: Recovery) -> None:
+    def __init__(self, connection: Connection, replica: Replica, batches: Batches, recovery: Recovery,
+                 saves: SaveCheck) -> None:
         self._connection, self._group, self._replica, self._batches = connection, connection.group, replica, batches
         self._recovery = recovery
+        self._saves = saves
         self._finished = self._submitted = self._exiting = False
         self._handles_sigterm = (threading.current_thread() is threading.main_thread()
                                  and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL)
@@ -49,6 +52,7 @@ class Ending:
         self._finished = True
         self._connection.activity.enter(Place.OTHER)
         self._replica.check_at_end()
+        self._saves.check_last()
         self._batches.finish()
         self._group.wait_for("finalize")
         self._replica.sync.buffer.take()

@@ -26,6 +26,7 @@ from .ending import Ending
 from .epoch_loop import EpochLoop
 from .loop_checks import AccumulationCheck, RateCheck, RemainderCheck, WatchedStatus
 from .recovery import Recovery
+from .saves import SaveCheck
 from .schedules import EpochSchedules, LoopSchedules, Plateaus
 from .script_chief import ScriptChief
 from .settings import Settings, Values
@@ -44,7 +45,8 @@ class Worker:
         self.batches = Batches(self.connection, self.replica, self._end_iteration)
         self.transfer = StateTransfer(self.connection, self.replica, self.batches, self._on_load)
         self.recovery = Recovery(self.connection, self.replica, self.transfer)
-        self.ending = Ending(self.connection, self.replica, self.batches, self.recovery)
+        self._saves = SaveCheck(self.connection)
+        self.ending = Ending(self.connection, self.replica, self.batches, self.recovery, self._saves)
         self.connection.on("buffer", self._on_buffer)
         self._hooks = StepHooks([], self._before_step, self._after_step)
         self._training_set: Iterable[Any] | None = None
@@ -163,6 +165,7 @@ class Worker:
         replica.begin(plan.batch_size * plan.parts * plan.together, data)
         self._clock, self._statistics = clock, Statistics(connection, replica.models)
         settings.check()
+        torch_compat.around_saves(self._saves.around_save)
         connection.summarize(summary(replica, self.batches, max(connection.replicas, connection.workers)))
         if connection.group.ranks.size > 1:
             connection.group.ask({"kind": "status"})
