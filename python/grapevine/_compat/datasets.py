@@ -1,6 +1,10 @@
 """How a dataset was made, and a copy of one of Hugging Face's iterable datasets that has a position of its own."""
 
 import copy
+import itertools
+import math
+import numbers
+import os
 import sys
 import zlib
 from collections.abc import Iterator
@@ -13,7 +17,8 @@ from torch.utils.data import ConcatDataset, TensorDataset
 # would each end with their shortest source.
 _OF_THE_WHOLE = {"SkipExamplesIterable", "TakeExamplesIterable", "RepeatExamplesIterable",
                  "CyclingMultiSourcesExamplesIterable", "RandomlyCyclingMultiSourcesExamplesIterable"}
-_SAMPLED = 64  # indices of each selection
+_SAMPLED = 64  # entries of each list or array
+_LEVELS = 13.7  # of floats, up to the largest; no integer, so that no round number lies between two levels
 
 
 def selection_digest(*parts: Any) -> int:
@@ -23,38 +28,64 @@ def selection_digest(*parts: Any) -> int:
     """
     try:
         found = [each for part in parts for each in _selections(part, depth=8)]
-    except Exception:  # attributes of these names may be anything
+    except Exception:  # a dataset's attributes may be anything
         return 0
     return zlib.crc32(repr(found).encode()) if found else 0
 
 
 def _selections(part: Any, depth: int) -> Iterator[Any]:
-    """Those of PyTorch's Subset, SubsetRandomSampler and TensorDataset, of Hugging Face and of PyTorch Geometric."""
+    """Those of PyTorch's Subset, of Hugging Face and PyTorch Geometric, and attributes with an entry per sample."""
     own = getattr(part, "__dict__", {})
-    indices: Any = own.get("indices", own.get("_indices"))
+    indices: Any = own.get("_indices")
     if type(indices).__module__ == "datasets.table":
-        indices = indices.slice(0, _SAMPLED).column(0).to_numpy()
-    if isinstance(indices, (list, range, torch.Tensor)) or type(indices).__name__ == "ndarray":
-        yield [int(each) for each in indices[:_SAMPLED] if _is_index(each)]
+        yield indices.slice(0, _SAMPLED).column(0).to_pylist()
     if type(own.get("_data")).__module__ == "datasets.table":  # in memory, or mapped into it
-        first = (column[0] for column in own["_data"].slice(0, 1).to_pydict().values())
-        yield [each for each in first if _is_portable(each)]
-    if type(part) is TensorDataset:  # floating-point numbers may be rounded differently on other nodes
-        yield [each[:_SAMPLED].flatten()[:_SAMPLED].tolist() for each in part.tensors
-               if type(each) is torch.Tensor and each.layout == torch.strided and each.dtype == torch.int64]
+        yield _portable(list(own["_data"].slice(0, 1).to_pydict().values()))
+    columns = (part,) if _is_column(part) else part.tensors if type(part) is TensorDataset else own.values()
+    yield from (_portable(each) for each in columns if _is_column(each) and len(each) == len(part))
     for inner in (part.datasets if type(part) is ConcatDataset else [own.get("dataset")]) if depth else ():
         yield from _selections(inner, depth - 1) if inner is not None else ()
 
 
-def _is_portable(value: Any) -> bool:
-    """Whether it is the same on all nodes, unlike a path or a computed float."""
-    if isinstance(value, list):
-        return all(isinstance(each, int) for each in value)
-    return isinstance(value, int) or isinstance(value, str) and "/" not in value
+def is_array(value: Any) -> bool:
+    kind = type(value)
+    return (kind is torch.Tensor and value.layout == torch.strided and not (value.is_meta or value.is_nested)
+            or (kind.__module__, kind.__name__) == ("numpy", "ndarray"))
 
 
-def _is_index(value: Any) -> bool:
-    return isinstance(value, int) or getattr(value, "ndim", None) == 0 and "int" in str(value.dtype)
+def _is_table(value: Any) -> bool:
+    return type(value).__module__.startswith("pandas") and hasattr(value, "iloc")
+
+
+def _is_column(value: Any) -> bool:
+    return type(value) in (list, tuple, range) or _is_table(value) or is_array(value) and value.ndim > 0
+
+
+def some_values(array: Any) -> list[Any]:
+    """From all over a tensor or a NumPy array. Floats are coarse, since other nodes may round them differently."""
+    size = math.prod(array.shape)
+    places = [each * (size - 1) // (_SAMPLED - 1) for each in range(_SAMPLED if size else 0)]
+    if isinstance(array, torch.Tensor):
+        values = array.detach().take(torch.tensor(places, dtype=torch.int64, device=array.device)).tolist()
+    else:
+        values = array.flat[places].tolist()
+    floats = [each for each in values if type(each) is float and math.isfinite(each)]
+    largest = max(map(abs, floats), default=0) or 1
+    return [round(_LEVELS * each / largest) for each in floats] or [_portable(each, depth=0) for each in values]
+
+
+def _portable(value: Any, depth: int = 3) -> Any:
+    """What is the same on all nodes, unlike a file's folder or a computed float."""
+    if isinstance(value, (str, os.PathLike)):
+        return os.path.basename(value)
+    if is_array(value):
+        return some_values(value) if depth else None
+    if _is_table(value):
+        return _portable(value.iloc[:_SAMPLED].to_numpy().tolist())
+    if type(value) in (list, tuple, range, dict):
+        first = itertools.islice(value.values() if type(value) is dict else value, _SAMPLED if depth == 3 else 8)
+        return [_portable(each, depth - 1) for each in first] if depth else None
+    return int(value) if isinstance(value, numbers.Integral) else None
 
 
 def _is_stage(value: Any) -> bool:

@@ -74,6 +74,10 @@ class Batches:
     def in_pass(self) -> bool:
         return self._pass is not None
 
+    @property
+    def has_loader(self) -> bool:
+        return self.plan.dataset > 0 or self.order is not None or self.stream is not None
+
     def set_plan(self, plan: Plan, generator: torch.Generator | None = None) -> None:
         self.plan, self._generator = plan, generator
 

@@ -6,7 +6,7 @@ import math
 import sys
 import zlib
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 import torch
 
@@ -40,14 +40,22 @@ def chosen(found: Any, *names: str) -> Values:
     return {name: [value.value if isinstance(value, enum.Enum) else value] for name, value in values.items()}
 
 
+class Data(NamedTuple):
+    """What a worker can tell of its training data."""
+
+    selection: int  # see `selection_digest`
+    variables: dict[str, int]  # see `variable_digests`
+    seed: int  # of PyTorch
+
+
 class Settings:
     """A worker gets those of the job with its first state. Only workers of one command and size are compared."""
 
     def __init__(self, connection: Connection, optimizers: Iterable[torch.optim.Optimizer], batch_size: int,
-                 values: Values, selection: int) -> None:
-        """`values`: those of a framework. `selection`: a digest of the training set."""
+                 values: Values, data: Data) -> None:
+        """`values`: those of a framework."""
         self._connection, self._values = connection, dict(values)
-        self._selection = self._selection_of_job = selection
+        self._data = self._data_of_job = data
         for each in optimizers:  # as they were created; the numbers in their groups change during training
             for name, value in floats_in(getattr(each, "defaults", {}), f"{type(each).__name__}.").items():
                 self._values.setdefault(name, []).extend(value)
@@ -55,12 +63,12 @@ class Settings:
         self._of_job: Values = {}
 
     def state_dict(self) -> dict[str, Any]:
-        return {"kind": self._kind, "values": self._values, "selection": self._selection}
+        return {"kind": self._kind, "values": self._values, "data": self._data._asdict()}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         self._of_job = state["values"] if state["kind"] == self._kind else {}
-        if state["kind"] == self._kind:
-            self._selection_of_job = state.get("selection", self._selection)
+        if state["kind"] == self._kind and "data" in state:  # release 0.4 sends none
+            self._data_of_job = Data(**state["data"])
 
     def check(self) -> None:
         """Call it before the first step."""
@@ -69,10 +77,17 @@ class Settings:
                      if job.get(name, own[name]) != own[name]]:
             self._connection.warn("SettingsDiffer", "a worker has other hyperparameters than the job had so far: "
                                   f"{some_of(found)}; if the script draws them at random, seed that")
-        if self._selection != self._selection_of_job:
+        data, of_job = self._data, self._data_of_job
+        if data.selection != of_job.selection:
             self._connection.warn("DatasetsDiffer", "a worker has other training samples or another order of them than "
                                   "the job had so far, so the job may train on samples that the script holds out; "
-                                  "seed what shuffles or splits the dataset")
+                                  "seed what generates, shuffles or splits the dataset")
+        # Where a seeded script differs, it does so on purpose, as with the observations of an environment.
+        if data.seed != of_job.seed and (names := [name for name, digest in data.variables.items()
+                                                   if of_job.variables.get(name, digest) != digest]):
+            self._connection.warn("VariablesDiffer", "the script is not seeded alike in all workers, and they begin "
+                                  f"with different values in {some_of(names)}, so they may train on different data or "
+                                  "on samples that the script holds out; seed the random generators at its start")
 
 
 def _text(values: list[Any]) -> str:

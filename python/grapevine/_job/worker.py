@@ -29,11 +29,12 @@ from .recovery import Recovery
 from .saves import SaveCheck
 from .schedules import EpochSchedules, LoopSchedules, Plateaus
 from .script_chief import ScriptChief
-from .settings import Settings, Values
+from .settings import Data, Settings, Values
 from .statistics import Statistics
 from .step_loop import StepLoop, plan_of_steps
 from .summary import summary
 from .transfer import StateTransfer
+from .variables import variable_digests
 
 
 class Worker:
@@ -158,7 +159,9 @@ class Worker:
         replica.take_settings()
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
-        settings = Settings(connection, replica.optimizers, plan.batch_size, hyperparameters, self.batches.selection)
+        variables = {} if self.batches.has_loader else variable_digests(self.transfer.carry)
+        settings = Settings(connection, replica.optimizers, plan.batch_size, hyperparameters,
+                            Data(self.batches.selection, variables, torch.initial_seed()))
         self.transfer.extras = {"settings": settings, **extras}
         self.recovery.note_healthy()
         data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
