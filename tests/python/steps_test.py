@@ -1,6 +1,9 @@
 """Tests steps(), due() and a loop's start exactly: outside a job, and against a fake sidecar."""
 
+import pathlib
+import runpy
 import unittest
+import uuid
 import warnings
 from unittest import mock
 
@@ -100,6 +103,31 @@ class Test(SidecarTest):
         self.assertEqual(warnings_of(range(200), lambda _, step: step % 4 == 3), [])
         self.assertEqual(warnings_of(range(200), lambda own, _: 3 * (own % 5 == 0)), [])
         self.assertEqual(warnings_of(range(0, 400, 2), lambda *_: True), [])
+
+    def warnings_of_loop(self, numbers, head, body):
+        path = pathlib.Path(f"{uuid.uuid4().hex}.py").absolute()  # Python caches sources by their path
+        path.write_text(f"steps = grapevine.steps(99)\n{head}:\n    optimizer.step()\n    {body}\n")
+        with self.job(batches(*numbers), end(99)[:1]), warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            grapevine.join(self.model, self.optimizer)
+            runpy.run_path(str(path), {"grapevine": grapevine, "optimizer": self.optimizer, "target": mock.Mock(),
+                                       "progress": lambda steps: (each for each in steps)})
+        return [str(each.message).replace(path.name, "FILE") for each in caught]
+
+    def test_a_remainder_in_the_loop_is_named_once_a_number_is_left_out(self):
+        for head, body in (("for step in steps", "if step % 5 == 0: target.update()"),
+                           ("for _, it in enumerate(steps)", "if it > 2 and (it + 1) % 5 == 0: target.update()"),
+                           ("for step in progress(steps)", "target.update(copy=step % 5 == 4)")):
+            with self.subTest(head):
+                (text,) = self.warnings_of_loop([0, 2, 4, 9], head, body)
+                self.assertIn("step % k at FILE:4,", text)
+                self.assertEqual(self.warnings_of_loop([6, 7, 8], head, body), [])
+
+    def test_other_remainders_and_logging_cause_no_warning(self):
+        for body in ("if own % 5 == 0: target.update()", "if step % 5 == 0: target.log(step); target.a.info(step)",
+                     "target.update('%d' % step == '1', [0, 1][step % 2])"):
+            with self.subTest(body):
+                self.assertEqual(self.warnings_of_loop([0, 2, 4, 9], "for own, step in enumerate(steps)", body), [])
 
     def test_an_iteration_without_an_optimizer_step_is_reported_before_the_next_one(self):
         with self.job(batches(0, 1, 2), end(3)[:1]) as sidecar, mock.patch.object(sidecar, "send", wraps=sidecar.send):

@@ -1,8 +1,6 @@
 """Warnings for a hand-written loop that counts steps differently from the job."""
 
-import math
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any
 
 import torch
@@ -14,7 +12,6 @@ from .schedules import LoopSchedules
 from .script_chief import ScriptChief
 
 _ODD_STEPS = 3  # in a row; a GradScaler skips single steps
-_IRREGULAR_STEPS = 16  # of an optimiser, whose numbers do not have one remainder by chance
 
 
 class WatchedStatus(Status):
@@ -75,37 +72,6 @@ class RateCheck:
 
     def note_step(self, optimizer: torch.optim.Optimizer) -> None:
         self._last[id(optimizer)] = self._batches.passes, self._schedules.changes, _rates(optimizer)
-
-
-@dataclass
-class _Steps:
-    """Of one optimiser."""
-
-    number: int  # that the loop had yielded for the last one
-    iterations: int  # of this worker, by then
-    divisor: int = 0  # the greatest common one of the differences between those numbers
-    interval: int = 0  # iterations between the last two
-    irregular: int = 0  # steps whose interval differed from the one before
-
-
-class RemainderCheck:
-    """Warns if a loop over steps trains only where `step % k` has one value, although its numbers have gaps."""
-
-    def __init__(self, warn: Callable[[str, str], None]) -> None:
-        self._warn = warn
-        self._steps: dict[int, _Steps] = {}  # by the optimiser's id()
-
-    def note_step(self, optimizer: torch.optim.Optimizer, number: int, iterations: int) -> None:
-        steps = self._steps.setdefault(id(optimizer), _Steps(number, iterations))
-        if iterations == steps.iterations:  # the first step, or a further one in an iteration
-            return
-        steps.divisor = math.gcd(steps.divisor, number - steps.number)
-        steps.irregular += (interval := iterations - steps.iterations) != steps.interval
-        steps.number, steps.iterations, steps.interval = number, iterations, interval
-        if steps.divisor > 1 and steps.irregular >= _IRREGULAR_STEPS:
-            self._warn("StepsByRemainder", "the script chooses the iterations with an optimizer step by a test such as "
-                       "step % k == 0, but each worker's numbers have gaps, so they come at irregular intervals; test "
-                       "a counter of its own iterations instead")
 
 
 class AccumulationCheck:

@@ -1,6 +1,6 @@
 """A hand-written loop over the job's steps. To the job it is one epoch, with a batch of one sample for each step."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from .._data.batches import Batches, Source
 from .._data.plan import Draw, Plan
@@ -25,14 +25,15 @@ def _near_end(step: int, draw: Draw, last: int) -> int:
 
 
 class StepLoop:
-    def __init__(self, batches: Batches, clock: Clock, chief: ScriptChief) -> None:
-        """Waits until the job's progress is known."""
+    def __init__(self, batches: Batches, clock: Clock, chief: ScriptChief, on_gap: Callable[[], None]) -> None:
+        """Waits until the job's progress is known. `on_gap` is called before a number that leaves others out."""
+        self._on_gap = on_gap
         self._batches, self._clock, self.chief = batches, clock, chief
         batches.begin_epoch(0)
         batches.peek(wait=True)
         clock.step = clock.first - 1
         chief.go_back()
-        self._step = 0  # that the script got last
+        self._step: int | None = None  # that the script got last
 
     @property
     def running(self) -> bool:
@@ -40,7 +41,7 @@ class StepLoop:
 
     @property
     def step(self) -> int:
-        return self._clock.reported if self._clock.over else self._step
+        return self._clock.reported if self._clock.over else self._step or 0
 
     def __iter__(self) -> Iterator[int]:
         return self._batches.iterate(Source(self._next_step), lambda: iter(()))
@@ -53,7 +54,10 @@ class StepLoop:
             chief.go_back()
         clock.advance(1 if draw.leased else 0)  # the job does not count steps that are made without the coordinator
         step = chief.next_step()
-        self._step = step if chief.has_work() else _near_end(step, draw, clock.steps.total - 1)
-        yield self._step
+        step = step if chief.has_work() else _near_end(step, draw, clock.steps.total - 1)
+        if self._step is not None and step > self._step + 1:
+            self._on_gap()
+        self._step = step
+        yield step
         self._batches.note_step()  # also without an optimiser's step, as while a replay buffer is filled
         chief.publish()

@@ -24,8 +24,9 @@ from .._weights.replica import Replica
 from .clock import Clock, Steps
 from .ending import Ending
 from .epoch_loop import EpochLoop
-from .loop_checks import AccumulationCheck, RateCheck, RemainderCheck, WatchedStatus
+from .loop_checks import AccumulationCheck, RateCheck, WatchedStatus
 from .recovery import Recovery
+from .remainders import RemainderCheck
 from .saves import SaveCheck
 from .schedules import EpochSchedules, LoopSchedules, Plateaus
 from .script_chief import ScriptChief
@@ -198,7 +199,7 @@ class Worker:
         checks.check_steps(self._training_set is not None)
         self.batches.set_plan(plan := plan_of_steps(count, start))
         with self._around_loop(1, clock := Clock(self.batches, Steps(plan.total, 1, plan.total), -1)) as (chief, _):
-            self._loop = StepLoop(self.batches, clock, chief)
+            self._loop = StepLoop(self.batches, clock, chief, self._remainders.note_gap)
             yield from self._loop
 
     def due(self, every: int) -> bool:
