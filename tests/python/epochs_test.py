@@ -249,6 +249,22 @@ class StepTest(LoopTest):
         with self.job(batches(0), end(10)), self.assertWarnsRegex(UserWarning, "steps outside of the first pass"):
             train(more=9)
 
+    def test_a_break_causes_a_warning_if_a_later_epoch_gets_the_batches_that_it_has_left(self):
+        def train(epochs, last):
+            self.join()
+            for _ in grapevine.epochs(epochs):
+                for (sample,) in self.loader:
+                    self.optimizer.step()
+                    if sample == last:
+                        break
+
+        with self.job(batches(8, 9, 10), end(20)[:1]):
+            train(epochs=2, last=9)
+        with self.job(batches(0, 1, 2)):
+            train(epochs=1, last=1)
+        with self.job(batches(0, 1, 2), end(20)[:1]), self.assertWarnsRegex(UserWarning, "batches that were left"):
+            train(epochs=2, last=1)
+
     def test_in_a_job_it_counts_the_steps_of_all_workers(self):
         with self.job(batches(0, 2, 5, 6, 12, 24), end(25)) as sidecar:
             self.assertEqual(self.train(max_steps=25), ([1, 3, 4, 7, 12, 24], [4, 12, 24], 25))

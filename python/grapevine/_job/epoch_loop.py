@@ -34,6 +34,7 @@ class EpochLoop:
         self._answer: bool | None = None  # of the last `turn` in this epoch
         self._asked = False  # this rank has called `turn`
         self._all_ranks_ask = False  # as of the last epoch
+        self._left_pass = False  # the script has ended the last epoch inside its pass over the job's batches
         self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         if connection.settings.get("wait_for_turns", True):
@@ -73,6 +74,11 @@ class EpochLoop:
             due = min(last + 1, count - 1) if went_back else last + 1
             if due >= count:
                 return
+            if self._left_pass and draw is not None and draw.epoch < due:
+                self._connection.warn("EpochLeftEarly", "the script leaves its loop over the batches before the end of "
+                                      "an epoch, so its next epoch has the batches that were left, and each worker "
+                                      "makes as many steps as the script alone; for shorter epochs use "
+                                      "grapevine.share(loader, length), and to stop leave the loop over epochs too")
             if state.loaded_schedulers is not None and (not went_back or epoch == batches.epoch):
                 schedules.undo_last_step(state.loaded_schedulers)
             state.loaded_schedulers = None
@@ -114,6 +120,7 @@ class EpochLoop:
             yield epoch
         finally:
             self._batches.needs_batch = self._batches.extra = False
+        self._left_pass = self._batches.training and self._batches.passes > passes
         if self._uncounted > len(self._replica.optimizers) and (self._connection.had_peers
                                                                 or self._batches.passes == passes):
             self._connection.warn("StepsNotCounted", "the script makes steps outside of the first pass over the loader "
