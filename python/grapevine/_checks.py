@@ -53,8 +53,8 @@ def check_loader(dataset: Any, batch_size: int, options: dict[str, Any]) -> None
 
 def check_first_epoch(began: bool, joined: bool, has_batches: bool) -> None:
     if began:
-        raise Error("epochs() or steps() was already called; a job has one training loop, so put all phases into one "
-                    "loop, or start a job for each")
+        raise Unsupported("epochs() or steps() was already called; a job has one training loop, so put all phases into "
+                          "one loop, or start a job for each")
     if not joined:
         raise Error("call grapevine.join(model, optimizer) before the training loop")
     if not has_batches:

@@ -37,6 +37,10 @@ class GossipCallback(TrainerCallback):
     def on_train_begin(self, args: TrainingArguments, state: TrainerState, control: TrainerControl,
                        **kwargs: Any) -> TrainerControl:
         if _job.can_join():
+            if kwargs.get("train_dataloader") is None:
+                raise Unsupported("this Trainer has a training loop of its own, which shows no loader to callbacks; "
+                                  "change that loop like a hand-written one, with grapevine.join() and steps(), and "
+                                  "start the script without `-m grapevine`")
             control = ChiefControl(**vars(control))
             training = Training(self.handler, args, state, control, kwargs, self._options, self._evaluate)
             self.handler.callbacks = [training, *self.handler.callbacks]

@@ -346,6 +346,14 @@ class Test(SidecarTest):
             self.train(evaluate=lambda: 0.5)
         self.assertEqual(sidecar.result, {"accuracy": 0.5})
 
+    def test_a_trainer_with_a_loop_of_its_own_is_refused(self):
+        class Own(transformers.Trainer):
+            def train(self, _):
+                self.callback_handler.on_train_begin(self.args, self.state, self.control)
+
+        with self.job():
+            self.assertRaisesRegex(grapevine.Unsupported, "a training loop of its own", self.train, kind=Own)
+
     def test_a_second_call_of_train_is_refused_after_an_error_and_trains_alone_after_the_job(self):
         with self.job(batches(0, 6)):
             self.assertRaises(InterruptedError, self.train, [Lost(5)], **STEPS)
