@@ -543,7 +543,11 @@ void ScriptTrainer::NoteMerged() {
 }
 
 void ScriptTrainer::AnswerNext() {
-  if (request_->skips && !finished_) return NoteSamples(batches_.Skip(), 0);  // until Finish
+  if (request_->skips && !finished_) {  // until Finish
+    const ScriptBatches::Work skipped = batches_.Skip();
+    MutexLock lock(mutex_);
+    return progress_meter_.SkipSamples(skipped.samples - skipped.unleased);
+  }
   std::optional<json> answer = finished_ ? json::object() : batches_.Answer(*request_);
   if (!answer) return;  // until Wake
   request_.reset();
