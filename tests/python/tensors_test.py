@@ -86,10 +86,10 @@ class Test(ExchangeTest):
         sidecar = self.trained(lambda: self.model[0].weight.data.fill_(7), local_buffers=["*"])
         self.assertEqual(sidecar.sent[:20].tolist(), 20 * [7 + 1])
 
-    def warnings_at_end(self, kind, after_step=lambda: None):
+    def warnings_at_end(self, after_step=lambda: None):
         with self.exchanging(20, change=1e-3, members=2) as sidecar, warnings.catch_warnings():
             warnings.simplefilter("ignore")
-            grapevine.join(self.model, optimizer := kind(self.model.parameters(), lr=0), local_buffers=["*"])
+            grapevine.join(self.model, optimizer := torch.optim.SGD(self.model.parameters(), lr=0), local_buffers=["*"])
             for _ in grapevine.steps(20):
                 step(self.model, optimizer)
                 after_step()
@@ -98,12 +98,15 @@ class Test(ExchangeTest):
 
     def test_zeros_that_other_workers_do_not_keep_cause_a_warning(self):
         weights = self.model[0].weight.data
-        self.assertEqual(self.warnings_at_end(torch.optim.SGD, weights.triu_), ["MasksDiffer"])
+        self.assertEqual(self.warnings_at_end(weights.triu_), ["MasksDiffer"])
         weights.zero_()  # only at the start
-        self.assertEqual(self.warnings_at_end(torch.optim.SGD), [])
+        self.assertEqual(self.warnings_at_end(), [])
 
-    def test_lbfgs_causes_a_warning(self):
-        self.assertEqual(self.warnings_at_end(torch.optim.LBFGS), ["OptimizerNeedsOneWorker"])
+    def test_lbfgs_causes_a_warning_before_its_first_step(self):
+        with self.exchanging(1, members=2) as sidecar, self.assertWarns(UserWarning):
+            grapevine.join(self.model, torch.optim.LBFGS(self.model.parameters()))
+            next(grapevine.steps(1))
+        self.assertEqual(sidecar.warnings, ["OptimizerNeedsOneWorker"])
 
     def test_a_script_without_an_optimizer_is_refused(self):
         with self.exchanging(1), self.assertRaisesRegex(grapevine.Unsupported, "a job needs an optimizer"):

@@ -113,6 +113,9 @@ class Replica:
         self.sync.receive(message["add"])
         if not (message["add"] or message.get("discarded")):
             self._changes.restart()
+        if self._connection.had_peers and any(isinstance(each, torch.optim.LBFGS) for each in self.optimizers):
+            self._connection.warn("OptimizerNeedsOneWorker", "LBFGS estimates the curvature from its own steps, and "
+                                  "exchanges falsify that, so it may diverge; use one worker or another optimizer")
 
     def _follow_plan(self, message: Message) -> None:
         plan = message["plan"]
@@ -196,10 +199,6 @@ class Replica:
         if self._connection.had_peers:
             shards.reshard(shards.fsdp_modules(self.models))
             self._changes.check()
-            if any(isinstance(each, torch.optim.LBFGS) for each in self.optimizers):
-                self._connection.warn("OptimizerNeedsOneWorker", "LBFGS estimates the curvature from its own steps, "
-                                      "and exchanges falsify that, so it may diverge; use one worker or another "
-                                      "optimizer")
             with_copies, unknown = self.optimizer_weights.doubtful()
             for name in with_copies:
                 self._connection.warn("OptimizerMayUndoExchanges", f"{name} keeps a copy of the weights that grapevine "
