@@ -181,7 +181,7 @@ class StepTest(LoopTest):
         seen, due = [], []
         for _ in grapevine.epochs(3, **options):
             for own, _ in enumerate(self.loader, 1):
-                if own % every == 0 or own == len(self.loader):
+                if own % every == 0 or own == 10:
                     self.optimizer.step()
                     seen.append(grapevine.status().step)
                     due += [seen[-1]] * grapevine.due(4)
@@ -264,6 +264,25 @@ class StepTest(LoopTest):
             train(epochs=1, last=1)
         with self.job(batches(0, 1, 2), end(20)[:1]), self.assertWarnsRegex(UserWarning, "batches that were left"):
             train(epochs=2, last=1)
+
+    def test_a_test_for_the_last_batch_causes_a_warning(self):
+        with self.job(batches(0), end(10)[:1]), self.assertWarnsRegex(UserWarning, r"batch at epochs_test.py:\d+,"):
+            self.join()
+            for _ in grapevine.epochs(1):
+                for index, _ in enumerate(self.loader):
+                    if index % 4 == 0 or index + 1 == len(self.loader):
+                        self.optimizer.step()
+
+    def test_other_tests_of_a_length_cause_none(self):
+        with self.job(batches(0), end(10)[:1]) as sidecar:
+            self.join()
+            for epoch in grapevine.epochs(1):
+                for index, batch in enumerate(self.loader):
+                    if len(batch) == 1 and index < len(self.loader) and epoch != len(self.loader) - 1:
+                        self.optimizer.step()
+                    if index == len(self.loader) - 1:
+                        print("last")
+        self.assertEqual(sidecar.warnings, [])
 
     def test_in_a_job_it_counts_the_steps_of_all_workers(self):
         with self.job(batches(0, 2, 5, 6, 12, 24), end(25)) as sidecar:

@@ -11,6 +11,7 @@ from .._weights.replica import Replica
 from .clock import Clock
 from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
+from .source import last_index_tests
 from .transfer import StateTransfer
 
 _LONG_WAIT = 0.5  # seconds; a shorter one may only be for news of the chief
@@ -35,6 +36,7 @@ class EpochLoop:
         self._asked = False  # this rank has called `turn`
         self._all_ranks_ask = False  # as of the last epoch
         self._left_pass = False  # the script has ended the last epoch inside its pass over the job's batches
+        self._has_read_source = False
         self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         if connection.settings.get("wait_for_turns", True):
@@ -154,6 +156,16 @@ class EpochLoop:
         chief = self.chief
         lost = self._left_turns and chief.takes_turns and chief.turn < self._batches.epochs_begun()
         return chief.turn if lost else None
+
+    def end_iteration(self) -> None:
+        """The script comes for its next batch."""
+        if self._has_read_source or not self._connection.had_peers or self._stepped_at[0] != self._batches.passes:
+            return
+        self._has_read_source = True
+        if places := last_index_tests():
+            self._connection.warn("LastBatchByLength", f"the script tests for an epoch's last batch at {places}, but "
+                                  "len(loader) counts the batches of all workers, so that is never true; move the code "
+                                  "behind the loop over the batches, also a step with the gradients that are left")
 
     def note_step(self) -> None:
         """With several optimisers, only the first step after a batch counts."""

@@ -118,6 +118,8 @@ class Worker:
     def _end_iteration(self) -> None:
         self._hooks.forget_failed_steps()
         self.replica.end_iteration()
+        if isinstance(self._loop, EpochLoop):
+            self._loop.end_iteration()
 
     def _on_buffer(self, message: Message) -> None:
         """The sidecar has handed over the buffer. The result is right only in this order."""

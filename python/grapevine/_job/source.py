@@ -1,0 +1,84 @@
+"""Finds tests in the source of the script's `for` statement that is asking for its next element.
+
+They only justify a warning. Each function returns their places, as FILE:LINE, or "" if there is none or no source.
+"""
+
+import ast
+import inspect
+import linecache
+import os
+import re
+import traceback
+from collections.abc import Callable, Iterator
+
+_LOGGING = re.compile(r"print|write|info|debug|log(_\w+)?|add_scalars?|set_postfix|set_description")
+
+
+def remainder_tests() -> str:
+    """Such as `step % k == 0`."""
+    def matches(test: ast.Compare, _: str, element: str) -> bool:
+        return isinstance(test.left, ast.BinOp) and isinstance(test.left.op, ast.Mod) and _has(test.left.left, element)
+
+    return _places(matches)
+
+
+def last_index_tests() -> str:
+    """Such as `index == len(loader) - 1`."""
+    def matches(test: ast.Compare, index: str, _: str) -> bool:
+        sides = test.left, test.comparators[0]
+        return isinstance(test.ops[0], ast.Eq) and any(_has(one, index) and _is_length(other)
+                                                       for one, other in (sides, sides[::-1]))
+
+    return _places(matches)
+
+
+def _has(node: ast.AST, name: str) -> bool:
+    return any(isinstance(each, ast.Name) and each.id == name for each in ast.walk(node))
+
+
+def _is_length(node: ast.AST) -> bool:
+    return re.fullmatch(r"len\([\w.]+\)( - 1)?", ast.unparse(node)) is not None
+
+
+def _places(matches: Callable[[ast.Compare, str, str], bool]) -> str:
+    """`matches` also gets the loop's variables: that for the index from `enumerate`, and that for the element."""
+    if (found := _running_loop()) is None:
+        return ""
+    file, loop = found
+    index, element = "", ast.unparse(loop.target)
+    if isinstance(loop.target, ast.Tuple) and "enumerate(" in ast.unparse(loop.iter):
+        index, element = ast.unparse(loop.target.elts[0]), ast.unparse(loop.target.elts[-1])
+    lines = {test.lineno for test in _tests(loop) if matches(test, index, element)}
+    return ", ".join(f"{os.path.basename(file)}:{line}" for line in sorted(lines))
+
+
+def _running_loop() -> tuple[str, ast.For] | None:
+    """A loop that yields its elements to another one, as a progress bar does, is passed over."""
+    for frame, line in traceback.walk_stack(inspect.currentframe()):
+        if frame.f_code.co_flags & inspect.CO_GENERATOR or frame.f_globals.get("__package__") == __package__:
+            continue
+        file = frame.f_code.co_filename
+        try:
+            tree = ast.parse("".join(linecache.getlines(file, frame.f_globals)))
+        except (SyntaxError, ValueError):  # the file may have changed
+            return None
+        for loop in (each for each in ast.walk(tree) if isinstance(each, ast.For)):
+            if loop.lineno <= line <= (loop.iter.end_lineno or 0):
+                return file, loop
+    return None
+
+
+def _tests(loop: ast.For) -> Iterator[ast.Compare]:
+    """Except those under which the script only logs."""
+    nodes: list[ast.AST] = list(loop.body)
+    while nodes:
+        if isinstance(node := nodes.pop(), ast.If) and all(map(_only_logs, node.body + node.orelse)):
+            continue
+        nodes += ast.iter_child_nodes(node)
+        if isinstance(node, ast.Compare):
+            yield node
+
+
+def _only_logs(statement: ast.stmt) -> bool:
+    return (isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call)
+            and _LOGGING.fullmatch(ast.unparse(statement.value.func).rpartition(".")[2]) is not None)
