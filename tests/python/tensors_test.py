@@ -119,7 +119,8 @@ class Test(ExchangeTest):
             kept.copy_(model[0].weight.data)
 
         kept = self.model[0].weight.data.zero_().clone()
-        self.train(self.model, torch.optim.SGD(self.model.parameters(), lr=0), steps, step_and_keep, change=1.0)
+        self.train(self.model, torch.optim.SGD(self.model.parameters(), lr=0), steps, step_and_keep, change=1.0,
+                   members=2)
         return kept.unique().tolist()
 
     def test_a_script_that_sets_the_weights_from_a_copy_of_its_own_gets_the_changes_within_its_steps(self):

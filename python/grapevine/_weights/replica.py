@@ -1,5 +1,6 @@
 """This worker's copy of the model: its optimisers, their steps, and what the sidecar learns of them."""
 
+import contextlib
 import json
 import math
 import time
@@ -98,7 +99,7 @@ class Replica:
         sync = self._sync = WeightSync(
             buffer, options, group,
             lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}), length.take,
-            self._zeros.around_add)
+            lambda: self._zeros.around_add() if self._connection.had_peers else contextlib.nullcontext())
         sync.write()
         text = json.dumps({"tensors": buffer.describe(), **data, "every": math.ceil(min(sync.own_every or 0, 2**31))})
         model = Memory.make(len(text), text.encode())  # it may be too long for a message
@@ -186,7 +187,7 @@ class Replica:
         """The script comes for its next batch."""
         adds = self.sync.adds
         self._exchange()
-        if self.sync.adds != adds:
+        if self.sync.adds != adds and self._connection.had_peers:
             self._overwrites.sample()
 
     def _exchange(self) -> None:
