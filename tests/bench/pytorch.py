@@ -119,6 +119,8 @@ def speed_of_pair(workload, batch, steps):
         scripts = [Script(plain), Script(gossip)]
         # First the one begins, then the other: whoever comes second may have the slower machine.
         turns = [[script.take_turn(steps) for script in scripts[::order]][::order] for order in TURNS // 2 * (1, -1)]
+        for script in scripts:
+            os.kill(script.process, signal.SIGCONT)  # or it could not end
     plain_seconds, job_seconds = map(sum, zip(*turns[2:], strict=True))  # the first turns warm up
     return plain_seconds / job_seconds
 
