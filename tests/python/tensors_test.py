@@ -86,21 +86,29 @@ class Test(ExchangeTest):
         sidecar = self.trained(lambda: self.model[0].weight.data.fill_(7), local_buffers=["*"])
         self.assertEqual(sidecar.sent[:20].tolist(), 20 * [7 + 1])
 
-    def warnings_at_end(self, after_step=lambda: None):
+    def warnings_at_end(self, after_step=lambda sidecar: None):
         with self.exchanging(20, change=1e-3, members=2) as sidecar, warnings.catch_warnings():
             warnings.simplefilter("ignore")
             grapevine.join(self.model, optimizer := torch.optim.SGD(self.model.parameters(), lr=0), local_buffers=["*"])
             for _ in grapevine.steps(20):
                 step(self.model, optimizer)
-                after_step()
+                after_step(sidecar)
             worker().replica.check_at_end()
         return sidecar.warnings
 
     def test_zeros_that_other_workers_do_not_keep_cause_a_warning(self):
         weights = self.model[0].weight.data
-        self.assertEqual(self.warnings_at_end(weights.triu_), ["MasksDiffer"])
+        self.assertEqual(self.warnings_at_end(lambda _: weights.triu_()), ["MasksDiffer"])
         weights.zero_()  # only at the start
         self.assertEqual(self.warnings_at_end(), [])
+
+    def test_so_do_those_of_a_mask_that_begins_late_even_if_the_last_exchanges_bring_nothing(self):
+        def mask(sidecar):
+            if (now := grapevine.status().step) >= 11:
+                self.model[0].weight.data.triu_()
+            sidecar.change *= now < 17
+
+        self.assertEqual(self.warnings_at_end(mask), ["MasksDiffer"])
 
     def test_lbfgs_causes_a_warning_before_its_first_step(self):
         with self.exchanging(1, members=2) as sidecar, self.assertWarns(UserWarning):

@@ -155,7 +155,14 @@ class Batches:
         """The batches that all workers together have done, as far as this one knows."""
         skipped = self.plan.before if self._skipped_to[1] else 0  # the coordinator may not have heard of them yet
         known = max(round(self._job_epochs * self.plan.batches), skipped) + self._since_message
-        return min(known, self.plan.total or self.epochs * self.plan.batches)
+        return min(known, self._total)
+
+    def left_in_job(self) -> int:
+        return self._total - self.done_by_job()
+
+    @property
+    def _total(self) -> int:
+        return self.plan.total or self.epochs * self.plan.batches
 
     def iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         """This worker's batches in its epoch.

@@ -168,7 +168,7 @@ class Worker:
         self.transfer.extras = {"settings": settings, **extras}
         self.recovery.note_healthy()
         data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
-        replica.begin(plan.batch_size * plan.parts * plan.together, data)
+        replica.begin(plan.batch_size * plan.parts * plan.together, data, self.batches.left_in_job)
         self._clock, self._statistics = clock, Statistics(connection, replica.models)
         settings.check()
         torch_compat.around_saves(self._saves.around_save)

@@ -25,6 +25,11 @@ def _sample(slot: Slot) -> torch.Tensor | None:
     return part.take(places // max(len(places) - 1, 1)).float().nan_to_num()
 
 
+def _are_equal(old: torch.Tensor | None, new: torch.Tensor | None) -> bool:
+    """Also if the samples cannot be compared."""
+    return old is None or new is None or old.shape != new.shape or old.equal(new)
+
+
 class Changes:
     """Compares a sample of each tensor with its first values. It looks at this rank's parts only."""
 
@@ -61,35 +66,41 @@ class Changes:
 
 
 class Zeros:
-    """Finds workers that keep different weights at zero, as when each prunes by its own gradients.
+    """Finds zeros that the script sets and exchanges remove, as when each worker prunes by its own gradients.
 
-    Their average has fewer zeros than any of them. It looks at this rank's parts only.
+    It looks at this rank's parts only, and most often at the beginning and at the end of the job.
     """
 
-    def __init__(self, averaged: list[Slot], warn: Callable[[str, str], None]) -> None:
-        self._slots, self._warn = [each for each in averaged if each.trained], warn
+    def __init__(self, averaged: list[Slot], warn: Callable[[str, str], None], left: Callable[[], int]) -> None:
+        """`left`: the batches that the job still has to do."""
+        self._slots, self._warn, self._left = [each for each in averaged if each.trained], warn, left
         self._adds, self._next = 0, 1
+        self._left_at_look = 0
         self._lost: list[dict[str, int]] = []  # at the last two looks: the zeros of each tensor that has lost some
 
     @contextlib.contextmanager
     def around_add(self) -> Iterator[None]:
         """Of other workers' changes. From time to time it waits for a GPU."""
         self._adds += 1
-        if self._adds < self._next:
+        if self._adds < self._next and not 0 < 2 * self._left() <= self._left_at_look:
             yield
             return
-        self._next += min(self._adds, _ADDS_BETWEEN + self._adds // 10)
-        before = {slot: zeros for slot in self._slots if (zeros := _zeros(slot))}
+        self._next = self._adds + min(self._adds, _ADDS_BETWEEN + self._adds // 10)
+        self._left_at_look = self._left()
+        before = {slot: (zeros, _sample(slot)) for slot in self._slots if (zeros := _zeros(slot))}
         yield
-        lost = {slot.name: zeros for slot, zeros in before.items() if _zeros(slot) < (1 - _LOST_ZEROS) * zeros}
+        if before and all(_are_equal(sample, _sample(slot)) for slot, (_, sample) in before.items()):
+            return  # no exchange has taken place, as after the peers' last steps
+        lost = {slot.name: zeros for slot, (zeros, _) in before.items() if _zeros(slot) < (1 - _LOST_ZEROS) * zeros}
         self._lost = [*self._lost[-1:], lost]
 
     def check(self) -> None:
         """At the end. Zeros that have returned since an earlier loss were set by the script."""
         earlier, last = self._lost if len(self._lost) == 2 else ({}, {})
         if names := [name for name, zeros in last.items() if zeros >= earlier.get(name, zeros + 1)]:
-            self._warn("MasksDiffer", f"workers keep different elements of {some_of(names)} at zero, so the final "
-                       "model has fewer zeros than the script sets; apply the mask again before you save the model")
+            self._warn("MasksDiffer", f"exchanges change elements of {some_of(names)} that the script keeps at zero, "
+                       "most of all if workers have different masks, so the final model has fewer zeros than the "
+                       "script sets; apply the mask again before you save the model")
 
 
 def _zeros(slot: Slot) -> int:
@@ -125,7 +136,6 @@ class Overwrites:
         """Before an optimiser changes the weights. Waits for a GPU if there is a sample."""
         if self._samples is None:
             return
-        pairs = list(zip(self._samples, map(_sample, self._slots), strict=True))
-        kept = all(old is None or new is None or old.shape != new.shape or old.equal(new) for old, new in pairs)
+        kept = all(map(_are_equal, self._samples, map(_sample, self._slots)))
         self._in_a_row = 0 if self._group.meet(kept) else self._in_a_row + 1
         self._samples = None

@@ -4,6 +4,7 @@ import contextlib
 import json
 import math
 import time
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -41,7 +42,7 @@ class Replica:
         self._unreported = UnreportedSteps([], connection.warn)
         self._changes = Changes([], [], connection.warn)
         self._overwrites = Overwrites([], connection.group)
-        self._zeros = Zeros([], connection.warn)
+        self._zeros = Zeros([], connection.warn, int)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
         self._length = StepLength([])
@@ -82,8 +83,8 @@ class Replica:
                                     local_buffers=(*own.local_buffers, *settings.get("local_buffers", ())))
         check_local_buffers(self.models, self.options.local_buffers)
 
-    def begin(self, step_samples: int, data: Message) -> None:
-        """Describes the model and the `data` to the job, and waits for the job's weights."""
+    def begin(self, step_samples: int, data: Message, left: Callable[[], int]) -> None:
+        """Describes the model and the `data` to the job, and waits for the job's weights. `left`: see `Zeros`."""
         shards.reshard(shards.fsdp_modules(self.models))
         self.optimizer_weights = OptimizerWeights(self.models, self.optimizers)
         self._resets = [OptimizerReset(each) for each in self.optimizers]
@@ -95,7 +96,7 @@ class Replica:
         frozen = [] if options.exchange_frozen else list(slots(self.models, frozen=True))
         self._changes = Changes(frozen, buffer.slots, self._connection.warn)
         self._overwrites = Overwrites(buffer.slots, group)
-        self._zeros = Zeros(buffer.slots, self._connection.warn)
+        self._zeros = Zeros(buffer.slots, self._connection.warn, left)
         sync = self._sync = WeightSync(
             buffer, options, group,
             lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}), length.take,
