@@ -273,6 +273,25 @@ class StepTest(LoopTest):
                     if index % 4 == 0 or index + 1 == len(self.loader):
                         self.optimizer.step()
 
+    def test_so_does_one_for_certain_steps_of_the_job(self):
+        with self.job(batches(0), end(10)[:1]), self.assertWarnsRegex(UserWarning, r"step at [\w.:]+, [\w.:]+, but"):
+            self.join()
+            for _ in grapevine.epochs(1):
+                for _ in self.loader:
+                    step = grapevine.status().step
+                    if step >= 0:
+                        self.optimizer.step()
+                    if step == 7:
+                        self.optimizer.zero_grad()
+                    if (grapevine.status().step + 1) % 4 == 0:
+                        self.optimizer.zero_grad()
+
+    def test_the_worker_with_the_last_batches_sees_the_last_steps_before_the_coordinator_reports_them(self):
+        played = [{**each, "position": position} for each, position in zip(batches(0, 1, 2, 3), (0, 20, 27, 29),
+                                                                           strict=True)]
+        with self.job(played, end(30)):
+            self.assertEqual(self.train()[0], [1, 12, 24, 28])  # 26 and 29 follow a multiple of 4, which is due
+
     def test_other_tests_of_a_length_cause_none(self):
         with self.job(batches(0), end(10)[:1]) as sidecar:
             self.join()

@@ -31,6 +31,14 @@ def last_multiple(step: int, every: int, after: int = 0) -> int:
     return last if last > after else 0
 
 
+def at_least(position: int, last: int) -> int:
+    """A bound for the job's step while a worker is at this position. It matters near the end, where news is too late.
+
+    The job assigns its work in order, and other workers usually hold no more of it than is left.
+    """
+    return position - (last - position)
+
+
 class Clock:
     """Each loop has one. It is the only place that turns the job's batches into steps."""
 
@@ -89,7 +97,10 @@ class Clock:
 
     def follow(self, own: int) -> None:
         """Like `advance`, for a loop whose epochs may differ from the job's. It stays below the last step."""
-        self.step = max(self.step, min(max(self.reported, self.step + own), self.steps.total - 1))
+        draw, plan, total = self._batches.last, self._batches.plan, self.steps.total
+        in_order = self.steps.made_by(draw.epoch * plan.batches + draw.position // (plan.batch_size * plan.parts) + 1)
+        step = max(self.reported, self.step + own, at_least(in_order, total) if own and draw.leased else 0)
+        self.step = max(self.step, min(step, total - 1))
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         """Updates `step` after `own` steps of this worker.

@@ -11,7 +11,7 @@ from .._weights.replica import Replica
 from .clock import Clock
 from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
-from .source import last_index_tests
+from .source import job_step_tests, last_index_tests
 from .transfer import StateTransfer
 
 _LONG_WAIT = 0.5  # seconds; a shorter one may only be for news of the chief
@@ -166,6 +166,10 @@ class EpochLoop:
             self._connection.warn("LastBatchByLength", f"the script tests for an epoch's last batch at {places}, but "
                                   "len(loader) counts the batches of all workers, so that is never true; move the code "
                                   "behind the loop over the batches, also a step with the gradients that are left")
+        if places := job_step_tests():
+            self._connection.warn("StepsByRemainder", f"the script tests for certain values of status().step at "
+                                  f"{places}, but each worker's numbers have gaps, so it misses some of them; test "
+                                  "with >=, or use grapevine.due(k) for what one worker does")
 
     def note_step(self) -> None:
         """With several optimisers, only the first step after a batch counts."""

@@ -11,44 +11,60 @@ import re
 import traceback
 from collections.abc import Callable, Iterator
 
+_JOB_STEP = "grapevine.status().step"
 _LOGGING = re.compile(r"print|write|info|debug|log(_\w+)?|add_scalars?|set_postfix|set_description")
 
 
 def remainder_tests() -> str:
-    """Such as `step % k == 0`."""
-    def matches(test: ast.Compare, _: str, element: str) -> bool:
-        return isinstance(test.left, ast.BinOp) and isinstance(test.left.op, ast.Mod) and _has(test.left.left, element)
+    """Such as `step % k == 0`, of the loop's element."""
+    return _places(lambda test, loop: _is_remainder(test.left, {_variables(loop)[1]}))
+
+
+def job_step_tests() -> str:
+    """Such as `grapevine.status().step == k`, or a remainder of that, also by way of a variable."""
+    def matches(test: ast.Compare, loop: ast.For) -> bool:
+        assignments = (each for each in ast.walk(loop) if isinstance(each, ast.Assign))
+        names = {_JOB_STEP, *(ast.unparse(each.targets[0]) for each in assignments
+                              if ast.unparse(each.value) == _JOB_STEP)}
+        return _is_remainder(test.left, names) or isinstance(test.ops[0], ast.Eq) and ast.unparse(test.left) in names
 
     return _places(matches)
 
 
 def last_index_tests() -> str:
     """Such as `index == len(loader) - 1`."""
-    def matches(test: ast.Compare, index: str, _: str) -> bool:
-        sides = test.left, test.comparators[0]
+    def matches(test: ast.Compare, loop: ast.For) -> bool:
+        sides, index = (test.left, test.comparators[0]), {_variables(loop)[0]}
         return isinstance(test.ops[0], ast.Eq) and any(_has(one, index) and _is_length(other)
                                                        for one, other in (sides, sides[::-1]))
 
     return _places(matches)
 
 
-def _has(node: ast.AST, name: str) -> bool:
-    return any(isinstance(each, ast.Name) and each.id == name for each in ast.walk(node))
+def _variables(loop: ast.For) -> tuple[str, str]:
+    """That for the index from `enumerate`, or "", and that for the element."""
+    if isinstance(loop.target, ast.Tuple) and "enumerate(" in ast.unparse(loop.iter):
+        return ast.unparse(loop.target.elts[0]), ast.unparse(loop.target.elts[-1])
+    return "", ast.unparse(loop.target)
+
+
+def _has(node: ast.AST, names: set[str]) -> bool:
+    return any(isinstance(each, (ast.Name, ast.Attribute)) and ast.unparse(each) in names for each in ast.walk(node))
+
+
+def _is_remainder(node: ast.AST, names: set[str]) -> bool:
+    return isinstance(node, ast.BinOp) and isinstance(node.op, ast.Mod) and _has(node.left, names)
 
 
 def _is_length(node: ast.AST) -> bool:
     return re.fullmatch(r"len\([\w.]+\)( - 1)?", ast.unparse(node)) is not None
 
 
-def _places(matches: Callable[[ast.Compare, str, str], bool]) -> str:
-    """`matches` also gets the loop's variables: that for the index from `enumerate`, and that for the element."""
+def _places(matches: Callable[[ast.Compare, ast.For], bool]) -> str:
     if (found := _running_loop()) is None:
         return ""
     file, loop = found
-    index, element = "", ast.unparse(loop.target)
-    if isinstance(loop.target, ast.Tuple) and "enumerate(" in ast.unparse(loop.iter):
-        index, element = ast.unparse(loop.target.elts[0]), ast.unparse(loop.target.elts[-1])
-    lines = {test.lineno for test in _tests(loop) if matches(test, index, element)}
+    lines = {test.lineno for test in _tests(loop) if matches(test, loop)}
     return ", ".join(f"{os.path.basename(file)}:{line}" for line in sorted(lines))
 
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 
 from .._data.batches import Batches, Source
 from .._data.plan import Draw, Plan
-from .clock import Clock
+from .clock import Clock, at_least
 from .script_chief import ScriptChief
 
 
@@ -14,14 +14,10 @@ def plan_of_steps(count: int, start: int) -> Plan:
 
 
 def _near_end(step: int, draw: Draw, last: int) -> int:
-    """Corrects the estimated step near the end of the job, so that one worker gets the last number.
-
-    The job assigns steps in order, and other workers usually hold no more of them than are left.
-    """
+    """Corrects the estimated step near the end of the job, so that one worker gets the last number."""
     if draw.leased and draw.position == last:
         return last
-    at_least = draw.position - (last - draw.position) if draw.leased else 0
-    return max(min(max(step, at_least), last - 1), 0)
+    return max(min(max(step, at_least(draw.position, last) if draw.leased else 0), last - 1), 0)
 
 
 class StepLoop:
