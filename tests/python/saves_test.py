@@ -3,6 +3,7 @@
 import io
 import os
 import pathlib
+import pickle
 import unittest
 import warnings
 
@@ -45,6 +46,18 @@ class Test(SidecarTest):
         by_another_worker("own.pt", seconds=1)
         self.assertEqual(self.warnings_of(*2 * [lambda: torch.save(1, "own.pt")], lambda: os.remove("own.pt"),
                                           lambda: torch.save(1, io.BytesIO()), lambda: torch.save(1, os.devnull)), [])
+
+    def test_it_may_do_so_after_it_was_the_chief(self):
+        model = torch.nn.Linear(1, 1)
+        with self.job(batches(0), batches(1, 2, chief=False), end(9, chief=False)[:1]) as sidecar:
+            grapevine.join(model, torch.optim.SGD(model.parameters()))
+            for _ in grapevine.steps(9):
+                torch.save(1, "own.pt")
+        self.assertEqual(sidecar.warnings, [])
+
+    def test_the_function_can_be_sent_to_another_process(self):
+        self.warnings_of(lambda: self.assertIs(pickle.loads(pickle.dumps(torch.save)), torch.save))
+        self.assertEqual(torch.save.__module__, "torch.serialization")
 
     def test_the_chief_may_overwrite_the_files_of_an_earlier_one(self):
         self.assertEqual(self.warnings_of(lambda: by_another_worker("last.pt"), lambda: torch.save(7, "last.pt"),

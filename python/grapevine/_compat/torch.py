@@ -218,6 +218,7 @@ def around_saves(around: Callable[[str], contextlib.AbstractContextManager[None]
     for module, name in ((torch, "save"), (sys.modules.get("safetensors.torch"), "serialize_file")):
         if hasattr(module, name):
             patch(module, name, watched(getattr(module, name)))
+    torch.save.__module__ = "torch"  # where pickle looks for it, if a script saves in another process
 
 
 def wait_for_gloo() -> None:

@@ -25,15 +25,12 @@ class SaveCheck:
 
     @contextlib.contextmanager
     def around_save(self, path: str) -> Iterator[None]:
-        connection = self._connection
-        if connection.role.is_named or not connection.had_peers or os.getpid() != self._process:
-            self._last = None
-            yield
-            return
-        self.check_last()
-        self._check(path := os.path.abspath(path))
+        connection, path = self._connection, os.path.abspath(path)
+        if looks := not connection.role.is_named and connection.had_peers and os.getpid() == self._process:
+            self.check_last()
+            self._check(path)
         yield
-        self._own[path], self._last = _written_at(path), path
+        self._own[path], self._last = _written_at(path), path if looks else None
 
     def check_last(self) -> None:
         """Another worker may have overwritten the file that this one has saved last."""
@@ -46,6 +43,6 @@ class SaveCheck:
                                                  else written > self._began)
         if is_of_another and not self._warned:
             self._warned = True
-            self._connection.warn("FilesOverwritten", f"several workers save {path}, so it has the model of whichever "
+            self._connection.warn("FilesOverwritten", f"several workers save {path}, so it is that of whichever "
                                   "came last; save only on the chief: under grapevine.turn() or grapevine.due(), or in "
                                   "a callback if state.is_world_process_zero or trainer.is_global_zero")
