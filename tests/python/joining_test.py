@@ -7,6 +7,7 @@ import types
 import unittest
 import uuid
 import warnings
+import weakref
 
 import numpy
 import torch
@@ -57,15 +58,43 @@ class Test(SidecarTest):
                 lambda chosen: DataLoader(ConcatDataset([Subset(range(8), numpy.array(chosen))])),
                 lambda chosen: DataLoader(range(8), sampler=SubsetRandomSampler(torch.tensor(chosen))),
                 lambda chosen: DataLoader(TensorDataset(torch.tensor(chosen))),
-                lambda chosen: DataLoader(TensorDataset(torch.tensor(chosen) + 1e-6 * torch.randn(4))),
                 lambda chosen: DataLoader([(torch.ones(2), each) for each in chosen]),
-                lambda chosen: DataLoader(Own(numpy.eye(8)[chosen])),
+                lambda chosen: DataLoader(Own(numpy.eye(8, dtype=int)[chosen])),
+                lambda chosen: DataLoader(Own([20 * [1] + 5 * [each] for each in chosen])),
                 lambda chosen: DataLoader(Own([f"/{uuid.uuid4()}/{each}.png" for each in chosen])),
                 lambda chosen: DataLoader(Own([{"label": numpy.int64(each)} for each in chosen])))):
             with self.subTest(number):
                 state, _, _ = self.train(make([0, 2, 4, 6]))
                 self.assertEqual(self.train(make([0, 2, 4, 6]), state)[2], [])
                 self.assertEqual(self.train(make([0, 2, 5, 6]), state)[2], ["DatasetsDiffer"])
+
+    def test_other_floats_cause_it_only_if_the_script_is_not_seeded(self):
+        def train(seed, values, state=None):
+            torch.manual_seed(seed)
+            return self.train(DataLoader(TensorDataset(torch.tensor(values))), state)
+
+        state, _, _ = train(1, [0.0, 2, 4, 6])
+        self.assertEqual(train(2, [1e-6, 2, 4, 6], state)[2], [])
+        self.assertEqual(train(1, [0.0, 2, 5, 6], state)[2], [])
+        self.assertEqual(train(2, [0.0, 2, 5, 6], state)[2], ["DatasetsDiffer"])
+
+    def test_a_function_keeps_its_variables_as_it_does_alone(self):
+        def deletes():
+            large = torch.ones(9)
+            kept = weakref.ref(large)
+            for _ in grapevine.steps(4):
+                del large
+                self.assertIsNone(kept())
+
+        def records(rate=0.1):
+            config = locals()
+            for _ in grapevine.steps(4):
+                self.assertEqual(config.keys(), {"rate", "self"})
+
+        for main in (deletes, records):
+            with self.subTest(main.__name__), self.job(batches(0), end(4)[:1]):
+                grapevine.join(model := torch.nn.Linear(1, 1), torch.optim.SGD(model.parameters()))
+                main()
 
     def train_by_steps(self, seed, make, state=None):
         """Returns the state and the texts of the warnings."""

@@ -19,7 +19,7 @@ import grapevine
 import grapevine.transformers
 from fake_sidecar import FakeSidecar, SidecarTest, batches, end
 from grapevine import _job
-from grapevine._compat.datasets import selection_digest
+from grapevine._compat.datasets import selection_of
 from grapevine._weights.state import read_state
 
 
@@ -266,7 +266,7 @@ class DatasetsTest(StreamTest):
 
         own = table(["a", "b", "c"], "here")
         others = table(["a", "b", "c"], "there"), table(["b", "a", "c"], "here"), own.select([0, 2, 1])
-        self.assertEqual([selection_digest(each) == selection_digest(own) for each in others], [True, False, False])
+        self.assertEqual([selection_of(each) == selection_of(own) for each in others], [True, False, False])
 
     def test_own_shards_are_shuffled_together(self):
         loader = DataLoader(self.counting(600, 60).shuffle(seed=1, buffer_size=200), 20, collate_fn=numbers_of)

@@ -7,8 +7,8 @@ import numbers
 import os
 import sys
 import zlib
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Iterator, Sized
+from typing import Any, NamedTuple
 
 import torch
 from torch.utils.data import ConcatDataset, TensorDataset
@@ -21,16 +21,27 @@ _SAMPLED = 64  # entries of each list or array
 _LEVELS = 13.7  # of floats, up to the largest; no integer, so that no round number lies between two levels
 
 
-def selection_digest(*parts: Any) -> int:
-    """Of the samples that these datasets and samplers have taken from a larger set; 0 if that cannot be seen.
+class Selection(NamedTuple):
+    """Digests of the samples that datasets and samplers have taken from a larger set; 0 if that cannot be seen."""
+
+    exact: int = 0  # of integers and names
+    with_floats: int = 0  # which each node may have computed, or not yet filled in
+
+
+def selection_of(*parts: Any) -> Selection:
+    """Of these datasets and samplers.
 
     It reads no sample, since that may open files which the loader's processes must not inherit.
     """
     try:
         found = [each for part in parts for each in _selections(part, depth=8)]
     except Exception:  # a dataset's attributes may be anything
-        return 0
-    return zlib.crc32(repr(found).encode()) if found else 0
+        found = []
+    return Selection(*(zlib.crc32(repr(each).encode()) if found else 0 for each in (_without_floats(found), found)))
+
+
+def _without_floats(values: list[Any]) -> list[Any]:
+    return [_without_floats(each) if type(each) is list else each for each in values if type(each) is not float]
 
 
 def _selections(part: Any, depth: int) -> Iterator[Any]:
@@ -42,7 +53,8 @@ def _selections(part: Any, depth: int) -> Iterator[Any]:
     if type(own.get("_data")).__module__ == "datasets.table":  # in memory, or mapped into it
         yield _portable(list(own["_data"].slice(0, 1).to_pydict().values()))
     columns = (part,) if _is_column(part) else part.tensors if type(part) is TensorDataset else own.values()
-    yield from (_portable(each) for each in columns if _is_column(each) and len(each) == len(part))
+    if isinstance(part, Sized):
+        yield from (_portable(each) for each in columns if _is_column(each) and len(each) == len(part))
     for inner in (part.datasets if type(part) is ConcatDataset else [own.get("dataset")]) if depth else ():
         yield from _selections(inner, depth - 1) if inner is not None else ()
 
@@ -71,7 +83,8 @@ def some_values(array: Any) -> list[Any]:
         values = array.flat[places].tolist()
     floats = [each for each in values if type(each) is float and math.isfinite(each)]
     largest = max(map(abs, floats), default=0) or 1
-    return [round(_LEVELS * each / largest) for each in floats] or [_portable(each, depth=0) for each in values]
+    levels = [float(round(_LEVELS * each / largest)) for each in floats]
+    return levels or [_portable(each, depth=0) for each in values if type(each) is not float]
 
 
 def _portable(value: Any, depth: int = 3) -> Any:
@@ -83,8 +96,9 @@ def _portable(value: Any, depth: int = 3) -> Any:
     if _is_table(value):
         return _portable(value.iloc[:_SAMPLED].to_numpy().tolist())
     if type(value) in (list, tuple, range, dict):
-        first = itertools.islice(value.values() if type(value) is dict else value, _SAMPLED if depth == 3 else 8)
-        return [_portable(each, depth - 1) for each in first] if depth else None
+        # Within a sample they come from all over it, since texts often begin with the same tokens.
+        spread = value.values() if type(value) is dict else value if depth == 3 else value[::len(value) // 8 or 1]
+        return [_portable(each, depth - 1) for each in itertools.islice(spread, _SAMPLED)] if depth else None
     return int(value) if isinstance(value, numbers.Integral) else None
 
 

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 import torch
 
+from .._compat.datasets import Selection
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import MOST_DRAWS, Message
 from .._types import Unsupported
@@ -43,7 +44,7 @@ class Batches:
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.order: Order | None = None  # of the script's own sampler
         self.stream: Stream | None = None
-        self.selection = 0  # see `selection_digest`
+        self.selection = Selection()
         self.by_index = False  # the script's batches are the elements of a sequence
         self._generator: torch.Generator | None = None  # with which the script's own loader shuffles
         self.epochs = 0  # of the job

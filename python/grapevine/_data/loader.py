@@ -13,7 +13,7 @@ from torch.utils.data import DataLoader, IterableDataset
 
 from .._checks import check_loader, known_length
 from .._compat import changed, patch
-from .._compat.datasets import selection_digest
+from .._compat.datasets import selection_of
 from .._compat.wrappers import (
     KeptProcesses,
     Unsharded,
@@ -88,7 +88,7 @@ def _sampled(assigned: Batches, loader: Any, batches: Callable[[], Iterator[Any]
     `batches` begins an iteration of `loader`. A pass may take several of them, which share their processes.
     """
     sampler, processes, size = _AssignedSampler(assigned, loader, samples), KeptProcesses(loader), _size(loader)
-    assigned.selection = selection_digest(loader.dataset, loader.sampler)
+    assigned.selection = selection_of(loader.dataset, loader.sampler)
     shield(loader)
 
     def available() -> Iterator[Any]:

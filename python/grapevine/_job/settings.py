@@ -43,7 +43,8 @@ def chosen(found: Any, *names: str) -> Values:
 class Data(NamedTuple):
     """What a worker can tell of its training data."""
 
-    selection: int  # see `selection_digest`
+    selection: int  # see `Selection`
+    selection_with_floats: int
     variables: dict[str, int]  # see `variable_digests`
     seed: int  # of PyTorch
 
@@ -78,16 +79,19 @@ class Settings:
             self._connection.warn("SettingsDiffer", "a worker has other hyperparameters than the job had so far: "
                                   f"{some_of(found)}; if the script draws them at random, seed that")
         data, of_job = self._data, self._data_of_job
-        if data.selection != of_job.selection:
+        unseeded = data.seed != of_job.seed
+        if data.selection != of_job.selection or (unseeded and
+                                                  data.selection_with_floats != of_job.selection_with_floats):
             self._connection.warn("DatasetsDiffer", "a worker has other training samples or another order of them than "
                                   "the job had so far, so the job may train on samples that the script holds out; "
                                   "seed what generates, shuffles or splits the dataset")
         # Where a seeded script differs, it does so on purpose, as with the observations of an environment.
-        if data.seed != of_job.seed and (names := [name for name, digest in data.variables.items()
-                                                   if of_job.variables.get(name, digest) != digest]):
+        if unseeded and (names := [name for name, digest in data.variables.items()
+                                   if of_job.variables.get(name, digest) != digest]):
             self._connection.warn("VariablesDiffer", "the script is not seeded alike in all workers, and they begin "
-                                  f"with different values in {some_of(names)}, so they may train on different data or "
-                                  "on samples that the script holds out; seed the random generators at its start")
+                                  f"with different values in {some_of(names)}, which is harmless for a first batch, "
+                                  "noise or a copy of the weights, but not for generated data or a split; seed the "
+                                  "random generators at the script's start")
 
 
 def _text(values: list[Any]) -> str:

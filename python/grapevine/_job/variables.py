@@ -3,6 +3,7 @@
 import contextlib
 import inspect
 import itertools
+import sys
 import types
 import zlib
 from collections.abc import Iterator
@@ -23,13 +24,24 @@ def variable_digests(carry: list[Any]) -> dict[str, int]:
     frame = inspect.currentframe()
     while frame is not None:
         if frame.f_globals.get("__name__", "").partition(".")[0] != "grapevine":
-            for name, value in list(frame.f_locals.items()):
+            for name, value in _variables(frame).items():
                 with contextlib.suppress(Exception):  # a variable may be anything
                     parts = itertools.islice(_parts(value, _DEPTH, set(map(id, carry))), _MOST_VISITS)
                     if found := [some_values(each) for each in parts if is_array(each)]:
                         digests.setdefault(name, zlib.crc32(repr(found).encode()))
         frame = frame.f_back
     return digests
+
+
+def _variables(frame: types.FrameType) -> dict[str, Any]:
+    if sys.version_info >= (3, 13) or not frame.f_code.co_flags & inspect.CO_OPTIMIZED:
+        return dict(frame.f_locals)
+    # Reading a function's variables updates the dict that `locals()` has returned, which then keeps them in memory.
+    if {"locals", "vars", "exec", "eval"} & set(frame.f_code.co_names):
+        return {}
+    found = dict(snapshot := frame.f_locals)
+    snapshot.clear()
+    return found
 
 
 def _parts(value: Any, depth: int, seen: set[int]) -> Iterator[Any]:

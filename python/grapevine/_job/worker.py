@@ -164,7 +164,7 @@ class Worker:
             shards.check_data_parallel(replica.models)
         variables = {} if self.batches.has_loader else variable_digests(self.transfer.carry)
         settings = Settings(connection, replica.optimizers, plan.batch_size, hyperparameters,
-                            Data(self.batches.selection, variables, torch.initial_seed()))
+                            Data(*self.batches.selection, variables, torch.initial_seed()))
         self.transfer.extras = {"settings": settings, **extras}
         self.recovery.note_healthy()
         data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
