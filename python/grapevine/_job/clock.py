@@ -99,7 +99,8 @@ class Clock:
         """Like `advance`, for a loop whose epochs may differ from the job's. It stays below the last step."""
         draw, plan, total = self._batches.last, self._batches.plan, self.steps.total
         in_order = self.steps.made_by(draw.epoch * plan.batches + draw.position // (plan.batch_size * plan.parts) + 1)
-        step = max(self.reported, self.step + own, at_least(in_order, total) if own and draw.leased else 0)
+        is_current = own and draw.leased and not self.loads  # a batch may have been drawn before the job went back
+        step = max(self.reported, self.step + own, at_least(in_order, total) if is_current else 0)
         self.step = max(self.step, min(step, total - 1))
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
