@@ -125,6 +125,7 @@ class Test(SidecarTest):
 
     def test_other_remainders_and_logging_cause_no_warning(self):
         for body in ("if own % 5 == 0: target.update()", "if step % 5 == 0: target.log(step); target.a.info(step)",
+                     "if step % 5 == 0: loss = target.item(); target.log(loss)",
                      "target.update('%d' % step == '1', [0, 1][step % 2])"):
             with self.subTest(body):
                 self.assertEqual(self.warnings_of_loop([0, 2, 4, 9], "for own, step in enumerate(steps)", body), [])

@@ -78,8 +78,8 @@ class EpochLoop:
                 return
             if self._left_pass and draw is not None and draw.epoch < due:
                 self._connection.warn("EpochLeftEarly", "the script leaves its loop over the batches before the end of "
-                                      "an epoch, so its next epoch has the batches that were left, and each worker "
-                                      "makes as many steps as the script alone; for shorter epochs use "
+                                      "an epoch, so its next epoch has the batches that were left, and a limit "
+                                      "of batches holds for each worker; for shorter epochs use "
                                       "grapevine.share(loader, length), and to stop leave the loop over epochs too")
             if state.loaded_schedulers is not None and (not went_back or epoch == batches.epoch):
                 schedules.undo_last_step(state.loaded_schedulers)
@@ -164,8 +164,9 @@ class EpochLoop:
         self._has_read_source = True
         if places := last_index_tests():
             self._connection.warn("LastBatchByLength", f"the script tests for an epoch's last batch at {places}, but "
-                                  "len(loader) counts the batches of all workers, so that is never true; move the code "
-                                  "behind the loop over the batches, also a step with the gradients that are left")
+                                  "len(loader) counts the batches of all workers, so a worker rarely gets that far; "
+                                  "move the code behind the loop over the batches, also a step with the gradients that "
+                                  "are left")
         if places := job_step_tests():
             self._connection.warn("StepsByRemainder", f"the script tests for certain values of status().step at "
                                   f"{places}, but each worker's numbers have gaps, so it misses some of them; test "

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 
 _JOB_STEP = "grapevine.status().step"
 _LOGGING = re.compile(r"print|write|info|debug|log(_\w+)?|add_scalars?|set_postfix|set_description")
+_NUMBERS = {"item", "float", "int", "len", "sum", "mean", "round", "format", "time", "perf_counter", "get_last_lr"}
 
 
 def remainder_tests() -> str:
@@ -88,13 +89,17 @@ def _tests(loop: ast.For) -> Iterator[ast.Compare]:
     """Except those under which the script only logs."""
     nodes: list[ast.AST] = list(loop.body)
     while nodes:
-        if isinstance(node := nodes.pop(), ast.If) and all(map(_only_logs, node.body + node.orelse)):
+        if isinstance(node := nodes.pop(), ast.If) and _only_logs(node):
             continue
         nodes += ast.iter_child_nodes(node)
         if isinstance(node, ast.Compare):
             yield node
 
 
-def _only_logs(statement: ast.stmt) -> bool:
-    return (isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call)
-            and _LOGGING.fullmatch(ast.unparse(statement.value.func).rpartition(".")[2]) is not None)
+def _only_logs(block: ast.If) -> bool:
+    """Whether it logs, and otherwise only computes numbers for that."""
+    nodes = [each for statement in block.body + block.orelse for each in ast.walk(statement)]
+    calls = {ast.unparse(each.func).rpartition(".")[2] for each in nodes if isinstance(each, ast.Call)} - _NUMBERS
+    return bool(calls) and all(map(_LOGGING.fullmatch, calls)) and all(
+        isinstance(each, (ast.Expr, ast.If)) or isinstance(each, ast.Assign) and isinstance(each.targets[0], ast.Name)
+        for each in nodes if isinstance(each, ast.stmt))
