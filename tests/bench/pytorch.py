@@ -23,7 +23,10 @@ WORKLOAD = pathlib.Path(__file__).with_name("pytorch_workload.py")
 SPEEDS = [("mlp", 64, 50), ("resnet18", 8, 4), ("transformer", 16, 1)]  # batch, steps in a turn
 GPU_STEPS = 25 if os.environ.get("DEVICE", "cpu") != "cpu" else 1  # times as many
 TURNS = 16
-PAIRS, WANTED_ERROR = (5, 30), 0.01  # the least and the most; the standard error at which they are enough
+PAIRS, WANTED_ERROR = (10, 30), 0.01  # the least and the most; the standard error at which they are enough
+# Both scripts keep the memory that they free. Otherwise the layout of its heap gives each process its own number of
+# page faults in a step, and its own speed.
+ALLOCATOR = {"MALLOC_TRIM_THRESHOLD_": 2 * 10**9, "MALLOC_MMAP_THRESHOLD_": 2**25, "MALLOC_TOP_PAD_": 2**28}
 SEEDS = 3
 WANTED = 0.95
 MNIST = os.environ.get("GRAPEVINE_MNIST")
@@ -114,8 +117,8 @@ def measure_import():
 
 def speed_of_pair(workload, batch, steps):
     """The samples/s in a job, relative to the plain script's. They take turns, since this machine's speed varies."""
-    options = {"WORKLOAD": workload, "BATCH": batch, "STEPS": 2 * TURNS * steps}
-    with Run(**options) as plain, Run(*under_grapevine(1), **options) as gossip:
+    options = {"WORKLOAD": workload, "BATCH": batch, "STEPS": 2 * TURNS * steps, **ALLOCATOR}
+    with Run(PLAIN=1, **options) as plain, Run(*under_grapevine(1), **options) as gossip:
         scripts = [Script(plain), Script(gossip)]
         # First the one begins, then the other: whoever comes second may have the slower machine.
         turns = [[script.take_turn(steps) for script in scripts[::order]][::order] for order in TURNS // 2 * (1, -1)]

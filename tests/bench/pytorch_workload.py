@@ -19,6 +19,8 @@ SAMPLES = pathlib.Path(__file__).parents[2] / "worker/builtin/dataset/digits_sam
 workload, batch_size, steps = os.environ["WORKLOAD"], int(os.environ["BATCH"]), int(os.environ["STEPS"])
 began = float(os.environ["BEGAN"])  # by time.time()
 device = os.environ.get("DEVICE", "cpu")
+plain = "PLAIN" in os.environ
+make_loader = torch.utils.data.DataLoader if plain else grapevine.loader
 
 
 def say(*words):
@@ -52,7 +54,7 @@ class Repeated(torch.utils.data.Dataset):
 
 
 def speed():
-    """Makes steps until it is killed."""
+    """Makes steps until it is killed. PLAIN: without any call of Grapevine."""
     torch.manual_seed(1)
     if workload == "resnet18":
         model, images = torchvision.models.resnet18(num_classes=10), torch.randn(256, 3, 32, 32)
@@ -62,16 +64,17 @@ def speed():
     else:
         model, images = Transformer(), torch.randint(256, (256, 64))
     model.to(device)
-    loader = grapevine.loader(Repeated(images, steps * batch_size), batch_size=batch_size, shuffle=True,
-                              num_workers=int(os.environ["LOADERS"]))
+    loader = make_loader(Repeated(images, steps * batch_size), batch_size=batch_size, shuffle=True,
+                         num_workers=int(os.environ["LOADERS"]))
     make = torch.optim.AdamW if workload == "transformer" else torch.optim.SGD
     optimizer = make(model.parameters(), lr=0.001)
-    grapevine.join(model, optimizer)
+    if not plain:
+        grapevine.join(model, optimizer)
     with open(os.environ["OUT"] + ".steps", "w+b") as file:
         file.truncate(8)
         made = memoryview(mmap.mmap(file.fileno(), 8)).cast("q")
     asked = time.perf_counter()
-    for _ in grapevine.epochs(1):
+    for _ in range(1) if plain else grapevine.epochs(1):
         for step, (x, y) in enumerate(loader):
             if step == 0:
                 say("began", os.getpid(), time.perf_counter() - asked)
@@ -95,9 +98,7 @@ def accuracy():
     """Of a small network on MNIST after `steps` epochs. PLAIN: the script before it was changed."""
     torch.manual_seed(int(os.environ["SEED"]))
     train_set, test = torch.utils.data.TensorDataset(*mnist("train")), mnist("t10k")
-    plain = "PLAIN" in os.environ
-    make = torch.utils.data.DataLoader if plain else grapevine.loader
-    loader = make(train_set, batch_size=batch_size, shuffle=True)
+    loader = make_loader(train_set, batch_size=batch_size, shuffle=True)
     model = torch.nn.Sequential(torch.nn.Flatten(), torch.nn.Linear(784, 128), torch.nn.ReLU(),
                                 torch.nn.Linear(128, 10))
     optimizer = torch.optim.SGD(model.parameters(), lr=0.05, momentum=0.9)
