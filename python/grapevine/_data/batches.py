@@ -211,7 +211,7 @@ class Batches:
             self._ask(want, wait=False)
         if wait and not self._drawn:
             self._count_delivered()  # even if the script still accumulates their gradients: others may wait for them
-            with self._connection.uninterrupted():
+            with self._connection.uninterrupted:
                 self._replica.sync.flush()  # the final average may begin before this script calls finish()
             while not self._drawn and not self.over:
                 self._ask(want, wait=True)
@@ -231,7 +231,7 @@ class Batches:
         """Takes the oldest prepared batch. Returns False if the job has given it to another worker since."""
         if self.extra:
             return True
-        with self._connection.uninterrupted():
+        with self._connection.uninterrupted:
             self._replica.sync.note_batch()
         draw = self._prepared[0]
         if not self._start():
@@ -247,7 +247,7 @@ class Batches:
         """Removes the oldest prepared batch, and returns whether it may start."""
         while not self._may_start and not self.over:
             if self._must_wait():
-                with self._connection.uninterrupted():
+                with self._connection.uninterrupted:
                     self._replica.sync.flush()
                 time.sleep(_HELD_SECONDS)
                 self.held_seconds += _HELD_SECONDS
@@ -310,7 +310,7 @@ class Batches:
         return self.over
 
     def _report(self, message: Message) -> None:
-        with self._connection.uninterrupted():  # a worker that leaves reports exactly the batches that were not sent
+        with self._connection.uninterrupted:  # a worker that leaves reports exactly the batches that were not sent
             done, self.done = self.done, 0
             self._group.send({**message, "done": done, **self._replica.report()})
 

@@ -99,8 +99,11 @@ def _sampled(assigned: Batches, loader: Any, batches: Callable[[], Iterator[Any]
             order = {"in_order": True} if hasattr(loader, "in_order") else {}
             beginning.enter_context(changed(loader, batch_sampler=sampler, **order))
             beginning.enter_context(processes.use())
+            begun = False
             for batch in batches():
-                beginning.close()
+                if not begun:
+                    beginning.close()
+                    begun = True
                 if assigned.deliver():
                     yield batch
 

@@ -95,7 +95,7 @@ class Chief:
     def _move(self, stops: Iterable[int]) -> int:
         now, over = self._clock.step, self._clock.over
         self._before = min(self._done, now - 1) if over else self._done  # no earlier chief had the final model
-        self.step = min((each for each in stops if each > self._before and not over), default=now)
+        self.step = now if over or not stops else min((each for each in stops if each > self._before), default=now)
         self._done = max(self._before, self.step)
         return self.step
 

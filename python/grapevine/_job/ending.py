@@ -44,7 +44,7 @@ class Ending:
         self._handles_sigterm = (threading.current_thread() is threading.main_thread()
                                  and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL)
         self.handle_sigterm()
-        connection.on("end", lambda _: connection.call_when_safe(self._exit))
+        connection.on("end", lambda _: connection.uninterrupted.call_when_safe(self._exit))
 
     def final_average(self) -> None:
         """Ends training. Returns on one worker, which then has the average of all models and is the chief."""
@@ -111,7 +111,7 @@ class Ending:
         if self._group.ranks.size > 1 and self._replica.began:
             self._group.ask_to_end()  # all ranks exit at the same point
         else:
-            self._connection.call_when_safe(self._exit)
+            self._connection.uninterrupted.call_when_safe(self._exit)
 
     def _exit(self) -> None:
         if not self._exiting:

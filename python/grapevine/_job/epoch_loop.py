@@ -115,7 +115,7 @@ class EpochLoop:
         chief, group = self.chief, self._connection.group
         self.epoch, self._answer = epoch, None
         if chief.takes_turns and chief.active and (self._schedules.repeats or not self._batches.has_batch()):
-            with self._connection.uninterrupted():
+            with self._connection.uninterrupted:
                 self._replica.sync.fetch()  # which a step would do
         self._batches.needs_batch, self._uncounted, passes = True, 0, self._batches.passes
         try:

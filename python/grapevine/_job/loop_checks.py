@@ -34,8 +34,8 @@ class WatchedStatus(Status):
 
 def _rates(optimizer: torch.optim.Optimizer) -> list[float]:
     """Except those on a GPU, which would have to be waited for."""
-    rates = (group.get("lr") for group in optimizer.param_groups)
-    return [float(rate) for rate in rates if rate is not None and (not isinstance(rate, torch.Tensor) or rate.is_cpu)]
+    return [float(rate) for group in optimizer.param_groups
+            if (rate := group.get("lr")) is not None and getattr(rate, "is_cpu", True)]
 
 
 class RateCheck:

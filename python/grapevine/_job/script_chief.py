@@ -51,7 +51,7 @@ class ScriptChief(Chief):
     def next_step(self) -> int:
         """Like `advance`, with the intervals that the script has asked for. It writes only once one is due."""
         self.update()
-        return self._move(last_multiple(self._clock.step, every) for every in self._intervals)
+        return self._move([last_multiple(self._clock.step, every) for every in self._intervals])
 
     def has_work(self) -> bool:
         """Whether any of these intervals is due."""

@@ -78,7 +78,7 @@ class Worker:
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
         self._hooks = StepHooks(optimizers, self._before_step, self._after_step,
-                                lambda: 0.0 if self.batches.extra else self.replica.rate_factor(), self._with_gradients)
+                                lambda: 0.0 if self.batches.extra else self.replica.rate_factor, self._with_gradients)
         self._hooks.reject_others(models)
 
     def _with_gradients(self) -> None:

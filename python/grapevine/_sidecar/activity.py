@@ -23,6 +23,9 @@ class Place(enum.IntEnum):
     OTHER = 4
 
 
+_OUTSIDE_OF_STEPS = Place.EVALUATION, Place.OTHER
+
+
 def _register_stack_signal() -> int:
     """Makes a signal that the script does not use print all stacks, even in C code. Returns it; 0 if none is free."""
     for number in range(signal.SIGRTMAX - 4, signal.SIGRTMIN, -1):  # some tools use the last ones
@@ -62,7 +65,7 @@ class Activity:
         self.place = place
         self.note_progress()
         if self._forward_passes is not None:  # a long validation is no stall
-            self._forward_passes.switch(place in (Place.EVALUATION, Place.OTHER))
+            self._forward_passes.switch(place in _OUTSIDE_OF_STEPS)
         elif place is Place.STEP:
             self._forward_passes = ForwardHook(lambda: self.note_progress() if os.getpid() == self._process else None)
 

@@ -1,10 +1,9 @@
 """Dispatches the sidecar's messages, and keeps what they say about the job."""
 
-import contextlib
 import threading
 import warnings
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 from .._types import Error, Unsupported
@@ -16,10 +15,35 @@ from .role import Role
 _MOST_WARNING = 1000  # characters
 
 
+class Uninterrupted:
+    """The context of a change to the model or a report, which must not be left half done. It may be nested."""
+
+    def __init__(self) -> None:
+        self._depth = 0
+        self._deferred: Callable[[], None] | None = None
+
+    def call_when_safe(self, action: Callable[[], None]) -> None:
+        """For signal handlers: calls it now, or when the context is left without an error."""
+        if self._depth:
+            self._deferred = action
+        else:
+            action()
+
+    def __enter__(self) -> None:
+        self._depth += 1
+
+    def __exit__(self, error: object, *_: object) -> None:
+        self._depth -= 1
+        if self._deferred is not None and not self._depth and error is None:
+            action, self._deferred = self._deferred, None
+            action()
+
+
 class Connection:
     """Messages are read only inside calls of `group`, on the thread that trains."""
 
     def __init__(self) -> None:
+        self.uninterrupted = Uninterrupted()
         self.group = open_group(self._receive)
         self.activity = Activity(self.group.ranks)
         self.role = Role(self.activity)
@@ -34,8 +58,6 @@ class Connection:
         self._status: Message = {}
         self._handlers: dict[str, list[Callable[[Message], None]]] = defaultdict(list)
         self._thread = 0
-        self._busy = False
-        self._deferred: Callable[[], None] | None = None
         self._warned: set[str] = set()
         self._unsent: list[Message] | None = []  # until the job has accepted this worker
 
@@ -44,7 +66,7 @@ class Connection:
         self._handlers[kind].append(handler)
 
     def _receive(self, message: Message) -> None:
-        with self.uninterrupted():
+        with self.uninterrupted:
             kind = message["kind"]
             if kind == "went_back":
                 raise Error("the job resumes from an earlier checkpoint, but this script has already left its loop")
@@ -117,22 +139,3 @@ class Connection:
         if threading.get_ident() != self._thread:
             raise Unsupported("only the thread that trains may call grapevine; to prepare batches in parallel, use the "
                               "loader's num_workers")
-
-    def call_when_safe(self, action: Callable[[], None]) -> None:
-        """For signal handlers: calls it now, or at the end of the `uninterrupted` block that is running."""
-        if self._busy:
-            self._deferred = action
-        else:
-            action()
-
-    @contextlib.contextmanager
-    def uninterrupted(self) -> Iterator[None]:
-        """For a change to the model or a report, which must not be left half done."""
-        outer, self._busy = self._busy, True
-        try:
-            yield
-        finally:
-            self._busy = outer
-        if self._deferred is not None and not self._busy:
-            action, self._deferred = self._deferred, None
-            action()

@@ -37,6 +37,7 @@ class Replica:
         self.options = Options()  # from `take_settings` on, with those of the job
         self.began = False  # the models have the job's weights
         self.optimizer_weights = OptimizerWeights()
+        self.rate_factor = 1.0  # for the workers that train now
         self._job_lr_scale = ""
         self._sync: WeightSync | None = None
         self._unreported = UnreportedSteps([], connection.warn)
@@ -65,9 +66,6 @@ class Replica:
     @property
     def lr_scale(self) -> str:
         return self._job_lr_scale or self.options.lr_scale
-
-    def rate_factor(self) -> float:
-        return rate_factor(self.lr_scale, self._connection.workers)
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], options: Options) -> None:
         shards.check_supported(models, optimizers)
@@ -122,6 +120,7 @@ class Replica:
     def _follow_plan(self, message: Message) -> None:
         plan = message["plan"]
         self._job_lr_scale = plan["lr_scale"]
+        self.rate_factor = rate_factor(self.lr_scale, self._connection.workers)
         self.sync.follow(ExchangePlan(plan["every"], plan["fetches"], plan["wait"]))
 
     def reset_optimizers(self, discarded: bool = False) -> None:
@@ -170,7 +169,7 @@ class Replica:
             raise Unsupported("a parameter group was added after the first epoch began, so workers that join later "
                               "would not have it; create all groups before join(), and freeze them until needed")
         self._unreported.note_step()
-        self._rates.note_step(self.rate_factor())
+        self._rates.note_step(self.rate_factor)
         if (outer := self.sync.outer) is not None and outer.is_next:
             self._rates.note_outer_step(outer.every)
         self._steps += 1
@@ -179,7 +178,7 @@ class Replica:
         if self._steps == self._next_check:
             self._next_check += min(self._steps, _MOST_BETWEEN_CHECKS)
             self.check()
-        with self._connection.uninterrupted():
+        with self._connection.uninterrupted:
             self.sync.note_step()
         if self._overwrites.found:
             self._exchange()
@@ -193,7 +192,7 @@ class Replica:
 
     def _exchange(self) -> None:
         self._stepped.clear()
-        with self._connection.uninterrupted():
+        with self._connection.uninterrupted:
             self.sync.end_iteration()
 
     def check(self) -> None:
