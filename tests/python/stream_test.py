@@ -11,6 +11,7 @@ import warnings
 from unittest import mock
 
 import datasets
+import numpy
 import torch
 import transformers
 from torch.utils.data import DataLoader, IterableDataset
@@ -135,6 +136,16 @@ class SkippingTest(StreamTest):
         passes = [found[0][:20] + found[1][:20], found[0][20:] + found[1][20:]]
         self.assertEqual([sorted(each) for each in passes], 2 * [list(range(40))])
         self.assertNotEqual(*passes)
+
+    def test_a_generated_stream_does_not_repeat_what_the_script_has_drawn(self):
+        class Generated(IterableDataset):
+            def __iter__(self):
+                return iter([random.random(), numpy.random.random(), torch.rand(1).item()])
+
+        transformers.set_seed(42)
+        held_out = set(Generated())
+        found = set(self.train(DataLoader(Generated(), None), range(9)))
+        self.assertEqual((len(found), found & held_out), (9, set()))
 
     def test_a_worker_stops_skipping_when_the_job_ends(self):
         loader = self.loader(seconds=1)
@@ -286,6 +297,19 @@ class DatasetsTest(StreamTest):
                                  (stream.repeat(None), range(12))):
             loader = DataLoader(changed.map(lambda sample: sample), None)
             self.assertEqual(numbers_of(self.train(loader, range(len(numbers)))), list(numbers))
+
+    def test_a_random_part_changes_its_samples_only_if_the_script_sets_the_epoch(self):
+        def passes(stream, collate=lambda sample: sample["n"]):
+            found = self.train(DataLoader(stream, None, collate_fn=collate), range(40))
+            return found[:20], found[20:]
+
+        whole = self.counting(40, 4)
+        shuffled = whole.shuffle(seed=1, buffer_size=30)
+        for part in (shuffled.skip(20), shuffled.take(20)):
+            alone = numbers_of(part)
+            self.assertEqual(passes(part), (alone, alone))
+        self.assertNotEqual(*map(set, passes(part, lambda sample: part.set_epoch(1) or sample["n"])))
+        self.assertNotEqual(*passes(whole.skip(20).shuffle(seed=1)))
 
     def test_the_trainer_has_the_same_order_in_each_worker_and_after_its_own_checkpoint(self):
         def train(places, resume=None):

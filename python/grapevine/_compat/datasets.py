@@ -13,10 +13,11 @@ from typing import Any, NamedTuple
 import torch
 from torch.utils.data import ConcatDataset, TensorDataset
 
+_PARTS = {"SkipExamplesIterable", "TakeExamplesIterable"}
 # `shard` applies these to each shard. After skip(), the shards would contain held-out samples, and interleaved ones
 # would each end with their shortest source.
-_OF_THE_WHOLE = {"SkipExamplesIterable", "TakeExamplesIterable", "RepeatExamplesIterable",
-                 "CyclingMultiSourcesExamplesIterable", "RandomlyCyclingMultiSourcesExamplesIterable"}
+_OF_THE_WHOLE = {*_PARTS, "RepeatExamplesIterable", "CyclingMultiSourcesExamplesIterable",
+                 "RandomlyCyclingMultiSourcesExamplesIterable"}
 _SAMPLED = 64  # entries of each list or array
 _LEVELS = 13.7  # of floats, up to the largest; no integer, so that no round number lies between two levels
 
@@ -106,30 +107,40 @@ def _is_stage(value: Any) -> bool:
     return any(kind.__name__ == "_BaseExamplesIterable" for kind in type(value).__mro__)
 
 
-def _stages(value: Any) -> Iterator[str]:
-    """The names of the classes through which a dataset's samples pass."""
+def _stages(value: Any) -> Iterator[Any]:
+    """The objects through which a dataset's samples pass."""
     for name in ("_ex_iterable", "ex_iterable", "ex_iterables"):
         each = vars(value).get(name)
         for stage in filter(_is_stage, each if type(each) is list else [each]):
-            yield type(stage).__name__
+            yield stage
             yield from _stages(stage)
+
+
+def _stage_names(dataset: Any) -> set[str]:
+    return {type(each).__name__ for each in _stages(dataset)}
 
 
 def has_position(dataset: Any) -> bool:
     """Whether it is such a dataset. Its `state_dict` then says how far it has been read."""
     library = sys.modules.get("datasets")
-    return type(dataset) is getattr(library, "IterableDataset", None) and any(_stages(dataset))
+    return type(dataset) is getattr(library, "IterableDataset", None) and bool(_stage_names(dataset))
 
 
 def has_shuffle_buffer(dataset: Any) -> bool:
     """The samples in such a buffer are not part of the dataset's state."""
-    return "BufferShuffledExamplesIterable" in _stages(dataset)
+    return "BufferShuffledExamplesIterable" in _stage_names(dataset)
+
+
+def is_random_part(dataset: Any) -> bool:
+    """Whether it takes or skips samples after it has put them in a random order."""
+    return has_position(dataset) and any(hasattr(earlier, "generator") for stage in _stages(dataset)
+                                         if type(stage).__name__ in _PARTS for earlier in _stages(stage))
 
 
 def shard_count(dataset: Any) -> int:
     """The number of shards that together have exactly the dataset's samples; 1 if it cannot be divided."""
     count: int = getattr(dataset, "num_shards", 1) if hasattr(dataset, "shard") else 1
-    return 1 if has_position(dataset) and _OF_THE_WHOLE & set(_stages(dataset)) else count
+    return 1 if has_position(dataset) and _OF_THE_WHOLE & _stage_names(dataset) else count
 
 
 def with_own_position(value: Any) -> Any:

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from torch.utils.data import get_worker_info
 
 from .._compat import changed
-from .._compat.datasets import has_position, has_shuffle_buffer, with_own_position
+from .._compat.datasets import has_position, has_shuffle_buffer, is_random_part, with_own_position
 from .._compat.wrappers import is_dispatched, unwrap_loader
 from .._types import Unsupported
 from .randomness import Randomness
@@ -22,6 +22,8 @@ from .signals import shield
 
 _MARK_BATCHES = 50  # that each of the loader's processes reads between two marks
 _KEPT_MARKS = 12
+# With the script's own seed, a stream would generate again what the script has drawn first, such as a validation set.
+_SEED_OFFSET = 0x9E3779B9
 _END = object()
 
 
@@ -128,13 +130,18 @@ class Reader:
             if inner.num_workers == 0:
                 positions.start(0)
         generators = [inner.generator] if inner.generator is not None else []
-        self._randomness = Randomness(self.seed + self.passes, generators, self.offsets)
+        self._randomness = Randomness(self.seed + _SEED_OFFSET + self.passes, generators, self.offsets)
         with changed(inner, dataset=dataset, **changes), self._randomness:
-            for each in (self._loader, dataset):
-                if hasattr(each, "set_epoch"):
-                    each.set_epoch(self._first_epoch + self.passes)
+            self._set_epoch(dataset)
             self._source = self._batches()
             return next(self._source, _END)
+
+    def _set_epoch(self, dataset: Any) -> None:
+        """Another epoch gives a random part other samples, also held-out ones, so only the script may ask for that."""
+        stays = is_random_part(dataset) and dataset.epoch == self._first_epoch
+        for each in (self._loader,) if stays else (self._loader, dataset):
+            if hasattr(each, "set_epoch"):
+                each.set_epoch(self._first_epoch + self.passes)
 
     def _collect_mark(self) -> None:
         """The processes take turns, so a mark needs all of them to have got equally far."""
