@@ -1,5 +1,6 @@
 """Tests which calls a hook gets that fails when it is repeated."""
 
+import statistics
 import unittest
 from unittest import mock
 
@@ -26,6 +27,11 @@ class Test(unittest.TestCase):
         self.assertEqual((self.seen, self.warn.call_count), ([1, 2, 7, 8], 1))
         self.batch([9, 10], lambda: None, "on_optimizer_step")
         self.assertEqual(self.seen[4:], [9, 10])
+
+    def test_so_does_one_that_takes_the_mean_of_a_list_and_clears_it(self):
+        losses = [1.0]
+        self.batch([1, 2], lambda: (statistics.mean(losses), losses.clear()))
+        self.assertEqual((self.seen, self.warn.call_count), ([1], 1))
 
     def test_the_error_of_a_first_call_and_the_scripts_own_errors_are_raised(self):
         self.assertRaises(IndexError, self.batch, [1, 2], [].pop)

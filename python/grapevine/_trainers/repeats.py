@@ -1,5 +1,6 @@
 """Calls of the script's callbacks for the steps of other workers."""
 
+import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -40,7 +41,7 @@ class Repeats:
         try:
             return hook()
         except _USED_UP as error:
-            if type(error) not in _USED_UP:
+            if type(error).__module__.partition(".")[0] not in sys.stdlib_module_names:
                 raise
             self._failed.add(key)
             self._warn("CallbackNotRepeated", f"{type(callback).__name__}.{name} has raised {error!r} when it was "
