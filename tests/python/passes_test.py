@@ -59,6 +59,27 @@ class Test(SidecarTest):
             self.assertEqual([each[0] for each in trained], 2 * list(range(8)))
             self.assertEqual(said, [])
 
+    def test_the_loop_continues_a_pass_that_the_script_has_only_begun(self):
+        def look(loader, _):
+            self.kept = iter(loader)
+            next(self.kept)
+
+        for num_workers in (0, 1):
+            trained, said = self.train(on_epoch=look, num_workers=num_workers)
+            self.assertEqual(([each[0] for each in trained], said), (2 * list(range(8)), []))
+
+    def test_an_inner_loop_with_steps_takes_no_batch_of_the_outer_one(self):
+        model, pairs = torch.nn.Linear(1, 1), []
+        with self.job(batches(0, 1), end(2)[:1]):
+            loader = grapevine.loader(range(2), 1)
+            grapevine.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=1))
+            for _ in grapevine.epochs(1):
+                for outer in loader:
+                    for inner in loader:
+                        pairs.append((int(outer), int(inner)))
+                        optimizer.step()
+        self.assertEqual(pairs, [(0, 0), (0, 1), (1, 0), (1, 1)])
+
     def test_the_job_is_warned_of_a_pass_that_has_used_up_its_batches_without_a_step(self):
         _, said = self.train(on_epoch=lambda loader, epoch: epoch == 1 and list(loader))
         self.assertEqual(said, ["BatchesNotTrained"])

@@ -4,6 +4,7 @@ Each module lists the names that it needs, and has a `check` that runs when a jo
 """
 
 import contextlib
+import dis
 import importlib
 import inspect
 import os
@@ -117,6 +118,15 @@ def before_os_exit(action: Callable[[int], None]) -> None:
             exit_at_once(status)
 
     force(os, "_exit", exit_after_action)
+
+
+def is_asked_by_loop() -> bool:
+    """For a generator: whether a `for` statement asks for its next element, perhaps by way of other generators."""
+    frame = sys._getframe(1)
+    while frame.f_code.co_flags & inspect.CO_GENERATOR and frame.f_back is not None:
+        frame = frame.f_back
+    operations = (dis.opname[each] for each in frame.f_code.co_code[frame.f_lasti::-2])
+    return next(each for each in operations if each != "CACHE") == "FOR_ITER"
 
 
 def subclass(kind: type, **members: Any) -> type:

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 import torch
 
+from .._compat import is_asked_by_loop
 from .._compat.datasets import Selection
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import MOST_DRAWS, Message
@@ -52,6 +53,7 @@ class Batches:
         self.training = False  # the epoch has batches left; otherwise a loader yields its whole dataset
         self.own_shards = False  # the script asks for them, of a stream
         self._pass: int | None = None  # the number of the script's loop over them, while it is in that
+        self._outside_of_loop: Iterator[Any] | None = None  # that pass, if the script has begun it with `next`
         self.passes = 0  # such loops that it has begun
         self.over = False  # the job has no more batches
         self.taken = 0  # batches delivered in all
@@ -174,8 +176,29 @@ class Batches:
 
     def _iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         if self.in_pass:
-            yield from whole()
+            yield from self._inner_pass(whole)
+        else:
+            own = self._own_pass(source)
+            self._outside_of_loop = None if is_asked_by_loop() else own
+            yield from own
+
+    def _inner_pass(self, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
+        """A script may look at a batch with `next`, and keep that iterator. The loop that trains then continues it."""
+        first = self._outside_of_loop if not self._pass_has_step and is_asked_by_loop() else None
+        taken = self.taken
+        for batch in whole():
+            yield batch
+            if first is not None and self._pass_has_step and self.taken == taken:
+                break
+        else:
             return
+        yield from first
+
+    @property
+    def _pass_has_step(self) -> bool:
+        return self._taken_by_step > self._taken_before_pass
+
+    def _own_pass(self, source: Source) -> Iterator[Any]:
         number = self._pass = self.passes = self.passes + 1
         self._taken_before_pass = self.taken
         try:
@@ -287,7 +310,7 @@ class Batches:
 
     def _end_pass(self) -> None:
         """Counts delivered batches as done, even without a step, and keeps the others for the next pass."""
-        if self.in_pass and self._taken_by_step <= self._taken_before_pass:
+        if self.in_pass and not self._pass_has_step:
             self._most_without_step = max(self._most_without_step, self.taken - self._taken_before_pass)
         self._pass = None
         self._count_delivered()
