@@ -168,9 +168,14 @@ class Test(ExchangeTest):
         self.assertEqual(self.final_statistics(model, lambda batch: model(batch + 0.125)), [])
         self.assertEqual(model.running_mean.item(), 5)
 
+    def test_so_are_statistics_that_lag_far_behind(self):
+        model = torch.nn.BatchNorm1d(1, momentum=0.01)
+        self.assertEqual((self.final_statistics(model, model), model.running_mean.item()), ([], 5))
+
     def test_they_stay_if_the_loop_transforms_the_batches(self):
         model = torch.nn.BatchNorm1d(1, momentum=1.0)
-        for forward, mean in ((lambda batch: model(batch - 4), 1), (lambda batch: model(4 * batch - 15), 5)):
+        for forward, mean in ((lambda batch: model(batch - 4), 1), (lambda batch: model(4 * batch - 15), 5),
+                              (lambda batch: model(batch.sub_(4)), 1)):
             found = self.final_statistics(model, forward)
             self.assertEqual((found, model.running_mean.item()), (["StatisticsNotEstimated"], mean))
 

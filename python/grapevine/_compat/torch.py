@@ -151,8 +151,9 @@ def _is_closure(value: Any) -> bool:
 class ForwardHook:
     """Calls a function before the forward pass of every module, while it is switched on and until the job ends."""
 
-    def __init__(self, action: Callable[[], None]) -> None:
-        self._action: Callable[[], None] | None = action
+    def __init__(self, action: Callable[[Any, Any], None]) -> None:
+        """`action` gets the module and its positional arguments."""
+        self._action: Callable[[Any, Any], None] | None = action
         self._handle: Any = None
         until_job_ends(self)
 
@@ -163,7 +164,7 @@ class ForwardHook:
             self._handle = None
         elif on and self._handle is None and (action := self._action) is not None and not _has_compiled():
             self._handle = torch.nn.modules.module.register_module_forward_pre_hook(
-                lambda *_: None if torch.compiler.is_compiling() else action())
+                lambda module, args: None if torch.compiler.is_compiling() else action(module, args))
 
     def remove(self) -> None:
         self.switch(False)

@@ -7,7 +7,8 @@ from typing import Any
 
 import torch
 
-from .._compat.torch import batch_norms
+from .._compat.torch import ForwardHook, batch_norms
+from .._optimizers.hooks import is_capturing
 from .._sidecar.connection import Connection
 from .._weights.health import are_finite
 
@@ -17,6 +18,10 @@ _MOST_SHIFT, _MOST_FACTOR = 0.5, 2.0  # of the first layer's mean, in standard d
 
 def _count(layer: Any) -> int:
     return int(layer.num_batches_tracked or 0)
+
+
+def _input_of(batch: Any) -> Any:
+    return batch[0] if isinstance(batch, (list, tuple)) and batch else batch
 
 
 def _agrees(layer: Any, trained: dict[str, torch.Tensor]) -> bool:
@@ -40,10 +45,11 @@ def _run(model: torch.nn.Module, layers: list[Any], batches: Iterable[Any]) -> N
             layer.train()
         device = next(model.parameters()).device
         for batch in itertools.islice(batches, _BATCHES):
-            model((batch[0] if isinstance(batch, (list, tuple)) else batch).to(device))
+            model(_input_of(batch).to(device))
 
 
-def _estimate(model: torch.nn.Module, trained: dict[Any, dict[str, torch.Tensor]], batches: Iterable[Any]) -> str:
+def _estimate(model: torch.nn.Module, trained: dict[Any, dict[str, torch.Tensor]], batches: Iterable[Any],
+              gets_batches: bool) -> str:
     """`trained`: the buffers of each layer. Returns why the estimate cannot be used, if so."""
     try:
         _run(model, list(trained), batches)
@@ -53,7 +59,7 @@ def _estimate(model: torch.nn.Module, trained: dict[Any, dict[str, torch.Tensor]
         return "a call of the model does not use these layers"
     if not are_finite(each for layer in used for each in layer.buffers()):
         return "their new estimate is not finite"
-    if not _agrees(used[0], trained[used[0]]):
+    if not gets_batches and not _agrees(used[0], trained[used[0]]):
         return "the loader's batches give other statistics than training has, as when the loop transforms them"
     return ""
 
@@ -62,16 +68,39 @@ class Statistics:
     def __init__(self, connection: Connection, models: list[torch.nn.Module]) -> None:
         self._connection, self._models = connection, models
         self._counts = {layer: _count(layer) for model in models for layer in batch_norms(model)}
+        self._get_batches: set[int] = set()  # the id() of models that the script calls with a batch's first element
+        self._batches = 0  # since this worker has had peers
+        self._input: torch.Tensor | None = None  # a copy of that element, while the calls are watched
+        self._calls = ForwardHook(self._note_call)
+
+    @property
+    def has_layers(self) -> bool:
+        return bool(self._counts)
+
+    def note_batch(self, batch: Any) -> None:
+        """Watches the calls with the second one. By then it is known whether the script compiles."""
+        self._batches += self._connection.had_peers
+        first = _input_of(batch) if self._batches == 2 else None
+        self._input = first.detach().clone() if isinstance(first, torch.Tensor) else None
+        self._calls.switch(self._input is not None)
+
+    def _note_call(self, module: torch.nn.Module, args: tuple[Any, ...]) -> None:
+        if self._input is None or not any(module is each for each in self._models) or not module.training:
+            return
+        with contextlib.suppress(Exception):  # the arguments may be anything
+            if not is_capturing() and len(args) == 1 and args[0].equal(self._input.to(args[0].device)):
+                self._get_batches.add(id(module))
 
     def estimate(self, batches: Iterable[Any] | None) -> None:
         """Calls each model with the first element of some batches. Where that fails, the averages stay."""
+        self._calls.switch(False)
         for model in self._models if self._connection.had_peers else ():
             # Layers that the script keeps in eval() have trained with their statistics, so those stay.
             trained = {layer: {name: each.clone() for name, each in layer.named_buffers(recurse=False)}
                        for layer in batch_norms(model) if _count(layer) != self._counts.get(layer, 0)}
             if not trained or batches is None:
                 continue
-            if cause := _estimate(model, trained, batches):
+            if cause := _estimate(model, trained, batches, id(model) in self._get_batches):
                 self._connection.warn("StatisticsNotEstimated", "BatchNorm statistics are averaged over the workers "
                                       f"and not estimated again, because {cause}")
             for layer, buffers in trained.items():

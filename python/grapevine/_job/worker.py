@@ -170,6 +170,8 @@ class Worker:
         data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
         replica.begin(plan.batch_size * plan.parts * plan.together, data, self.batches.left_in_job)
         self._clock, self._statistics = clock, Statistics(connection, replica.models)
+        if self._training_set is not None and self._statistics.has_layers:
+            self.batches.on_batch = self._statistics.note_batch
         settings.check()
         torch_compat.around_saves(self._saves.around_save)
         connection.summarize(summary(replica, self.batches, max(connection.replicas, connection.workers)))
