@@ -91,6 +91,25 @@ class Test(SidecarTest):
                 own.mixes, shared.mixes = True, False
                 self.assertEqual(list(shared), [False])
 
+    def train_on_list(self, change, **role):
+        """`change` gets the list before the epoch. Returns the sidecar."""
+        model, own = torch.nn.Linear(1, 1), list(torch.eye(4))
+        with self.job(batches(0, 1, **role), end(4)[:1]) as sidecar, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            shared = grapevine.share(own)
+            grapevine.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=1))
+            for _ in grapevine.epochs(1):
+                change(own)
+                for _ in shared:
+                    optimizer.step()
+        return sidecar
+
+    def test_the_job_is_warned_of_a_list_in_another_order_than_the_chiefs_or_of_another_size(self):
+        state = next(each for each in self.train_on_list(list.reverse).published if each["order"])
+        self.assertEqual(self.train_on_list(list.reverse, chief=False, state=state).warnings, [])
+        self.assertEqual(self.train_on_list(lambda _: None, chief=False, state=state).warnings, ["DatasetsDiffer"])
+        self.assertEqual(self.train_on_list(list.pop).warnings, ["DatasetResized"])
+
     def test_the_job_is_warned_of_a_dataset_whose_size_has_changed(self):
         _, said = self.train(on_epoch=lambda loader, epoch: setattr(loader.dataset, "size", 8 + epoch))
         self.assertEqual(said, ["DatasetResized"])

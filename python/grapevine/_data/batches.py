@@ -47,7 +47,7 @@ class Batches:
         self.order: Order | None = None  # of the script's own sampler
         self.stream: Stream | None = None
         self.selection = Selection()
-        self.by_index = False  # the script's batches are the elements of a sequence
+        self.sequence: Any = None  # whose elements are the script's batches, if there is one
         self._generator: torch.Generator | None = None  # with which the script's own loader shuffles
         self.epochs = 0  # of the job
         self.epoch = 0

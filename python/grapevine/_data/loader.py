@@ -259,7 +259,8 @@ class _SharedIterable(_FixedLength):
         super().__init__(batches, count)
         self._assigned, batch_size = assigned, getattr(batches, "batch_size", None) or 1
         assigned.set_plan(Plan(count * batch_size, batch_size, count), getattr(batches, "generator", None))
-        assigned.by_index = _is_sequence(batches)
+        assigned.sequence = batches if _is_sequence(batches) else None
+        self._size = known_length(assigned.sequence)
 
     def __iter__(self) -> Iterator[Any]:
         return self._assigned.iterate(Source(self._available), super().__iter__)
@@ -268,7 +269,9 @@ class _SharedIterable(_FixedLength):
         assigned, draw = self._assigned, self._assigned.prepare()
         if not assigned.deliver():
             return
-        if assigned.by_index:
+        if assigned.sequence is not None:
+            if len(self._wrapped) != self._size:
+                assigned.warn_of_new_size()
             epoch = draw.epoch - assigned.plan.before // self._length  # the script alone begins at the first element
             number = epoch * self._length + draw.position // assigned.plan.batch_size
             yield self._wrapped[number % len(self._wrapped)]

@@ -9,6 +9,7 @@ from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._weights.replica import Replica
 from .clock import Clock
+from .loop_checks import OrderCheck
 from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
 from .source import job_step_tests, last_index_tests
@@ -37,6 +38,7 @@ class EpochLoop:
         self._all_ranks_ask = False  # as of the last epoch
         self._left_pass = False  # the script has ended the last epoch inside its pass over the job's batches
         self._has_read_source = False
+        self._order = OrderCheck(batches.sequence, chief, connection.warn) if batches.sequence is not None else None
         self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         if connection.settings.get("wait_for_turns", True):
@@ -159,6 +161,8 @@ class EpochLoop:
 
     def end_iteration(self) -> None:
         """The script comes for its next batch."""
+        if self._order is not None and self._connection.had_peers:
+            self._order.check(self.epoch)
         if self._has_read_source or not self._connection.had_peers or self._stepped_at[0] != self._batches.passes:
             return
         self._has_read_source = True

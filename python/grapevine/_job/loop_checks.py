@@ -1,4 +1,4 @@
-"""Warnings for a hand-written loop that counts steps differently from the job."""
+"""Warnings for a hand-written loop that counts steps or orders batches differently from the job."""
 
 from collections.abc import Callable
 from typing import Any
@@ -6,6 +6,7 @@ from typing import Any
 import torch
 
 from .._compat import force
+from .._compat.datasets import selection_of
 from .._data.batches import Batches
 from .._types import Status
 from .schedules import LoopSchedules
@@ -72,6 +73,25 @@ class RateCheck:
 
     def note_step(self, optimizer: torch.optim.Optimizer) -> None:
         self._last[id(optimizer)] = self._batches.passes, self._schedules.changes, _rates(optimizer)
+
+
+class OrderCheck:
+    """Warns if a sequence of batches, which workers divide by index, differs from the chief's in the same epoch."""
+
+    def __init__(self, sequence: Any, chief: ScriptChief, warn: Callable[[str, str], None]) -> None:
+        self._sequence, self._chief, self._warn = sequence, chief, warn
+        self._digests: dict[int, int] = {}  # by epoch
+
+    def check(self, epoch: int) -> None:
+        chief, digests = self._chief, self._digests
+        if epoch not in digests:
+            digests[epoch] = selection_of(self._sequence).with_floats
+        if chief.active:
+            chief.note_order(epoch, digests[epoch])
+        elif chief.order is not None and digests.get(chief.order[0]) not in (None, chief.order[1]):
+            self._warn("DatasetsDiffer", "workers have other batches or another order of them in the sequence passed "
+                       "to share(), so some are repeated and others left out; to shuffle a list in each epoch, write "
+                       "`batches[:] = random.Random(epoch).sample(original, len(original))`")
 
 
 class AccumulationCheck:

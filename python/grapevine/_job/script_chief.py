@@ -43,6 +43,7 @@ class ScriptChief(Chief):
         self.turn = 0  # the first epoch whose turn no chief has finished
         self.takes_turns = False  # the script calls turn(), here or on an earlier chief
         self.set_rate: list[Any] | None = None  # the last epoch for which the chief's script has set a rate, and that
+        self.order: list[int] | None = None  # the chief's last epoch, and a digest of its sequence of batches in that
         self._carry = carry
         self._intervals: set[int] = set()
         self._unchanged = [_as_text(each) for each in carry]  # since this worker got them or gave up the role
@@ -79,6 +80,11 @@ class ScriptChief(Chief):
         self.set_rate = [epoch, rate]
         self.note_change()
 
+    def note_order(self, epoch: int, digest: int) -> None:
+        if self.order != [epoch, digest]:
+            self.order = [epoch, digest]
+            self.note_change()
+
     def go_back(self) -> None:
         super().go_back()
         self._unchanged = [_as_text(each) for each in self._carry]
@@ -96,12 +102,13 @@ class ScriptChief(Chief):
                                       f"too large for a new chief to get it; such objects may have {_MOST_CARRY} "
                                       "characters together")
         return {**super().state(), "turn": self.turn, "takes_turns": self.takes_turns, "carry": carry,
-                "plateaus": plateaus, "set_rate": self.set_rate}
+                "plateaus": plateaus, "set_rate": self.set_rate, "order": self.order}
 
     def load_state(self, state: dict[str, Any]) -> None:
         self.turn = max(self.turn, state.get("turn", 0))
         self.takes_turns |= state.get("takes_turns", False)
         self._inherited, self.set_rate = state.get("carry", {}), state.get("set_rate")
+        self.order = state.get("order")
         self._plateaus.follow(state.get("plateaus", {}))
 
     def set_role(self, active: bool) -> None:

@@ -39,7 +39,7 @@ def _data(batches: Batches) -> str:
         return "data: all workers read the whole stream, and each of its batches goes to one of them"
     if plan.dataset:
         return f"data: in each epoch, each of the {_counted(plan.dataset, 'sample')} goes to one worker"
-    if batches.order is not None or batches.by_index:
+    if batches.order is not None or batches.sequence is not None:
         return f"data: in each epoch, each of the loader's {_counted(plan.batches, 'batch')} goes to one worker"
     return "data: not divided; each worker draws its own batches, with other seeds for the global random generators"
 
