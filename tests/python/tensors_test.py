@@ -5,7 +5,7 @@ import unittest
 import warnings
 
 import torch
-from torch.nn.utils import parametrize, prune
+from torch.nn.utils import parametrizations, parametrize, prune, spectral_norm
 
 import grapevine
 from exchanging_sidecar import ExchangeTest, flat, network, step, worker
@@ -53,7 +53,8 @@ class Test(ExchangeTest):
         self.assertRaisesRegex(TypeError, "must be a list of names", self.trained, local_buffers="queue")
 
     def test_statistics_cause_no_warning(self):
-        self.model = torch.nn.Sequential(torch.nn.BatchNorm1d(2))
+        self.model = torch.nn.Sequential(torch.nn.BatchNorm1d(2), spectral_norm(torch.nn.Linear(2, 2)),
+                                         parametrizations.spectral_norm(torch.nn.Linear(2, 2)))
         self.assertEqual(self.trained().warnings, [])
 
     def test_a_frozen_parameter_that_the_script_changes_causes_a_warning_unless_it_is_averaged(self):

@@ -43,8 +43,9 @@ def batch_norms(model: torch.nn.Module) -> list[Any]:
 
 
 def keeps_statistics(module: torch.nn.Module) -> bool:
-    """Whether it is a layer of PyTorch whose buffers are running statistics."""
-    return isinstance(module, torch.nn.modules.batchnorm._NormBase) or type(module).__module__.startswith("torch.ao.")
+    """Whether it is a layer of PyTorch whose buffers are running statistics, or the estimate of a spectral norm."""
+    return (isinstance(module, torch.nn.modules.batchnorm._NormBase) or type(module).__module__.startswith("torch.ao.")
+            or type(module).__name__ == "_SpectralNorm" or set(module._buffers) == {"weight_u", "weight_v"})
 
 
 def buffers_that_ddp_ignores(model: torch.nn.Module) -> set[str]:
