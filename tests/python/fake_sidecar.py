@@ -94,7 +94,7 @@ class FakeSidecar:
             while not self.unplayed[0]["over"]:
                 self.unplayed.popleft()
         elif kind == "next" and not message["wait"]:
-            self._job["done"] += message["done"]
+            self._job["done"] += message["done"] + message["skipped"]
             started = min(self._unstarted, message["start"])
             self._unstarted -= started
             self._answers.append(self._next(started=started * [True]))

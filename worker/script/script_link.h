@@ -37,7 +37,8 @@ namespace grapevine::script {
 //   request_weights  sidecar                                                weights, likewise
 //   mixed            sidecar  an exchange has changed the store since       weights, after a step
 //                             `buffer`
-//   next             script   want, start, wait, skip, done; as `weights`   next: see ScriptBatches
+//   next             script   want, start, wait, skip, done; as `weights`;  next: see ScriptBatches
+//                             skipped: batches done without training
 //   next             sidecar  drawn, started, over, members, data_epochs;
 //                             plan; is_chief, chief_state, chief_evaluates:
 //                             see Chief; term: see ScriptActivity

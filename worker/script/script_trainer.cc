@@ -385,6 +385,7 @@ json ScriptTrainer::Status() const {
 }
 
 void ScriptTrainer::NoteWork(const json& body) {
+  const ScriptBatches::Work skipped = batches_.Done(CountIn(body, "skipped"));
   const ScriptBatches::Work work = batches_.Done(CountIn(body, "done"));
   double seconds = 0;
   if (working_since_) {
@@ -399,6 +400,7 @@ void ScriptTrainer::NoteWork(const json& body) {
   unmerged_.bound += NumberIn(body, "bound_sum").value_or(0);
   if (const auto length = NumberIn(body, "step_length")) unmerged_.length = length;
   MutexLock lock(mutex_);
+  progress_meter_.SkipSamples(skipped.samples - skipped.unleased);
   if (body.value("training_changed", json(false)) == true) progress_meter_.guard.Restart();
   progress_meter_.counts.steps += CountIn(body, "steps");
   progress_meter_.counts.skipped_steps += CountIn(body, "resets");

@@ -28,8 +28,11 @@ class ProgressMeter {
     counts.unleased_samples += unleased;
     leased_since_told_ += static_cast<double>(samples - unleased);
   }
-  // They count towards the job's progress, but this member has not trained on them.
-  void SkipSamples(int64_t samples) { leased_since_told_ += static_cast<double>(samples); }
+  // They count towards the job's progress, but this member has not trained on them, and they say
+  // nothing about the speed of the others.
+  void SkipSamples(int64_t samples) {
+    leased_since_told_ += static_cast<double>(samples) / members_;
+  }
   void NoteRate(int64_t samples, double seconds) {
     const double kept = std::pow(kRateMemory, seconds);
     rate_samples_ = kept * rate_samples_ + static_cast<double>(samples);

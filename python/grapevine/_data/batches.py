@@ -59,6 +59,7 @@ class Batches:
         self.over = False  # the job has no more batches
         self.taken = 0  # batches delivered in all
         self.done = 0  # draws of the sidecar that are done and not reported yet
+        self._skipped = 0  # the same, of those that the script's own checkpoint has had
         self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
         self.extra = False  # it has got that batch, which does not count as progress
         self.last = Draw(0, 0, False, [])  # that was delivered
@@ -208,7 +209,7 @@ class Batches:
                 if draw.leased and draw.epoch == self._skipped_to[0] and draw.position < self._skipped_to[1]:
                     self.prepare()
                     if self._start() and draw.last:
-                        self.done += 1
+                        self._skipped += 1
                 else:
                     yield from self._serve(source)
             if self.needs_batch:
@@ -337,8 +338,8 @@ class Batches:
 
     def _report(self, message: Message) -> None:
         with self._connection.uninterrupted:  # a worker that leaves reports exactly the batches that were not sent
-            done, self.done = self.done, 0
-            self._group.send({**message, "done": done, **self._replica.report()})
+            done, skipped, self.done, self._skipped = self.done, self._skipped, 0, 0
+            self._group.send({**message, "done": done, "skipped": skipped, **self._replica.report()})
 
     def _receive(self, message: Message) -> None:
         self._job_epochs, self._since_message, self.over = message["data_epochs"], 0, message["over"]

@@ -359,6 +359,18 @@ TEST_F(ScriptTrainerTest, WaitsForABatchAndForTheEnd) {
   EXPECT_EQ(script_.Receive()["over"], true);
 }
 
+TEST_F(ScriptTrainerTest, SkippedBatchesAreProgressButNoWork) {
+  trainer_->SetProgress(4, 0);
+  Begin();
+  ASSERT_TRUE(leases_.Add(1, {{.data_epoch = 0, .first_batch = 0, .end_batch = 3}}).ok());
+  Ask({{"kind", "next"}, {"want", 2}, {"start", 2}});
+  const json answer = Ask({{"kind", "next"}, {"skipped", 2}});
+  EXPECT_EQ(leases_.Progress()[0].batches_done, 2);
+  EXPECT_DOUBLE_EQ(answer["data_epochs"], 2.0 * kBatch / static_cast<double>(model_->samples));
+  EXPECT_EQ(trainer_->counts().samples, 0);
+  EXPECT_EQ(trainer_->counts().samples_per_second, 0);
+}
+
 TEST_F(ScriptTrainerTest, SkipsTheRestForAScriptThatStopsEarly) {
   Begin();
   script_.Send({{"kind", "next"}, {"skip", true}});
