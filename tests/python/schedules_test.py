@@ -1,12 +1,14 @@
 """Tests that the schedulers of a hand-written loop follow the job, against a fake sidecar."""
 
 import unittest
+from unittest import mock
 
 import torch
 from torch.optim import lr_scheduler
 
 import grapevine
-from fake_sidecar import SidecarTest, batches, end
+from fake_sidecar import SidecarTest, batches, donate, end
+from grapevine import _job
 from grapevine._job.schedules import Schedules
 
 
@@ -51,6 +53,31 @@ class Test(SidecarTest):
     def test_accumulated_batches_are_one_step(self):
         with self.job(batches(0, 3, 9, 25, 38), end(80)):
             self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1), every=2), [2, 13, 40])
+
+    def resume(self, done, donated=None, joined=True):
+        """From a checkpoint after 15 of an epoch's 20 batches. Returns the scheduler's steps at each step that counts,
+        and the worker's state at the beginning of each epoch."""
+        scheduler, seen, states = lr_scheduler.LambdaLR(self.optimizer, lambda _: 1), [], []
+        scheduler.last_epoch = 15
+        accelerate = mock.Mock()
+        with self.job(batches(*done), end(40)[:1]) as sidecar:
+            sidecar.donated, loader = donated, grapevine.loader(range(20))
+            grapevine.join(self.model, self.optimizer, *[scheduler] * joined)
+            with mock.patch.dict("sys.modules", {"accelerate": accelerate, "accelerate.data_loader": accelerate}):
+                for epoch in grapevine.epochs(2):
+                    states.append(donate())
+                    for _ in accelerate.skip_first_batches(loader, 15) if epoch == 0 else loader:
+                        self.optimizer.step()
+                        scheduler.step()
+                        seen += [] if _job.current().batches.extra else [scheduler.last_epoch]
+        return seen, states
+
+    def test_a_worker_that_begins_after_the_resumed_epoch_counts_its_skipped_batches_once(self):
+        seen, states = self.resume([15, 20])
+        self.assertEqual(seen, [16, 21])
+        self.assertEqual([self.resume([22, 30], each)[0] for each in states], [[23, 31], [23, 31]])
+        _, states = self.resume([15, 20], joined=False)
+        self.assertEqual(self.resume([22, 30], states[1], joined=False)[0], [23, 31])
 
     def test_a_scheduler_is_not_stepped_past_its_limit(self):
         with self.job(batches(0), end(80)):

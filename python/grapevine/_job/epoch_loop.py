@@ -69,9 +69,12 @@ class EpochLoop:
         batches, state, schedules = self._batches, self._state, self._epoch_schedules
         last = batches.epoch - 1  # that of a donor, of a checkpoint, or of the script's own start
         own_start, loads = not state.received, self._clock.loads
+        needs_first = self._schedules.start.needs_first_epoch
         while ((draw := batches.peek(wait=True)) is not None
                or max(self._next_turn(count), last + 1) < batches.epochs_begun()):
             epoch = min(draw.epoch if draw is not None else count, self._next_turn(count))
+            if needs_first:
+                epoch, needs_first = min(epoch, last + 1), False
             if own_start:  # that of the job may be lower
                 last, own_start = min(last, epoch - 1), False
             went_back, loads = loads != self._clock.loads, self._clock.loads  # those batches are trained on again

@@ -118,14 +118,47 @@ class Plateaus:
         self._states, self._newer = copy.deepcopy(states), set(states)
 
 
+class Start:
+    """The batches and the schedulers' steps that the script's own checkpoint has had.
+
+    A script skips a part of an epoch only when it runs that epoch. So a worker that begins later takes the start of
+    its donor, and one whose donor has not got that far runs the first epoch too.
+    """
+
+    def __init__(self, batches: Batches, carry: list[Any]) -> None:
+        """Before the schedulers in `carry` get the job's state."""
+        self._batches = batches
+        self._steps = {id(each): each.last_epoch for each in carry if is_scheduler(each)}
+        self._before: int | None = None  # the donor's batches, if those are its steps
+        self._of_others: dict[int, int] = {}  # the steps of schedulers that are not in `carry`
+        self.needs_first_epoch = False
+
+    def of(self, scheduler: Any) -> tuple[int, int]:
+        """Its steps at the start, and the job's batches."""
+        plan, key = self._batches.plan, id(scheduler)
+        before = plan.before if self._before is None else self._before
+        if key in self._steps:
+            return self._steps[key], before
+        is_in_own_epoch = plan.before < before < (plan.before // plan.batches + 1) * plan.batches
+        return self._of_others.setdefault(key, scheduler.last_epoch), before if is_in_own_epoch else plan.before
+
+    def state_dict(self) -> dict[str, Any]:
+        plan = self._batches.plan
+        before = plan.before if self._before is None and self._batches.passes else self._before
+        return {"before": before, "steps": list(self._steps.values()), "batches": plan.batches}
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        self.needs_first_epoch = state["before"] is None and any(self._steps.values())
+        if state["before"] is not None and state["batches"] == self._batches.plan.batches:
+            self._before, self._steps = state["before"], dict(zip(self._steps, state["steps"], strict=False))
+
+
 class LoopSchedules(Schedules):
     """For a hand-written loop, which may keep its schedulers anywhere: adds those that it steps between batches."""
 
-    def __init__(self, batches: Batches, clock: Clock, optimizers: list[Any], first: dict[int, int],
-                 plateaus: Plateaus) -> None:
-        """`first`: the steps of some schedulers before they got the job's state, by their id()."""
+    def __init__(self, batches: Batches, clock: Clock, optimizers: list[Any], start: Start, plateaus: Plateaus) -> None:
         super().__init__()
-        self._batches, self._clock, self._optimizers, self._first = batches, clock, optimizers, first
+        self._batches, self._clock, self._optimizers, self.start = batches, clock, optimizers, start
         self._plateaus = plateaus
         self.repeats = False  # the script is in an epoch that its schedulers have counted already
         self._steps = 0  # of any scheduler
@@ -170,23 +203,23 @@ class LoopSchedules(Schedules):
             self.follow(scheduler)
             return True
         key, taken = id(scheduler), max(self._batches.taken, 1)
-        first = self._first.setdefault(key, scheduler.last_epoch)
+        first, before = self.start.of(scheduler)
         # With gradient accumulation there is one call for several batches. accelerate makes one for each rank.
         self._calls[key] = self._calls.get(key, 0) + 1
         calls = min(self._calls[key], taken * self._batches.ranks.size)
         self._idle_after[key] = taken + -(-taken // calls)
-        self.add(scheduler, lambda: first + self._count() * calls // taken)
+        self.add(scheduler, lambda: first + (self._count() - before) * calls // taken)
         self.follow(scheduler)
         return True
 
     def _count(self) -> int:
-        """The batches of all workers since the script's start. Those of others are known up to a second late."""
+        """The batches of all workers. Those of others are known up to a second late."""
         own, self._own = self._batches.taken - self._own, self._batches.taken
         if self._loads != self._clock.loads:
             self._loads, self._done = self._clock.loads, 0
         total = self._batches.plan.total or self._batches.epochs * self._batches.plan.batches
         self._done = min(max(self._batches.done_by_job(), self._done + own), total)
-        return self._done - self._batches.plan.before
+        return self._done
 
 
 class EpochSchedules:

@@ -28,7 +28,7 @@ from .loop_checks import AccumulationCheck, RateCheck, WatchedStatus
 from .recovery import Recovery
 from .remainders import RemainderCheck
 from .saves import SaveCheck
-from .schedules import EpochSchedules, LoopSchedules, Plateaus
+from .schedules import EpochSchedules, LoopSchedules, Plateaus, Start
 from .script_chief import ScriptChief
 from .settings import Data, Settings, Values
 from .statistics import Statistics
@@ -214,11 +214,9 @@ class Worker:
 
     @contextlib.contextmanager
     def _around_loop(self, epochs: int, clock: Clock, **extras: Any) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
-        # Not 0 if the script resumes from a checkpoint of its own.
-        first = {id(each): each.last_epoch for each in self.transfer.carry if checks.is_scheduler(each)}
-        plateaus = Plateaus(self.replica.optimizers)
-        self.begin(epochs, clock, {"plateaus": plateaus, **extras}, {})
-        self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, first, plateaus)
+        start, plateaus = Start(self.batches, self.transfer.carry), Plateaus(self.replica.optimizers)
+        self.begin(epochs, clock, {"start": start, "plateaus": plateaus, **extras}, {})
+        self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus)
         yield ScriptChief(self.connection, clock, self.transfer.carry, plateaus), self._schedules
         self._schedules.finish()
 
