@@ -54,6 +54,19 @@ class Test(SidecarTest):
         with self.job(batches(0, 3, 9, 25, 38), end(80)):
             self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1), every=2), [2, 13, 40])
 
+    def test_a_short_step_at_the_end_of_an_epoch_is_no_measure_for_the_others(self):
+        scheduler, seen = lr_scheduler.StepLR(self.optimizer, 1), []
+        with self.job(batches(19, 20, 21, 22), end(40)[:1]):
+            loader = grapevine.loader(range(10))
+            grapevine.join(self.model, self.optimizer, scheduler)
+            for _ in grapevine.epochs(4, accumulate=3):
+                for batch in loader:
+                    if int(batch) in (2, 5, 8, 9):
+                        self.optimizer.step()
+                        scheduler.step()
+                        seen.append(scheduler.last_epoch)
+        self.assertEqual([*seen, scheduler.last_epoch], [8, 9, 16])
+
     def resume(self, done, donated=None, joined=True):
         """From a checkpoint after 15 of an epoch's 20 batches. Returns the scheduler's steps at each step that counts,
         and the worker's state at the beginning of each epoch."""

@@ -58,6 +58,7 @@ class Batches:
         self.passes = 0  # such loops that it has begun
         self.over = False  # the job has no more batches
         self.taken = 0  # batches delivered in all
+        self.steps = 0  # of these, those that a step has followed
         self.done = 0  # draws of the sidecar that are done and not reported yet
         self._skipped = 0  # the same, of those that the script's own checkpoint has had
         self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
@@ -289,6 +290,7 @@ class Batches:
     def note_step(self) -> None:
         self._since_message += self._delivered
         self._count_delivered()
+        self.steps += self.taken > self._taken_by_step
         in_step = self.taken - max(self._taken_by_step, self._taken_before_pass)
         self._most_in_step, self._taken_by_step = max(self._most_in_step, in_step), self.taken
 

@@ -208,9 +208,19 @@ class LoopSchedules(Schedules):
         self._calls[key] = self._calls.get(key, 0) + 1
         calls = min(self._calls[key], taken * self._batches.ranks.size)
         self._idle_after[key] = taken + -(-taken // calls)
-        self.add(scheduler, lambda: first + (self._count() - before) * calls // taken)
+        self.add(scheduler, lambda: first + self._calls_of_job(before, calls, taken))
         self.follow(scheduler)
         return True
+
+    def _calls_of_job(self, before: int, calls: int, taken: int) -> int:
+        """Since the batch `before`, if this worker has made so many calls for the batches that it has `taken`."""
+        done, steps, own_steps = self._count(), self._clock.steps, self._batches.steps
+        by_batches = (done - before) * calls // taken
+        if steps.accumulated == 1 or not own_steps:
+            return by_batches
+        # This worker may have had more than its share of the short steps that end an epoch.
+        by_steps = (steps.made_by(done) - steps.made_by(before)) * -(-calls // own_steps)
+        return min(by_batches, max(by_steps, calls))
 
     def _count(self) -> int:
         """The batches of all workers. Those of others are known up to a second late."""
