@@ -104,6 +104,29 @@ class Test(unittest.TestCase):
             self.assertNotEqual(epoch(other, 1), expected)
             self.assertEqual(epoch(other, 1), epoch(one, 1))
 
+    def test_so_do_those_that_miss_epochs_of_a_sampler_with_a_state(self):
+        class Changing(Dictated):
+            def __iter__(self):
+                yield from self.order(self)
+                self.then(self)
+
+        for order, then in ((lambda own: own.batches, lambda own: random.shuffle(own.batches)),
+                            (lambda own: own.random.permutation(own.batches).tolist(), id),
+                            (lambda own: 10 * [[own.passes]], lambda own: vars(own).update(passes=own.passes + 1))):
+            def make(order=order, then=then):
+                sampler = Changing([[each] for each in range(10)], 10)
+                vars(sampler).update(order=order, then=then, random=numpy.random.default_rng(0), passes=0)
+                return sampler
+
+            one, other = self.workers(make)
+            expected = [epoch(one, number) for number in range(7)]
+            self.assertNotEqual(expected[3], expected[6])
+            self.assertEqual([other.batch(3, 2), epoch(other, 6)], [expected[3][2], expected[6]])
+
+    def test_a_sampler_without_a_state_draws_only_one_of_the_epochs_that_were_missed(self):
+        Order(Drawing(), 10, on_progress=(drawn := unittest.mock.Mock())).batch(50, 0)
+        self.assertEqual(drawn.call_count, 1)
+
     def test_each_sample_comes_once(self):
         order = ordered(shuffled())
         for number in range(3):

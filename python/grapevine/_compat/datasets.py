@@ -1,10 +1,12 @@
 """How a dataset was made, and a copy of one of Hugging Face's iterable datasets that has a position of its own."""
 
+import contextlib
 import copy
 import itertools
 import math
 import numbers
 import os
+import pickle
 import sys
 import zlib
 from collections.abc import Iterator, Sized
@@ -39,6 +41,18 @@ def selection_of(*parts: Any) -> Selection:
     except Exception:  # a dataset's attributes may be anything
         found = []
     return Selection(*(zlib.crc32(repr(each).encode()) if found else 0 for each in (_without_floats(found), found)))
+
+
+def state_of(sampler: Any) -> list[Any]:
+    """Its integers, some entries of its lists, and its random generators other than PyTorch's."""
+    def state(value: Any) -> Any:
+        with contextlib.suppress(Exception):  # its attributes may be anything
+            if type(value).__module__.startswith(("random", "numpy.random")):
+                return pickle.dumps(value)
+            return _portable(dict(value) if isinstance(value, dict) else value)
+
+    return [state(value) for name, value in getattr(sampler, "__dict__", {}).items()
+            if name != "epoch" or not hasattr(sampler, "set_epoch")]
 
 
 def _without_floats(values: list[Any]) -> list[Any]:

@@ -42,7 +42,7 @@ class Batches:
         self.is_held: Callable[[], bool] = lambda: False  # whether this worker has to wait before its next step
         self.held_seconds = 0.0  # for which it has done so
         self.on_batch: Callable[[Any], None] | None = None  # gets each one before the script does
-        self.ranks, self._activity = connection.group.ranks, connection.activity
+        self.ranks, self.activity = connection.group.ranks, connection.activity
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.order: Order | None = None  # of the script's own sampler
         self.stream: Stream | None = None
@@ -225,7 +225,7 @@ class Batches:
                 source.end_pass()
 
     def _serve(self, source: Source) -> Iterator[Any]:
-        for batch in self._activity.watch(source.available):
+        for batch in self.activity.watch(source.available):
             if self.on_batch is not None:
                 self.on_batch(batch)
             yield batch

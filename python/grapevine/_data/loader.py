@@ -161,7 +161,13 @@ def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Source:
         return Source(functools.partial(_next_of_stream, assigned, assigned.set_stream(loader, batches)))
     plan, length = assigned.plan, known_length(found.batch_sampler)
     count, fewest = plan.samples // plan.batch_size, plan.fewest(getattr(found.batch_sampler, "drop_last", False))
-    assigned.set_order(order := Order(found.batch_sampler, length or count))
+    made_in = assigned.epoch  # Lightning may make a new loader for an epoch
+
+    def first() -> int:
+        epoch = max(assigned.plan.before // plan.batches, made_in)
+        return epoch * count // length if continues and length else epoch
+
+    assigned.set_order(order := Order(found.batch_sampler, length or count, first, assigned.activity.note_progress))
 
     def batch(epoch: int, number: int) -> list[Any]:
         if not continues:

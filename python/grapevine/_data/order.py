@@ -7,10 +7,13 @@ from typing import Any
 
 import torch
 
+from .._checks import known_length
+from .._compat.datasets import state_of
 from .._types import Unsupported
 from .randomness import RANK_STRIDE, Randomness
 
 _KEPT = 2  # epochs: the next one opens while the last one ends
+_STATELESS = ("torch.", "accelerate.", "transformers.", "trl.")  # their samplers depend only on seed and epoch
 
 
 class Endless:
@@ -26,6 +29,11 @@ class Endless:
                 return next(self._source)
             self._source = iter(self._begin())
         raise Unsupported("the training set has no batches")
+
+    def finish(self) -> None:
+        """After the last batch: runs the code that follows it."""
+        next(self._source, None)
+        self._source = iter(())
 
 
 def _parts(sampler: Any) -> Iterator[Any]:
@@ -77,13 +85,23 @@ class _Epoch:
                     samples = list(next(self._source))  # kept in an array if possible, which needs less memory
                     self._batches.append(array("q", samples) if all(type(each) is int for each in samples) else samples)
 
+    def finish(self, length: int, is_whole: bool) -> None:
+        """Leaves the sampler as a loop over so many batches does. `is_whole`: it has no more."""
+        self.draw(length)
+        if is_whole:
+            with self._randomness:
+                self._source.finish()
+
 
 class Order:
-    def __init__(self, sampler: Iterable[Any], length: int) -> None:
-        """`length`: batches in an epoch. The sampler may have more, or no end."""
+    def __init__(self, sampler: Iterable[Any], length: int, first: Callable[[], int] = int,
+                 on_progress: Callable[[], None] = lambda: None) -> None:
+        """`length`: batches in an epoch; the sampler may have more, or no end. `first`: the script's first epoch."""
+        self._first, self._on_progress = first, on_progress
+        self._may_have_state = not all(type(each).__module__.startswith(_STATELESS) for each in _parts(sampler))
         self.seed = seed_of(sampler)  # workers that join later get the first one's
         self.offset = 0  # of this rank's seed, where a script gives its ranks different batches that way
-        self._sampler, self._length = sampler, length
+        self._sampler, self._length, self._is_whole = sampler, length, known_length(sampler) == length
         self._epochs: dict[int, _Epoch] = {}
 
     def reseed(self, seed: int, offset: int) -> None:
@@ -92,8 +110,22 @@ class Order:
     def batch(self, epoch: int, number: int) -> list[Any]:
         if epoch not in self._epochs:
             for earlier in self._epochs.values():
-                earlier.draw(self._length)  # few samplers can be iterated over twice at a time
+                earlier.finish(self._length, self._is_whole)  # few samplers can be iterated over twice at a time
+            self._pass_through(range(max(self._epochs) + 1 if self._epochs else self._first(), epoch))
             if len(self._epochs) == _KEPT:
                 del self._epochs[min(self._epochs)]
-            self._epochs[epoch] = _Epoch(self._sampler, (self.seed + self.offset * RANK_STRIDE) % 2**62, epoch)
+            self._epochs[epoch] = self._begin(epoch)
         return self._epochs[epoch].batch(number)
+
+    def _begin(self, epoch: int) -> _Epoch:
+        return _Epoch(self._sampler, (self.seed + self.offset * RANK_STRIDE) % 2**62, epoch)
+
+    def _pass_through(self, epochs: range) -> None:
+        """Those that have passed without this worker. A sampler may keep a state, as by shuffling a list in place."""
+        for epoch in epochs:
+            if not self._may_have_state:
+                return
+            before = [state_of(each) for each in _parts(self._sampler)]
+            self._begin(epoch).finish(self._length, self._is_whole)
+            self._may_have_state = before != [state_of(each) for each in _parts(self._sampler)]
+            self._on_progress()
