@@ -3,11 +3,12 @@
 import os
 import unittest
 import warnings
+from unittest import mock
 
 import torch
 
 import grapevine
-from fake_sidecar import SidecarTest, batches, end
+from fake_sidecar import FakeSidecar, SidecarTest, batches, end
 from grapevine._data.loader import IterableLoader
 
 
@@ -83,6 +84,18 @@ class Test(SidecarTest):
     def test_the_job_is_warned_of_a_pass_that_has_used_up_its_batches_without_a_step(self):
         _, said = self.train(on_epoch=lambda loader, epoch: epoch == 1 and list(loader))
         self.assertEqual(said, ["BatchesNotTrained"])
+
+    def test_a_worker_asks_for_fewer_batches_at_once_if_each_has_many_steps(self):
+        for steps, wanted in ((1, 10), (5, 2)):
+            model = torch.nn.Linear(1, 1)
+            with self.job(batches(0, 1), end(9)[:1]), \
+                    mock.patch("grapevine._weights.sync.WeightSync.step_seconds", 1 / 256), \
+                    mock.patch.object(FakeSidecar, "send", autospec=True, side_effect=FakeSidecar.send) as send:
+                grapevine.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=1))
+                for _ in grapevine.steps(9):
+                    for _ in range(steps):
+                        optimizer.step()
+            self.assertEqual(send.call_args.args[1]["start"], wanted)
 
     def test_an_attribute_that_the_script_sets_reaches_its_own_iterable(self):
         own = type("Batches", (), {"mixes": True, "__iter__": lambda self: iter([self.mixes])})()

@@ -325,7 +325,7 @@ class Batches:
 
     def _ask(self, want: int, wait: bool) -> None:
         self._connection.check_thread()
-        seconds = self._replica.sync.step_seconds
+        seconds = self._replica.sync.step_seconds * max(1, self._replica.steps / max(self.taken, 1))
         at_once = max(1, min(MOST_DRAWS, int(_ASK_SECONDS / seconds) if seconds else 1))
         if self.ranks.size > 1:
             self._group.send({"kind": "status"})

@@ -49,7 +49,7 @@ class Replica:
         self._length = StepLength([])
         self._stepped: set[int] = set()  # the id() of the optimisers that have stepped in this iteration
         self._groups = 0  # of parameters, when training began
-        self._steps = self._reported_steps = 0
+        self.steps = self._reported_steps = 0
         self._next_check = _FIRST_CHECK
         self._loss: Any = None  # a number or a tensor
         self._loss_reported_at = -math.inf
@@ -172,11 +172,11 @@ class Replica:
         self._rates.note_step(self.rate_factor)
         if (outer := self.sync.outer) is not None and outer.is_next:
             self._rates.note_outer_step(outer.every)
-        self._steps += 1
-        if self._steps == _FIRST_STEPS * len(self.optimizers):
+        self.steps += 1
+        if self.steps == _FIRST_STEPS * len(self.optimizers):
             self.sync.buffer.enlarge()
-        if self._steps == self._next_check:
-            self._next_check += min(self._steps, _MOST_BETWEEN_CHECKS)
+        if self.steps == self._next_check:
+            self._next_check += min(self.steps, _MOST_BETWEEN_CHECKS)
             self.check()
         with self._connection.uninterrupted:
             self.sync.note_step()
@@ -218,7 +218,7 @@ class Replica:
 
     def report(self) -> Message:
         """What has happened since the last call."""
-        steps, self._reported_steps = self._steps - self._reported_steps, self._steps
+        steps, self._reported_steps = self.steps - self._reported_steps, self.steps
         report: Message = {"steps": steps, "step_seconds": self.sync.step_seconds, **self._rates.report(),
                            "learning_rate": rate_of(self.optimizers[0].param_groups[0])}
         now = time.monotonic()
