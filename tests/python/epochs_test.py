@@ -2,7 +2,9 @@
 
 import contextlib
 import itertools
+import pathlib
 import pickle
+import runpy
 import unittest
 import warnings
 from unittest import mock
@@ -333,6 +335,23 @@ class StepTest(LoopTest):
     def test_wrong_arguments(self):
         self.assertRaisesRegex(ValueError, "max_steps must be at least 1, got 0", grapevine.epochs, 5, max_steps=0)
         self.assertRaisesRegex(TypeError, "accumulate must be an integer", grapevine.epochs, 5, accumulate=0.5)
+
+
+class MeanTest(LoopTest):
+    def test_a_sum_over_own_batches_that_is_divided_by_the_length_of_all_causes_a_warning(self):
+        loop = "total = 0\nfor batch in loader:\n    step()\n    total += 1\n"
+        for number, (line, warns) in enumerate({
+                "mean = total / len(loader)": True, "total /= len(loader.dataset)": True,
+                "mean = 100 * total / len(train_set)": True, "mean = total / len(losses)": False,
+                "total = 5; mean = total / len(loader)": False, "mean = 3 / len(loader)": False}.items()):
+            (file := pathlib.Path(f"mean{number}.py")).write_text(loop + line)
+            with self.subTest(line), self.job(batches(0, 1), end(10)[:1]) as sidecar, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                self.join()
+                for _ in grapevine.epochs(1):
+                    runpy.run_path(str(file), {"loader": self.loader, "step": self.optimizer.step, "losses": [0],
+                                               "train_set": [0]})
+                self.assertEqual(sidecar.warnings, warns * ["MeanByLength"])
 
 
 class RateTest(LoopTest):

@@ -1,4 +1,4 @@
-"""Finds tests in the source of the script's `for` statement that is asking for its next element.
+"""Finds expressions in and after the script's `for` statement that is asking for its next element.
 
 They only justify a warning. Each function returns their places, as FILE:LINE, or "" if there is none or no source.
 """
@@ -42,6 +42,26 @@ def last_index_tests() -> str:
     return _places(matches)
 
 
+def means_by_length() -> str:
+    """Such as `total / len(loader)` after the loop, of a variable to which the loop adds."""
+    if (found := _running_loop()) is None:
+        return ""
+    file, loop, following = found
+    sums = {ast.unparse(each.target) for each in ast.walk(loop)
+            if isinstance(each, ast.AugAssign) and isinstance(each.op, ast.Add)}
+    read = {each.id for each in ast.walk(loop.iter) if isinstance(each, ast.Name)} - {"self"}
+    lines = set()
+    for statement in following:
+        for each in ast.walk(statement):
+            if isinstance(each, (ast.BinOp, ast.AugAssign)) and isinstance(each.op, ast.Div):
+                total, count = (each.left, each.right) if isinstance(each, ast.BinOp) else (each.target, each.value)
+                if _has(total, sums) and _is_length(count) and (_has(count, read) or "train" in ast.unparse(count)):
+                    lines.add(each.lineno)
+        if isinstance(statement, ast.Assign):
+            sums -= set(map(ast.unparse, statement.targets))
+    return _named(file, lines)
+
+
 def _variables(loop: ast.For) -> tuple[str, str]:
     """That for the index from `enumerate`, or "", and that for the element."""
     if isinstance(loop.target, ast.Tuple) and "enumerate(" in ast.unparse(loop.iter):
@@ -64,13 +84,16 @@ def _is_length(node: ast.AST) -> bool:
 def _places(matches: Callable[[ast.Compare, ast.For], bool]) -> str:
     if (found := _running_loop()) is None:
         return ""
-    file, loop = found
-    lines = {test.lineno for test in _tests(loop) if matches(test, loop)}
+    file, loop, _ = found
+    return _named(file, {test.lineno for test in _tests(loop) if matches(test, loop)})
+
+
+def _named(file: str, lines: set[int]) -> str:
     return ", ".join(f"{os.path.basename(file)}:{line}" for line in sorted(lines))
 
 
-def _running_loop() -> tuple[str, ast.For] | None:
-    """A loop that yields its elements to another one, as a progress bar does, is passed over."""
+def _running_loop() -> tuple[str, ast.For, list[ast.stmt]] | None:
+    """With the statements that follow it. One that yields its elements, as a progress bar does, is passed over."""
     for frame, line in traceback.walk_stack(inspect.currentframe()):
         if frame.f_code.co_flags & inspect.CO_GENERATOR or frame.f_globals.get("__package__") == __package__:
             continue
@@ -79,9 +102,10 @@ def _running_loop() -> tuple[str, ast.For] | None:
             tree = ast.parse("".join(linecache.getlines(file, frame.f_globals)))
         except (SyntaxError, ValueError):  # the file may have changed
             return None
-        for loop in (each for each in ast.walk(tree) if isinstance(each, ast.For)):
-            if loop.lineno <= line <= (loop.iter.end_lineno or 0):
-                return file, loop
+        for block in (each for node in ast.walk(tree) for _, each in ast.iter_fields(node) if isinstance(each, list)):
+            for at, loop in enumerate(block):
+                if isinstance(loop, ast.For) and loop.lineno <= line <= (loop.iter.end_lineno or 0):
+                    return file, loop, block[at + 1:]
     return None
 
 
