@@ -1,6 +1,7 @@
 #include "operator/coordinator/lease_dispatcher.h"
 
 #include <algorithm>
+#include <limits>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -68,7 +69,7 @@ bool LeaseDispatcher::HasEnough(MemberId member) const {
 void LeaseDispatcher::Serve(MemberId member, Time now) {
   hungry_.erase(member);
   if (!members_.contains(member) || hung_.contains(member) || member == centre_) return;
-  if (HasEnough(member)) return;
+  if (!stopping_.empty() || HasEnough(member)) return;
   if (std::optional<progress::Lease> lease = ledger_.Grant(member, members_.size())) {
     for (const progress::BatchRange& range : lease->ranges) {
       if (range.first_batch == 0 && range.data_epoch >= opened_.data_epoch) {
@@ -123,6 +124,7 @@ void LeaseDispatcher::RemoveMember(MemberId member) {
 
 void LeaseDispatcher::Release(MemberId member, Time now) {
   steps_.erase(member);
+  stopping_.erase(member);
   ledger_.Release(member);
   ServeHungry(now);
 }
@@ -142,13 +144,25 @@ void LeaseDispatcher::OnReport(MemberId member, const topology::v1::Report& repo
   int64_t& steps = steps_[member];
   if (report.steps() != steps) hung_.erase(member);
   steps = report.steps();
+  if (!report.stops_early()) {
+    stopping_.erase(member);
+  } else if (stopping_.insert(member).second) {
+    RecallAll(now);
+  }
+  EndIfStopped();
   Serve(member, now);
+}
+
+void LeaseDispatcher::EndIfStopped() {
+  if (stopping_.empty() || ledger_.suspended() || ledger_.leases_out() > 0) return;
+  ledger_.Reset(std::numeric_limits<int64_t>::max());
 }
 
 void LeaseDispatcher::OnReturn(MemberId member, const topology::v1::LeaseReturn& answer, Time now) {
   // NotFound: the lease has expired or is done, so there is nothing left to free.
   ledger_.Return(member, answer.lease(), answer.batches_done(), answer.first_unused(), now)
       .IgnoreError();
+  EndIfStopped();
   ServeHungry(now, member);
 }
 

@@ -35,7 +35,8 @@ class LeaseDispatcher {
   // Frees the batches that `member` holds and has not reported as done.
   void Release(MemberId member, Time now);
 
-  // Credits the batches done, and grants more if the member has too few left.
+  // Credits the batches done, and grants more if the member has too few left. If it stops early, all
+  // leases are recalled, and once they are back the rest of the job counts as done.
   void OnReport(MemberId member, const topology::v1::Report& report, Time now);
   // Handles an answer to Recall, or the leases that a leaving member hands back.
   void OnReturn(MemberId member, const topology::v1::LeaseReturn& answer, Time now);
@@ -83,6 +84,7 @@ class LeaseDispatcher {
  private:
   bool HasEnough(MemberId member) const;
   void Credit(MemberId member, uint64_t lease, int64_t batches_done, Time now);
+  void EndIfStopped();
   void Serve(MemberId member, Time now);
   void Recall(MemberId idle, Time now);
   void SendRecalls(const std::vector<progress::RecallRequest>& recalls);
@@ -92,6 +94,7 @@ class LeaseDispatcher {
   progress::Ledger ledger_;
   std::set<MemberId> members_;
   std::optional<MemberId> centre_;
+  std::set<MemberId> stopping_;  // whose last report said that they stop early
   Opened opened_;
   std::set<MemberId> hungry_;          // those in members_ for which nothing was free
   std::map<MemberId, int64_t> steps_;  // as last reported

@@ -391,6 +391,7 @@ void Worker::FillReport(proto::Report& report) {
   job_->FillActivity(report);
   if (const script::ScriptTrainer* script = job_->script_trainer) {
     report.set_says(script->chief_message());
+    report.set_stops_early(script->stops_early());
     if (script->activity().role().is_chief) report.set_summary(script->notices().summary());
   }
   job_->transfer.Fill(report);

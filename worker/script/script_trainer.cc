@@ -545,7 +545,9 @@ void ScriptTrainer::NoteMerged() {
 }
 
 void ScriptTrainer::AnswerNext() {
-  if (request_->skips && !finished_) {  // until Finish
+  const bool stops = request_->skips && !finished_;
+  if (!stops_early_.exchange(stops) && stops) options_.on_report_due();
+  if (stops) {  // until Finish; a coordinator of release 0.4 grants all that is left
     const ScriptBatches::Work skipped = batches_.Skip();
     MutexLock lock(mutex_);
     return progress_meter_.SkipSamples(skipped.samples - skipped.unleased);

@@ -99,6 +99,8 @@ class ScriptTrainer final : public train::Trainer {
   void SetOverrides(const ScriptOverrides& overrides);
   // The script's last message as the chief, for the next report. From any thread.
   std::string chief_message() const;
+  // Whether the script waits for the job to end before its last batch.
+  bool stops_early() const { return stops_early_; }
   // Gives the script the weights in the store, and takes back what it makes of them. Happens once
   // the script has called finish(), however long that takes.
   void Finalize(std::function<void(absl::StatusOr<train::Finalized>)> done) override;
@@ -171,6 +173,7 @@ class ScriptTrainer final : public train::Trainer {
   const RealClock clock_;
   ScriptLink& link_;
   const std::shared_ptr<const ScriptModel> model_;
+  std::atomic<bool> stops_early_ = false;
   std::atomic<bool> stopped_ = false;
   std::atomic<bool> finalized_ = false;
   std::atomic<bool> tells_mixed_ = false;  // the script wants a message after the next exchange

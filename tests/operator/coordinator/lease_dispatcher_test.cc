@@ -58,6 +58,35 @@ TEST_F(LeaseDispatcherTest, OneMemberWorksTheWholeJobOff) {
   EXPECT_EQ(dispatcher_.ledger().samples_done(), 320);
 }
 
+TEST_F(LeaseDispatcherTest, AMemberThatStopsEarlyEndsTheJobOnceAllLeasesAreBack) {
+  dispatcher_.AddMember(1, kNow);
+  dispatcher_.AddMember(2, kNow);
+  topology::v1::Report stop;
+  stop.set_stops_early(true);
+  dispatcher_.OnReport(1, stop, kNow);
+  EXPECT_EQ(sent_.back().first, 2u);
+  EXPECT_TRUE(sent_.back().second.has_recall());
+  Finish(2);
+  EXPECT_EQ(LeasesOf(2).size(), 1u);
+  EXPECT_FALSE(dispatcher_.ledger().Finished());
+  topology::v1::LeaseReturn unused;
+  unused.set_lease(LeasesOf(1)[0].first);
+  dispatcher_.OnReturn(1, unused, kNow);
+  EXPECT_TRUE(dispatcher_.ledger().Finished());
+}
+
+TEST_F(LeaseDispatcherTest, TheOthersGoOnIfThatMemberIsLostBefore) {
+  dispatcher_.AddMember(1, kNow);
+  dispatcher_.AddMember(2, kNow);
+  topology::v1::Report stop;
+  stop.set_stops_early(true);
+  dispatcher_.OnReport(1, stop, kNow);
+  dispatcher_.RemoveMember(1);
+  dispatcher_.Release(1, kNow);
+  Finish(2);
+  EXPECT_EQ(LeasesOf(2).size(), 2u);
+}
+
 TEST_F(LeaseDispatcherTest, GrantsNothingWhileGrantingIsOff) {
   dispatcher_.SetGranting(false, kNow);
   dispatcher_.AddMember(1, kNow);

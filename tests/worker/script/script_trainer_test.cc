@@ -380,6 +380,7 @@ TEST_F(ScriptTrainerTest, SkipsTheRestForAScriptThatStopsEarly) {
   script_.link->Do([] {});
   EXPECT_EQ(leases_.Progress()[0].batches_done, 3);
   EXPECT_EQ(trainer_->counts().samples, 0);
+  EXPECT_TRUE(trainer_->stops_early());
   trainer_->Finish();
   EXPECT_EQ(script_.Receive()["kind"], "request_weights");
   EXPECT_EQ(script_.Receive()["over"], true);
