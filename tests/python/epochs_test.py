@@ -327,6 +327,16 @@ class StepTest(LoopTest):
                 self.assertEqual([*seen, grapevine.status().step], expected)
                 grapevine.finish()
 
+    def test_the_step_stays_where_the_script_has_stopped(self):
+        for where in (self.alone, lambda: self.job(batches(0, 1, 2), end(50))):
+            with where():
+                grapevine.join(self.model, self.optimizer)
+                for step in grapevine.steps(50):
+                    if step == 2:
+                        break
+                grapevine.finish()
+                self.assertEqual(grapevine.status().step, 2)
+
     def test_a_status_of_release_0_3_has_step_0(self):
         status = grapevine.Status(1, 2, 3, 0.5, 4, 0.0, 0.0, False)
         del vars(status)["step"]

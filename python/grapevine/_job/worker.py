@@ -61,6 +61,7 @@ class Worker:
         self._remainders = RemainderCheck(self.connection.warn)
         self._step_is_used = False  # by a loop over epochs
         self._averaged = False  # the last turn has begun with the final average
+        self._stopped_at: int | None = None  # the step at which this script has ended the job early
         shield_all_loaders()
         atexit.register(record_error_for_torchrun)
         atexit.register(torch_compat.wait_for_gloo)
@@ -255,6 +256,7 @@ class Worker:
                           progress=0.0, exchanges=0, staleness=0.0, distance=0.0, alone=False)
         found, loop = self.connection.status(), self._loop
         step = loop.step if loop is not None else self._clock.reported
+        step = step if self._stopped_at is None else self._stopped_at
         status = Status(member=found["member"], members=found["members"], step=step,
                         data_epoch=loop.epoch if isinstance(loop, EpochLoop) else self.batches.epoch,
                         progress=found["progress"], exchanges=found["exchanges"], staleness=found["staleness"],
@@ -272,6 +274,8 @@ class Worker:
                 self._statistics.estimate(self._training_set)
             return evaluate() if evaluate else None
 
+        if self._loop is not None and not self.batches.over:
+            self._stopped_at = self._loop.step
         averaged, self._averaged = self._averaged, False
         if not averaged:
             self.ending.final_average()
