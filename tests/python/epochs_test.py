@@ -319,6 +319,17 @@ class StepTest(LoopTest):
         with self.job(batches(*range(6)), end(30)), self.assertWarnsRegex(UserWarning, r"accumulate=2\)"):
             self.train(2)
 
+    def test_so_does_another_number_of_steps_in_an_epoch(self):
+        for stepping, warns in (((3, 7, 9), False), ((0, 4, 8, 9), True), ((3, 7), True)):
+            with self.job(batches(*range(10)), end(10)[:1]) as sidecar, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                self.join()
+                for _ in grapevine.epochs(1, max_steps=3, accumulate=4):
+                    for batch in self.loader:
+                        if int(batch) in stepping:
+                            self.optimizer.step()
+            self.assertEqual(sidecar.warnings, warns * ["AccumulationNotDeclared"])
+
     def test_a_loop_by_steps_has_its_step_in_the_status(self):
         for where, expected in ((self.alone, [2, 3, 4, 5]), (lambda: self.job(batches(2, 4), end(5)), [2, 4, 5])):
             with where():

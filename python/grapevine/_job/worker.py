@@ -199,6 +199,7 @@ class Worker:
                 for epoch in self._loop.run(count):
                     yield epoch
                     batches.check_all_were_trained(accumulate)
+                    self._accumulation.end_epoch(steps.per_epoch, self._step_is_used)
 
     def steps(self, count: int, start: int) -> Iterator[int]:
         checks.check_steps(self._training_set is not None)
