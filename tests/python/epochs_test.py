@@ -358,21 +358,30 @@ class StepTest(LoopTest):
         self.assertRaisesRegex(TypeError, "accumulate must be an integer", grapevine.epochs, 5, accumulate=0.5)
 
 
-class MeanTest(LoopTest):
-    def test_a_sum_over_own_batches_that_is_divided_by_the_length_of_all_causes_a_warning(self):
-        loop = "total = 0\nfor batch in loader:\n    step()\n    total += 1\n"
-        for number, (line, warns) in enumerate({
-                "mean = total / len(loader)": True, "total /= len(loader.dataset)": True,
-                "mean = 100 * total / len(train_set)": True, "mean = total / len(losses)": False,
-                "total = 5; mean = total / len(loader)": False, "mean = 3 / len(loader)": False}.items()):
-            (file := pathlib.Path(f"mean{number}.py")).write_text(loop + line)
+class OwnCountsTest(LoopTest):
+    def check(self, reason, lines):
+        """`lines`: each follows the beginning of a loop, with whether it causes the warning."""
+        loop = "total = 0\nfor index, batch in enumerate(loader):\n    step()\n    total += 1\n"
+        for number, (line, warns) in enumerate(lines.items()):
+            (file := pathlib.Path(f"{number}.py").absolute()).write_text(loop + line)
             with self.subTest(line), self.job(batches(0, 1), end(10)[:1]) as sidecar, warnings.catch_warnings():
                 warnings.simplefilter("ignore")
                 self.join()
                 for _ in grapevine.epochs(1):
                     runpy.run_path(str(file), {"loader": self.loader, "step": self.optimizer.step, "losses": [0],
                                                "train_set": [0]})
-                self.assertEqual(sidecar.warnings, warns * ["MeanByLength"])
+                self.assertEqual(sidecar.warnings, warns * [reason])
+
+    def test_a_sum_over_own_batches_that_is_divided_by_the_length_of_all_causes_a_warning(self):
+        self.check("MeanByLength", {
+            "mean = total / len(loader)": True, "total /= len(loader.dataset)": True,
+            "mean = 100 * total / len(train_set)": True, "mean = total / len(losses)": False,
+            "total = 5; mean = total / len(loader)": False, "mean = 3 / len(loader)": False})
+
+    def test_so_does_saving_or_evaluating_by_the_index_of_a_batch(self):
+        self.check("StepsByRemainder", {
+            "    if total and (index + 1) % 7 == 0: torch.save()": True, "    if index % 7 == 6: validate()": True,
+            "    if index % 7 == 6: print()": False, "    if index % 7 == 6: step(); due(5) and save()": False})
 
 
 class RateTest(LoopTest):

@@ -12,7 +12,7 @@ from .clock import Clock
 from .loop_checks import OrderCheck
 from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
-from .source import job_step_tests, last_index_tests, means_by_length
+from .source import index_intervals, job_step_tests, last_index_tests, means_by_length
 from .transfer import StateTransfer
 
 _LONG_WAIT = 0.5  # seconds; a shorter one may only be for news of the chief
@@ -178,6 +178,10 @@ class EpochLoop:
             self._connection.warn("MeanByLength", f"the script divides a sum over this worker's batches by the length "
                                   f"of the whole training set at {places}, so that mean is too low; divide by the "
                                   "batches or samples that the loop has counted")
+        if places := index_intervals():
+            self._connection.warn("StepsByRemainder", f"the script saves or evaluates at multiples of a batch's index "
+                                  f"at {places}, but that counts only this worker's batches, so it may never get that "
+                                  "far; use grapevine.due(k)")
         if places := job_step_tests():
             self._connection.warn("StepsByRemainder", f"the script tests for certain values of status().step at "
                                   f"{places}, but each worker's numbers have gaps, so it misses some of them; test "

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 
 _JOB_STEP = "grapevine.status().step"
 _LOGGING = re.compile(r"print|write|info|debug|log(_\w+)?|add_scalars?|set_postfix|set_description")
+_SAVING = re.compile(r"save|checkpoint|eval|valid")
 _NUMBERS = {"item", "float", "int", "len", "sum", "mean", "round", "format", "time", "perf_counter", "get_last_lr"}
 
 
@@ -38,6 +39,16 @@ def last_index_tests() -> str:
         sides, index = (test.left, test.comparators[0]), {_variables(loop)[0]}
         return isinstance(test.ops[0], ast.Eq) and any(_has(one, index) and _is_length(other)
                                                        for one, other in (sides, sides[::-1]))
+
+    return _places(matches)
+
+
+def index_intervals() -> str:
+    """Such as `index % k == 0`, if the script saves or evaluates under it."""
+    def matches(test: ast.Compare, loop: ast.For) -> bool:
+        blocks = (each for each in ast.walk(loop) if isinstance(each, ast.If) and test in ast.walk(each.test))
+        return _is_remainder(test.left, {_variables(loop)[0]}) and any(
+            any(map(_SAVING.search, calls)) and "step" not in calls for calls in map(_calls, blocks))
 
     return _places(matches)
 
@@ -120,10 +131,17 @@ def _tests(loop: ast.For) -> Iterator[ast.Compare]:
             yield node
 
 
+def _inside(block: ast.If) -> list[ast.AST]:
+    return [each for statement in block.body + block.orelse for each in ast.walk(statement)]
+
+
+def _calls(block: ast.If) -> set[str]:
+    return {ast.unparse(each.func).rpartition(".")[2] for each in _inside(block) if isinstance(each, ast.Call)}
+
+
 def _only_logs(block: ast.If) -> bool:
     """Whether it logs, and otherwise only computes numbers for that."""
-    nodes = [each for statement in block.body + block.orelse for each in ast.walk(statement)]
-    calls = {ast.unparse(each.func).rpartition(".")[2] for each in nodes if isinstance(each, ast.Call)} - _NUMBERS
+    calls = _calls(block) - _NUMBERS
     return bool(calls) and all(map(_LOGGING.fullmatch, calls)) and all(
         isinstance(each, (ast.Expr, ast.If)) or isinstance(each, ast.Assign) and isinstance(each.targets[0], ast.Name)
-        for each in nodes if isinstance(each, ast.stmt))
+        for each in _inside(block) if isinstance(each, ast.stmt))
