@@ -97,6 +97,12 @@ class Test(SidecarTest):
                         optimizer.step()
             self.assertEqual(send.call_args.args[1]["start"], wanted)
 
+    def test_only_share_keeps_a_last_batch_of_one_sample(self):
+        with self.job():
+            self.assertEqual(len(grapevine.loader(range(9), 4)), 2)
+        with self.job():
+            self.assertEqual(len(grapevine.share(torch.utils.data.DataLoader(range(9), 4))), 3)
+
     def test_an_attribute_that_the_script_sets_reaches_its_own_iterable(self):
         own = type("Batches", (), {"mixes": True, "__iter__": lambda self: iter([self.mixes])})()
         with self.job():
