@@ -100,6 +100,7 @@ void Job::BroadcastProgress(Time now) {
   if (dispatcher_) {
     progress.set_data_epochs(dispatcher_->ledger().ScheduleFraction());
     progress.set_fraction(dispatcher_->ledger().percent() / 100);
+    if (const auto epochs = dispatcher_->stopped_at()) progress.set_stopped_at(*epochs);
     const auto [opener, data_epoch] = dispatcher_->opened();
     const Registrant* const has_turn = registrants_.Find(opener);
     const bool lost = has_turn == nullptr || has_turn->standing != Standing::kMember;

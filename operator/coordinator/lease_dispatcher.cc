@@ -135,6 +135,9 @@ void LeaseDispatcher::Credit(MemberId member, uint64_t lease, int64_t batches_do
 }
 
 void LeaseDispatcher::OnReport(MemberId member, const topology::v1::Report& report, Time now) {
+  if (stopping_.empty() && !ledger_.Finished()) {
+    stopped_at_ = report.stops_early() ? std::optional(ledger_.ScheduleFraction()) : std::nullopt;
+  }
   if (report.samples_per_second() > 0) {
     ledger_.SetRate(member, report.samples_per_second());
   }

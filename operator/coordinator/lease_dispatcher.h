@@ -64,6 +64,8 @@ class LeaseDispatcher {
 
   topology::v1::JobProgress Progress() const;
   const progress::Ledger& ledger() const { return ledger_; }
+  // The data epochs that were done before a member stopped early, if one has.
+  std::optional<double> stopped_at() const { return stopped_at_; }
 
   // Who got the first batch of the latest data epoch.
   struct Opened {
@@ -95,6 +97,7 @@ class LeaseDispatcher {
   std::set<MemberId> members_;
   std::optional<MemberId> centre_;
   std::set<MemberId> stopping_;  // whose last report said that they stop early
+  std::optional<double> stopped_at_;
   Opened opened_;
   std::set<MemberId> hungry_;          // those in members_ for which nothing was free
   std::map<MemberId, int64_t> steps_;  // as last reported

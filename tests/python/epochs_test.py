@@ -102,6 +102,12 @@ class TurnTest(LoopTest):
                 self.assertEqual(found, [(1, 1, 1), (1, 1, 25), (2, 2, 26), (2, 2, 50), (2, 2, 50)])
                 self.assertEqual(bias.item(), 2)
 
+    def test_there_are_no_turns_for_the_epochs_after_another_worker_has_stopped_the_job(self):
+        last = end(50)
+        with self.job(batches(0, 11), [{**last[0], "stopped_at": 1.5}, *last[1:]]):
+            self.assertEqual(self.train(), ([0, 1], [0, 1]))
+            self.assertEqual(grapevine.status().step, 15)
+
     def test_the_turns_begin_at_the_start_even_if_the_first_batch_is_later(self):
         with self.job(batches(31, 45), end(50)):
             self.assertEqual(self.train(start=2), ([3, 2, 3, 4], [2, 3, 4]))

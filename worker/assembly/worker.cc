@@ -272,6 +272,10 @@ void Worker::SetView(const gossip::View& view) {
 }
 
 void Worker::SetProgress(const proto::Progress& progress) {
+  if (job_->script_trainer != nullptr) {  // first, since data_epochs then includes untrained ones
+    job_->script_trainer->SetStoppedAt(
+        progress.has_stopped_at() ? std::optional(progress.stopped_at()) : std::nullopt);
+  }
   job_->trainer->SetProgress(progress.members(), progress.data_epochs());
   job_->trainer->SetGuard({.rejects = progress.reject_large_updates(),
                            .peers = {progress.peers_scale_length(), progress.peers_scale_size()}});

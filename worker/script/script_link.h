@@ -41,7 +41,8 @@ namespace grapevine::script {
 //                             skipped: batches done without training
 //   next             sidecar  drawn, started, over, members, data_epochs;
 //                             plan; is_chief, chief_state, chief_evaluates:
-//                             see Chief; term: see ScriptActivity
+//                             see Chief; term: see ScriptActivity;
+//                             stopped_at: see topology::v1::Progress
 //   publish          script   text: the chief's state
 //   summary          script   text: see ScriptNotices
 //   warning          script   reason, text: the same

@@ -189,6 +189,11 @@ void ScriptTrainer::SetStalled(bool stalled) {
   });
 }
 
+void ScriptTrainer::SetStoppedAt(std::optional<double> epochs) {
+  MutexLock lock(mutex_);
+  stopped_at_ = epochs;
+}
+
 void ScriptTrainer::NoteWaiting() {
   activity_.SetWaiting(activity_.has_final_model() ? finalized_ && saves_
                                                    : paused_ || request_ || at_end_);
@@ -561,6 +566,7 @@ void ScriptTrainer::AnswerNext() {
   (*answer)["members"] = Members();
   (*answer)["plan"] = Plan();
   (*answer)["data_epochs"] = Epochs();
+  if (MutexLock lock(mutex_); stopped_at_) (*answer)["stopped_at"] = *stopped_at_;
   AddChief(*answer);
   link_.Send(*answer);
 }

@@ -37,7 +37,7 @@ struct ScriptTrainerOptions {
   std::function<nlohmann::json()> status = [] { return nlohmann::json::object(); };
   // The script cannot go on: its weights are not finite any more. Called once.
   std::function<void(absl::Status)> on_failure = [](const absl::Status&) {};
-  // chief_message() or notices() has changed, or an update was discarded.
+  // chief_message() or notices() has changed, an update was discarded, or the script stops early.
   std::function<void()> on_report_due = [] {};
 };
 
@@ -95,7 +95,9 @@ class ScriptTrainer final : public train::Trainer {
   void SetBatching(const api::Batching& job);
   // All three from any thread.
   void SetChief(Chief chief);
-  void SetStalled(bool stalled);  // see topology::v1::Progress
+  // For both, see topology::v1::Progress.
+  void SetStalled(bool stalled);
+  void SetStoppedAt(std::optional<double> epochs);
   void SetOverrides(const ScriptOverrides& overrides);
   // The script's last message as the chief, for the next report. From any thread.
   std::string chief_message() const;
@@ -219,6 +221,7 @@ class ScriptTrainer final : public train::Trainer {
   Chief chief_ ABSL_GUARDED_BY(mutex_);
   Time chief_known_at_ ABSL_GUARDED_BY(mutex_){};
   ExchangePlanner planner_ ABSL_GUARDED_BY(mutex_);
+  std::optional<double> stopped_at_ ABSL_GUARDED_BY(mutex_);
   std::string lr_scale_ ABSL_GUARDED_BY(mutex_);
   std::string chief_message_ ABSL_GUARDED_BY(mutex_);
   train::ProgressMeter progress_meter_ ABSL_GUARDED_BY(mutex_);

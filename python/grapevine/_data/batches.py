@@ -57,6 +57,7 @@ class Batches:
         self._outside_of_loop: Iterator[Any] | None = None  # that pass, if the script has begun it with `next`
         self.passes = 0  # such loops that it has begun
         self.over = False  # the job has no more batches
+        self.stopped_early = False  # by the script of any worker
         self.taken = 0  # batches delivered in all
         self.steps = 0  # of these, those that a step has followed
         self.done = 0  # draws of the sidecar that are done and not reported yet
@@ -344,7 +345,11 @@ class Batches:
             self._group.send({**message, "done": done, "skipped": skipped, **self._replica.report()})
 
     def _receive(self, message: Message) -> None:
-        self._job_epochs, self._since_message, self.over = message["data_epochs"], 0, message["over"]
+        self.over, self.stopped_early = message["over"], "stopped_at" in message
+        if self.stopped_early:  # the job counts the rest as done
+            self._job_epochs = max(self._job_epochs, message["stopped_at"])
+        else:
+            self._job_epochs, self._since_message = message["data_epochs"], 0
         for number, (epoch, position, count, leased) in enumerate(message.get("drawn", [])):
             samples = self._replica.sync.buffer.samples(number, count)
             self._drawn += self.plan.split(Draw(epoch, position, leased, samples))

@@ -59,12 +59,12 @@ class Clock:
 
     @property
     def over(self) -> bool:
-        """Whether the job has no more batches: all are done, or a user has `interrupted` it."""
+        """Whether the job has no more batches: all are done, a script has stopped, or a user has `interrupted` it."""
         return self._batches.over
 
     @property
     def interrupted(self) -> bool:
-        return self.over and self.reported < self.steps.total
+        return self.over and not self._batches.stopped_early and self.reported < self.steps.total
 
     @property
     def epoch(self) -> int:

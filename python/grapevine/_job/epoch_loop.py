@@ -48,6 +48,11 @@ class EpochLoop:
     def step(self) -> int:
         return self._clock.reported if self._clock.over else max(self.chief.step, 0)
 
+    @property
+    def steps_done(self) -> int:
+        """Unlike `step`, it may be the last one before the job is over."""
+        return max(self.step, self._clock.reported)
+
     def run(self, count: int) -> Iterator[int]:
         self.running = True
         try:

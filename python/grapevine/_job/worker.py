@@ -276,7 +276,7 @@ class Worker:
             return evaluate() if evaluate else None
 
         if self._loop is not None and not self.batches.over:
-            self._stopped_at = self._loop.step
+            self._stopped_at = self._loop.step if isinstance(self._loop, StepLoop) else self._loop.steps_done
         averaged, self._averaged = self._averaged, False
         if not averaged:
             self.ending.final_average()

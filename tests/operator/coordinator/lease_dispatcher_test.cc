@@ -73,6 +73,9 @@ TEST_F(LeaseDispatcherTest, AMemberThatStopsEarlyEndsTheJobOnceAllLeasesAreBack)
   unused.set_lease(LeasesOf(1)[0].first);
   dispatcher_.OnReturn(1, unused, kNow);
   EXPECT_TRUE(dispatcher_.ledger().Finished());
+  Finish(1);
+  Finish(2);
+  EXPECT_EQ(dispatcher_.stopped_at(), 0.0);
 }
 
 TEST_F(LeaseDispatcherTest, TheOthersGoOnIfThatMemberIsLostBefore) {
@@ -85,6 +88,7 @@ TEST_F(LeaseDispatcherTest, TheOthersGoOnIfThatMemberIsLostBefore) {
   dispatcher_.Release(1, kNow);
   Finish(2);
   EXPECT_EQ(LeasesOf(2).size(), 2u);
+  EXPECT_EQ(dispatcher_.stopped_at(), std::nullopt);
 }
 
 TEST_F(LeaseDispatcherTest, GrantsNothingWhileGrantingIsOff) {
