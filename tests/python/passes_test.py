@@ -69,6 +69,21 @@ class Test(SidecarTest):
             trained, said = self.train(on_epoch=look, num_workers=num_workers)
             self.assertEqual(([each[0] for each in trained], said), (2 * list(range(8)), []))
 
+    def test_it_has_each_batch_once_also_if_it_accumulates(self):
+        for own in (torch.utils.data.DataLoader(range(6)), range(6)):
+            model, trained = torch.nn.Linear(1, 1), []
+            with self.job(batches(*range(12)), end(12)[:1]):
+                shared = grapevine.share(own)
+                grapevine.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=1))
+                for _ in grapevine.epochs(2, accumulate=3):
+                    self.kept = iter(shared)
+                    next(self.kept)
+                    for batch in shared:
+                        trained.append(int(batch))
+                        if len(trained) % 3 == 0:
+                            optimizer.step()
+            self.assertEqual(trained, 2 * list(range(6)))
+
     def test_an_inner_loop_with_steps_takes_no_batch_of_the_outer_one(self):
         model, pairs = torch.nn.Linear(1, 1), []
         with self.job(batches(0, 1), end(2)[:1]):

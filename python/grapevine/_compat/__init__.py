@@ -125,8 +125,10 @@ def is_asked_by_loop() -> bool:
     frame = sys._getframe(1)
     while frame.f_code.co_flags & inspect.CO_GENERATOR and frame.f_back is not None:
         frame = frame.f_back
-    operations = (dis.opname[each] for each in frame.f_code.co_code[frame.f_lasti::-2])
-    return next(each for each in operations if each != "CACHE") == "FOR_ITER"
+    code, at = frame.f_code.co_code, frame.f_lasti
+    while step := {"CACHE": -2, "EXTENDED_ARG": 2}.get(dis.opname[code[at]]):  # parts of an instruction
+        at += step
+    return dis.opname[code[at]] == "FOR_ITER"
 
 
 def subclass(kind: type, **members: Any) -> type:

@@ -189,13 +189,16 @@ class Batches:
     def _inner_pass(self, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         """A script may look at a batch with `next`, and keep that iterator. The loop that trains then continues it."""
         first = self._outside_of_loop if not self._pass_has_step and is_asked_by_loop() else None
-        taken = self.taken
+        taken, count = self.taken, 0
         for batch in whole():
             yield batch
+            count += 1
             if first is not None and self._pass_has_step and self.taken == taken:
                 break
         else:
             return
+        for _ in range(count - 1):  # the first step had other batches in their place
+            next(first, None)
         yield from first
 
     @property

@@ -62,6 +62,11 @@ class _FixedLength(_Wrapper):
     def __iter__(self) -> Iterator[Any]:
         return (next(self._source) for _ in range(self._length))
 
+    def whole_pass(self) -> Iterator[Any]:
+        """For a pass that does not train the job. If it has all batches, it begins with the first one."""
+        has_all = known_length(self._wrapped) == self._length
+        return _FixedLength.__iter__(_FixedLength(self._wrapped, self._length) if has_all else self)
+
 
 class _AssignedSampler(_Wrapper):
     """Replaces the script's batch sampler. Ends when this epoch has no batches left, or none are free now."""
@@ -243,7 +248,7 @@ def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Itera
         batch_size = own.batch_size or getattr(own.batch_sampler, "batch_size", None) or 1
         assigned.set_plan(plan_of(read, batch_size, count), own.generator)
         source = _assign_to(assigned, loader if read is own else read, continues=True)
-        return redirect(loader, lambda: assigned.iterate(source, plain.__iter__), plain.__len__,
+        return redirect(loader, lambda: assigned.iterate(source, plain.whole_pass), plain.__len__,
                         is_last=assigned.ends_short_step)
 
     if (loader := replace_loader(batches, changed_copy)) is not None:
@@ -269,7 +274,7 @@ class _SharedIterable(_FixedLength):
         self._size = known_length(assigned.sequence)
 
     def __iter__(self) -> Iterator[Any]:
-        return self._assigned.iterate(Source(self._available), super().__iter__)
+        return self._assigned.iterate(Source(self._available), self.whole_pass)
 
     def _available(self) -> Iterator[Any]:
         assigned, draw = self._assigned, self._assigned.prepare()
