@@ -121,7 +121,8 @@ class Test(unittest.TestCase):
             one, other = self.workers(make)
             expected = [epoch(one, number) for number in range(7)]
             self.assertNotEqual(expected[3], expected[6])
-            self.assertEqual([other.batch(3, 2), epoch(other, 6)], [expected[3][2], expected[6]])
+            self.assertEqual([other.batch(3, 2), epoch(other, 2), epoch(other, 6)],
+                             [expected[3][2], expected[2], expected[6]])
 
     def test_a_sampler_without_a_state_draws_only_one_of_the_epochs_that_were_missed(self):
         Order(Drawing(), 10, on_progress=(drawn := unittest.mock.Mock())).batch(50, 0)

@@ -112,6 +112,23 @@ class Test(SidecarTest):
                         optimizer.step()
             self.assertEqual(send.call_args.args[1]["start"], wanted)
 
+    def test_a_sampler_ends_before_the_script_prepares_the_next_epoch(self):
+        class Sampler(list):
+            def __iter__(self):
+                yield from self[:]
+                self[:] = [0, 0]
+
+        model, sampler, trained = torch.nn.Linear(1, 1), Sampler([0, 0]), []
+        with self.job(batches(*range(4)), end(4)[:1]):
+            shared = grapevine.share(torch.utils.data.DataLoader(range(9), sampler=sampler))
+            grapevine.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=1))
+            for epoch in grapevine.epochs(2):
+                sampler[:] = [epoch + 1, epoch + 5]
+                for batch in shared:
+                    trained.append(int(batch))
+                    optimizer.step()
+        self.assertEqual(trained, [1, 5, 2, 6])
+
     def test_only_share_keeps_a_last_batch_of_one_sample(self):
         with self.job():
             self.assertEqual(len(grapevine.loader(range(9), 4)), 2)

@@ -180,8 +180,15 @@ def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Source:
         place = epoch * count + number % count
         return order.batch(*divmod(place, length)) if length else order.batch(0, place)  # it has no end
 
-    return _sampled(assigned, inner, batches,
-                    lambda draw: _pick(plan, plan.own_part(draw), functools.partial(batch, draw.epoch), fewest))
+    source = _sampled(assigned, inner, batches,
+                      lambda draw: _pick(plan, plan.own_part(draw), functools.partial(batch, draw.epoch), fewest))
+
+    def end_pass() -> None:
+        source.end_pass()
+        if length == count and not (assigned.training or assigned.over):
+            order.end_epoch()
+
+    return Source(source.available, end_pass)
 
 
 def lease_in_place(assigned: Batches, loader: Any) -> None:

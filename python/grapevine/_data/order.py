@@ -98,7 +98,8 @@ class Order:
                  on_progress: Callable[[], None] = lambda: None) -> None:
         """`length`: batches in an epoch; the sampler may have more, or no end. `first`: the script's first epoch."""
         self._first, self._on_progress = first, on_progress
-        self._may_have_state = not all(type(each).__module__.startswith(_STATELESS) for each in _parts(sampler))
+        self._is_custom = not all(type(each).__module__.startswith(_STATELESS) for each in _parts(sampler))
+        self._may_have_state = self._is_custom
         self.seed = seed_of(sampler)  # workers that join later get the first one's
         self.offset = 0  # of this rank's seed, where a script gives its ranks different batches that way
         self._sampler, self._length, self._is_whole = sampler, length, known_length(sampler) == length
@@ -109,16 +110,28 @@ class Order:
 
     def batch(self, epoch: int, number: int) -> list[Any]:
         if epoch not in self._epochs:
-            for earlier in self._epochs.values():
-                earlier.finish(self._length, self._is_whole)  # few samplers can be iterated over twice at a time
+            self._finish()  # few samplers can be iterated over twice at a time
             self._pass_through(range(max(self._epochs) + 1 if self._epochs else self._first(), epoch))
-            if len(self._epochs) == _KEPT:
-                del self._epochs[min(self._epochs)]
-            self._epochs[epoch] = self._begin(epoch)
+            self._begin(epoch)
         return self._epochs[epoch].batch(number)
 
-    def _begin(self, epoch: int) -> _Epoch:
-        return _Epoch(self._sampler, (self.seed + self.offset * RANK_STRIDE) % 2**62, epoch)
+    def end_epoch(self) -> None:
+        """The script's loop has ended at the end of the sampler, which it may now prepare for the next epoch."""
+        if self._is_custom:
+            self._finish()
+
+    def note_carry(self, carry: list[Any]) -> None:
+        """A sampler among these gets its state from another worker."""
+        self._may_have_state &= not any(part is each for part in _parts(self._sampler) for each in carry)
+
+    def _finish(self) -> None:
+        for each in self._epochs.values():
+            each.finish(self._length, self._is_whole)
+
+    def _begin(self, epoch: int) -> None:
+        if len(self._epochs) == _KEPT:
+            del self._epochs[min(self._epochs)]
+        self._epochs[epoch] = _Epoch(self._sampler, (self.seed + self.offset * RANK_STRIDE) % 2**62, epoch)
 
     def _pass_through(self, epochs: range) -> None:
         """Those that have passed without this worker. A sampler may keep a state, as by shuffling a list in place."""
@@ -126,6 +139,7 @@ class Order:
             if not self._may_have_state:
                 return
             before = [state_of(each) for each in _parts(self._sampler)]
-            self._begin(epoch).finish(self._length, self._is_whole)
+            self._begin(epoch)
+            self._finish()
             self._may_have_state = before != [state_of(each) for each in _parts(self._sampler)]
             self._on_progress()

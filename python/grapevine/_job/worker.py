@@ -167,6 +167,8 @@ class Worker:
         settings = Settings(connection, replica.optimizers, plan.batch_size, hyperparameters,
                             Data(*self.batches.selection, variables, torch.initial_seed()))
         self.transfer.extras = {"settings": settings, **extras}
+        if self.batches.order is not None:
+            self.batches.order.note_carry(self.transfer.carry)
         self.recovery.note_healthy()
         data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
         replica.begin(plan.batch_size * plan.parts * plan.together, data, self.batches.left_in_job)
