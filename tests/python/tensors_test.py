@@ -176,7 +176,8 @@ class Test(ExchangeTest):
     def test_they_stay_if_the_loop_transforms_the_batches(self):
         model = torch.nn.BatchNorm1d(1, momentum=1.0)
         for forward, mean in ((lambda batch: model(batch - 4), 1), (lambda batch: model(4 * batch - 15), 5),
-                              (lambda batch: model(batch.sub_(4)), 1)):
+                              (lambda batch: model(batch.sub_(4)), 1),
+                              (lambda batch: model(batch) + model(batch - 4), 1)):
             found = self.final_statistics(model, forward)
             self.assertEqual((found, model.running_mean.item()), (["StatisticsNotEstimated"], mean))
 

@@ -68,7 +68,7 @@ class Statistics:
     def __init__(self, connection: Connection, models: list[torch.nn.Module]) -> None:
         self._connection, self._models = connection, models
         self._counts = {layer: _count(layer) for model in models for layer in batch_norms(model)}
-        self._get_batches: set[int] = set()  # the id() of models that the script calls with a batch's first element
+        self._gets_batches: dict[int, bool] = {}  # by a model's id(): all watched calls had a batch's first element
         self._batches = 0  # since this worker has had peers
         self._input: torch.Tensor | None = None  # a copy of that element, while the calls are watched
         self._calls = ForwardHook(self._note_call)
@@ -87,9 +87,10 @@ class Statistics:
     def _note_call(self, module: torch.nn.Module, args: tuple[Any, ...]) -> None:
         if self._input is None or not any(module is each for each in self._models) or not module.training:
             return
+        equal = False
         with contextlib.suppress(Exception):  # the arguments may be anything
-            if not is_capturing() and len(args) == 1 and args[0].equal(self._input.to(args[0].device)):
-                self._get_batches.add(id(module))
+            equal = not is_capturing() and len(args) == 1 and args[0].equal(self._input.to(args[0].device))
+        self._gets_batches[id(module)] = equal and self._gets_batches.get(id(module), True)
 
     def estimate(self, batches: Iterable[Any] | None) -> None:
         """Calls each model with the first element of some batches. Where that fails, the averages stay."""
@@ -100,7 +101,7 @@ class Statistics:
                        for layer in batch_norms(model) if _count(layer) != self._counts.get(layer, 0)}
             if not trained or batches is None:
                 continue
-            if cause := _estimate(model, trained, batches, id(model) in self._get_batches):
+            if cause := _estimate(model, trained, batches, self._gets_batches.get(id(model), False)):
                 self._connection.warn("StatisticsNotEstimated", "BatchNorm statistics are averaged over the workers "
                                       f"and not estimated again, because {cause}")
             for layer, buffers in trained.items():
