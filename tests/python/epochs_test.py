@@ -382,7 +382,9 @@ class OwnCountsTest(LoopTest):
         self.check("MeanByLength", {
             "mean = total / len(loader)": True, "total /= len(loader.dataset)": True,
             "mean = 100 * total / len(train_set)": True, "mean = total / len(losses)": False,
-            "total = 5; mean = total / len(loader)": False, "mean = 3 / len(loader)": False})
+            "total = 5; mean = total / len(loader)": False, "mean = 3 / len(loader)": False,
+            "total = total / len(loader)": True, "if total: total, n = 5, 0; mean = total / len(loader)": False,
+            "    train_set.append(0)\nmean = total / len(train_set)": False})
 
     def test_so_does_saving_or_evaluating_by_the_index_of_a_batch(self):
         self.check("StepsByRemainder", {

@@ -61,15 +61,19 @@ def means_by_length() -> str:
     sums = {ast.unparse(each.target) for each in ast.walk(loop)
             if isinstance(each, ast.AugAssign) and isinstance(each.op, ast.Add)}
     read = {each.id for each in ast.walk(loop.iter) if isinstance(each, ast.Name)} - {"self"}
+    lists = {ast.unparse(each.value) for each in ast.walk(loop)
+             if isinstance(each, ast.Attribute) and each.attr in ("append", "extend")}
+    nodes = (each for statement in following for each in ast.walk(statement)
+             if isinstance(each, (ast.Assign, ast.AugAssign, ast.BinOp)))
     lines = set()
-    for statement in following:
-        for each in ast.walk(statement):
-            if isinstance(each, (ast.BinOp, ast.AugAssign)) and isinstance(each.op, ast.Div):
-                total, count = (each.left, each.right) if isinstance(each, ast.BinOp) else (each.target, each.value)
-                if _has(total, sums) and _is_length(count) and (_has(count, read) or "train" in ast.unparse(count)):
-                    lines.add(each.lineno)
-        if isinstance(statement, ast.Assign):
-            sums -= set(map(ast.unparse, statement.targets))
+    for each in sorted(nodes, key=lambda each: (each.end_lineno, each.end_col_offset, isinstance(each, ast.Assign))):
+        if isinstance(each, ast.Assign):
+            sums = {name for name in sums if not any(_has(target, {name}) for target in each.targets)}
+        elif isinstance(each.op, ast.Div):
+            total, count = (each.left, each.right) if isinstance(each, ast.BinOp) else (each.target, each.value)
+            if (_has(total, sums) and _is_length(count) and not _has(count, lists)
+                    and (_has(count, read) or "train" in ast.unparse(count))):
+                lines.add(each.lineno)
     return _named(file, lines)
 
 
