@@ -129,6 +129,19 @@ class Test(SidecarTest):
                     optimizer.step()
         self.assertEqual(trained, [1, 5, 2, 6])
 
+    def test_a_data_pipe_may_have_another_pass_after_each_epoch(self):
+        model, trained = torch.nn.Linear(1, 1), []
+        with self.job(batches(0, 1, 5, 9), end(12)[:1]):
+            pipe = torch.utils.data.datapipes.iter.IterableWrapper(range(4)).map(abs)
+            shared = grapevine.share(torch.utils.data.DataLoader(pipe), 4)
+            grapevine.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=1))
+            for _ in grapevine.epochs(3):
+                for batch in shared:
+                    trained.append(int(batch))
+                    optimizer.step()
+                self.assertEqual(list(map(int, shared)), [0, 1, 2, 3])
+        self.assertEqual(trained, [0, 1, 1, 1])
+
     def test_only_share_keeps_a_last_batch_of_one_sample(self):
         with self.job():
             self.assertEqual(len(grapevine.loader(range(9), 4)), 2)

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import torch
-from torch.utils.data import DataLoader, IterableDataset
+from torch.utils.data import DataLoader, IterableDataset, IterDataPipe
 
 from .._checks import check_loader, known_length
 from .._compat import changed, patch
@@ -255,7 +255,14 @@ def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Itera
         batch_size = own.batch_size or getattr(own.batch_sampler, "batch_size", None) or 1
         assigned.set_plan(plan_of(read, batch_size, count), own.generator)
         source = _assign_to(assigned, loader if read is own else read, continues=True)
-        return redirect(loader, lambda: assigned.iterate(source, plain.whole_pass), plain.__len__,
+
+        def whole() -> Iterator[Any]:
+            if assigned.stream is None or not isinstance(own.dataset, IterDataPipe):
+                return plain.whole_pass()
+            assigned.stream.close()  # a DataPipe has only one valid iterator
+            return iter(_FixedLength(read, count))
+
+        return redirect(loader, lambda: assigned.iterate(source, whole), plain.__len__,
                         is_last=assigned.ends_short_step)
 
     if (loader := replace_loader(batches, changed_copy)) is not None:

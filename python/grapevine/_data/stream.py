@@ -69,6 +69,10 @@ class Stream:
     def read(self) -> Any:
         return self._reader.read(max(1, self.parts))
 
+    def close(self) -> None:
+        """Drops the loader's iterator. The next `seek` reads the pass again up to its batch."""
+        self._reader.move_to(self._reader.pass_start(self._reader.place))
+
     @property
     def length(self) -> int | None:
         """The batches of one pass, once they are known."""
