@@ -384,7 +384,8 @@ class OwnCountsTest(LoopTest):
             "mean = 100 * total / len(train_set)": True, "mean = total / len(losses)": False,
             "total = 5; mean = total / len(loader)": False, "mean = 3 / len(loader)": False,
             "total = total / len(loader)": True, "if total: total, n = 5, 0; mean = total / len(loader)": False,
-            "    train_set.append(0)\nmean = total / len(train_set)": False})
+            "    train_set.append(0)\nmean = total / len(train_set)": False,
+            "mean = total / len(list(loader))": True})
 
     def test_so_does_saving_or_evaluating_by_the_index_of_a_batch(self):
         self.check("StepsByRemainder", {

@@ -93,7 +93,7 @@ def _is_remainder(node: ast.AST, names: set[str]) -> bool:
 
 
 def _is_length(node: ast.AST) -> bool:
-    return re.fullmatch(r"len\([\w.]+\)( - 1)?", ast.unparse(node)) is not None
+    return re.fullmatch(r"len\(([\w.]+|list\([\w.]+\))\)( - 1)?", ast.unparse(node)) is not None
 
 
 def _places(matches: Callable[[ast.Compare, ast.For], bool]) -> str:
