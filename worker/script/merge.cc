@@ -37,9 +37,10 @@ GRAPEVINE_CLONED UpdateNorms SumSquares(const float* p, const float* b, size_t e
   return sums;
 }
 
+// In this order, weights that no exchange has changed become exactly those of the script.
 GRAPEVINE_CLONED void AddDifference(float* __restrict x, const float* __restrict p,
                                     const float* __restrict b, size_t elements) {
-  for (size_t i = 0; i < elements; ++i) x[i] += p[i] - b[i];
+  for (size_t i = 0; i < elements; ++i) x[i] = (x[i] - b[i]) + p[i];
 }
 
 }  // namespace

@@ -111,6 +111,14 @@ TEST_F(ScriptTrainerTest, CountsTheScriptsWorkAndThePeersOnce) {
   EXPECT_EQ(trainer_->counts().loss, 0.5);
 }
 
+TEST_F(ScriptTrainerTest, DoesNotRoundTheWeightsOfAWorkerThatIsAlone) {
+  Begin();
+  SetBuffer({1e-9f, -0.1f, 0.001f});
+  Ask({{"kind", "weights"}, {"due", true}, {"steps", 1}});
+  EXPECT_THAT(Store(), ElementsAre(1e-9f, -0.1f, 0.001f));
+  EXPECT_THAT(Buffer(), ElementsAre(0, 0, 0));
+}
+
 TEST_F(ScriptTrainerTest, HandsBackWhatTheExchangesAfterAHandOverHaveChanged) {
   Begin();
   HandOverAndHold({3, 2, 3});
