@@ -336,6 +336,19 @@ class StepTest(LoopTest):
                             self.optimizer.step()
             self.assertEqual(sidecar.warnings, warns * ["AccumulationNotDeclared"])
 
+    def test_a_scheduler_that_resumes_within_an_epoch_which_the_job_repeats_causes_a_warning(self):
+        for saved, warns in ((10, False), (16, True)):
+            scheduler = lr_scheduler.LambdaLR(self.optimizer, lambda _: 1)
+            scheduler.last_epoch = saved
+            with self.job(batches(10, 11, 12), end(20)[:1]) as sidecar, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                self.join(scheduler)
+                for _ in grapevine.epochs(2, start=1, max_steps=20):
+                    for _ in self.loader:
+                        self.optimizer.step()
+                        scheduler.step()
+            self.assertEqual(sidecar.warnings, warns * ["SchedulerAhead"])
+
     def test_a_loop_by_steps_has_its_step_in_the_status(self):
         for where, expected in ((self.alone, [2, 3, 4, 5]), (lambda: self.job(batches(2, 4), end(5)), [2, 4, 5])):
             with where():

@@ -15,6 +15,8 @@ from .._optimizers.schedule_free import PROGRESS
 from .._weights.state import decode, encode, settings_for
 from .clock import Clock
 
+_TELLING_STEPS = 3  # after which it is known how often the script calls a scheduler for each
+
 
 def follow(scheduler: Any, due: int, step: Callable[[], Any] | None = None) -> None:
     """Calls `step`, by default the scheduler's own, until the scheduler has made `due` steps."""
@@ -161,6 +163,7 @@ class LoopSchedules(Schedules):
         self._batches, self._clock, self._optimizers, self.start = batches, clock, optimizers, start
         self._plateaus = plateaus
         self.repeats = False  # the script is in an epoch that its schedulers have counted already
+        self.on_ahead: Callable[[int, int], None] = lambda *_: None  # gets a scheduler's first step, and the job's
         self._steps = 0  # of any scheduler
         self._loads = 0  # of the clock, at the last count
         self._done = self._own = 0  # batches of all workers, and of this one
@@ -208,6 +211,10 @@ class LoopSchedules(Schedules):
         self._calls[key] = self._calls.get(key, 0) + 1
         calls = min(self._calls[key], taken * self._batches.ranks.size)
         self._idle_after[key] = taken + -(-taken // calls)
+        if self._batches.steps == _TELLING_STEPS and before % self._batches.plan.batches == 0:
+            own, of_job = first // -(-calls // _TELLING_STEPS), self._clock.steps.made_by(before)
+            if own > of_job + 1 and calls >= _TELLING_STEPS:
+                self.on_ahead(own, of_job)
         self.add(scheduler, lambda: first + self._calls_of_job(before, calls, taken))
         self.follow(scheduler)
         return True
