@@ -35,8 +35,8 @@ class LeaseDispatcher {
   // Frees the batches that `member` holds and has not reported as done.
   void Release(MemberId member, Time now);
 
-  // Credits the batches done, and grants more if the member has too few left. If it stops early, all
-  // leases are recalled, and once they are back the rest of the job counts as done.
+  // Credits the batches done, and grants more if the member has too few left. If it stops early,
+  // all leases are recalled, and once they are back the rest of the job counts as done.
   void OnReport(MemberId member, const topology::v1::Report& report, Time now);
   // Handles an answer to Recall, or the leases that a leaving member hands back.
   void OnReturn(MemberId member, const topology::v1::LeaseReturn& answer, Time now);
