@@ -349,6 +349,16 @@ class StepTest(LoopTest):
                         scheduler.step()
             self.assertEqual(sidecar.warnings, warns * ["SchedulerAhead"])
 
+    def test_due_under_a_test_of_an_own_counter_causes_a_warning(self):
+        for every, warns in ((1, False), (2, True)):
+            with self.job(batches(1, 10, 13, 20, 23), end(99)[:1]) as sidecar, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                grapevine.join(self.model, self.optimizer)
+                for own, _ in enumerate(grapevine.steps(99)):
+                    if own % every == 0 and not grapevine.due(10):
+                        grapevine.due(5)
+            self.assertEqual(set(sidecar.warnings), {"DueNotAsked"} if warns else set())
+
     def test_a_loop_by_steps_has_its_step_in_the_status(self):
         for where, expected in ((self.alone, [2, 3, 4, 5]), (lambda: self.job(batches(2, 4), end(5)), [2, 4, 5])):
             with where():

@@ -45,12 +45,17 @@ class ScriptChief(Chief):
         self.set_rate: list[Any] | None = None  # the last epoch for which the chief's script has set a rate, and that
         self.order: list[int] | None = None  # the chief's last epoch, and a digest of its sequence of batches in that
         self._carry = carry
-        self._intervals: set[int] = set()
+        self._intervals: dict[int, int] = {}  # each with its multiples in a row at which the script has not asked
+        self._asked = False  # for any interval, at this step
         self._unchanged = [_as_text(each) for each in carry]  # since this worker got them or gave up the role
         self._inherited: dict[str, Any] = {}  # by the index in `carry`
 
     def next_step(self) -> int:
         """Like `advance`, with the intervals that the script has asked for. It writes only once one is due."""
+        if self._intervals and not self._asked and self._connection.had_peers:
+            for every in self._intervals:
+                self._intervals[every] += self.due(last_multiple(self.step, every))
+        self._asked = False
         self.update()
         return self._move([last_multiple(self._clock.step, every) for every in self._intervals])
 
@@ -59,8 +64,12 @@ class ScriptChief(Chief):
         return any(self.due(last_multiple(self.step, every)) for every in self._intervals)
 
     def interval_due(self, every: int) -> bool:
-        self._intervals.add(every)
+        self._asked = True
+        if self._intervals.setdefault(every, 0) >= 2:
+            self._connection.warn("DueNotAsked", f"the script has missed steps at which due({every}) was true, since "
+                                  "it does not call that in every step; move it out of any test of an own counter")
         if due := self.due(last_multiple(self.step, every)) and self.may_write():
+            self._intervals[every] = 0
             self.note_change()
         return due
 
