@@ -21,7 +21,7 @@ from grapevine._checks import epoch_length
 from grapevine._data.batches import Batches
 from grapevine._data.loader import share
 from grapevine._data.order import Order
-from grapevine._data.plan import Draw
+from grapevine._data.plan import Draw, Plan, batches_in
 from grapevine._sidecar.activity import Activity
 from grapevine._sidecar.ranks import Ranks
 from grapevine._types import Unsupported
@@ -127,6 +127,13 @@ class Test(unittest.TestCase):
     def test_a_sampler_without_a_state_draws_only_one_of_the_epochs_that_were_missed(self):
         Order(Drawing(), 10, on_progress=(drawn := unittest.mock.Mock())).batch(50, 0)
         self.assertEqual(drawn.call_count, 1)
+
+    def test_the_jobs_epochs_give_its_batches_whatever_the_size_of_the_last_one(self):
+        for samples, parts in itertools.product(range(64, 97), (1, 2)):
+            count, counted = -(-batches_in(samples, 16) // parts), samples - (samples % 16 == 1)
+            plan = Plan(samples, 16, count, parts=parts)
+            found = [plan.batches_at(done // count + done % count * 16 * parts / counted) for done in range(3 * count)]
+            self.assertEqual(found, list(range(3 * count)), plan)
 
     def test_each_sample_comes_once(self):
         order = ordered(shuffled())

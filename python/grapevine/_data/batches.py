@@ -73,7 +73,7 @@ class Batches:
         self._delivered = self._completed = 0  # since the last step: batches, and whole draws of the sidecar
         self._taken_by_step = self._taken_before_pass = 0  # `taken` at the last step, and when the last pass began
         self._most_in_step = self._most_without_step = 0  # batches: for one step, and in a pass that had none
-        self._job_epochs = 0.0  # done by all workers together, according to the last message
+        self._job_batches = 0  # done by all workers together, according to the last message
         self._since_message = 0  # batches that this worker has done
         connection.on("next", self._receive)
 
@@ -161,7 +161,7 @@ class Batches:
     def done_by_job(self) -> int:
         """The batches that all workers together have done, as far as this one knows."""
         skipped = self.plan.before if self._skipped_to[1] else 0  # the coordinator may not have heard of them yet
-        known = max(round(self._job_epochs * self.plan.batches), skipped) + self._since_message
+        known = max(self._job_batches, skipped) + self._since_message
         return min(known, self._total)
 
     def left_in_job(self) -> int:
@@ -350,9 +350,9 @@ class Batches:
     def _receive(self, message: Message) -> None:
         self.over, self.stopped_early = message["over"], "stopped_at" in message
         if self.stopped_early:  # the job counts the rest as done
-            self._job_epochs = max(self._job_epochs, message["stopped_at"])
+            self._job_batches = max(self._job_batches, self.plan.batches_at(message["stopped_at"]))
         else:
-            self._job_epochs, self._since_message = message["data_epochs"], 0
+            self._job_batches, self._since_message = self.plan.batches_at(message["data_epochs"]), 0
         for number, (epoch, position, count, leased) in enumerate(message.get("drawn", [])):
             samples = self._replica.sync.buffer.samples(number, count)
             self._drawn += self.plan.split(Draw(epoch, position, leased, samples))

@@ -1,5 +1,6 @@
 """What a job trains on, and the samples that it assigns to a worker."""
 
+import math
 import random
 from typing import NamedTuple
 
@@ -55,6 +56,13 @@ class Plan(NamedTuple):
         count = min(self.batch_size * self.parts, self.samples)
         samples = random.Random(seed).sample(range(self.dataset), count) if self.dataset else list(range(count))
         return Draw(epoch, 0, False, samples)
+
+    def batches_at(self, epochs: float) -> int:
+        """Of the loop, after so many epochs of samples. A short last batch is a smaller part of one than the others."""
+        whole, part = divmod(epochs, 1)
+        counted = min(self.samples, batches_in(self.samples, self.batch_size) * self.batch_size)
+        begun = math.ceil(round(part * counted) / (self.batch_size * self.parts))
+        return min(round(epochs * self.batches), int(whole) * self.batches + begun)
 
     def of_all_parts(self, batches: int) -> int:
         """How many batches all ranks have together while the loop has so many."""
