@@ -1,5 +1,6 @@
 """Tests which pass over the training loader trains the job, and what a loader sees of changes between epochs."""
 
+import itertools
 import os
 import unittest
 import warnings
@@ -141,6 +142,20 @@ class Test(SidecarTest):
                     optimizer.step()
                 self.assertEqual(list(map(int, shared)), [0, 1, 2, 3])
         self.assertEqual(trained, [0, 1, 1, 1])
+
+    def test_the_jobs_batches_ignore_the_position_of_a_stateful_loader(self):
+        class Stateful(torch.utils.data.DataLoader):
+            def __iter__(self):
+                assert not self._initial_iter_for_state_dict
+                return itertools.islice(super().__iter__(), self.next_iter_state, None)
+
+        model, own = torch.nn.Linear(1, 1), Stateful(range(4))
+        own.next_iter_state, own._initial_iter_for_state_dict = 1, True
+        with self.job(batches(1, 3), end(4)[:1]), warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            shared = grapevine.share(own)
+            grapevine.join(model, torch.optim.SGD(model.parameters(), lr=1))
+            self.assertEqual([int(batch) for _ in grapevine.epochs(1) for batch in shared], [1, 3])
 
     def test_only_share_keeps_a_last_batch_of_one_sample(self):
         with self.job():

@@ -25,6 +25,8 @@ _FABRIC_NAMES = ("wrappers:_FabricModule.module", "wrappers:_FabricOptimizer.opt
 # By the name of a class, the attribute in which it keeps the wrapped object.
 _WRAPPERS = {"AcceleratedOptimizer": "optimizer", "AcceleratedScheduler": "scheduler", "OptimizedModule": "_orig_mod",
              "_FabricModule": "module", "_FabricOptimizer": "optimizer", "DistributedDataParallel": "module"}
+# Of torchdata's StatefulDataLoader. It would skip batches that the job has assigned.
+_SAVED_POSITION = "next_iter_state", "_initial_iter_for_state_dict"
 _PREPARED = "_is_accelerate_prepared"  # accelerate's prepare() sets it, and does not wrap a loader that has it
 
 
@@ -63,7 +65,9 @@ class KeptProcesses:
     @contextlib.contextmanager
     def use(self) -> Iterator[None]:
         """For the beginning of an iteration."""
-        with changed(self._loader, persistent_workers=self._loader.num_workers > 0, _iterator=self._iterator):
+        loader = self._loader
+        forgotten = {name: None for name in _SAVED_POSITION if name in vars(loader)}
+        with changed(loader, persistent_workers=loader.num_workers > 0, _iterator=self._iterator, **forgotten):
             try:
                 yield
             finally:
