@@ -235,7 +235,8 @@ class LoopSchedules(Schedules):
         if self._loads != self._clock.loads:
             self._loads, self._done = self._clock.loads, 0
         total = self._batches.plan.total or self._batches.epochs * self._batches.plan.batches
-        self._done = min(max(self._batches.done_by_job(), self._done + own), total)
+        known = self._batches.done_by_job()  # without the batches that no step has followed yet
+        self._done = min(max(known, max(self._done, min(self._batches.plan.before, known)) + own), total)
         return self._done
 
 
