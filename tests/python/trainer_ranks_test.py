@@ -20,6 +20,7 @@ class Test(LightningTest):
                 self.setUp()
                 report, found, validated = self.fit(workers=2, max_epochs=8, devices=2, strategy=strategy, lost=2,
                                                     signal=signal.SIGTERM)
+                self.assertNotIn("Refused", (self.folder / "output").read_text())
                 self.assertEqual((found["step"], found["epoch"]), (200, 8))
                 self.assertEqual([each[:2] for each in validated], [(epoch, 25 * epoch + 25) for epoch in range(8)])
                 self.assertAlmostEqual(found["rate"], 0.001)

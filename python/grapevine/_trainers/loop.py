@@ -7,6 +7,7 @@ from typing import Any
 import torch
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
+from .._compat import shards
 from .._compat.torch import never_compiled
 from .._data.loader import lease_in_place, plan_of
 from .._job import current
@@ -31,6 +32,7 @@ def connect() -> Worker:
 
 def _further_parameters(models: list[Any], optimizers: list[Any]) -> list[torch.nn.Module]:
     """Those of a loss, for example. A framework's script has no call in which it could name their module."""
+    shards.reshard(shards.fsdp_modules(models))  # after a validation, the models have other objects as parameters
     found = [each for each in outside_of(models, optimizers)[1] if isinstance(each, torch.nn.Parameter)]
     return [torch.nn.ParameterList(found)] if found else []
 
