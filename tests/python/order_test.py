@@ -123,6 +123,7 @@ class Test(unittest.TestCase):
             self.assertNotEqual(expected[3], expected[6])
             self.assertEqual([other.batch(3, 2), epoch(other, 2), epoch(other, 6)],
                              [expected[3][2], expected[2], expected[6]])
+            self.assertEqual([epoch(other, 1), epoch(other, 7)], [expected[1], epoch(one, 7)])
 
     def test_a_sampler_without_a_state_draws_only_one_of_the_epochs_that_were_missed(self):
         Order(Drawing(), 10, on_progress=(drawn := unittest.mock.Mock())).batch(50, 0)

@@ -13,6 +13,8 @@ from .._types import Unsupported
 from .randomness import RANK_STRIDE, Randomness
 
 _KEPT = 2  # epochs: the next one opens while the last one ends
+# A sampler with a state cannot draw an epoch again, and a lost worker's batches may be several short epochs old.
+_MOST_KEPT, _MOST_KEPT_SAMPLES = 100, 2**22
 _STATELESS = ("torch.", "accelerate.", "transformers.", "trl.")  # their samplers depend only on seed and epoch
 
 
@@ -33,7 +35,6 @@ class Endless:
     def finish(self) -> None:
         """After the last batch: runs the code that follows it."""
         next(self._source, None)
-        self._source = iter(())
 
 
 def _parts(sampler: Any) -> Iterator[Any]:
@@ -66,6 +67,8 @@ class _Epoch:
     def __init__(self, sampler: Iterable[Any], seed: int, epoch: int) -> None:
         self._randomness = Randomness(seed + epoch, _generators(sampler))
         self._batches: list[Any] = []
+        self.samples = 0  # in them
+        self._finished = False
         with self._randomness:
             for part in _parts(sampler):
                 if isinstance(getattr(part, "initial_seed", None), int):
@@ -84,11 +87,13 @@ class _Epoch:
                 for _ in range(length - len(self._batches)):
                     samples = list(next(self._source))  # kept in an array if possible, which needs less memory
                     self._batches.append(array("q", samples) if all(type(each) is int for each in samples) else samples)
+                    self.samples += len(samples)
 
     def finish(self, length: int, is_whole: bool) -> None:
         """Leaves the sampler as a loop over so many batches does. `is_whole`: it has no more."""
         self.draw(length)
-        if is_whole:
+        if is_whole and not self._finished:
+            self._finished = True
             with self._randomness:
                 self._source.finish()
 
@@ -129,7 +134,9 @@ class Order:
             each.finish(self._length, self._is_whole)
 
     def _begin(self, epoch: int) -> None:
-        if len(self._epochs) == _KEPT:
+        while len(self._epochs) >= _KEPT and not (
+                self._may_have_state and len(self._epochs) < _MOST_KEPT
+                and sum(each.samples for each in self._epochs.values()) < _MOST_KEPT_SAMPLES):
             del self._epochs[min(self._epochs)]
         self._epochs[epoch] = _Epoch(self._sampler, (self.seed + self.offset * RANK_STRIDE) % 2**62, epoch)
 
