@@ -1,4 +1,5 @@
 """Late in the training, the script zeroes the smaller half of the weights, and keeps them at zero."""
+# may warn: MasksDiffer
 
 import torch
 
