@@ -91,6 +91,18 @@ TEST_F(LeaseDispatcherTest, TheOthersGoOnIfThatMemberIsLostBefore) {
   EXPECT_EQ(dispatcher_.stopped_at(), std::nullopt);
 }
 
+TEST_F(LeaseDispatcherTest, AMemberOfUnknownSpeedHoldsAtMostItsShareOfAShortDataEpoch) {
+  LeaseDispatcher dispatcher(
+      {.samples_per_epoch = 120, .batch_size = 10, .data_epochs = 4, .by_data_epoch = true},
+      [](MemberId, const HubMessage&) {});
+  dispatcher.AddMember(1, kNow);
+  dispatcher.AddMember(2, kNow);
+  dispatcher.SetGranting(true, kNow);
+  for (int i = 0; i < 20; ++i) dispatcher.OnReport(1, {}, kNow);
+  EXPECT_GE(dispatcher.ledger().HeldBy(1).unreported, 2);
+  EXPECT_LE(dispatcher.ledger().HeldBy(1).unreported, 6);
+}
+
 TEST_F(LeaseDispatcherTest, GrantsNothingWhileGrantingIsOff) {
   dispatcher_.SetGranting(false, kNow);
   dispatcher_.AddMember(1, kNow);
