@@ -129,6 +129,13 @@ class Test(unittest.TestCase):
         Order(Drawing(), 10, on_progress=(drawn := unittest.mock.Mock())).batch(50, 0)
         self.assertEqual(drawn.call_count, 1)
 
+    def test_an_epoch_of_the_scripts_sampler_that_is_no_longer_kept_causes_a_warning(self):
+        for sampler, again, warns in ((Drawing(), 0, True), (Drawing(), 1, False), (shuffled(), 0, False)):
+            order = Order(sampler, 10, warn=(warn := unittest.mock.Mock()))
+            for number in (*range(101), again):
+                order.batch(number, 0)
+            self.assertEqual([each.args[0] for each in warn.mock_calls], warns * ["SamplerDrawnAgain"])
+
     def test_the_jobs_epochs_give_its_batches_whatever_the_size_of_the_last_one(self):
         for samples, parts in itertools.product(range(64, 97), (1, 2)):
             count, counted = -(-batches_in(samples, 16) // parts), samples - (samples % 16 == 1)

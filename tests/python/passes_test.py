@@ -151,15 +151,17 @@ class Test(SidecarTest):
 
         model, own = torch.nn.Linear(1, 1), Stateful(range(4))
         own.next_iter_state, own._initial_iter_for_state_dict = 1, True
-        with self.job(batches(1, 3), end(4)[:1]), warnings.catch_warnings():
-            warnings.simplefilter("ignore")
+        with self.job(batches(1, 3), end(4)[:1]), self.assertWarnsRegex(UserWarning, "neither saved nor restored"):
             shared = grapevine.share(own)
             grapevine.join(model, torch.optim.SGD(model.parameters(), lr=1))
             self.assertEqual([int(batch) for _ in grapevine.epochs(1) for batch in shared], [1, 3])
 
     def test_only_share_keeps_a_last_batch_of_one_sample(self):
-        with self.job():
+        with self.job(), self.assertWarnsRegex(UserWarning, "2 batches instead of 3"):
             self.assertEqual(len(grapevine.loader(range(9), 4)), 2)
+        with self.job(), warnings.catch_warnings():
+            warnings.simplefilter("error", UserWarning)
+            self.assertEqual(len(grapevine.loader(range(9), 4, drop_last=True)), 2)
         with self.job():
             self.assertEqual(len(grapevine.share(torch.utils.data.DataLoader(range(9), 4))), 3)
 

@@ -56,6 +56,10 @@ def is_dispatched(loader: Any) -> bool:
             and loader.state.num_processes > 1)
 
 
+def saves_position(loader: Any) -> bool:
+    return all(name in vars(loader) for name in _SAVED_POSITION)
+
+
 class KeptProcesses:
     """Keeps a DataLoader's processes from one iteration to the next. Other iterations of it have their own."""
 

@@ -42,7 +42,7 @@ class Batches:
         self.is_held: Callable[[], bool] = lambda: False  # whether this worker has to wait before its next step
         self.held_seconds = 0.0  # for which it has done so
         self.on_batch: Callable[[Any], None] | None = None  # gets each one before the script does
-        self.ranks, self.activity = connection.group.ranks, connection.activity
+        self.ranks, self.activity, self.warn = connection.group.ranks, connection.activity, connection.warn
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.order: Order | None = None  # of the script's own sampler
         self.stream: Stream | None = None
@@ -131,10 +131,6 @@ class Batches:
                 "processes": plan.parts * plan.together, "shuffle": plan.shuffle, "data_epochs": epochs,
                 "by_data_epoch": plan.by_epoch,
                 "batches": plan.of_all_parts(plan.total), "batches_before": plan.of_all_parts(plan.before)}
-
-    def warn_of_new_size(self) -> None:
-        self._connection.warn("DatasetResized", "the size of the training set has changed, but the job keeps the "
-                              "size of an epoch with which it began; some samples are repeated or left out")
 
     def skip_to(self, epoch: int) -> None:
         """To the epoch of a state that was loaded. Before training, that replaces the script's own start."""

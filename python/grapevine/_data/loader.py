@@ -21,6 +21,7 @@ from .._compat.wrappers import (
     is_dispatched,
     redirect,
     replace_loader,
+    saves_position,
     unshard,
     unwrap_loader,
 )
@@ -98,7 +99,7 @@ def _sampled(assigned: Batches, loader: Any, batches: Callable[[], Iterator[Any]
 
     def available() -> Iterator[Any]:
         if _size(loader) != size:
-            assigned.warn_of_new_size()
+            _warn_of_new_size(assigned)
         with contextlib.ExitStack() as beginning:  # until the first batch: accelerate's loaders only begin for that
             # Batches are counted in the order in which they were assigned.
             order = {"in_order": True} if hasattr(loader, "in_order") else {}
@@ -117,6 +118,11 @@ def _sampled(assigned: Batches, loader: Any, batches: Callable[[], Iterator[Any]
 
 def _size(loader: Any) -> tuple[int | None, int | None]:
     return known_length(loader.dataset), known_length(loader.batch_sampler)
+
+
+def _warn_of_new_size(assigned: Batches) -> None:
+    assigned.warn("DatasetResized", "the size of the training set has changed, but the job keeps the size of an epoch "
+                  "with which it began; some samples are repeated or left out")
 
 
 def _next_of_stream(assigned: Batches, stream: Stream) -> Iterator[Any]:
@@ -172,7 +178,8 @@ def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Source:
         epoch = max(assigned.plan.before // plan.batches, made_in)
         return epoch * count // length if continues and length else epoch
 
-    assigned.set_order(order := Order(found.batch_sampler, length or count, first, assigned.activity.note_progress))
+    order = Order(found.batch_sampler, length or count, first, assigned.activity.note_progress, assigned.warn)
+    assigned.set_order(order)
 
     def batch(epoch: int, number: int) -> list[Any]:
         if not continues:
@@ -232,6 +239,10 @@ def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any
     samples = len(dataset)
     counted = samples - samples % batch_size if drop_last else samples
     count = batches_in(counted, batch_size)
+    if count < len(loader):
+        assigned.warn("LastSampleLeftOut", "the last batch of each epoch has one sample, which grapevine.loader() "
+                      f"leaves out in a job, so an epoch has {count} batches instead of {count + 1}; pass "
+                      "drop_last=True, or keep it with grapevine.share(DataLoader(...))")
     rank, size = assigned.ranks
     assigned.set_plan(plan := Plan(counted, batch_size, -(-count // size), samples, shuffle, parts=size, part=rank))
     fewest = min(plan.fewest(drop_last), samples)
@@ -255,6 +266,10 @@ def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Itera
         batch_size = own.batch_size or getattr(own.batch_sampler, "batch_size", None) or 1
         assigned.set_plan(plan_of(read, batch_size, count), own.generator)
         source = _assign_to(assigned, loader if read is own else read, continues=True)
+        if assigned.stream is None and saves_position(own):
+            assigned.warn("LoaderPositionIgnored", "the job assigns the batches, so the position of the "
+                          "StatefulDataLoader is neither saved nor restored; to resume the script's own checkpoint "
+                          "within an epoch, use accelerate's skip_first_batches")
 
         def whole() -> Iterator[Any]:
             if assigned.stream is None or not isinstance(own.dataset, IterDataPipe):
@@ -296,7 +311,7 @@ class _SharedIterable(_FixedLength):
             return
         if assigned.sequence is not None:
             if len(self._wrapped) != self._size:
-                assigned.warn_of_new_size()
+                _warn_of_new_size(assigned)
             epoch = draw.epoch - assigned.plan.before // self._length  # the script alone begins at the first element
             number = epoch * self._length + draw.position // assigned.plan.batch_size
             yield self._wrapped[number % len(self._wrapped)]

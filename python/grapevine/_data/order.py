@@ -100,9 +100,10 @@ class _Epoch:
 
 class Order:
     def __init__(self, sampler: Iterable[Any], length: int, first: Callable[[], int] = int,
-                 on_progress: Callable[[], None] = lambda: None) -> None:
+                 on_progress: Callable[[], None] = lambda: None,
+                 warn: Callable[[str, str], None] = lambda *_: None) -> None:
         """`length`: batches in an epoch; the sampler may have more, or no end. `first`: the script's first epoch."""
-        self._first, self._on_progress = first, on_progress
+        self._first, self._on_progress, self._warn = first, on_progress, warn
         self._is_custom = not all(type(each).__module__.startswith(_STATELESS) for each in _parts(sampler))
         self._may_have_state = self._is_custom
         self.seed = seed_of(sampler)  # workers that join later get the first one's
@@ -115,6 +116,10 @@ class Order:
 
     def batch(self, epoch: int, number: int) -> list[Any]:
         if epoch not in self._epochs:
+            if self._may_have_state and epoch < max(self._epochs, default=0):
+                self._warn("SamplerDrawnAgain", "a worker has to draw an earlier epoch from the script's sampler; if "
+                           "that keeps a state, workers now have different orders, so some samples are repeated and "
+                           "others left out; let its order depend only on a seed and on set_epoch()")
             self._finish()  # few samplers can be iterated over twice at a time
             self._pass_through(range(max(self._epochs) + 1 if self._epochs else self._first(), epoch))
             self._begin(epoch)
