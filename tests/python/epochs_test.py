@@ -336,18 +336,20 @@ class StepTest(LoopTest):
                             self.optimizer.step()
             self.assertEqual(sidecar.warnings, warns * ["AccumulationNotDeclared"])
 
-    def test_a_scheduler_that_resumes_within_an_epoch_which_the_job_repeats_causes_a_warning(self):
-        for saved, warns in ((10, False), (16, True)):
+    def test_a_scheduler_that_resumes_at_another_step_than_the_job_causes_a_warning(self):
+        for saved, skipped, warns in ((10, 0, False), (16, 0, True), (16, 6, False), (15, 6, True), (0, 6, False)):
+            accelerate = mock.Mock()
             scheduler = lr_scheduler.LambdaLR(self.optimizer, lambda _: 1)
             scheduler.last_epoch = saved
-            with self.job(batches(10, 11, 12), end(20)[:1]) as sidecar, warnings.catch_warnings():
+            with self.job(batches(16, 17, 18), end(20)[:1]) as sidecar, warnings.catch_warnings():
                 warnings.simplefilter("ignore")
                 self.join(scheduler)
-                for _ in grapevine.epochs(2, start=1, max_steps=20):
-                    for _ in self.loader:
-                        self.optimizer.step()
-                        scheduler.step()
-            self.assertEqual(sidecar.warnings, warns * ["SchedulerAhead"])
+                with mock.patch.dict("sys.modules", {"accelerate": accelerate, "accelerate.data_loader": accelerate}):
+                    for _ in grapevine.epochs(2, start=1, max_steps=20):
+                        for _ in accelerate.skip_first_batches(self.loader, skipped) if skipped else self.loader:
+                            self.optimizer.step()
+                            scheduler.step()
+            self.assertEqual(sidecar.warnings, warns * ["ResumedAtOtherStep"])
 
     def test_due_under_a_test_of_an_own_counter_causes_a_warning(self):
         for every, warns in ((1, False), (2, True)):

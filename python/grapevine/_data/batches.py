@@ -158,13 +158,13 @@ class Batches:
         """The batches that all workers together have done, as far as this one knows."""
         skipped = self.plan.before if self._skipped_to[1] else 0  # the coordinator may not have heard of them yet
         known = max(self._job_batches, skipped) + self._since_message
-        return min(known, self._total)
+        return min(known, self.total)
 
     def left_in_job(self) -> int:
-        return self._total - self.done_by_job()
+        return self.total - self.done_by_job()
 
     @property
-    def _total(self) -> int:
+    def total(self) -> int:
         return self.plan.total or self.epochs * self.plan.batches
 
     def iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:

@@ -163,7 +163,7 @@ class LoopSchedules(Schedules):
         self._batches, self._clock, self._optimizers, self.start = batches, clock, optimizers, start
         self._plateaus = plateaus
         self.repeats = False  # the script is in an epoch that its schedulers have counted already
-        self.on_ahead: Callable[[int, int], None] = lambda *_: None  # gets a scheduler's first step, and the job's
+        self.on_other_start: Callable[[int, int], None] = lambda *_: None  # a scheduler's first step, and the job's
         self._steps = 0  # of any scheduler
         self._loads = 0  # of the clock, at the last count
         self._done = self._own = 0  # batches of all workers, and of this one
@@ -211,13 +211,18 @@ class LoopSchedules(Schedules):
         self._calls[key] = self._calls.get(key, 0) + 1
         calls = min(self._calls[key], taken * self._batches.ranks.size)
         self._idle_after[key] = taken + -(-taken // calls)
-        if self._batches.steps == _TELLING_STEPS and before % self._batches.plan.batches == 0:
-            own, of_job = first // -(-calls // _TELLING_STEPS), self._clock.steps.made_by(before)
-            if own > of_job + 1 and calls >= _TELLING_STEPS:
-                self.on_ahead(own, of_job)
+        if self._batches.steps == _TELLING_STEPS <= calls:
+            self._check_start(first, before, -(-calls // _TELLING_STEPS))
         self.add(scheduler, lambda: first + self._calls_of_job(before, calls, taken))
         self.follow(scheduler)
         return True
+
+    def _check_start(self, first: int, before: int, calls_in_step: int) -> None:
+        """A scheduler that is behind at the beginning of an epoch may belong to a script that counts epochs from 1."""
+        own, of_job = first // calls_in_step, self._clock.steps.made_by(before)
+        is_within_epoch = before % self._batches.plan.batches > 0
+        if own != of_job and first not in (0, before) if is_within_epoch else own > of_job + 1:
+            self.on_other_start(own, of_job)
 
     def _calls_of_job(self, before: int, calls: int, taken: int) -> int:
         """Since the batch `before`, if this worker has made so many calls for the batches that it has `taken`."""
@@ -234,9 +239,8 @@ class LoopSchedules(Schedules):
         own, self._own = self._batches.taken - self._own, self._batches.taken
         if self._loads != self._clock.loads:
             self._loads, self._done = self._clock.loads, 0
-        total = self._batches.plan.total or self._batches.epochs * self._batches.plan.batches
         known = self._batches.done_by_job()  # without the batches that no step has followed yet
-        self._done = min(max(known, max(self._done, min(self._batches.plan.before, known)) + own), total)
+        self._done = min(max(known, max(self._done, min(self._batches.plan.before, known)) + own), self._batches.total)
         return self._done
 
 

@@ -197,19 +197,19 @@ class Worker:
             self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules,
                                    by_epoch)
             self._rates = RateCheck(batches, self.replica.optimizers, schedules, chief, warn)
-            schedules.on_ahead = self._warn_of_early_start
+            schedules.on_other_start = self._warn_of_other_start
             with wrappers.intercepted_skipping(self._loop.skips):
                 for epoch in self._loop.run(count):
                     yield epoch
                     batches.check_all_were_trained(accumulate)
                     self._accumulation.end_epoch(steps.per_epoch, self._step_is_used)
 
-    def _warn_of_early_start(self, of_scheduler: int, of_job: int) -> None:
+    def _warn_of_other_start(self, of_scheduler: int, of_job: int) -> None:
         if self._step_is_used:
-            self.connection.warn("SchedulerAhead", f"a scheduler resumes at step {of_scheduler}, but the job at the "
-                                 f"beginning of the epoch, which is step {of_job}, so step numbers repeat and the "
-                                 "schedule ends early; leave out the finished batches with accelerate's "
-                                 "skip_first_batches, or resume from the end of an epoch")
+            self.connection.warn("ResumedAtOtherStep", f"a scheduler resumes at step {of_scheduler}, but the epochs "
+                                 f"and batches that the script leaves out amount to step {of_job}, so the schedule "
+                                 "and the job end at different steps; leave out exactly the finished batches with "
+                                 "accelerate's skip_first_batches, or resume from the end of an epoch")
 
     def steps(self, count: int, start: int) -> Iterator[int]:
         checks.check_steps(self._training_set is not None)
