@@ -85,7 +85,7 @@ class Test(ExchangeTest):
 
     def test_the_sidecar_gets_the_weights_as_the_script_leaves_them(self):
         sidecar = self.trained(lambda: self.model[0].weight.data.fill_(7), local_buffers=["*"])
-        self.assertEqual(sidecar.sent[:20].tolist(), 20 * [7 + 1])
+        self.assertEqual(sidecar.sent[:20].tolist(), 20 * [7])
 
     def warnings_at_end(self, after_step=lambda sidecar: None):
         with self.exchanging(20, change=1e-3, members=2) as sidecar, warnings.catch_warnings():
@@ -144,6 +144,30 @@ class Test(ExchangeTest):
         found = self.changes_in_own_copy(200, lambda optimizer, restore: (next(steps) > 40 and restore(),
                                                                           optimizer.step()))
         self.assertEqual(found, [199 - 12])
+
+    def test_a_forward_pass_has_the_weights_as_a_clamp_has_left_them_even_when_they_first_reach_its_limit(self):
+        for name, clamp in {"data": lambda weight: weight.data[:].clamp_(max=20.5),
+                            "no_grad": torch.no_grad()(lambda weight: weight.clamp_(max=20.5)),
+                            "assigned": lambda weight: setattr(weight, "data", weight.data.clamp(max=20.5))}.items():
+            with self.subTest(name):
+                self.assertEqual(self.seen_by_steps(clamp), [0, *range(21), 20.5, 20.5])
+
+    def test_a_script_that_only_reads_the_weights_gets_the_changes_at_the_end_of_its_iteration(self):
+        after_steps = []
+        seen = self.seen_by_steps(lambda weight: after_steps.append(weight.data.max().item()))
+        self.assertEqual((seen, after_steps), ([0, *range(23)], seen))
+        self.assertNotIn("data", vars(torch.nn.Parameter))
+
+    def seen_by_steps(self, after_step):
+        """The largest weight before each step, while each exchange adds 1."""
+        def iterate(_, optimizer):
+            seen.append(weight.max().item())
+            optimizer.step()
+            after_step(weight)
+
+        weight, seen = torch.nn.init.zeros_(self.model[0].weight), []
+        self.train(self.model, torch.optim.SGD(self.model.parameters(), lr=0), 24, iterate, change=1.0)
+        return seen
 
     def test_many_steps_with_one_batch_are_exchanged_one_by_one(self):
         optimizer, before = torch.optim.SGD(self.model.parameters(), lr=0), flat(self.model.parameters())

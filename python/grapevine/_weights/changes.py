@@ -1,4 +1,4 @@
-"""Notices tensors that the script changes without an optimiser, by samples of their values."""
+"""Notices tensors that the script changes without an optimiser, mostly by samples of their values."""
 
 import contextlib
 from collections.abc import Callable, Iterator
@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 import torch
 
 from .._compat import shards
-from .._compat.torch import keeps_statistics
+from .._compat.torch import Writes, keeps_statistics
 from .._sidecar.group import Group
 from .tensors import Slot, some_of
 
@@ -14,6 +14,7 @@ _ELEMENTS = 1021  # of each tensor; a prime, so that they are in different colum
 _CHANGED = 0.01  # relative; less may be rounding by a cast or an exchange
 _TENSORS = 8  # that `Overwrites` looks at
 _FIRST_ADDS, _ADDS_BETWEEN = 16, 50  # after which it looks: each of the first ones, and then one in so many
+_WATCHED, _UNWATCHED = 8, 50  # iterations that `Constraints` watches in a row, and between two single ones
 _LOST_ZEROS = 0.05  # the share that counts
 
 
@@ -127,7 +128,7 @@ class Overwrites:
         return self._in_a_row >= 2  # a single change may be an edit
 
     def sample(self) -> None:
-        """Changes were added at the end of an iteration."""
+        """At the end of an iteration in which changes were added."""
         self._adds += 1
         if not self.found and (self._adds <= _FIRST_ADDS or self._adds % _ADDS_BETWEEN == 0 or self._in_a_row):
             self._samples = [_sample(each) for each in self._slots]
@@ -139,3 +140,36 @@ class Overwrites:
         kept = all(map(_are_equal, self._samples, map(_sample, self._slots)))
         self._in_a_row = 0 if self._group.meet(kept) else self._in_a_row + 1
         self._samples = None
+
+
+class Constraints:
+    """Finds a script that writes to the weights between a step and its next batch, as for a clamp or a mask.
+
+    Its forward pass may rely on that, so it has to get other workers' changes within its step. A clamp must be found
+    before it has changed any value. All ranks call each method.
+    """
+
+    def __init__(self, parameters: list[torch.Tensor], group: Group) -> None:
+        self._parameters, self._group = parameters, group
+        self._writes: Writes | None = None
+        self._iterations = self._found_in = 0
+
+    @property
+    def found(self) -> bool:
+        return self._found_in > 0 and self._is_recent
+
+    @property
+    def _is_recent(self) -> bool:
+        return self._iterations < self._found_in + _WATCHED
+
+    def watch(self, begins_iteration: bool) -> None:
+        """A step has ended."""
+        self._iterations += begins_iteration
+        if self._is_recent or self._iterations % _UNWATCHED == 0:
+            self._writes = Writes(self._parameters)
+
+    def look(self) -> None:
+        """Before the next step or batch."""
+        writes, self._writes = self._writes, None
+        if writes is not None and not self._group.meet(not writes.end()):
+            self._found_in = self._iterations

@@ -19,7 +19,7 @@ from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .changes import Changes, Overwrites, Zeros
+from .changes import Changes, Constraints, Overwrites, Zeros
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
 from .tensors import check_local_buffers, slots
@@ -43,6 +43,8 @@ class Replica:
         self._unreported = UnreportedSteps([], connection.warn)
         self._changes = Changes([], [], connection.warn)
         self._overwrites = Overwrites([], connection.group)
+        self._constraints = Constraints([], connection.group)
+        self._adds = 0  # of `sync`, at the end of the last iteration
         self._zeros = Zeros([], connection.warn, int)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
@@ -94,6 +96,7 @@ class Replica:
         frozen = [] if options.exchange_frozen else list(slots(self.models, frozen=True))
         self._changes = Changes(frozen, buffer.slots, self._connection.warn)
         self._overwrites = Overwrites(buffer.slots, group)
+        self._constraints = Constraints([each for some in map(parameters, self.optimizers) for each in some], group)
         self._zeros = Zeros(buffer.slots, self._connection.warn, left)
         sync = self._sync = WeightSync(
             buffer, options, group,
@@ -151,6 +154,7 @@ class Replica:
         """A script may make many steps with one batch. Each further one of an optimiser begins a new iteration."""
         if not self.began:
             return
+        self._constraints.look()
         if id(optimizer) in self._stepped:
             self._exchange()
         self._stepped.add(id(optimizer))
@@ -178,22 +182,28 @@ class Replica:
         if self.steps == self._next_check:
             self._next_check += min(self.steps, _MOST_BETWEEN_CHECKS)
             self.check()
+        is_first = len(self._stepped) <= 1  # a constraint may follow any step of the iteration
         with self._connection.uninterrupted:
+            if is_first and self._constraints.found:
+                self.sync.add_arrived()
             self.sync.note_step()
         if self._overwrites.found:
             self._exchange()
+        else:
+            self._constraints.watch(is_first)
 
     def end_iteration(self) -> None:
         """The script comes for its next batch."""
-        adds = self.sync.adds
+        self._constraints.look()
         self._exchange()
-        if self.sync.adds != adds and self._connection.had_peers:
+        adds, self._adds = self._adds, self.sync.adds
+        if self._adds != adds and self._connection.had_peers:
             self._overwrites.sample()
 
     def _exchange(self) -> None:
         self._stepped.clear()
         with self._connection.uninterrupted:
-            self.sync.end_iteration()
+            self.sync.end_iteration(may_add=self._overwrites.found or not self._constraints.found)
 
     def check(self) -> None:
         """Warns of what may go wrong when this model is averaged with others."""
@@ -209,6 +219,7 @@ class Replica:
                                           "state of its own, its steps undo the averaging with other workers")
 
     def check_at_end(self) -> None:
+        self._constraints.look()
         self.check()
         self._zeros.check()
 

@@ -110,20 +110,25 @@ class WeightSync:
         if self.outer is not None and self.outer.note_step():
             self._stepped_outer = True
 
-    def end_iteration(self) -> None:
+    def add_arrived(self) -> None:
+        """Adds the other workers' changes to the model, if the sidecar has sent them."""
+        if self._at in (_At.SIDECAR, _At.LEAVING) or self._fetches_left > 0:
+            self._group.poll()
+        self._add()
+
+    def end_iteration(self, may_add: bool = True) -> None:
         """The weights are as the script leaves them for its next forward pass, with any mask or clamp applied."""
         steps, self._in_iteration = self._in_iteration, 0
         if not steps:
             return
         if self._stepped_at is not None:
             self._step_times.append((time.perf_counter() - self._stepped_at) / steps)
-        if self._at in (_At.SIDECAR, _At.LEAVING) or self._fetches_left > 0:
-            self._group.poll()
-        self._add()
+        if may_add:
+            self.add_arrived()
         if self._at is _At.ADDED:
             self._hand_over_if_due()
         computing = 0.0
-        if self._at is _At.LEAVING and self._due and self._plan.wait > 0:
+        if may_add and self._at is _At.LEAVING and self._due and self._plan.wait > 0:
             computing = self._wait_for_exchanges()
         else:
             self.note_batch()
