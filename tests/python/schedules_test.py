@@ -92,6 +92,19 @@ class Test(SidecarTest):
         _, states = self.resume([15, 20], joined=False)
         self.assertEqual(self.resume([22, 30], states[1], joined=False)[0], [23, 31])
 
+    def test_the_script_gets_what_its_schedulers_step_returns(self):
+        for base, arguments, expected in ((lr_scheduler.ConstantLR, (), [1, 10]),
+                                          (lr_scheduler.ReduceLROnPlateau, (0.5,), [1, 2])):
+            class Returning(base):
+                def step(self, *metric):
+                    super().step(*metric)
+                    return self.last_epoch
+
+            with self.subTest(base), self.job(batches(0, 9), end(80)):
+                found = []
+                self.train(Returning(self.optimizer), lambda each, a=arguments, f=found: f.append(each.step(*a)))
+                self.assertEqual(found, expected)
+
     def test_a_scheduler_is_not_stepped_past_its_limit(self):
         with self.job(batches(0), end(80)):
             self.assertEqual(self.train(lr_scheduler.OneCycleLR(self.optimizer, 1, total_steps=79)), [1, 79])

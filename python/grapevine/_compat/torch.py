@@ -192,9 +192,9 @@ def apply_pairs(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]], 
         together([target for target, _ in alike], [value for _, value in alike], **options)
 
 
-def intercept_scheduler_steps(handle: Callable[[Any, Callable[[], None], bool], None]) -> None:
+def intercept_scheduler_steps(handle: Callable[[Any, Callable[[], Any], bool], Any]) -> None:
     """Replaces `step` of every scheduler. `handle` gets the scheduler, the call, and whether that has arguments."""
-    def intercepted(step: Callable[..., None]) -> Callable[..., None]:
+    def intercepted(step: Callable[..., Any]) -> Callable[..., Any]:
         return functools.wraps(step)(never_compiled(lambda scheduler, *args, **kwargs: handle(
             scheduler, lambda: step(scheduler, *args, **kwargs), bool(args or kwargs))))
 

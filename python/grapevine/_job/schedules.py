@@ -35,6 +35,7 @@ class Schedules:
 
     def __init__(self) -> None:
         self._added: dict[int, tuple[Any, Callable[[], int], Callable[[], Any] | None]] = {}  # by the scheduler's id()
+        self._results: dict[int, Any] = {}  # of the last step of each; a subclass may return its rate
         self._following = False
         intercept_scheduler_steps(self._intercept)
 
@@ -51,9 +52,10 @@ class Schedules:
         finally:
             self._following = False
 
-    def _intercept(self, scheduler: Any, step: Callable[[], None], has_arguments: bool) -> None:
+    def _intercept(self, scheduler: Any, step: Callable[[], Any], has_arguments: bool) -> Any:
         if has_arguments or self._following or not self._takes_step(scheduler):
-            step()
+            self._results[id(scheduler)] = step()
+        return self._results.get(id(scheduler))
 
     def _takes_step(self, scheduler: Any) -> bool:
         """Whether this object does what the script's call of `step()` is meant to do."""
@@ -72,19 +74,21 @@ class Plateaus:
         self._newer: set[str] = set()  # of these, those whose scheduler here does not have its state
         self._stepping = False
 
-    def step(self, scheduler: Any, step: Callable[[], None]) -> None:
+    def step(self, scheduler: Any, step: Callable[[], Any]) -> Any:
         optimizer = unwrap(scheduler.optimizer)
         number = next((str(at) for at, each in enumerate(self._optimizers) if each is optimizer), None)
         if number is None or self._stepping:  # a subclass calls its base class
             return step()
-        if not self.is_chief():
-            return
+        before = [float(group["lr"]) for group in optimizer.param_groups]
         if number in self._newer:
             self._newer.remove(number)
-            scheduler.load_state_dict({**scheduler.state_dict(), **decode(self._states[number]["progress"])})
-        before, self._stepping = [float(group["lr"]) for group in optimizer.param_groups], True
+            scheduler.load_state_dict({**scheduler.state_dict(), **decode(self._states[number]["progress"]),
+                                       "_last_lr": before})
+        if not self.is_chief():
+            return None
+        self._stepping = True
         try:
-            step()
+            result = step()
         finally:
             self._stepping = False
         factors = zip(self._factors(number), before, optimizer.param_groups, strict=True)
@@ -94,6 +98,7 @@ class Plateaus:
                                 "factors": [each * float(group["lr"]) / rate if rate else each
                                             for each, rate, group in factors]}
         self.on_step()
+        return result
 
     def follow(self, states: dict[str, Any]) -> None:
         """`states`: the chief's `state_dict`."""
@@ -189,12 +194,11 @@ class LoopSchedules(Schedules):
         """Grows whenever a scheduler or a loaded state may have changed a rate."""
         return self._steps + self._plateaus.changes + self._clock.loads
 
-    def _intercept(self, scheduler: Any, step: Callable[[], None], has_arguments: bool) -> None:
+    def _intercept(self, scheduler: Any, step: Callable[[], Any], has_arguments: bool) -> Any:
         self._steps += 1
         if isinstance(scheduler, ReduceLROnPlateau):
-            self._plateaus.step(scheduler, step)
-        else:
-            super()._intercept(scheduler, step, has_arguments)
+            return self._plateaus.step(scheduler, step)
+        return super()._intercept(scheduler, step, has_arguments)
 
     def _takes_step(self, scheduler: Any) -> bool:
         if not (is_scheduler(scheduler) and scheduler.last_epoch >= 0
