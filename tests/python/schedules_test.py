@@ -92,6 +92,27 @@ class Test(SidecarTest):
         _, states = self.resume([15, 20], joined=False)
         self.assertEqual(self.resume([22, 30], states[1], joined=False)[0], [23, 31])
 
+    def after_warm_up(self, first, donated=None):
+        """Returns the steps of a scheduler that begins with batch 20 of 40, and the state before each batch."""
+        scheduler, seen, states = lr_scheduler.LambdaLR(self.optimizer, lambda _: 1), [], {}
+        with self.job(batches(*range(first, 40)), end(40)[:1]) as sidecar:
+            sidecar.donated, loader = donated, grapevine.loader(range(10))
+            grapevine.join(self.model, self.optimizer, scheduler)
+            for epoch in grapevine.epochs(4):
+                for batch in loader:
+                    states[10 * epoch + int(batch)] = donate()
+                    self.optimizer.step()
+                    if epoch >= 2:
+                        scheduler.step()
+                        seen.append(scheduler.last_epoch)
+        return seen, states
+
+    def test_new_workers_continue_a_scheduler_that_follows_a_warm_up(self):
+        states = {0: None}
+        for first in (0, 15, 25, 26, 33):
+            seen, states = self.after_warm_up(first, states[first])
+            self.assertEqual(seen, list(range(max(first - 19, 1), 21)), first)
+
     def test_the_script_gets_what_its_schedulers_step_returns(self):
         for base, arguments, expected in ((lr_scheduler.ConstantLR, (), [1, 10]),
                                           (lr_scheduler.ReduceLROnPlateau, (0.5,), [1, 2])):

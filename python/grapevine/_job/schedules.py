@@ -130,12 +130,19 @@ class Start:
 
     A script skips a part of an epoch only when it runs that epoch. So a worker that begins later takes the start of
     its donor, and one whose donor has not got that far runs the first epoch too.
+
+    A scheduler that the script has not stepped from the beginning, such as one that follows a warm-up, starts where
+    the donor has got to instead.
     """
 
     def __init__(self, batches: Batches, carry: list[Any]) -> None:
         """Before the schedulers in `carry` get the job's state."""
         self._batches = batches
-        self._steps = {id(each): each.last_epoch for each in carry if is_scheduler(each)}
+        self._schedulers = list(filter(is_scheduler, carry))
+        self._steps = {id(each): each.last_epoch for each in self._schedulers}
+        self.later: dict[int, tuple[int, int]] = {}  # such starts, by the scheduler's id()
+        self._in_first_step: set[int] = set()  # the schedulers that the script has called in this worker's
+        self._called_at: dict[int, int] = {}  # the job's batches at its last call of each
         self._before: int | None = None  # the donor's batches, if those are its steps
         self._of_others: dict[int, int] = {}  # the steps of schedulers that are not in `carry`
         self.needs_first_epoch = False
@@ -145,19 +152,33 @@ class Start:
         plan, key = self._batches.plan, id(scheduler)
         before = plan.before if self._before is None else self._before
         if key in self._steps:
-            return self._steps[key], before
+            return self.later.get(key, (self._steps[key], before))
         is_in_own_epoch = plan.before < before < (plan.before // plan.batches + 1) * plan.batches
         return self._of_others.setdefault(key, scheduler.last_epoch), before if is_in_own_epoch else plan.before
+
+    def note_call(self, scheduler: Any, done: int) -> None:
+        """It has followed so many batches of the job."""
+        self._called_at[id(scheduler)] = done
+        if self._batches.steps <= 1:
+            self._in_first_step.add(id(scheduler))
+
+    def _later_start(self, scheduler: Any) -> tuple[int, int] | None:
+        if (key := id(scheduler)) in self._in_first_step or self._batches.steps <= 1:
+            return self.later.get(key)
+        return scheduler.last_epoch, self._called_at.get(key, self._batches.done_by_job())
 
     def state_dict(self) -> dict[str, Any]:
         plan = self._batches.plan
         before = plan.before if self._before is None and self._batches.passes else self._before
-        return {"before": before, "steps": list(self._steps.values()), "batches": plan.batches}
+        return {"before": before, "steps": list(self._steps.values()), "batches": plan.batches,
+                "later": list(map(self._later_start, self._schedulers))}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         self.needs_first_epoch = state["before"] is None and any(self._steps.values())
         if state["before"] is not None and state["batches"] == self._batches.plan.batches:
             self._before, self._steps = state["before"], dict(zip(self._steps, state["steps"], strict=False))
+            if not self._batches.taken:  # otherwise this worker's calls have been counted since an earlier start
+                self.later = {key: each for key, each in zip(self._steps, state.get("later", ()), strict=False) if each}
 
 
 class LoopSchedules(Schedules):
@@ -215,10 +236,11 @@ class LoopSchedules(Schedules):
         self._calls[key] = self._calls.get(key, 0) + 1
         calls = min(self._calls[key], taken * self._batches.ranks.size)
         self._idle_after[key] = taken + -(-taken // calls)
-        if self._batches.steps == _TELLING_STEPS <= calls:
+        if self._batches.steps == _TELLING_STEPS <= calls and key not in self.start.later:
             self._check_start(first, before, -(-calls // _TELLING_STEPS))
         self.add(scheduler, lambda: first + self._calls_of_job(before, calls, taken))
         self.follow(scheduler)
+        self.start.note_call(scheduler, self._done)
         return True
 
     def _check_start(self, first: int, before: int, calls_in_step: int) -> None:
