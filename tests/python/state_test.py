@@ -185,6 +185,15 @@ class StateTest(unittest.TestCase):
         joiner.transfer.load(donor.transfer.save(True).map)
         self.assert_same(*(dict(job.replica.models[0].state_dict()) for job in (joiner, donor)))
 
+    def test_a_mask_stays_if_the_state_has_its_zeros_in_plain_weights(self):
+        donor, joiner = self.pair()
+        saved, own = (next(each for each in job.replica.models[0] if isinstance(each, torch.nn.Linear))
+                      for job in (donor, joiner))
+        prune.custom_from_mask(own, "weight", prune.l1_unstructured(saved, "weight", 0.5).weight_mask)
+        prune.remove(saved, "weight")
+        joiner.transfer.load(donor.transfer.save(True).map)
+        self.assertTrue(own.weight_orig.equal(saved.weight) and own.weight_mask.bool().equal(saved.weight != 0))
+
     def test_sparse_and_complex_tensors_are_copied(self):
         sent = {"sparse": torch.eye(3).to_sparse(1), "complex": torch.randn(2, dtype=torch.complex128)}
         found, _ = copied(sent)

@@ -150,13 +150,20 @@ def load_models(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor])
 
 
 def _take_changes(module: torch.nn.Module, prefix: str, tensors: dict[str, torch.Tensor]) -> None:
-    """Prunes the parameters that are pruned in the state and no others, and gives buffers the shape that they have."""
+    """Prunes the parameters that are pruned in the state, and gives buffers the shape that they have.
+
+    Any other mask is removed, unless the state has its zeros: a script may make pruning permanent behind its loop,
+    and it runs that code too before the checkpoint of an interrupted job.
+    """
     for key in list(own_tensors(module, parameters=True)):
         plain = key.removesuffix("_orig")
         if f"{prefix}{key}_orig" in tensors and f"{prefix}{key}_mask" in tensors:
             prune.identity(module, key)
         elif hasattr(module, f"{plain}_mask") and prefix + key not in tensors and prefix + plain in tensors:
-            prune.remove(module, plain)
+            if tensors[prefix + plain][getattr(module, f"{plain}_mask").cpu() == 0].any():
+                prune.remove(module, plain)
+            else:
+                tensors[prefix + key] = tensors.pop(prefix + plain)
     for key, own in own_tensors(module, parameters=False).items():
         saved = tensors.get(prefix + key)
         if own is not None and saved is not None and own.dtype == saved.dtype and own.shape != saved.shape:
