@@ -7,7 +7,7 @@ from unittest import mock
 import torch
 
 import grapevine
-from fake_sidecar import SidecarTest, batches, end
+from fake_sidecar import SidecarTest, batches, donate, end
 
 
 def in_turn(turn, *done):
@@ -49,6 +49,15 @@ class Test(SidecarTest):
         self.assertEqual(self.waits(in_turn(1, 5, 19, 28)), (0, []))
         self.assertEqual(self.waits(in_turn(1, 5, 30)), (3, []))
         self.assertEqual(self.waits(in_turn(1, 5, 30), sleeps=20), (20, ["WaitsForTurns"]))
+
+    def test_an_epoch_that_was_interrupted_has_another_turn_in_the_resumed_job(self):
+        with self.job(batches(0, 10), end(14)[:2]):
+            self.train(grapevine.turn)
+            saved, turns = donate(), []
+        with self.job(batches(14, 20), end(30)[:2]) as sidecar:
+            sidecar.donated = saved
+            self.train(lambda: turns.append((grapevine.status().data_epoch, grapevine.turn())))
+        self.assertEqual(turns, [(1, True), (2, True)])
 
     def test_a_rate_that_the_script_sets_on_the_chief_only_causes_a_warning(self):
         def warnings_of_other_worker(end_epoch):

@@ -149,6 +149,8 @@ class EpochLoop:
         chief.update()
         self._connection.activity.enter(Place.OTHER)
         self._state.turn = chief.turn
+        if self._clock.interrupted:  # the job that resumes has a turn for the rest of this epoch
+            self._state.turn = min(chief.turn, self._clock.reported // self._clock.steps.per_epoch)
 
     def turn(self) -> bool:
         self._asked = True
