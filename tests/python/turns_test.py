@@ -59,6 +59,30 @@ class Test(SidecarTest):
             self.train(lambda: turns.append((grapevine.status().data_epoch, grapevine.turn())))
         self.assertEqual(turns, [(1, True), (2, True)])
 
+    def final_weight(self, loaded, *messages):
+        """Of a script that loads these values after its first step, while the average is 1; and its warnings."""
+        torch.nn.init.ones_(self.model.weight)
+        with self.job(*messages) as sidecar, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            grapevine.join(self.model, self.optimizer)
+            for step in grapevine.steps(50):
+                self.optimizer.step()
+                if step:
+                    break
+            torch.nn.init.constant_(self.model.weight, 2)
+            for each in loaded:
+                self.model.load_state_dict({"weight": torch.full((1, 1), each)}, strict=False)
+            grapevine.finish()
+        return self.model.weight.item(), sidecar.warnings
+
+    def test_weights_that_the_script_has_loaded_last_are_the_final_ones_unless_it_has_loaded_its_own_again(self):
+        self.assertEqual(self.final_weight([3], batches(9), end(50)), (3, []))
+        self.assertEqual(self.final_weight([3, 2], batches(9), end(50)), (1, []))
+
+    def test_loading_them_causes_a_warning_in_an_interrupted_job_or_in_another_worker_than_the_chief(self):
+        self.assertEqual(self.final_weight([3], batches(0), end(20))[1], ["WeightsRestored"])
+        self.assertEqual(self.final_weight([3], batches(9, chief=False), end(50))[1], ["WeightsRestored"])
+
     def test_a_rate_that_the_script_sets_on_the_chief_only_causes_a_warning(self):
         def warnings_of_other_worker(end_epoch):
             self.optimizer.param_groups[0]["lr"] = 1

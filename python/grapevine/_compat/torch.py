@@ -236,6 +236,18 @@ class Writes:
         return self._replaced or any(each._version != version for each, version in self._versions)
 
 
+def around_loads(around: Callable[[torch.nn.Module], contextlib.AbstractContextManager[None]]) -> None:
+    """Enters `around(module)` for each call of a module's `load_state_dict`, until the job ends."""
+    load = torch.nn.Module.load_state_dict
+
+    @functools.wraps(load)
+    def call(module: torch.nn.Module, *args: Any, **kwargs: Any) -> Any:
+        with around(module):
+            return load(module, *args, **kwargs)
+
+    patch(torch.nn.Module, "load_state_dict", call)
+
+
 def around_saves(around: Callable[[str], contextlib.AbstractContextManager[None]]) -> None:
     """Enters `around(path)` whenever PyTorch or safetensors saves to a path, until the job ends."""
     def watched(save: Callable[..., Any]) -> Callable[..., Any]:

@@ -228,6 +228,7 @@ class Worker:
     def _around_loop(self, epochs: int, clock: Clock, **extras: Any) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
         start, plateaus = Start(self.batches, self.transfer.carry), Plateaus(self.replica.optimizers)
         self.begin(epochs, clock, {"start": start, "plateaus": plateaus, **extras}, {})
+        torch_compat.around_loads(self.replica.loads.around_load)
         self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus)
         yield ScriptChief(self.connection, clock, self.transfer.carry, plateaus), self._schedules
         self._schedules.finish()
@@ -279,17 +280,31 @@ class Worker:
         if self._rates is not None:
             self._rates.knows_step = True
 
+    def _has_restored(self) -> bool:
+        """Whether the script has loaded the weights that it wants as the final model."""
+        if self._clock is None or self.connection.group.meet(not self.replica.loads.found):
+            return False
+        if self._clock.interrupted:
+            self.connection.warn("WeightsRestored", "the script has loaded other weights before finish(), so a job "
+                                 "that resumes this one does not continue from the last ones; load them after finish()")
+        elif not (self.batches.over or self.connection.role.is_named):
+            self.connection.warn("WeightsRestored", "the script has stopped early and loaded other weights in a worker "
+                                 "that is not the chief, so they only go into the final average; stop under turn()")
+        return True
+
     def finish(self, evaluate: Callable[[], Any] | None) -> None:
         def evaluate_final_model() -> Any:
-            if not averaged:
+            if not (averaged or restored):
                 self._statistics.estimate(self._training_set)
             return evaluate() if evaluate else None
 
         if self._loop is not None and not self.batches.over:
             self._stopped_at = self._loop.step if isinstance(self._loop, StepLoop) else self._loop.steps_done
         averaged, self._averaged = self._averaged, False
+        restored = self._has_restored()
         if not averaged:
-            self.ending.final_average()
+            with self.replica.sync.buffer.keep_weights() if restored else contextlib.nullcontext():
+                self.ending.final_average()
         if self._loop is not None:
             self._loop.chief.update()
         if isinstance(self._loop, EpochLoop) and (epoch := self._loop.lost_turn()) is not None:

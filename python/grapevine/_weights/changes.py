@@ -28,7 +28,7 @@ def _sample(slot: Slot) -> torch.Tensor | None:
 
 def _are_equal(old: torch.Tensor | None, new: torch.Tensor | None) -> bool:
     """Also if the samples cannot be compared."""
-    return old is None or new is None or old.shape != new.shape or old.equal(new)
+    return old is None or new is None or old.shape != new.shape or old.equal(new.to(old.device))
 
 
 class Changes:
@@ -173,3 +173,28 @@ class Constraints:
         writes, self._writes = self._writes, None
         if writes is not None and not self._group.meet(not writes.end()):
             self._found_in = self._iterations
+
+
+class Loads:
+    """Finds a script that has loaded other weights since its last step, such as those of its best epoch."""
+
+    def __init__(self, averaged: list[Slot], parameters: list[torch.Tensor], steps: Callable[[], int]) -> None:
+        """`parameters`: those of the optimisers."""
+        self._trained, self._steps = set(map(id, parameters)), steps
+        self._slots = [each for each in averaged if id(each.full()) in self._trained]
+        self._before: list[torch.Tensor | None] = []  # which a script may load again, as after an evaluation
+        self._loaded_at: int | None = None
+
+    @property
+    def found(self) -> bool:
+        return self._loaded_at == self._steps()
+
+    @contextlib.contextmanager
+    def around_load(self, module: torch.nn.Module) -> Iterator[None]:
+        if self._trained.isdisjoint(map(id, module.parameters())):
+            yield
+            return
+        if not self.found:
+            self._before = list(map(_sample, self._slots))
+        yield
+        self._loaded_at = None if all(map(_are_equal, self._before, map(_sample, self._slots))) else self._steps()

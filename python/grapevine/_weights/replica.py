@@ -19,7 +19,7 @@ from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .changes import Changes, Constraints, Overwrites, Zeros
+from .changes import Changes, Constraints, Loads, Overwrites, Zeros
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
 from .tensors import check_local_buffers, slots
@@ -44,6 +44,7 @@ class Replica:
         self._changes = Changes([], [], connection.warn)
         self._overwrites = Overwrites([], connection.group)
         self._constraints = Constraints([], connection.group)
+        self.loads = Loads([], [], int)
         self._adds = 0  # of `sync`, at the end of the last iteration
         self._zeros = Zeros([], connection.warn, int)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
@@ -96,7 +97,8 @@ class Replica:
         frozen = [] if options.exchange_frozen else list(slots(self.models, frozen=True))
         self._changes = Changes(frozen, buffer.slots, self._connection.warn)
         self._overwrites = Overwrites(buffer.slots, group)
-        self._constraints = Constraints([each for some in map(parameters, self.optimizers) for each in some], group)
+        trained = [each for some in map(parameters, self.optimizers) for each in some]
+        self._constraints, self.loads = Constraints(trained, group), Loads(buffer.slots, trained, lambda: self.steps)
         self._zeros = Zeros(buffer.slots, self._connection.warn, left)
         sync = self._sync = WeightSync(
             buffer, options, group,
