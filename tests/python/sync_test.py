@@ -62,7 +62,7 @@ class Surroundings:
 
     def step(self):
         self.weights.note_step()
-        return self.after(self.weights.end_iteration)
+        return self.after(self.weights.exchange)
 
 
 class WeightSyncTest(unittest.TestCase):
@@ -78,7 +78,7 @@ class WeightSyncTest(unittest.TestCase):
     def test_the_weights_leave_at_the_end_of_an_iteration_with_all_its_steps(self):
         self.weights.follow(ExchangePlan(every=2))
         self.assertEqual([self.worker.after(self.weights.note_step) for _ in range(2)], [[], []])
-        self.assertEqual([self.worker.after(self.weights.end_iteration) for _ in range(2)], [["put", "hand over"], []])
+        self.assertEqual([self.worker.after(self.weights.exchange) for _ in range(2)], [["put", "hand over"], []])
 
     def test_a_late_answer_is_waited_for_once_and_added_after_a_later_step(self):
         self.weights.follow(ExchangePlan(wait=0.01))

@@ -136,37 +136,43 @@ class Test(ExchangeTest):
         for name, make_step in {"before": lambda optimizer, restore: (restore(), optimizer.step()),
                                 "in a closure": lambda optimizer, restore: optimizer.step(restore),
                                 "in a named one": lambda optimizer, restore: optimizer.step(closure=restore)}.items():
-            with self.subTest(name):  # it takes two lost changes to notice that
-                self.assertEqual(self.changes_in_own_copy(12, make_step), [11 - 2])
+            with self.subTest(name):
+                self.assertEqual(self.changes_in_own_copy(12, make_step), [11])
 
     def test_so_does_one_that_begins_with_that_late(self):
         steps = itertools.count()
         found = self.changes_in_own_copy(200, lambda optimizer, restore: (next(steps) > 40 and restore(),
                                                                           optimizer.step()))
-        self.assertEqual(found, [199 - 12])
+        self.assertEqual(found, [199])
 
     def test_a_forward_pass_has_the_weights_as_a_clamp_has_left_them_even_when_they_first_reach_its_limit(self):
-        for name, clamp in {"data": lambda weight: weight.data[:].clamp_(max=20.5),
-                            "no_grad": torch.no_grad()(lambda weight: weight.clamp_(max=20.5)),
-                            "assigned": lambda weight: setattr(weight, "data", weight.data.clamp(max=20.5))}.items():
-            with self.subTest(name):
-                self.assertEqual(self.seen_by_steps(clamp), [0, *range(21), 20.5, 20.5])
+        self.assertEqual(self.seen_by_steps(lambda weight: weight.data.clamp_(max=9.5)), [0, *range(10), *13 * [9.5]])
 
-    def test_a_script_that_only_reads_the_weights_gets_the_changes_at_the_end_of_its_iteration(self):
+    def test_code_after_a_step_reads_the_weights_of_the_next_forward_pass(self):
         after_steps = []
-        seen = self.seen_by_steps(lambda weight: after_steps.append(weight.data.max().item()))
-        self.assertEqual((seen, after_steps), ([0, *range(23)], seen))
-        self.assertNotIn("data", vars(torch.nn.Parameter))
+        seen = self.seen_by_steps(lambda weight: after_steps.append(weight.max().item()))
+        self.assertEqual((seen[1:], after_steps), (list(range(23)), list(range(24))))
+
+    def test_the_weights_leave_after_a_mask_even_a_late_one_but_not_if_the_script_also_sets_them_before_a_step(self):
+        for first, sets, masked in ((0, False, True), (60, False, True), (0, True, False)):
+            with self.exchanging(70, change=1.0, members=2) as sidecar, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                grapevine.join(self.model, optimizer := torch.optim.SGD(self.model.parameters(), lr=0))
+                for number in grapevine.steps(70):
+                    self.model[0].weight.data += sets
+                    optimizer.step()
+                    self.model[0].weight.data *= number < first
+            self.assertEqual(bool(sidecar.sent[0] == 0), masked, (first, sets))
 
     def seen_by_steps(self, after_step):
         """The largest weight before each step, while each exchange adds 1."""
-        def iterate(_, optimizer):
-            seen.append(weight.max().item())
-            optimizer.step()
-            after_step(weight)
-
         weight, seen = torch.nn.init.zeros_(self.model[0].weight), []
-        self.train(self.model, torch.optim.SGD(self.model.parameters(), lr=0), 24, iterate, change=1.0)
+        with self.exchanging(24, change=1.0, members=2):
+            grapevine.join(self.model, optimizer := torch.optim.SGD(self.model.parameters(), lr=0), local_buffers=["*"])
+            for _ in grapevine.steps(24):
+                seen.append(weight.max().item())
+                optimizer.step()
+                after_step(weight)
         return seen
 
     def test_many_steps_with_one_batch_are_exchanged_one_by_one(self):

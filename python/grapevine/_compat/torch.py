@@ -18,7 +18,7 @@ from . import Library, patch, until_job_ends
 TORCH = Library("torch", "2.4", "2.15")
 _NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
           "nn.modules.batchnorm:_BatchNorm", "nn.modules.batchnorm:_NormBase",
-          "optim:Optimizer._optimizer_step_post_hooks", "nn:Parameter._version")
+          "optim:Optimizer._optimizer_step_post_hooks")
 _COMPILER_NAMES = ("_dynamo.eval_frame:OptimizedModule._orig_mod",)
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -203,37 +203,6 @@ def intercept_scheduler_steps(handle: Callable[[Any, Callable[[], Any], bool], A
         kinds += (each for each in kind.__subclasses__() if each not in kinds)
         if "step" in vars(kind):
             patch(kind, "step", intercepted(kind.step))
-
-
-class Writes:
-    """Notices any operation that writes to these parameters, even one that changes no value. One at a time may exist.
-
-    A tensor counts such operations, but each use of its `data` makes a tensor with a counter of its own.
-    """
-
-    def __init__(self, parameters: list[torch.Tensor]) -> None:
-        self._versions = [(each, each._version) for each in parameters if not each.is_inference()]
-        self._replaced = False
-        watched, data = {id(each) for each, _ in self._versions}, cast(Any, torch.Tensor.data)
-
-        def read(parameter: torch.Tensor) -> Any:
-            alias = data.__get__(parameter)
-            if not torch.compiler.is_compiling() and id(parameter) in watched and not alias.is_inference():
-                self._versions.append((alias, alias._version))
-            return alias
-
-        def replace(parameter: torch.Tensor, value: torch.Tensor) -> None:
-            data.__set__(parameter, value)
-            if id(parameter) in watched:
-                self._replaced, self._versions = True, []  # which would keep the old memory
-
-        patch(torch.nn.Parameter, "data", property(read, replace))
-
-    def end(self) -> bool:
-        """Returns whether there was any."""
-        if "data" in vars(torch.nn.Parameter):  # unless the job has ended
-            del torch.nn.Parameter.data
-        return self._replaced or any(each._version != version for each, version in self._versions)
 
 
 def around_loads(around: Callable[[torch.nn.Module], contextlib.AbstractContextManager[None]]) -> None:

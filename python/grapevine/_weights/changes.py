@@ -1,4 +1,4 @@
-"""Notices tensors that the script changes without an optimiser, mostly by samples of their values."""
+"""Notices tensors that the script changes without an optimiser, by samples of their values."""
 
 import contextlib
 from collections.abc import Callable, Iterator
@@ -6,15 +6,14 @@ from collections.abc import Callable, Iterator
 import torch
 
 from .._compat import shards
-from .._compat.torch import Writes, keeps_statistics
+from .._compat.torch import keeps_statistics
 from .._sidecar.group import Group
 from .tensors import Slot, some_of
 
 _ELEMENTS = 1021  # of each tensor; a prime, so that they are in different columns
 _CHANGED = 0.01  # relative; less may be rounding by a cast or an exchange
-_TENSORS = 8  # that `Overwrites` looks at
-_FIRST_ADDS, _ADDS_BETWEEN = 16, 50  # after which it looks: each of the first ones, and then one in so many
-_WATCHED, _UNWATCHED = 8, 50  # iterations that `Constraints` watches in a row, and between two single ones
+_BETWEEN_LOOKS = 50  # occasions; more in a long job
+_CLEAN_LOOKS = 2  # in a row, which show that a script has no constraint
 _LOST_ZEROS = 0.05  # the share that counts
 
 
@@ -29,6 +28,24 @@ def _sample(slot: Slot) -> torch.Tensor | None:
 def _are_equal(old: torch.Tensor | None, new: torch.Tensor | None) -> bool:
     """Also if the samples cannot be compared."""
     return old is None or new is None or old.shape != new.shape or old.equal(new.to(old.device))
+
+
+class _Looks:
+    """Chooses the occasions for a look, which waits for a GPU: most at the beginning and at the end of the job."""
+
+    def __init__(self, left: Callable[[], int]) -> None:
+        """`left`: the batches that the job still has to do."""
+        self._left, self._left_at_look = left, 0
+        self._count, self._next = 0, 1
+
+    def is_due(self) -> bool:
+        """Call it on each occasion."""
+        self._count += 1
+        if self._count < self._next and not 0 < 2 * self._left() <= self._left_at_look:
+            return False
+        self._next = self._count + min(self._count, _BETWEEN_LOOKS + self._count // 10)
+        self._left_at_look = self._left()
+        return True
 
 
 class Changes:
@@ -69,25 +86,20 @@ class Changes:
 class Zeros:
     """Finds zeros that the script sets and exchanges remove, as when each worker prunes by its own gradients.
 
-    It looks at this rank's parts only, and most often at the beginning and at the end of the job.
+    It looks at this rank's parts only.
     """
 
     def __init__(self, averaged: list[Slot], warn: Callable[[str, str], None], left: Callable[[], int]) -> None:
-        """`left`: the batches that the job still has to do."""
-        self._slots, self._warn, self._left = [each for each in averaged if each.trained], warn, left
-        self._adds, self._next = 0, 1
-        self._left_at_look = 0
+        """`left`: see `_Looks`."""
+        self._slots, self._warn, self._looks = [each for each in averaged if each.trained], warn, _Looks(left)
         self._lost: list[dict[str, int]] = []  # at the last two looks: the zeros of each tensor that has lost some
 
     @contextlib.contextmanager
     def around_add(self) -> Iterator[None]:
         """Of other workers' changes. From time to time it waits for a GPU."""
-        self._adds += 1
-        if self._adds < self._next and not 0 < 2 * self._left() <= self._left_at_look:
+        if not self._looks.is_due():
             yield
             return
-        self._next = self._adds + min(self._adds, _ADDS_BETWEEN + self._adds // 10)
-        self._left_at_look = self._left()
         before = {slot: (zeros, _sample(slot)) for slot in self._slots if (zeros := _zeros(slot))}
         yield
         if before and all(_are_equal(sample, _sample(slot)) for slot, (_, sample) in before.items()):
@@ -109,79 +121,54 @@ def _zeros(slot: Slot) -> int:
     return part.numel() - int(part.count_nonzero()) if shards.is_plain(part) else 0
 
 
-class Overwrites:
-    """Finds a script that sets the weights between taking a batch and its step, as binary networks do from a copy.
+class Constraints:
+    """Finds a script that changes the weights between a step and its next batch, as by a mask or a clamp.
 
-    It would lose the changes that are added at the end of an iteration, so it has to get them within its step.
+    Other workers must get the weights from after that. But not if the script also sets them between a batch and its
+    step, as a binary network does from a copy: an evaluation may then have left other weights in the model.
     All ranks call each method.
     """
 
-    def __init__(self, averaged: list[Slot], group: Group) -> None:
-        trained = [each for each in averaged if each.trained]
-        trained = [each for each in trained if len(each.shape) > 1] or trained
-        self._slots, self._group = trained[::max(1, len(trained) // _TENSORS)], group
+    def __init__(self, trained: list[Slot], group: Group, left: Callable[[], int], uses: Callable[[], int]) -> None:
+        """`left`: see `_Looks`. `uses`: see `SharedBuffer.uses`."""
+        self._slots, self._group, self._looks, self._uses = trained, group, _Looks(left), uses
         self._samples: list[torch.Tensor | None] | None = None
-        self._adds = self._in_a_row = 0
+        self._sampled_at, self._at_batch = 0, False
+        self._watches = False  # in this iteration
+        self._clean = 0  # watched iterations since the last one with such a change
+        self._overwritten = 0  # watched iterations in a row after which the script has set the weights
 
     @property
-    def found(self) -> bool:
-        return self._in_a_row >= 2  # a single change may be an edit
+    def possible(self) -> bool:
+        return self._clean <= _CLEAN_LOOKS and self._overwritten < 2  # a single change may be an edit
 
-    def sample(self) -> None:
-        """At the end of an iteration in which changes were added."""
-        self._adds += 1
-        if not self.found and (self._adds <= _FIRST_ADDS or self._adds % _ADDS_BETWEEN == 0 or self._in_a_row):
-            self._samples = [_sample(each) for each in self._slots]
+    def begin_iteration(self) -> None:
+        """At its first step."""
+        self._watches = self._looks.is_due() or 0 < self._clean <= _CLEAN_LOOKS
+        self._clean += self._watches
+
+    def sample(self, at_batch: bool) -> None:
+        """After a step, and when the script takes its next batch."""
+        if self._watches and (self._clean == 0 or not at_batch):
+            self._samples, self._sampled_at, self._at_batch = list(map(_sample, self._slots)), self._uses(), at_batch
 
     def compare(self) -> None:
-        """Before an optimiser changes the weights. Waits for a GPU if there is a sample."""
-        if self._samples is None:
+        """When the script takes a batch, or an optimiser is about to use the weights."""
+        samples, self._samples = self._samples, None
+        if samples is None or self._sampled_at != self._uses():
             return
-        kept = all(map(_are_equal, self._samples, map(_sample, self._slots)))
-        self._in_a_row = 0 if self._group.meet(kept) else self._in_a_row + 1
-        self._samples = None
-
-
-class Constraints:
-    """Finds a script that writes to the weights between a step and its next batch, as for a clamp or a mask.
-
-    Its forward pass may rely on that, so it has to get other workers' changes within its step. A clamp must be found
-    before it has changed any value. All ranks call each method.
-    """
-
-    def __init__(self, parameters: list[torch.Tensor], group: Group) -> None:
-        self._parameters, self._group = parameters, group
-        self._writes: Writes | None = None
-        self._iterations = self._found_in = 0
-
-    @property
-    def found(self) -> bool:
-        return self._found_in > 0 and self._is_recent
-
-    @property
-    def _is_recent(self) -> bool:
-        return self._iterations < self._found_in + _WATCHED
-
-    def watch(self, begins_iteration: bool) -> None:
-        """A step has ended."""
-        self._iterations += begins_iteration
-        if self._is_recent or self._iterations % _UNWATCHED == 0:
-            self._writes = Writes(self._parameters)
-
-    def look(self) -> None:
-        """Before the next step or batch."""
-        writes, self._writes = self._writes, None
-        if writes is not None and not self._group.meet(not writes.end()):
-            self._found_in = self._iterations
+        changed = not self._group.meet(all(map(_are_equal, samples, map(_sample, self._slots))))
+        if self._at_batch:
+            self._overwritten = self._overwritten + 1 if changed else 0
+        elif changed:
+            self._clean = 0
 
 
 class Loads:
     """Finds a script that has loaded other weights since its last step, such as those of its best epoch."""
 
-    def __init__(self, averaged: list[Slot], parameters: list[torch.Tensor], steps: Callable[[], int]) -> None:
-        """`parameters`: those of the optimisers."""
-        self._trained, self._steps = set(map(id, parameters)), steps
-        self._slots = [each for each in averaged if id(each.full()) in self._trained]
+    def __init__(self, trained: list[Slot], steps: Callable[[], int]) -> None:
+        self._slots, self._trained, self._steps = trained, {id(each.full()) for each in trained}, steps
         self._before: list[torch.Tensor | None] = []  # which a script may load again, as after an evaluation
         self._loaded_at: int | None = None
 

@@ -19,7 +19,7 @@ from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .changes import Changes, Constraints, Loads, Overwrites, Zeros
+from .changes import Changes, Constraints, Loads, Zeros
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
 from .tensors import check_local_buffers, slots
@@ -42,10 +42,8 @@ class Replica:
         self._sync: WeightSync | None = None
         self._unreported = UnreportedSteps([], connection.warn)
         self._changes = Changes([], [], connection.warn)
-        self._overwrites = Overwrites([], connection.group)
-        self._constraints = Constraints([], connection.group)
-        self.loads = Loads([], [], int)
-        self._adds = 0  # of `sync`, at the end of the last iteration
+        self._constraints = Constraints([], connection.group, int, int)
+        self.loads = Loads([], int)
         self._zeros = Zeros([], connection.warn, int)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
@@ -53,6 +51,7 @@ class Replica:
         self._stepped: set[int] = set()  # the id() of the optimisers that have stepped in this iteration
         self._groups = 0  # of parameters, when training began
         self.steps = self._reported_steps = 0
+        self._ended_at = 0  # `steps` at the end of the last iteration
         self._next_check = _FIRST_CHECK
         self._loss: Any = None  # a number or a tensor
         self._loss_reported_at = -math.inf
@@ -96,9 +95,10 @@ class Replica:
         self._length = length = StepLength(self.optimizers)
         frozen = [] if options.exchange_frozen else list(slots(self.models, frozen=True))
         self._changes = Changes(frozen, buffer.slots, self._connection.warn)
-        self._overwrites = Overwrites(buffer.slots, group)
-        trained = [each for some in map(parameters, self.optimizers) for each in some]
-        self._constraints, self.loads = Constraints(trained, group), Loads(buffer.slots, trained, lambda: self.steps)
+        in_optimizers = {id(each) for some in map(parameters, self.optimizers) for each in some}
+        trained = [each for each in buffer.slots if id(each.full()) in in_optimizers]
+        self._constraints = Constraints(trained, group, left, lambda: buffer.uses)
+        self.loads = Loads(trained, lambda: self.steps)
         self._zeros = Zeros(buffer.slots, self._connection.warn, left)
         sync = self._sync = WeightSync(
             buffer, options, group,
@@ -150,15 +150,14 @@ class Replica:
 
     def note_gradients(self) -> None:
         """The weights are as an optimiser is about to use them."""
-        self._overwrites.compare()
+        self._constraints.compare()
 
     def before_step(self, optimizer: Any) -> None:
         """A script may make many steps with one batch. Each further one of an optimiser begins a new iteration."""
         if not self.began:
             return
-        self._constraints.look()
         if id(optimizer) in self._stepped:
-            self._exchange()
+            self.end_iteration()
         self._stepped.add(id(optimizer))
         self.optimizer_weights.before_step(optimizer)
         self._length.before_step(optimizer, samples=self._connection.had_peers)  # else no update is rejected
@@ -184,28 +183,26 @@ class Replica:
         if self.steps == self._next_check:
             self._next_check += min(self.steps, _MOST_BETWEEN_CHECKS)
             self.check()
-        is_first = len(self._stepped) <= 1  # a constraint may follow any step of the iteration
+        is_first = len(self._stepped) <= 1
+        if is_first and self._connection.had_peers:
+            self._constraints.begin_iteration()
         with self._connection.uninterrupted:
-            if is_first and self._constraints.found:
-                self.sync.add_arrived()
             self.sync.note_step()
-        if self._overwrites.found:
-            self._exchange()
-        else:
-            self._constraints.watch(is_first)
+            if not self._constraints.possible:
+                self.sync.exchange()
+            elif is_first:  # a constraint may follow any step of the iteration, and has to apply to the changes too
+                self.sync.add_arrived()
+        self._constraints.sample(at_batch=False)
 
     def end_iteration(self) -> None:
-        """The script comes for its next batch."""
-        self._constraints.look()
-        self._exchange()
-        adds, self._adds = self._adds, self.sync.adds
-        if self._adds != adds and self._connection.had_peers:
-            self._overwrites.sample()
-
-    def _exchange(self) -> None:
+        """The script comes for its next batch. It has applied any constraint to the weights."""
+        if self.steps != self._ended_at:
+            self._ended_at = self.steps
+            self._constraints.compare()
+            with self._connection.uninterrupted:
+                self.sync.exchange(may_add=False)
+            self._constraints.sample(at_batch=True)
         self._stepped.clear()
-        with self._connection.uninterrupted:
-            self.sync.end_iteration(may_add=self._overwrites.found or not self._constraints.found)
 
     def check(self) -> None:
         """Warns of what may go wrong when this model is averaged with others."""
@@ -221,7 +218,6 @@ class Replica:
                                           "state of its own, its steps undo the averaging with other workers")
 
     def check_at_end(self) -> None:
-        self._constraints.look()
         self.check()
         self._zeros.check()
 

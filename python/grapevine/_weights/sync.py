@@ -48,14 +48,13 @@ class WeightSync:
         self.buffer = buffer
         self.outer = OuterStep.of(options, buffer.slots, buffer.optimizer_weights)
         self.own_every = self.outer.every if self.outer is not None else options.every  # the job may override it
-        self.adds = 0  # of other workers' changes
         self._plan = ExchangePlan()
         self._group = group
         self._send, self._before_put, self._around_add = send, before_put, around_add
         self._at = _At.SIDECAR
         self._steps = 0  # since the last planned hand-over
         self._stepped_outer = False  # since then
-        self._in_iteration = 0  # steps since `end_iteration`
+        self._new_steps = 0  # steps since `exchange`
         self._fetches_left = 0  # until the next one
         self._mixed = False  # the sidecar has a change to fetch
         self._due = False  # the buffer is leaving for a planned hand-over
@@ -106,7 +105,7 @@ class WeightSync:
     def note_step(self) -> None:
         """An optimiser has made a step."""
         self._steps += 1
-        self._in_iteration += 1
+        self._new_steps += 1
         if self.outer is not None and self.outer.note_step():
             self._stepped_outer = True
 
@@ -116,9 +115,9 @@ class WeightSync:
             self._group.poll()
         self._add()
 
-    def end_iteration(self, may_add: bool = True) -> None:
-        """The weights are as the script leaves them for its next forward pass, with any mask or clamp applied."""
-        steps, self._in_iteration = self._in_iteration, 0
+    def exchange(self, may_add: bool = True) -> None:
+        """Does what is due after the steps since the last call. Without `may_add`, the model stays as it is."""
+        steps, self._new_steps = self._new_steps, 0
         if not steps:
             return
         if self._stepped_at is not None:
@@ -150,7 +149,7 @@ class WeightSync:
             return
         if self._at is _At.SIDECAR:
             self._group.ask({"kind": "request_buffer"}, "buffer")
-        self._steps = self._in_iteration = 0
+        self._steps = self._new_steps = 0
         self.return_buffer()
 
     def fetch(self) -> None:
@@ -185,7 +184,6 @@ class WeightSync:
             with self._around_add():
                 self.buffer.add(self.outer.anchors if self.outer is not None else ())
             self._at = _At.ADDED
-            self.adds += 1
 
     def _hand_over(self, due: bool) -> None:
         self._add()
