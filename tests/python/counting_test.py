@@ -47,6 +47,7 @@ class Script(NamedTuple):
     start: int
     further_steps: int | None
     schedules: str  # after what it steps its scheduler
+    steps_behind: bool  # an epoch's short last step follows the loop over the batches
 
     def run(self):
         """Returns the events of its loop, and where it has ended."""
@@ -66,10 +67,13 @@ class Script(NamedTuple):
         for epoch in grapevine.epochs(self.start + 3, self.start, most, self.accumulate):
             for number, batch in enumerate(loader, 1):
                 events.append((epoch, batch.tolist(), grapevine.status().step, scheduler.last_epoch))
-                if number % self.accumulate == 0 or number == len(loader):
+                if number % self.accumulate == 0 or number == len(loader) and not self.steps_behind:
                     optimizer.step()
                     after("step")
                 after("batch")
+            if self.steps_behind and number % self.accumulate:
+                optimizer.step()
+                after("step")
             after("epoch")
             events.append((epoch, grapevine.turn()))
         grapevine.finish()
@@ -79,8 +83,8 @@ class Script(NamedTuple):
 class Test(SidecarTest):
     def test_one_worker_counts_as_the_script_alone(self):
         scripts = list(itertools.product((8, 10, 40, 42, 47, 82), (False, True), (False, True), (1, 2, 3, 4), (0, 2),
-                                         (None, 1, 5, 7), ("batch", "step", "epoch")))
-        for script in map(Script._make, random.Random(1).sample(scripts, 200)):
+                                         (None, 1, 5, 7), ("batch", "step", "epoch"), (False, True)))
+        for script in map(Script._make, random.Random(1).sample(scripts, 300)):
             with self.subTest(script):
                 with mock.patch.object(_job, "_current", None):
                     alone = script.run()

@@ -67,6 +67,20 @@ class Test(SidecarTest):
                         seen.append(scheduler.last_epoch)
         self.assertEqual([*seen, scheduler.last_epoch], [8, 9, 16])
 
+    def test_a_worker_that_never_has_the_short_step_of_an_epoch_still_follows_the_jobs_steps(self):
+        scheduler, seen, own = lr_scheduler.LambdaLR(self.optimizer, lambda _: 1), [], 0
+        with self.job(batches(0, 1, 2, 3, 45, 46, 47, 48), end(50)):
+            loader = grapevine.loader(range(5))
+            grapevine.join(self.model, self.optimizer, scheduler)
+            for _ in grapevine.epochs(10, accumulate=4):
+                for _ in loader:
+                    if (own := own + 1) % 4 == 0:
+                        self.optimizer.step()
+                        scheduler.step()
+                        seen.append(scheduler.last_epoch)
+            grapevine.finish()
+        self.assertEqual([*seen, scheduler.last_epoch], [1, 19, 20])
+
     def resume(self, done, donated=None, joined=True):
         """From a checkpoint after 15 of an epoch's 20 batches. Returns the scheduler's steps at each step that counts,
         and the worker's state at the beginning of each epoch."""

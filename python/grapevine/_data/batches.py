@@ -60,6 +60,7 @@ class Batches:
         self.stopped_early = False  # by the script of any worker
         self.taken = 0  # batches delivered in all
         self.steps = 0  # of these, those that a step has followed
+        self.stepped_behind_pass = False  # the last such step came when the pass had ended
         self.done = 0  # draws of the sidecar that are done and not reported yet
         self._skipped = 0  # the same, of those that the script's own checkpoint has had
         self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
@@ -80,6 +81,11 @@ class Batches:
     @property
     def in_pass(self) -> bool:
         return self._pass is not None
+
+    @property
+    def has_stepped(self) -> bool:
+        """Since the last batch."""
+        return self.taken == self._taken_by_step
 
     @property
     def has_loader(self) -> bool:
@@ -290,7 +296,8 @@ class Batches:
     def note_step(self) -> None:
         self._since_message += self._delivered
         self._count_delivered()
-        self.steps += self.taken > self._taken_by_step
+        if not self.has_stepped:
+            self.steps, self.stepped_behind_pass = self.steps + 1, not self.in_pass
         in_step = self.taken - max(self._taken_by_step, self._taken_before_pass)
         self._most_in_step, self._taken_by_step = max(self._most_in_step, in_step), self.taken
 

@@ -195,6 +195,7 @@ class LoopSchedules(Schedules):
         self._done = self._own = 0  # batches of all workers, and of this one
         self._calls: dict[int, int] = {}
         self._idle_after: dict[int, int] = {}  # the own batches by which the script's next call is expected
+        self._between_steps: set[int] = set()  # those that it has called for a batch without a step
         self._asked = False
 
     def advance(self, scheduler: Any) -> None:
@@ -225,7 +226,8 @@ class LoopSchedules(Schedules):
         if not (is_scheduler(scheduler) and scheduler.last_epoch >= 0
                 and any(unwrap(scheduler.optimizer) is each for each in self._optimizers)):
             return False
-        if not (self._asked or self._batches.in_pass):
+        ends_pass = self._batches.stepped_behind_pass and id(scheduler) in self._added
+        if not (self._asked or self._batches.in_pass or ends_pass):
             return self.repeats
         if self._batches.extra:
             self.follow(scheduler)
@@ -235,10 +237,12 @@ class LoopSchedules(Schedules):
         # With gradient accumulation there is one call for several batches. accelerate makes one for each rank.
         self._calls[key] = self._calls.get(key, 0) + 1
         calls = min(self._calls[key], taken * self._batches.ranks.size)
+        if not self._batches.has_stepped:
+            self._between_steps.add(key)
         self._idle_after[key] = taken + -(-taken // calls)
         if self._batches.steps == _TELLING_STEPS <= calls and key not in self.start.later:
             self._check_start(first, before, -(-calls // _TELLING_STEPS))
-        self.add(scheduler, lambda: first + self._calls_of_job(before, calls, taken))
+        self.add(scheduler, lambda: first + self._calls_of_job(key, before, calls, taken))
         self.follow(scheduler)
         self.start.note_call(scheduler, self._done)
         return True
@@ -250,15 +254,16 @@ class LoopSchedules(Schedules):
         if own != of_job and first not in (0, before) if is_within_epoch else own > of_job + 1:
             self.on_other_start(own, of_job)
 
-    def _calls_of_job(self, before: int, calls: int, taken: int) -> int:
+    def _calls_of_job(self, key: int, before: int, calls: int, taken: int) -> int:
         """Since the batch `before`, if this worker has made so many calls for the batches that it has `taken`."""
         done, steps, own_steps = self._count(), self._clock.steps, self._batches.steps
         by_batches = (done - before) * calls // taken
         if steps.accumulated == 1 or not own_steps:
             return by_batches
-        # This worker may have had more than its share of the short steps that end an epoch.
-        by_steps = (steps.made_by(done) - steps.made_by(before)) * -(-calls // own_steps)
-        return min(by_batches, max(by_steps, calls))
+        # This worker may have had more or less than its share of the short steps that end an epoch.
+        by_steps = max((steps.made_by(done) - steps.made_by(before)) * -(-calls // own_steps), calls)
+        follows_steps = key not in self._between_steps and calls % own_steps == 0
+        return by_steps if follows_steps else min(by_batches, by_steps)
 
     def _count(self) -> int:
         """The batches of all workers. Those of others are known up to a second late."""
