@@ -172,7 +172,8 @@ class Replica:
             raise Error("optimizer.step() was called before the loop over grapevine.epochs(n) or grapevine.steps(n)")
         if sum(len(each.param_groups) for each in self.optimizers) != self._groups:
             raise Unsupported("a parameter group was added after the first epoch began, so workers that join later "
-                              "would not have it; create all groups before join(), and freeze them until needed")
+                              "would not have it; create all groups before training, freeze them until needed, and "
+                              "use --set script.exchangeFrozen=true")
         self._unreported.note_step()
         self._rates.note_step(self.rate_factor)
         if (outer := self.sync.outer) is not None and outer.is_next:
