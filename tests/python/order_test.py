@@ -19,7 +19,7 @@ from torch.utils.data import (
 
 from grapevine._checks import epoch_length
 from grapevine._data.batches import Batches
-from grapevine._data.loader import share
+from grapevine._data.loader import make_loader, share
 from grapevine._data.order import Order
 from grapevine._data.plan import Draw, Plan, batches_in
 from grapevine._sidecar.activity import Activity
@@ -142,6 +142,13 @@ class Test(unittest.TestCase):
             plan = Plan(samples, 16, count, parts=parts)
             found = [plan.batches_at(done // count + done % count * 16 * parts / counted) for done in range(3 * count)]
             self.assertEqual(found, list(range(3 * count)), plan)
+
+    def test_a_script_with_several_ranks_may_set_the_epoch_of_the_loaders_sampler_as_it_does_alone(self):
+        assigned = Assigned([Draw(0, 0, True, [5, 3, 1, 0])])
+        assigned.ranks = Ranks(1, 2)
+        loader = make_loader(assigned, range(8), 2, shuffle=True)
+        loader.sampler.set_epoch(0)
+        self.assertEqual([each.tolist() for each in loader], [[1, 0]])
 
     def test_each_sample_comes_once(self):
         order = ordered(shuffled())

@@ -156,6 +156,16 @@ class Test(SidecarTest):
             grapevine.join(model, torch.optim.SGD(model.parameters(), lr=1))
             self.assertEqual([int(batch) for _ in grapevine.epochs(1) for batch in shared], [1, 3])
 
+    def test_a_script_that_takes_as_many_batches_as_the_loader_is_long_fails_with_a_remedy(self):
+        model = torch.nn.Linear(1, 1)
+        with self.job(batches(1), end(4)[:1]), self.assertRaisesRegex(StopIteration, "batches of all workers"):
+            loader = grapevine.loader(range(4))
+            grapevine.join(model, torch.optim.SGD(model.parameters(), lr=1))
+            for _ in grapevine.epochs(1):
+                own = iter(loader)
+                for _ in range(len(loader)):
+                    next(own)
+
     def test_only_share_keeps_a_last_batch_of_one_sample(self):
         with self.job(), self.assertWarnsRegex(UserWarning, "2 batches instead of 3"):
             self.assertEqual(len(grapevine.loader(range(9), 4)), 2)

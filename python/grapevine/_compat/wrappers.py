@@ -3,7 +3,7 @@
 import contextlib
 import copy
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from typing import Any, NamedTuple, cast
 
 from torch.utils.data import BatchSampler, DataLoader, DistributedSampler, RandomSampler, SequentialSampler
@@ -147,15 +147,17 @@ class _Pass:
         return self._is_last(self._state.num_steps)
 
 
-def _as_prepared(batches: Iterator[Any], to_device: bool, is_last: Callable[[int], bool]) -> Iterator[Any]:
+def _as_prepared(batches: Iterator[Any], to_device: bool, is_last: Callable[[int], bool]) -> Generator[Any, None, Any]:
     from accelerate.state import GradientState, PartialState
     from accelerate.utils import send_to_device
 
     state = GradientState()
     state._add_dataloader(own := _Pass(state, is_last))
     try:
-        for batch in batches:
-            yield send_to_device(batch, PartialState().device) if to_device else batch
+        while True:
+            yield send_to_device(next(batches), PartialState().device) if to_device else next(batches)
+    except StopIteration as end:
+        return end.value
     finally:
         state._remove_dataloader(own)
 

@@ -2,7 +2,7 @@
 
 import time
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from typing import Any, NamedTuple
 
 import torch
@@ -180,13 +180,16 @@ class Batches:
         """
         return self._iterate(source, whole) if self.training else whole()
 
-    def _iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
+    def _iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Generator[Any, None, str]:
+        """A script that does not expect the StopIteration fails with the returned text."""
         if self.in_pass:
             yield from self._inner_pass(whole)
         else:
             own = self._own_pass(source)
             self._outside_of_loop = None if is_asked_by_loop() else own
             yield from own
+        return ("len(loader) counts the batches of all workers, and this one has had all of its own; take them with a "
+                "`for` loop, or with itertools.islice")
 
     def _inner_pass(self, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         """A script may look at a batch with `next`, and keep that iterator. The loop that trains then continues it."""

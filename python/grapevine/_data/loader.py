@@ -12,7 +12,7 @@ import torch
 from torch.utils.data import DataLoader, IterableDataset, IterDataPipe
 
 from .._checks import check_loader, known_length
-from .._compat import changed, patch
+from .._compat import changed, force, patch
 from .._compat.datasets import selection_of
 from .._compat.wrappers import (
     KeptProcesses,
@@ -253,6 +253,8 @@ def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any
 
     whole = functools.partial(DataLoader.__iter__, loader)
     source = _sampled(assigned, loader, whole, own_samples)
+    if size > 1:  # outside a job it is a DistributedSampler
+        force(loader.sampler, "set_epoch", lambda epoch: None)
     return redirect(loader, lambda: assigned.iterate(source, whole),
                     lambda: count if awaits_prepare(loader) else plan.batches, is_last=assigned.ends_short_step)
 
