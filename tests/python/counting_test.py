@@ -47,7 +47,7 @@ class Script(NamedTuple):
     start: int
     further_steps: int | None
     schedules: str  # after what it steps its scheduler
-    steps_behind: bool  # an epoch's short last step follows the loop over the batches
+    short_step: str  # where it makes the short last step of an epoch: in or behind the loop over the batches, or never
 
     def run(self):
         """Returns the events of its loop, and where it has ended."""
@@ -67,11 +67,11 @@ class Script(NamedTuple):
         for epoch in grapevine.epochs(self.start + 3, self.start, most, self.accumulate):
             for number, batch in enumerate(loader, 1):
                 events.append((epoch, batch.tolist(), grapevine.status().step, scheduler.last_epoch))
-                if number % self.accumulate == 0 or number == len(loader) and not self.steps_behind:
+                if number % self.accumulate == 0 or number == len(loader) and self.short_step == "in":
                     optimizer.step()
                     after("step")
                 after("batch")
-            if self.steps_behind and number % self.accumulate:
+            if self.short_step == "behind" and number % self.accumulate:
                 optimizer.step()
                 after("step")
             after("epoch")
@@ -83,13 +83,17 @@ class Script(NamedTuple):
 class Test(SidecarTest):
     def test_one_worker_counts_as_the_script_alone(self):
         scripts = list(itertools.product((8, 10, 40, 42, 47, 82), (False, True), (False, True), (1, 2, 3, 4), (0, 2),
-                                         (None, 1, 5, 7), ("batch", "step", "epoch"), (False, True)))
+                                         (None, 1, 5, 7), ("batch", "step", "epoch"), ("in", "behind")))
         for script in map(Script._make, random.Random(1).sample(scripts, 300)):
             with self.subTest(script):
                 with mock.patch.object(_job, "_current", None):
                     alone = script.run()
                 with mock.patch("fake_sidecar.FakeSidecar", OnlyWorker), self.job(end(0)[1:]):
                     self.assertEqual(script.run(), alone)
+
+    def test_so_does_the_scheduler_of_a_script_that_makes_no_short_steps(self):
+        with mock.patch("fake_sidecar.FakeSidecar", OnlyWorker), self.job(end(0)[1:]):
+            self.assertEqual(Script(82, False, False, 4, 0, None, "step", "never").run()[-1], 6)
 
 
 if __name__ == "__main__":

@@ -337,7 +337,7 @@ class StepTest(LoopTest):
             self.assertEqual(sidecar.warnings, warns * ["AccumulationNotDeclared"])
 
     def test_a_scheduler_that_resumes_at_another_step_than_the_job_causes_a_warning(self):
-        for saved, skipped, warns in ((10, 0, False), (16, 0, True), (16, 6, False), (15, 6, True), (0, 6, False)):
+        for saved, skipped, warns in ((10, 0, False), (16, 0, True), (16, 6, False), (16, 2, True), (12, 6, False)):
             accelerate = mock.Mock()
             scheduler = lr_scheduler.LambdaLR(self.optimizer, lambda _: 1)
             scheduler.last_epoch = saved
@@ -347,6 +347,20 @@ class StepTest(LoopTest):
                 with mock.patch.dict("sys.modules", {"accelerate": accelerate, "accelerate.data_loader": accelerate}):
                     for _ in grapevine.epochs(2, start=1, max_steps=20):
                         for _ in accelerate.skip_first_batches(self.loader, skipped) if skipped else self.loader:
+                            self.optimizer.step()
+                            scheduler.step()
+            self.assertEqual(sidecar.warnings, warns * ["ResumedAtOtherStep"])
+
+    def test_so_does_a_script_that_forgets_the_short_steps_when_it_computes_where_to_resume(self):
+        for saved, warns in ((12, False), (10, True)):
+            scheduler, own = lr_scheduler.LambdaLR(self.optimizer, lambda _: 1), 0
+            scheduler.last_epoch = saved
+            with self.job(batches(*range(30, 39)), end(50)[:1]) as sidecar, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                self.join(scheduler)
+                for _ in grapevine.epochs(5, start=3, max_steps=20, accumulate=3):
+                    for _ in self.loader:
+                        if (own := own + 1) % 3 == 0:
                             self.optimizer.step()
                             scheduler.step()
             self.assertEqual(sidecar.warnings, warns * ["ResumedAtOtherStep"])

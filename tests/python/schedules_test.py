@@ -74,7 +74,7 @@ class Test(SidecarTest):
             grapevine.join(self.model, self.optimizer, scheduler)
             for _ in grapevine.epochs(10, accumulate=4):
                 for _ in loader:
-                    if (own := own + 1) % 4 == 0:
+                    if _job.current().batches.ends_short_step(4) or (own := own + 1) % 4 == 0:  # as accelerate does
                         self.optimizer.step()
                         scheduler.step()
                         seen.append(scheduler.last_epoch)

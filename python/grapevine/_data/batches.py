@@ -61,6 +61,7 @@ class Batches:
         self.taken = 0  # batches delivered in all
         self.steps = 0  # of these, those that a step has followed
         self.stepped_behind_pass = False  # the last such step came when the pass had ended
+        self.shares_short_steps = False  # the script makes one where `ends_short_step` says so
         self.done = 0  # draws of the sidecar that are done and not reported yet
         self._skipped = 0  # the same, of those that the script's own checkpoint has had
         self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
@@ -152,7 +153,7 @@ class Batches:
 
     def ends_short_step(self, accumulated: int) -> bool:
         """Whether the script has the last batch of an epoch whose last step has fewer batches than the others."""
-        draw = self.last
+        draw, self.shares_short_steps = self.last, True
         return (self.in_pass and not self.extra and self.plan.batches % accumulated > 0 and draw.leased
                 and batches_in(self.plan.samples - draw.position, self.plan.batch_size) <= self.plan.parts)
 

@@ -248,10 +248,11 @@ class LoopSchedules(Schedules):
         return True
 
     def _check_start(self, first: int, before: int, calls_in_step: int) -> None:
-        """A scheduler that is behind at the beginning of an epoch may belong to a script that counts epochs from 1."""
-        own, of_job = first // calls_in_step, self._clock.steps.made_by(before)
-        is_within_epoch = before % self._batches.plan.batches > 0
-        if own != of_job and first not in (0, before) if is_within_epoch else own > of_job + 1:
+        """One that is behind may follow a warm-up, unless the script has only forgotten the epochs' short steps."""
+        steps = self._clock.steps
+        own, of_job = first // calls_in_step, steps.made_by(before)
+        is_miscounted = own < of_job and own * steps.accumulated == before and first != before
+        if own > of_job + 1 or is_miscounted:
             self.on_other_start(own, of_job)
 
     def _calls_of_job(self, key: int, before: int, calls: int, taken: int) -> int:
@@ -262,7 +263,7 @@ class LoopSchedules(Schedules):
             return by_batches
         # This worker may have had more or less than its share of the short steps that end an epoch.
         by_steps = max((steps.made_by(done) - steps.made_by(before)) * -(-calls // own_steps), calls)
-        follows_steps = key not in self._between_steps and calls % own_steps == 0
+        follows_steps = self._batches.shares_short_steps and key not in self._between_steps and calls % own_steps == 0
         return by_steps if follows_steps else min(by_batches, by_steps)
 
     def _count(self) -> int:
