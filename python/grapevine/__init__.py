@@ -215,7 +215,7 @@ def finish(evaluate: Callable[[], Any] | None = None) -> None:
     """Ends training. Returns on one worker, whose model has the final average of all models; the others exit.
 
     So the code after it, such as saving the model, runs once. Under torchrun it runs on all ranks of that worker.
-    Weights that the script has loaded since its last step, such as its best ones, stay in place of the average.
+    Weights that the script has loaded on leaving its loop, such as its best ones, stay in place of the average.
     Outside a job it calls `evaluate` and prints the result.
 
     Args:

@@ -79,6 +79,13 @@ class Test(SidecarTest):
         self.assertEqual(self.final_weight([3], batches(9), end(50)), (3, []))
         self.assertEqual(self.final_weight([3, 2], batches(9), end(50)), (1, []))
 
+    def test_weights_that_it_loads_within_its_loop_do_not_replace_the_average(self):
+        torch.nn.init.ones_(self.model.weight)
+        with self.job(batches(49), end(50)):
+            self.train(lambda: self.model.load_state_dict({"weight": torch.zeros(1, 1)}, strict=False))
+            grapevine.finish()
+        self.assertEqual(self.model.weight.item(), 1)
+
     def test_loading_them_causes_a_warning_in_an_interrupted_job_or_in_another_worker_than_the_chief(self):
         self.assertEqual(self.final_weight([3], batches(0), end(20))[1], ["WeightsRestored"])
         self.assertEqual(self.final_weight([3], batches(9, chief=False), end(50))[1], ["WeightsRestored"])

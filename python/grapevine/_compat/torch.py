@@ -205,14 +205,14 @@ def intercept_scheduler_steps(handle: Callable[[Any, Callable[[], Any], bool], A
             patch(kind, "step", intercepted(kind.step))
 
 
-def around_loads(around: Callable[[torch.nn.Module], contextlib.AbstractContextManager[None]]) -> None:
-    """Enters `around(module)` for each call of a module's `load_state_dict`, until the job ends."""
+def before_loads(action: Callable[[torch.nn.Module], None]) -> None:
+    """Calls `action(module)` before each call of a module's `load_state_dict`, until the job ends."""
     load = torch.nn.Module.load_state_dict
 
     @functools.wraps(load)
     def call(module: torch.nn.Module, *args: Any, **kwargs: Any) -> Any:
-        with around(module):
-            return load(module, *args, **kwargs)
+        action(module)
+        return load(module, *args, **kwargs)
 
     patch(torch.nn.Module, "load_state_dict", call)
 

@@ -201,6 +201,7 @@ class Worker:
             with wrappers.intercepted_skipping(self._loop.skips):
                 for epoch in self._loop.run(count):
                     yield epoch
+                    self.replica.loads.forget()
                     batches.check_all_were_trained(accumulate)
                     self._accumulation.end_epoch(steps.per_epoch, self._step_is_used)
 
@@ -228,7 +229,7 @@ class Worker:
     def _around_loop(self, epochs: int, clock: Clock, **extras: Any) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
         start, plateaus = Start(self.batches, self.transfer.carry), Plateaus(self.replica.optimizers)
         self.begin(epochs, clock, {"start": start, "plateaus": plateaus, **extras}, {})
-        torch_compat.around_loads(self.replica.loads.around_load)
+        torch_compat.before_loads(self.replica.loads.before_load)
         self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus)
         yield ScriptChief(self.connection, clock, self.transfer.carry, plateaus), self._schedules
         self._schedules.finish()
@@ -282,7 +283,7 @@ class Worker:
 
     def _has_restored(self) -> bool:
         """Whether the script has loaded the weights that it wants as the final model."""
-        if self._clock is None or self.connection.group.meet(not self.replica.loads.found):
+        if self._clock is None or self.connection.group.meet(not self.replica.loads.are_in_model()):
             return False
         if self._clock.interrupted:
             self.connection.warn("WeightsRestored", "the script has loaded other weights before finish(), so a job "

@@ -165,23 +165,19 @@ class Constraints:
 
 
 class Loads:
-    """Finds a script that has loaded other weights since its last step, such as those of its best epoch."""
+    """Finds a script that loads other weights and then leaves its loop, such as those of its best epoch."""
 
-    def __init__(self, trained: list[Slot], steps: Callable[[], int]) -> None:
-        self._slots, self._trained, self._steps = trained, {id(each.full()) for each in trained}, steps
-        self._before: list[torch.Tensor | None] = []  # which a script may load again, as after an evaluation
-        self._loaded_at: int | None = None
+    def __init__(self, trained: list[Slot]) -> None:
+        self._slots, self._trained = trained, {id(each.full()) for each in trained}
+        self._before: list[torch.Tensor | None] = []  # the first load; a script may restore them after an evaluation
 
-    @property
-    def found(self) -> bool:
-        return self._loaded_at == self._steps()
+    def are_in_model(self) -> bool:
+        return not all(map(_are_equal, self._before, map(_sample, self._slots)))
 
-    @contextlib.contextmanager
-    def around_load(self, module: torch.nn.Module) -> Iterator[None]:
-        if self._trained.isdisjoint(map(id, module.parameters())):
-            yield
-            return
-        if not self.found:
+    def forget(self) -> None:
+        """The script's loop goes on."""
+        self._before = []
+
+    def before_load(self, module: torch.nn.Module) -> None:
+        if not self._before and not self._trained.isdisjoint(map(id, module.parameters())):
             self._before = list(map(_sample, self._slots))
-        yield
-        self._loaded_at = None if all(map(_are_equal, self._before, map(_sample, self._slots))) else self._steps()

@@ -43,7 +43,7 @@ class Replica:
         self._unreported = UnreportedSteps([], connection.warn)
         self._changes = Changes([], [], connection.warn)
         self._constraints = Constraints([], connection.group, int, int)
-        self.loads = Loads([], int)
+        self.loads = Loads([])
         self._zeros = Zeros([], connection.warn, int)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
@@ -98,7 +98,7 @@ class Replica:
         in_optimizers = {id(each) for some in map(parameters, self.optimizers) for each in some}
         trained = [each for each in buffer.slots if id(each.full()) in in_optimizers]
         self._constraints = Constraints(trained, group, left, lambda: buffer.uses)
-        self.loads = Loads(trained, lambda: self.steps)
+        self.loads = Loads(trained)
         self._zeros = Zeros(buffer.slots, self._connection.warn, left)
         sync = self._sync = WeightSync(
             buffer, options, group,
@@ -204,6 +204,7 @@ class Replica:
                 self.sync.exchange(may_add=False)
             self._constraints.sample(at_batch=True)
         self._stepped.clear()
+        self.loads.forget()
 
     def check(self) -> None:
         """Warns of what may go wrong when this model is averaged with others."""
