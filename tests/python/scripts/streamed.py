@@ -1,6 +1,7 @@
 """A user's script that trains on a stream of Hugging Face's datasets, and writes down the samples of each step.
 
-Member 1 leaves after 20 steps, as at a preemption. With STOP, member 3 stops the job after 5 steps, as Ctrl-C does.
+With STOP, member 1 leaves after 20 steps or more, as at a preemption, and member 3 stops the job after 5 steps, as
+Ctrl-C does. Member 1 stays until member 2 has the model: otherwise the job would begin again.
 """
 
 import os
@@ -25,11 +26,12 @@ for _ in grapevine.epochs(1):
         optimizer.step()
         with open(os.environ["SAVED"], "a") as saved:
             saved.write("".join(f"{number}\n" for number in batch["n"].tolist()))
-        if stops and (member, step) == (1, 20):
+        pathlib.Path(f"member{member}").touch()
+        if stops and member == 1 and step >= 20 and os.path.exists("member2"):
             os.kill(os.getpid(), signal.SIGTERM)
         if stops and (member, step) == (3, 5):
             keeper = pathlib.Path(f"/proc/{os.getppid()}/stat").read_text().rpartition(")")[2].split()
             os.kill(int(keeper[1]), signal.SIGINT)  # the keeper's parent is grapevine run
-        if stops:
-            time.sleep(0.02 if member == 1 else 0.5)  # batches must be left for the replacement and the next job
+        if stops:  # batches must be left for the replacement and the next job
+            time.sleep(0.02 if member == 1 and step < 20 else 0.5)
 grapevine.finish()
