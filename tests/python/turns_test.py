@@ -90,6 +90,9 @@ class Test(SidecarTest):
         self.assertEqual(self.final_weight([3], batches(0), end(20))[1], ["WeightsRestored"])
         self.assertEqual(self.final_weight([3], batches(9, chief=False), end(50))[1], ["WeightsRestored"])
 
+    def test_so_does_loading_the_initial_weights_as_in_a_new_chief_that_has_found_no_better_ones(self):
+        self.assertEqual(self.final_weight([1], batches(9), end(50)), (1, ["WeightsRestored"]))
+
     def test_a_rate_that_the_script_sets_on_the_chief_only_causes_a_warning(self):
         def warnings_of_other_worker(end_epoch):
             self.optimizer.param_groups[0]["lr"] = 1

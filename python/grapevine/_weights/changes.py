@@ -168,11 +168,16 @@ class Loads:
     """Finds a script that loads other weights and then leaves its loop, such as those of its best epoch."""
 
     def __init__(self, trained: list[Slot]) -> None:
+        """Before they get the job's values."""
         self._slots, self._trained = trained, {id(each.full()) for each in trained}
+        self._initial = list(map(_sample, trained))
         self._before: list[torch.Tensor | None] = []  # the first load; a script may restore them after an evaluation
 
     def are_in_model(self) -> bool:
         return not all(map(_are_equal, self._before, map(_sample, self._slots)))
+
+    def are_initial(self) -> bool:
+        return all(map(_are_equal, self._initial, map(_sample, self._slots)))
 
     def forget(self) -> None:
         """The script's loop goes on."""
