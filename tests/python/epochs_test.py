@@ -414,7 +414,8 @@ class OwnCountsTest(LoopTest):
                 self.join()
                 for _ in grapevine.epochs(1):
                     runpy.run_path(str(file), {"loader": self.loader, "step": self.optimizer.step, "losses": [0],
-                                               "train_set": [0]})
+                                               "train_set": [0], "size": len(self.loader), "phase": "train",
+                                               "sizes": {"train": len(self.loader.dataset), "val": 3}})
                 self.assertEqual(sidecar.warnings, warns * [reason])
 
     def test_a_sum_over_own_batches_that_is_divided_by_the_length_of_all_causes_a_warning(self):
@@ -424,7 +425,8 @@ class OwnCountsTest(LoopTest):
             "total = 5; mean = total / len(loader)": False, "mean = 3 / len(loader)": False,
             "total = total / len(loader)": True, "if total: total, n = 5, 0; mean = total / len(loader)": False,
             "    train_set.append(0)\nmean = total / len(train_set)": False,
-            "mean = total / len(list(loader))": True})
+            "mean = total / len(list(loader))": True, "mean = total / size": True, "mean = total / sizes[phase]": True,
+            "mean = total / sizes['val']": False, "size = 2; mean = total / size": False})
 
     def test_so_does_saving_or_evaluating_by_the_index_of_a_batch(self):
         self.check("StepsByRemainder", {

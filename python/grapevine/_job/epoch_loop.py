@@ -181,7 +181,8 @@ class EpochLoop:
                                   "len(loader) counts the batches of all workers, so a worker rarely gets that far; "
                                   "move the code behind the loop over the batches, also a step with the gradients that "
                                   "are left")
-        if places := means_by_length():
+        plan = self._batches.plan
+        if places := means_by_length({plan.batches, plan.dataset or plan.samples}):
             self._connection.warn("MeanByLength", f"the script divides a sum over this worker's batches by the length "
                                   f"of the whole training set at {places}, so that mean is too low; divide by the "
                                   "batches or samples that the loop has counted")

@@ -10,6 +10,7 @@ import os
 import re
 import traceback
 from collections.abc import Callable, Iterator
+from types import FrameType
 
 _JOB_STEP = "grapevine.status().step"
 _LOGGING = re.compile(r"print|write|info|debug|log(_\w+)?|add_scalars?|set_postfix|set_description")
@@ -53,11 +54,16 @@ def index_intervals() -> str:
     return _places(matches)
 
 
-def means_by_length() -> str:
-    """Such as `total / len(loader)` after the loop, of a variable to which the loop adds."""
+def means_by_length(lengths: set[int]) -> str:
+    """Such as `total / len(loader)` after the loop, of a variable to which the loop adds.
+
+    The divisor may also be a variable that has one of these `lengths`, and that the script does not set again.
+    """
     if (found := _running_loop()) is None:
         return ""
-    file, loop, following = found
+    frame, loop, following = found
+    assigned = {ast.unparse(each) for statement in (loop, *following) for each in ast.walk(statement)
+                if isinstance(getattr(each, "ctx", None), ast.Store)}
     sums = {ast.unparse(each.target) for each in ast.walk(loop)
             if isinstance(each, ast.AugAssign) and isinstance(each.op, ast.Add)}
     read = {each.id for each in ast.walk(loop.iter) if isinstance(each, ast.Name)} - {"self"}
@@ -71,10 +77,24 @@ def means_by_length() -> str:
             sums = {name for name in sums if not any(_has(target, {name}) for target in each.targets)}
         elif isinstance(each.op, ast.Div):
             total, count = (each.left, each.right) if isinstance(each, ast.BinOp) else (each.target, each.value)
-            if (_has(total, sums) and _is_length(count) and not _has(count, lists)
-                    and (_has(count, read) or "train" in ast.unparse(count))):
+            if _is_length(count):
+                is_of_all = not _has(count, lists) and (_has(count, read) or "train" in ast.unparse(count))
+            else:
+                value = _value(count, frame)
+                is_of_all = type(value) is int and value in lengths and ast.unparse(count) not in assigned
+            if is_of_all and _has(total, sums):
                 lines.add(each.lineno)
-    return _named(file, lines)
+    return _named(frame, lines)
+
+
+def _value(node: ast.AST, frame: FrameType) -> object:
+    """Of a variable, or of an entry of a dict; otherwise None. It runs no code of the script."""
+    if isinstance(node, ast.Name):
+        return frame.f_locals.get(node.id, frame.f_globals.get(node.id))
+    if isinstance(node, ast.Subscript) and type(entries := _value(node.value, frame)) is dict:
+        key = node.slice.value if isinstance(node.slice, ast.Constant) else _value(node.slice, frame)
+        return entries.get(key) if type(key) is str else None
+    return None
 
 
 def _variables(loop: ast.For) -> tuple[str, str]:
@@ -99,15 +119,15 @@ def _is_length(node: ast.AST) -> bool:
 def _places(matches: Callable[[ast.Compare, ast.For], bool]) -> str:
     if (found := _running_loop()) is None:
         return ""
-    file, loop, _ = found
-    return _named(file, {test.lineno for test in _tests(loop) if matches(test, loop)})
+    frame, loop, _ = found
+    return _named(frame, {test.lineno for test in _tests(loop) if matches(test, loop)})
 
 
-def _named(file: str, lines: set[int]) -> str:
-    return ", ".join(f"{os.path.basename(file)}:{line}" for line in sorted(lines))
+def _named(frame: FrameType, lines: set[int]) -> str:
+    return ", ".join(f"{os.path.basename(frame.f_code.co_filename)}:{line}" for line in sorted(lines))
 
 
-def _running_loop() -> tuple[str, ast.For, list[ast.stmt]] | None:
+def _running_loop() -> tuple[FrameType, ast.For, list[ast.stmt]] | None:
     """With the statements that follow it. One that yields its elements, as a progress bar does, is passed over."""
     for frame, line in traceback.walk_stack(inspect.currentframe()):
         if frame.f_code.co_flags & inspect.CO_GENERATOR or frame.f_globals.get("__package__") == __package__:
@@ -120,7 +140,7 @@ def _running_loop() -> tuple[str, ast.For, list[ast.stmt]] | None:
         for block in (each for node in ast.walk(tree) for _, each in ast.iter_fields(node) if isinstance(each, list)):
             for at, loop in enumerate(block):
                 if isinstance(loop, ast.For) and loop.lineno <= line <= (loop.iter.end_lineno or 0):
-                    return file, loop, block[at + 1:]
+                    return frame, loop, block[at + 1:]
     return None
 
 
