@@ -60,14 +60,8 @@ bool LeaseDispatcher::HasEnough(MemberId member) const {
     return held.unreported > kLastOfDataEpoch * step &&
            seconds.value_or(1) > ToSeconds(kNearlyDone);
   }
-  if (seconds) return *seconds > ToSeconds(kEnough);
-  int64_t first = progress::Ledger::kFirstSteps * step;
-  if (ledger_.options().by_data_epoch) {  // or the others would begin the next one long before it
-    const int64_t share =
-        progress::BatchesPerEpoch(ledger_.options().batching()) / std::ssize(members_);
-    first = std::clamp(share, 2 * step, first);
-  }
-  return 2 * held.unreported > first;
+  return seconds ? *seconds > ToSeconds(kEnough)
+                 : 2 * held.unreported > ledger_.FirstBatches(member);
 }
 
 // Grants one lease at a time, so that members share the last batches and the first to ask does not

@@ -95,10 +95,17 @@ int64_t Ledger::BatchesInStep(MemberId member) const {
   return step == steps_.end() ? 1 : step->second;
 }
 
+int64_t Ledger::FirstBatches(MemberId member) const {
+  const int64_t step = BatchesInStep(member);
+  if (!options_.by_data_epoch) return kFirstSteps * step;
+  // Members that are about to join would otherwise begin the next data epoch long before this one.
+  return std::clamp(batches_per_epoch_ / kFirstLeasesInDataEpoch, 2 * step, kFirstSteps * step);
+}
+
 int64_t Ledger::LeaseBatches(MemberId member, size_t members) const {
   auto rate = rates_.find(member);
   const int64_t step = BatchesInStep(member);
-  auto by_time = static_cast<double>(kFirstSteps * step);
+  auto by_time = static_cast<double>(FirstBatches(member));
   if (rate != rates_.end() && rate->second > 0) {
     const double per_second = rate->second / static_cast<double>(options_.batch_size);
     by_time = ToSeconds(kLeaseTime) * per_second;

@@ -77,6 +77,7 @@ class Ledger {
   static constexpr Duration kRecallTimeout = 2s;  // after it, unreported batches are free again
   static constexpr Duration kPatience = 10s;      // see Expire(); doubled each time it runs out
   static constexpr int64_t kFirstSteps = 16;      // for a member whose rate is not known
+  static constexpr int64_t kFirstLeasesInDataEpoch = 8;  // at least; see FirstBatches()
   static constexpr size_t kMaxRanges = 64;
 
   explicit Ledger(const LedgerOptions& options);
@@ -86,6 +87,8 @@ class Ledger {
   // `member` trains on this many samples at a time, until Release(). By default that is one batch.
   void SetStep(MemberId member, int64_t samples);
   int64_t BatchesInStep(MemberId member) const;  // rounded up
+  // The most in one lease for `member` while its rate is not known.
+  int64_t FirstBatches(MemberId member) const;
 
   // The next run of free batches, oldest first: min(kLeaseTime at the member's rate, what is left
   // to grant / (2 x members)), in whole steps of the member and at least one. `by_data_epoch`: what

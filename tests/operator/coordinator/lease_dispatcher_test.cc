@@ -91,16 +91,14 @@ TEST_F(LeaseDispatcherTest, TheOthersGoOnIfThatMemberIsLostBefore) {
   EXPECT_EQ(dispatcher_.stopped_at(), std::nullopt);
 }
 
-TEST_F(LeaseDispatcherTest, AMemberOfUnknownSpeedHoldsAtMostItsShareOfAShortDataEpoch) {
+TEST_F(LeaseDispatcherTest, AMemberOfUnknownSpeedLeavesMostOfAShortDataEpochToLaterMembers) {
   LeaseDispatcher dispatcher(
       {.samples_per_epoch = 120, .batch_size = 10, .data_epochs = 4, .by_data_epoch = true},
       [](MemberId, const HubMessage&) {});
   dispatcher.AddMember(1, kNow);
-  dispatcher.AddMember(2, kNow);
   dispatcher.SetGranting(true, kNow);
   for (int i = 0; i < 20; ++i) dispatcher.OnReport(1, {}, kNow);
-  EXPECT_GE(dispatcher.ledger().HeldBy(1).unreported, 2);
-  EXPECT_LE(dispatcher.ledger().HeldBy(1).unreported, 6);
+  EXPECT_EQ(dispatcher.ledger().HeldBy(1).unreported, 2);
 }
 
 TEST_F(LeaseDispatcherTest, GrantsNothingWhileGrantingIsOff) {
