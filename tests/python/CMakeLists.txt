@@ -13,9 +13,9 @@ function(python_test name)
     set(package urllib3)
   endif()
   set(labels python)
-  set(quick arguments buffer chief children compat epochs examples frozen import joining layers master_weights order
-    passes recovery repeats saves schedules sigterm stage step_rates steps submit_folder submit_start sync tensors
-    turns wheel)
+  set(quick arguments buffer chief children compat epochs examples frozen import joining layers master_weights
+    new_schedulers order passes recovery repeats saves schedules sigterm stage step_rates steps submit_folder
+    submit_start sync tensors turns wheel)
   list(TRANSFORM quick APPEND _test)
   if(NOT name IN_LIST quick)
     list(APPEND labels slow)

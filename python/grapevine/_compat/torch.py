@@ -198,11 +198,28 @@ def intercept_scheduler_steps(handle: Callable[[Any, Callable[[], Any], bool], A
         return functools.wraps(step)(never_compiled(lambda scheduler, *args, **kwargs: handle(
             scheduler, lambda: step(scheduler, *args, **kwargs), bool(args or kwargs))))
 
+    _patch_schedulers("step", intercepted)
+
+
+def around_new_schedulers(around: Callable[[Any, list[Any]], contextlib.AbstractContextManager[None]]) -> None:
+    """Enters `around(scheduler, arguments)` in each of a scheduler's constructors, until the job ends."""
+    def watched(construct: Callable[..., None]) -> Callable[..., None]:
+        @functools.wraps(construct)
+        def call(scheduler: Any, /, *args: Any, **kwargs: Any) -> None:
+            with around(scheduler, [*args, *kwargs.values()]):
+                construct(scheduler, *args, **kwargs)
+
+        return call
+
+    _patch_schedulers("__init__", watched)
+
+
+def _patch_schedulers(method: str, wrap: Callable[[Any], Any]) -> None:
     kinds = [torch.optim.lr_scheduler.LRScheduler]
     for kind in kinds:
         kinds += (each for each in kind.__subclasses__() if each not in kinds)
-        if "step" in vars(kind):
-            patch(kind, "step", intercepted(kind.step))
+        if method in vars(kind):
+            patch(kind, method, wrap(getattr(kind, method)))
 
 
 def before_loads(action: Callable[[torch.nn.Module], None]) -> None:

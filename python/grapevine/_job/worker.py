@@ -25,6 +25,7 @@ from .clock import Clock, Steps
 from .ending import Ending
 from .epoch_loop import EpochLoop
 from .loop_checks import AccumulationCheck, RateCheck, WatchedStatus
+from .new_schedulers import NewSchedulers
 from .recovery import Recovery
 from .remainders import RemainderCheck
 from .saves import SaveCheck
@@ -228,9 +229,10 @@ class Worker:
     @contextlib.contextmanager
     def _around_loop(self, epochs: int, clock: Clock, **extras: Any) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
         start, plateaus = Start(self.batches, self.transfer.carry), Plateaus(self.replica.optimizers)
-        self.begin(epochs, clock, {"start": start, "plateaus": plateaus, **extras}, {})
+        new = NewSchedulers(self.connection, self.batches, self.replica.optimizers)
+        self.begin(epochs, clock, {"start": start, "plateaus": plateaus, "new_schedulers": new, **extras}, {})
         torch_compat.before_loads(self.replica.loads.before_load)
-        self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus)
+        self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus, new)
         yield ScriptChief(self.connection, clock, self.transfer.carry, plateaus), self._schedules
         self._schedules.finish()
 
