@@ -21,11 +21,12 @@ class Test(SidecarTest):
         self.model = torch.nn.Linear(1, 1)
         self.optimizer = torch.optim.SGD(self.model.parameters(), lr=1)
 
-    def train(self, end_epoch=lambda: None):
+    def train(self, end_epoch=lambda: None, begin_epoch=lambda epoch: None):
         """Five epochs of ten batches. Returns the learning rate of each step."""
         loader, rates = grapevine.loader(range(10)), []
         grapevine.join(self.model, self.optimizer)
-        for _ in grapevine.epochs(5):
+        for epoch in grapevine.epochs(5):
+            begin_epoch(epoch)
             for _ in loader:
                 rates.append(self.optimizer.param_groups[0]["lr"])
                 self.optimizer.step()
@@ -108,8 +109,25 @@ class Test(SidecarTest):
         with self.job(batches(0, 10), end(20)[:2]) as chief:
             self.train(lambda: grapevine.turn() and lower())
         self.assertEqual(chief.warnings, [])
-        self.assertEqual(warnings_of_other_worker(lambda: grapevine.turn() and lower()), ["RateOnlyOnChief"])
+        self.assertEqual(warnings_of_other_worker(lambda: grapevine.turn() and lower()), ["RatesDiffer"])
         self.assertEqual(warnings_of_other_worker(lower), [])
+
+    def test_so_does_one_that_a_resumed_script_multiplies_once_more(self):
+        def warnings_after_resuming(rate):
+            def begin_epoch(epoch):
+                self.optimizer.param_groups[0]["lr"] = rate(epoch, self.optimizer.param_groups[0]["lr"])
+
+            with self.job(batches(0, 10, 11), end(14)[:1]) as first:
+                self.train(begin_epoch=begin_epoch)
+                saved = donate()
+            with self.job(batches(14, 15, 20, 21), end(30)[:1]) as second, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                second.donated = saved
+                self.train(begin_epoch=begin_epoch)
+            return first.warnings, second.warnings
+
+        self.assertEqual(warnings_after_resuming(lambda _, rate: rate / 2), ([], ["RatesDiffer"]))
+        self.assertEqual(warnings_after_resuming(lambda epoch, _: 0.5**epoch), ([], []))
 
     def test_it_does_not_wait_for_a_chief_that_is_slow_elsewhere_or_if_the_job_says_so(self):
         self.assertEqual(self.waits([{**each, "chief_evaluates": False} for each in in_turn(0, 5, 40)]), (0, []))

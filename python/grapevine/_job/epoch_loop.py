@@ -103,6 +103,7 @@ class EpochLoop:
     def _begin(self, epoch: int) -> None:
         """The job's progress is known now. Its first worker may have had a lower start than this one."""
         self.chief.turn = self._state.turn = min(self.epoch, epoch) if self._state.turn is None else self._state.turn
+        self.chief.set_rate = self._state.set_rate
         self._restart_clock(self._clock.first)
 
     def _restart_clock(self, step: int) -> None:
@@ -207,6 +208,7 @@ class EpochLoop:
             self.chief.go_back()
         self._clock.follow(own)
         self.chief.next_step()
+        self._state.set_rate = self.chief.set_rate
 
     def _waits_for_chief(self) -> bool:
         """Otherwise its turns for earlier epochs would all have the final model."""

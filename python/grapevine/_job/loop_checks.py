@@ -48,15 +48,17 @@ class RateCheck:
         self._optimizers = optimizers
         self.knows_step = False  # the script has asked for the job's step
         self._last: dict[int, tuple[int, int, list[float]]] = {}  # by the optimiser's id(), after its last step
+        self._varies = False  # a rate has changed within an epoch
         self._changed_in = 0  # the last epoch in which a rate was new
 
     def before_step(self, optimizer: torch.optim.Optimizer) -> None:
-        if not self._batches.in_pass:
+        if not self._batches.in_pass or self._schedules.repeats:
             return
         batches, chief, now = self._batches, self._chief, _rates(optimizer)
         passes, changes, rates = self._last.get(id(optimizer), (0, -1, []))
         if rates != now:
             self._changed_in = batches.epoch
+            self._varies |= passes == batches.passes
         by_script = rates != now and changes == self._schedules.changes
         if by_script and passes == batches.passes and not self.knows_step:
             self._warn("RateFromOwnSteps", "the script changes the learning rate during an epoch without asking for "
@@ -64,15 +66,22 @@ class RateCheck:
                        "`step = grapevine.status().step`")
         if by_script and passes != batches.passes and chief.active and now:
             chief.note_rate(batches.epoch, now[0])
-        elif not chief.active and chief.set_rate is not None:
-            epoch, rate = chief.set_rate
-            if self._changed_in < epoch <= batches.epoch and all(rate not in _rates(each) for each in self._optimizers):
-                self._warn("RateOnlyOnChief", "the script has set the learning rate on the chief but not on another "
-                           "worker, as under turn() or in an epoch that this one has skipped; use a scheduler, such as "
-                           "ReduceLROnPlateau, or compute the rate from the epoch")
+        elif chief.set_rate is not None:
+            self._compare(passes == batches.passes and not (self._varies or self.knows_step), *chief.set_rate)
+
+    def _compare(self, is_constant: bool, epoch: int, rate: float, batches_of_chief: int) -> None:
+        """With the last rate that a chief's script has set. A worker of another size may have a rate of its own."""
+        batches = self._batches
+        is_comparable = is_constant and (epoch, batches_of_chief) == (batches.epoch, batches.plan.batches)
+        if ((is_comparable or self._changed_in < epoch <= batches.epoch)
+                and all(rate not in _rates(each) for each in self._optimizers)):
+            self._warn("RatesDiffer", "the script sets the learning rate itself, and a worker has another one than "
+                       "the chief had in this epoch, as after a change under turn() or in an epoch that the worker has "
+                       "skipped or begun again; use a scheduler, or compute the rate from the epoch alone")
 
     def note_step(self, optimizer: torch.optim.Optimizer) -> None:
-        self._last[id(optimizer)] = self._batches.passes, self._schedules.changes, _rates(optimizer)
+        if not self._schedules.repeats:
+            self._last[id(optimizer)] = self._batches.passes, self._schedules.changes, _rates(optimizer)
 
 
 class OrderCheck:

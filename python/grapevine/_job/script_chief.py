@@ -42,7 +42,7 @@ class ScriptChief(Chief):
         plateaus.is_chief, plateaus.on_step = lambda: bool(self.active), self.note_change
         self.turn = 0  # the first epoch whose turn no chief has finished
         self.takes_turns = False  # the script calls turn(), here or on an earlier chief
-        self.set_rate: list[Any] | None = None  # the last epoch for which the chief's script has set a rate, and that
+        self.set_rate: list[Any] | None = None  # the last one by the chief's script: epoch, rate, batches in an epoch
         self.order: list[int] | None = None  # the chief's last epoch, and a digest of its sequence of batches in that
         self._carry = carry
         self._intervals: dict[int, int] = {}  # each with its multiples in a row at which the script has not asked
@@ -86,7 +86,7 @@ class ScriptChief(Chief):
         self.note_change()
 
     def note_rate(self, epoch: int, rate: float) -> None:
-        self.set_rate = [epoch, rate]
+        self.set_rate = [epoch, rate, self._clock.steps.batches]
         self.note_change()
 
     def note_order(self, epoch: int, digest: int) -> None:

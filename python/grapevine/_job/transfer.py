@@ -38,6 +38,7 @@ class EpochState:
     """What a hand-written loop over epochs has in a state. The loop and `StateTransfer.load` write it."""
 
     turn: int | None = None  # the first epoch whose turn() no chief has finished
+    set_rate: list[Any] | None = None  # see ScriptChief
     schedulers: list[Any] | None = None  # at the beginning of the script's epoch: see EpochSchedules.snapshot
     loaded_schedulers: list[Any] | None = None  # the same of a state that was loaded, until the loop has used it
     received: bool = False  # a donor's or a checkpoint's state
@@ -125,7 +126,7 @@ class StateTransfer:
         replica, batches, outer = self._replica, self._batches, self._replica.sync.outer
         objects = {"optimizers": [each.state_dict() for each in replica.optimizers],
                    "carry": [each.state_dict() for each in self.carry], "data_epoch": batches.epoch,
-                   "before": self.epochs.schedulers,
+                   "before": self.epochs.schedulers, "set_rate": self.epochs.set_rate,
                    "outer": outer.state_dict() if outer is not None else None,
                    "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
                    "optimizer_weights": replica.optimizer_weights.state_dict(with_weights),
@@ -182,6 +183,7 @@ class StateTransfer:
             batches.stream.load_state_dict(objects.get("stream_places"), objects.get("stream"))
         batches.skip_to(objects["data_epoch"])
         self.epochs.received, self.epochs.turn = True, objects.get("turn")
+        self.epochs.set_rate = objects.get("set_rate")
         self.epochs.loaded_schedulers = objects.get("before") if alike else None
         self._on_load()
 
