@@ -183,7 +183,8 @@ class EpochLoop:
                                   "move the code behind the loop over the batches, also a step with the gradients that "
                                   "are left")
         plan = self._batches.plan
-        if places := means_by_length({plan.batches, plan.dataset or plan.samples}):
+        samples = range(plan.samples - plan.batch_size + 1, plan.samples + plan.batch_size)  # it may be rounded
+        if places := means_by_length({plan.batches, *samples}):
             self._connection.warn("MeanByLength", f"the script divides a sum over this worker's batches by the length "
                                   f"of the whole training set at {places}, so that mean is too low; divide by the "
                                   "batches or samples that the loop has counted")
