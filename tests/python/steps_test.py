@@ -111,6 +111,7 @@ class Test(SidecarTest):
             warnings.simplefilter("always")
             grapevine.join(self.model, self.optimizer)
             runpy.run_path(str(path), {"grapevine": grapevine, "optimizer": self.optimizer, "target": mock.Mock(),
+                                       "pairs": [(0, 1)] * 99, "rates": [0.1] * 99, "tokens": torch.zeros(999),
                                        "progress": lambda steps: (each for each in steps)})
         return [str(each.message).replace(path.name, "FILE") for each in caught]
 
@@ -129,6 +130,13 @@ class Test(SidecarTest):
                      "target.update('%d' % step == '1', [0, 1][step % 2])"):
             with self.subTest(body):
                 self.assertEqual(self.warnings_of_loop([0, 2, 4, 9], "for own, step in enumerate(steps)", body), [])
+
+    def test_data_that_is_chosen_by_the_step_is_named_but_a_schedule_is_not(self):
+        for body, warns in {"pairs[step - 1]": True, "at = step * 4; tokens[at:at + 4]": True, "rates[step]": False,
+                            "tokens[step]": False, "pairs[step] = 0, 0": False, "pairs[3]": False}.items():
+            with self.subTest(body):
+                found = self.warnings_of_loop([0, 2, 4], "for step in steps", body)
+                self.assertEqual(["data by the step at FILE:4," in each for each in found], warns * [True])
 
     def test_an_iteration_without_an_optimizer_step_is_reported_before_the_next_one(self):
         with self.job(batches(0, 1, 2), end(3)[:1]) as sidecar, mock.patch.object(sidecar, "send", wraps=sidecar.send):

@@ -1,4 +1,4 @@
-"""Warnings for a loop over steps that tests `step % k`, although each worker's numbers have gaps."""
+"""Warnings for a loop over steps that tests `step % k` or reads `data[step]`, although its numbers have gaps."""
 
 import math
 from collections.abc import Callable
@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import torch
 
-from .source import remainder_tests
+from .source import data_by_step, remainder_tests
 
 _IRREGULAR_STEPS = 16  # of an optimiser, whose numbers do not have one remainder by chance
 _REMEDY = ("test a counter of the worker's own iterations for what each worker does, such as an optimizer step or an "
@@ -39,6 +39,10 @@ class RemainderCheck:
             if self._places:
                 self._warn("StepsByRemainder", f"the script tests step % k at {self._places}, but each worker's "
                            f"numbers have gaps, so it misses some of those steps; {_REMEDY}")
+            if places := data_by_step():
+                self._warn("DataByStep", f"the script chooses data by the step at {places}, but several workers get "
+                           "some numbers and none gets others; draw the batch at random inside the loop, or loop over "
+                           "grapevine.share(range(count)) inside grapevine.epochs(1)")
 
     def note_step(self, optimizer: torch.optim.Optimizer, number: int, iterations: int) -> None:
         steps = self._steps.setdefault(id(optimizer), _Steps(number, iterations))

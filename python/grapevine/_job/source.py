@@ -6,6 +6,7 @@ They only justify a warning. Each function returns their places, as FILE:LINE, o
 import ast
 import inspect
 import linecache
+import numbers
 import os
 import re
 import traceback
@@ -85,6 +86,26 @@ def means_by_length(lengths: set[int]) -> str:
             if is_of_all and _has(total, sums):
                 lines.add(each.lineno)
     return _named(frame, lines)
+
+
+def data_by_step() -> str:
+    """Such as `samples[step]`, also by way of a variable. A single number, as of a schedule, does not count."""
+    if (found := _running_loop()) is None:
+        return ""
+    frame, loop, _ = found
+    names = {_variables(loop)[1]}
+    names |= {ast.unparse(each.targets[0]) for each in ast.walk(loop)
+              if isinstance(each, ast.Assign) and isinstance(each.value, ast.BinOp) and _has(each.value, names)}
+
+    def is_data(values: object, index: ast.AST) -> bool:
+        if type(values) is list and values:
+            return isinstance(index, ast.Slice) or not isinstance(values[0], numbers.Number)
+        is_array = type(values).__name__ in ("Tensor", "ndarray", "memmap")
+        return is_array and (isinstance(index, ast.Slice) or getattr(values, "ndim", 0) > 1)
+
+    return _named(frame, {each.lineno for each in ast.walk(loop)
+                          if isinstance(each, ast.Subscript) and isinstance(each.ctx, ast.Load)
+                          and _has(each.slice, names) and is_data(_value(each.value, frame), each.slice)})
 
 
 def _value(node: ast.AST, frame: FrameType) -> object:
