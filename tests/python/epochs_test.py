@@ -433,6 +433,23 @@ class OwnCountsTest(LoopTest):
             "    if total and (index + 1) % 7 == 0: torch.save()": True, "    if index % 7 == 6: validate()": True,
             "    if index % 7 == 6: print()": False, "    if index % 7 == 6: step(); due(5) and save()": False})
 
+    def test_so_does_a_test_for_an_epoch_that_this_worker_has_skipped(self):
+        loop = "for epoch in grapevine.epochs(4):\n    for _ in loader: step()\n    "
+        for number, (line, warns) in enumerate({
+                "if epoch == 2: flip = False": True, "if epoch + 1 in [3, 9]: flip = False": True,
+                "if epoch == args.last: flip = False": True, "if epoch >= 2: flip = False": False,
+                "if epoch == 1: flip = False": False, "if epoch == 2: print()": False,
+                "if grapevine.turn() and epoch == 2: flip = False": False,
+                "if not grapevine.turn(): continue\n    if epoch == 2: flip = False": False}.items()):
+            (file := pathlib.Path(f"{number}.py").absolute()).write_text(loop + line)
+            with (self.subTest(line), self.job(batches(0, 10, 30, chief=False), end(40, chief=False)[:1]) as sidecar,
+                  warnings.catch_warnings()):
+                warnings.simplefilter("ignore")
+                self.join()
+                runpy.run_path(str(file), {"grapevine": grapevine, "loader": self.loader, "step": self.optimizer.step,
+                                           "args": mock.Mock(last=2)})
+                self.assertEqual(sidecar.warnings, warns * ["EpochSkipped"])
+
 
 class RateTest(LoopTest):
     def warnings_of(self, before_step):

@@ -1,9 +1,10 @@
 """Finds expressions in and after the script's `for` statement that is asking for its next element.
 
-They only justify a warning. Each function returns their places, as FILE:LINE, or "" if there is none or no source.
+They only justify a warning. Their places are given as FILE:LINE, or as "" if there is none or no source.
 """
 
 import ast
+import contextlib
 import inspect
 import linecache
 import numbers
@@ -108,12 +109,38 @@ def data_by_step() -> str:
                           and _has(each.slice, names) and is_data(_value(each.value, frame), each.slice)})
 
 
+def epoch_tests() -> dict[int, str]:
+    """Such as `if epoch == 5` or `if epoch in milestones`, by those epochs, unless only the chief comes to them."""
+    if (found := _running_loop()) is None:
+        return {}
+    frame, loop, _ = found
+    name, of_chief, places = _variables(loop)[1], set[int](), {}
+    blocks = [each for each in ast.walk(loop) if isinstance(each, ast.If)]
+    for block in blocks:
+        if "turn()" in ast.unparse(block.test):
+            last = loop if isinstance(block.body[-1], ast.Continue) else block
+            of_chief.update(range(block.lineno, (last.end_lineno or 0) + 1))
+    conditions = {each for block in blocks for each in ast.walk(block.test)}
+    for test in filter(conditions.__contains__, _tests(loop)):
+        offset = {name: 0, f"{name} + 1": 1}.get(ast.unparse(test.left))
+        if offset is not None and isinstance(test.ops[0], (ast.Eq, ast.In)) and test.lineno not in of_chief:
+            value = _value(test.comparators[0], frame)
+            for each in value if isinstance(value, (list, tuple, set)) else [value]:
+                if type(each) is int:
+                    places[each - offset] = _named(frame, {test.lineno})
+    return places
+
+
 def _value(node: ast.AST, frame: FrameType) -> object:
-    """Of a variable, or of an entry of a dict; otherwise None. It runs no code of the script."""
+    """Of a literal, a variable, an attribute or an entry of a dict; otherwise None. It runs no code of the script."""
+    with contextlib.suppress(ValueError, TypeError):
+        return ast.literal_eval(node)
+    if isinstance(node, ast.Attribute):
+        return inspect.getattr_static(_value(node.value, frame), node.attr, None)
     if isinstance(node, ast.Name):
         return frame.f_locals.get(node.id, frame.f_globals.get(node.id))
     if isinstance(node, ast.Subscript) and type(entries := _value(node.value, frame)) is dict:
-        key = node.slice.value if isinstance(node.slice, ast.Constant) else _value(node.slice, frame)
+        key = _value(node.slice, frame)
         return entries.get(key) if type(key) is str else None
     return None
 
