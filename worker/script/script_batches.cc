@@ -94,15 +94,24 @@ bool ScriptBatches::Start() {
   return false;
 }
 
-ScriptBatches::Work ScriptBatches::Done(int64_t count) {
+ScriptBatches::Work ScriptBatches::WorkOf(int64_t count) const {
   Work work;
+  for (auto batch = started_.begin(); count > 0 && batch != started_.end(); --count, ++batch) {
+    for (const Piece& piece : *batch) {
+      work.samples += piece.end - piece.first;
+      if (!piece.draw.leased()) work.unleased += piece.end - piece.first;
+    }
+  }
+  return work;
+}
+
+ScriptBatches::Work ScriptBatches::Done(int64_t count) {
+  const Work work = WorkOf(count);
   for (; count > 0 && !started_.empty(); --count) {
     const Batch batch = std::move(started_.front());
     started_.pop_front();
     for (const Piece& piece : batch) {
       if (piece.last) leases_.Done(piece.draw);
-      work.samples += piece.end - piece.first;
-      if (!piece.draw.leased()) work.unleased += piece.end - piece.first;
     }
   }
   return work;

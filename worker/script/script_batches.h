@@ -43,7 +43,9 @@ class ScriptBatches {
     int64_t samples = 0;
     int64_t unleased = 0;  // of these, drawn at random
   };
-  // Marks the first `count` started batches as done.
+  // Of the first `count` started batches.
+  Work WorkOf(int64_t count) const;
+  // Marks them as done.
   Work Done(int64_t count);
   // Counts all that are leased as done, though nobody trains on them.
   Work Skip();

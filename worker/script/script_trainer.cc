@@ -390,22 +390,13 @@ json ScriptTrainer::Status() const {
 }
 
 void ScriptTrainer::NoteWork(const json& body) {
-  const ScriptBatches::Work skipped = batches_.Done(CountIn(body, "skipped"));
-  const ScriptBatches::Work work = batches_.Done(CountIn(body, "done"));
-  double seconds = 0;
-  if (working_since_) {
-    const Time now = clock_.Now();
-    seconds = ToSeconds(now - *working_since_);
-    working_since_ = batches_.working() ? std::optional(now) : std::nullopt;
-  }
-  NoteSamples(work, seconds);
+  NoteBatches(CountIn(body, "skipped"), CountIn(body, "done"));
   unmerged_.count += CountIn(body, "steps");
   unmerged_.rate += NumberIn(body, "rate_sum").value_or(0);
   unmerged_.decay += NumberIn(body, "decay_sum").value_or(0);
   unmerged_.bound += NumberIn(body, "bound_sum").value_or(0);
   if (const auto length = NumberIn(body, "step_length")) unmerged_.length = length;
   MutexLock lock(mutex_);
-  progress_meter_.SkipSamples(skipped.samples - skipped.unleased);
   if (body.value("training_changed", json(false)) == true) progress_meter_.guard.Restart();
   progress_meter_.counts.steps += CountIn(body, "steps");
   progress_meter_.counts.skipped_steps += CountIn(body, "resets");
@@ -416,11 +407,26 @@ void ScriptTrainer::NoteWork(const json& body) {
     progress_meter_.counts.learning_rate = *rate;
 }
 
-void ScriptTrainer::NoteSamples(const ScriptBatches::Work& work, double seconds) {
-  MutexLock lock(mutex_);
-  progress_meter_.AddSamples(work.samples, work.unleased);
-  progress_meter_.NoteRate(work.samples, seconds);
-  progress_meter_.counts.trainer_seconds += seconds;
+// The meter gets them before the leases do. Otherwise it might add them to a progress from the
+// coordinator that has them already.
+void ScriptTrainer::NoteBatches(int64_t skipped, int64_t done) {
+  const Time now = clock_.Now();
+  const double seconds = working_since_ ? ToSeconds(now - *working_since_) : 0;
+  const ScriptBatches::Work left_out = batches_.WorkOf(skipped);
+  {
+    MutexLock lock(mutex_);
+    progress_meter_.SkipSamples(left_out.samples - left_out.unleased);
+  }
+  batches_.Done(skipped);
+  const ScriptBatches::Work work = batches_.WorkOf(done);
+  {
+    MutexLock lock(mutex_);
+    progress_meter_.AddSamples(work.samples, work.unleased);
+    progress_meter_.NoteRate(work.samples, seconds);
+    progress_meter_.counts.trainer_seconds += seconds;
+  }
+  batches_.Done(done);
+  if (working_since_) working_since_ = batches_.working() ? std::optional(now) : std::nullopt;
 }
 
 // Does everything that is possible now. Called after every change.

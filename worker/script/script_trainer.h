@@ -153,7 +153,7 @@ class ScriptTrainer final : public train::Trainer {
   void OnLoaded();
   void OnFinalized(const nlohmann::json& body);
   void NoteWork(const nlohmann::json& body);
-  void NoteSamples(const ScriptBatches::Work& work, double seconds);
+  void NoteBatches(int64_t skipped, int64_t done);
   nlohmann::json Status() const;
   double Epochs() const;
   uint32_t Members() const;

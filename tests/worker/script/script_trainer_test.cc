@@ -83,7 +83,9 @@ class ScriptTrainerTest : public testing::Test {
   ImitatedScript script_;
   std::shared_ptr<const ScriptModel> model_;
   store::HostStore store_;
-  train::LeaseQueue leases_{{.batches_per_epoch = 3}};
+  std::function<void(bool)> on_starved_ = [](bool) {};
+  train::LeaseQueue leases_{
+      {.batches_per_epoch = 3, .on_starved = [this](bool starved) { on_starved_(starved); }}};
   std::atomic<int> steps_ = 0;
   std::atomic<bool> holds_ = false;               // exchanges end only when the test says so
   std::vector<std::function<void()>> exchanged_;  // for each such hand-over; on the link's thread
@@ -377,6 +379,19 @@ TEST_F(ScriptTrainerTest, SkippedBatchesAreProgressButNoWork) {
   EXPECT_DOUBLE_EQ(answer["data_epochs"], 2.0 * kBatch / static_cast<double>(model_->samples));
   EXPECT_EQ(trainer_->counts().samples, 0);
   EXPECT_EQ(trainer_->counts().samples_per_second, 0);
+}
+
+TEST_F(ScriptTrainerTest, CountsABatchOnceIfTheCoordinatorAnswersItsReportAtOnce) {
+  const double epochs = 1.0 * kBatch / static_cast<double>(model_->samples);
+  on_starved_ = [this, epochs](bool starved) {
+    if (starved) trainer_->SetProgress(2, epochs);
+  };
+  Begin();
+  ASSERT_TRUE(leases_.Add(1, {{.data_epoch = 0, .first_batch = 0, .end_batch = 1}}).ok());
+  Ask({{"kind", "next"}, {"want", 1}, {"start", 1}});
+  const json answer = Ask({{"kind", "next"}, {"done", 1}});
+  EXPECT_EQ(answer["members"], 2);
+  EXPECT_DOUBLE_EQ(answer["data_epochs"], epochs);
 }
 
 TEST_F(ScriptTrainerTest, SkipsTheRestForAScriptThatStopsEarly) {
