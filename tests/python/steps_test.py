@@ -104,6 +104,19 @@ class Test(SidecarTest):
         self.assertEqual(warnings_of(range(200), lambda own, _: 3 * (own % 5 == 0)), [])
         self.assertEqual(warnings_of(range(0, 400, 2), lambda *_: True), [])
 
+    def test_another_optimizer_causes_a_warning_unless_it_lasts_for_one_step_of_the_job(self):
+        def make():
+            return torch.optim.SGD(torch.nn.Linear(1, 1).parameters())
+
+        for lasting, expected in ((make(), ["WeightsNotAveraged"]), (None, [])):
+            with self.job(batches(0, 1, 2, 3), end(9)[:1]) as sidecar, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                grapevine.join(self.model, self.optimizer)
+                for _ in grapevine.steps(9):
+                    for each in [lasting or make()] * 5 + [self.optimizer]:
+                        each.step()
+            self.assertEqual(sidecar.warnings, expected)
+
     def warnings_of_loop(self, numbers, head, body):
         path = pathlib.Path(f"{uuid.uuid4().hex}.py").absolute()  # Python caches sources by their path
         path.write_text(f"steps = grapevine.steps(99)\n{head}:\n    optimizer.step()\n    {body}\n")

@@ -26,6 +26,7 @@ from .ending import Ending
 from .epoch_loop import EpochLoop
 from .loop_checks import AccumulationCheck, RateCheck, WatchedStatus
 from .new_schedulers import NewSchedulers
+from .other_optimizers import OtherOptimizers
 from .recovery import Recovery
 from .remainders import RemainderCheck
 from .saves import SaveCheck
@@ -81,7 +82,7 @@ class Worker:
         self.transfer.join(carry)
         self._hooks = StepHooks(optimizers, self._before_step, self._after_step,
                                 lambda: 0.0 if self.batches.extra else self.replica.rate_factor, self._with_gradients)
-        self._hooks.reject_others(models)
+        self._hooks.watch_others(models, OtherOptimizers(self.connection, self.batches).note_step)
 
     def _with_gradients(self) -> None:
         if not is_capturing():

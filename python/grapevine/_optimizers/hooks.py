@@ -44,16 +44,19 @@ class StepHooks:
                 around_step(each, functools.partial(self._enter, optimizer), functools.partial(self._leave, optimizer),
                             with_gradients)
 
-    def reject_others(self, models: list[torch.nn.Module]) -> None:
-        """From now on, any other optimiser that updates these models raises."""
+    def watch_others(self, models: list[torch.nn.Module], on_step: Callable[[Any], None]) -> None:
+        """From now on, any other optimiser that updates these models raises. `on_step` gets the remaining ones."""
         own = {id(each) for model in models for each in model.parameters()}
 
         def check(optimizer: Any, *_: object) -> None:
-            if (id(optimizer) not in self._known and not any(self._depth.values())
-                    and any(id(each) in own for each in parameters(optimizer))):
+            if id(optimizer) in self._known or any(self._depth.values()):
+                return
+            if any(id(each) in own for each in parameters(optimizer)):
                 raise Unsupported("this optimizer updates the model but was not passed to join(); create all "
                                   "optimizers before join() and pass them in a list. To change a learning rate, set "
-                                  "it in param_groups")
+                                  "it in param_groups. With Lightning, return it from configure_optimizers, or keep "
+                                  "the layers that a callback trains in that callback")
+            on_step(optimizer)
 
         until_job_ends(register_optimizer_step_post_hook(never_compiled(check)))
 
