@@ -201,13 +201,13 @@ def intercept_scheduler_steps(handle: Callable[[Any, Callable[[], Any], bool], A
     _patch_schedulers("step", intercepted)
 
 
-def around_new_schedulers(around: Callable[[Any, list[Any]], contextlib.AbstractContextManager[None]]) -> None:
-    """Enters `around(scheduler, arguments)` in each of a scheduler's constructors, until the job ends."""
+def before_new_schedulers(action: Callable[[list[Any]], None]) -> None:
+    """Calls `action(arguments)` before each of a scheduler's constructors, until the job ends."""
     def watched(construct: Callable[..., None]) -> Callable[..., None]:
         @functools.wraps(construct)
         def call(scheduler: Any, /, *args: Any, **kwargs: Any) -> None:
-            with around(scheduler, [*args, *kwargs.values()]):
-                construct(scheduler, *args, **kwargs)
+            action([*args, *kwargs.values()])
+            construct(scheduler, *args, **kwargs)
 
         return call
 

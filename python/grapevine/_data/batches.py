@@ -42,7 +42,6 @@ class Batches:
         self.is_held: Callable[[], bool] = lambda: False  # whether this worker has to wait before its next step
         self.held_seconds = 0.0  # for which it has done so
         self.on_batch: Callable[[Any], None] | None = None  # gets each one before the script does
-        self.after_pass: Callable[[], None] = lambda: None  # the script has had all its batches of an epoch
         self.ranks, self.activity, self.warn = connection.group.ranks, connection.activity, connection.warn
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.order: Order | None = None  # of the script's own sampler
@@ -229,7 +228,6 @@ class Batches:
                 self._extra_draws = [self.plan.extra_draw(self.epoch, self.passes)]
                 yield from self._serve(source)
             self.training = False
-            self.after_pass()
         finally:
             if self._pass == number:
                 self._end_pass()

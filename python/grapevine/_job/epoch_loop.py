@@ -84,7 +84,7 @@ class EpochLoop:
         while ((draw := batches.peek(wait=True)) is not None
                or max(self._next_turn(count), last + 1) < batches.epochs_begun()):
             epoch = min(draw.epoch if draw is not None else count, self._next_turn(count))
-            if needs_first or self._schedules.new.epoch in (last, last + 1):
+            if needs_first:
                 epoch, needs_first = min(epoch, last + 1), False
             if own_start:  # that of the job may be lower
                 last, own_start = min(last, epoch - 1), False

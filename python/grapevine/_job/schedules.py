@@ -8,13 +8,12 @@ from typing import Any
 from torch.optim.lr_scheduler import OneCycleLR, ReduceLROnPlateau
 
 from .._checks import is_scheduler
-from .._compat.torch import around_new_schedulers, intercept_scheduler_steps
+from .._compat.torch import intercept_scheduler_steps
 from .._compat.wrappers import unwrap
 from .._data.batches import Batches
 from .._optimizers.schedule_free import PROGRESS
 from .._weights.state import decode, encode, settings_for
 from .clock import Clock
-from .new_schedulers import NewSchedulers
 
 _TELLING_STEPS = 3  # after which it is known how often the script calls a scheduler for each
 
@@ -45,14 +44,11 @@ class Schedules:
         self._added[id(scheduler)] = scheduler, due, step
 
     def follow(self, only: Any = None) -> None:
-        for scheduler, due, step in self._added.values():
-            if only is None or only is scheduler:
-                self._move(scheduler, due(), step)
-
-    def _move(self, scheduler: Any, due: int, step: Callable[[], Any] | None = None) -> None:
         self._following = True
         try:
-            follow(scheduler, due, step)
+            for scheduler, due, step in self._added.values():
+                if only is None or only is scheduler:
+                    follow(scheduler, due(), step)
         finally:
             self._following = False
 
@@ -188,13 +184,10 @@ class Start:
 class LoopSchedules(Schedules):
     """For a hand-written loop, which may keep its schedulers anywhere: adds those that it steps between batches."""
 
-    def __init__(self, batches: Batches, clock: Clock, optimizers: list[Any], start: Start, plateaus: Plateaus,
-                 new: NewSchedulers) -> None:
+    def __init__(self, batches: Batches, clock: Clock, optimizers: list[Any], start: Start, plateaus: Plateaus) -> None:
         super().__init__()
         self._batches, self._clock, self._optimizers, self.start = batches, clock, optimizers, start
-        self._plateaus, self.new = plateaus, new
-        around_new_schedulers(lambda scheduler, arguments: new.around_new(scheduler, arguments, self.repeats))
-        batches.after_pass = self._end_pass
+        self._plateaus = plateaus
         self.repeats = False  # the script is in an epoch that its schedulers have counted already
         self.on_other_start: Callable[[int, int], None] = lambda *_: None  # a scheduler's first step, and the job's
         self._steps = 0  # of any scheduler
@@ -211,11 +204,6 @@ class LoopSchedules(Schedules):
             scheduler.step()  # accelerate's wrapper knows whether the optimiser has stepped
         finally:
             self._asked = False
-
-    def _end_pass(self) -> None:
-        for scheduler, due in self.new.end_pass():
-            if not self.repeats:
-                self._move(scheduler, due)
 
     def finish(self) -> None:
         """Follows the last batches of other workers, except with schedulers that the script has stopped stepping."""
@@ -238,12 +226,6 @@ class LoopSchedules(Schedules):
         if not (is_scheduler(scheduler) and scheduler.last_epoch >= 0
                 and any(unwrap(scheduler.optimizer) is each for each in self._optimizers)):
             return False
-        if self.new.constructors:
-            return False
-        if self.new.note_call(scheduler, self._clock.steps.accumulated):
-            if not self.repeats:
-                self._move(scheduler, self.new.due(scheduler, self._count()))
-            return True
         ends_pass = self._batches.stepped_behind_pass and id(scheduler) in self._added
         if not (self._asked or self._batches.in_pass or ends_pass):
             return self.repeats

@@ -232,8 +232,9 @@ class Worker:
         start, plateaus = Start(self.batches, self.transfer.carry), Plateaus(self.replica.optimizers)
         new = NewSchedulers(self.connection, self.batches, self.replica.optimizers)
         self.begin(epochs, clock, {"start": start, "plateaus": plateaus, "new_schedulers": new, **extras}, {})
+        torch_compat.before_new_schedulers(new.before_new)
         torch_compat.before_loads(self.replica.loads.before_load)
-        self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus, new)
+        self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus)
         yield ScriptChief(self.connection, clock, self.transfer.carry, plateaus), self._schedules
         self._schedules.finish()
 

@@ -1,4 +1,4 @@
-"""The first epoch makes a scheduler of its own for a warm-up, as scripts for object detection do."""
+"""One scheduler warms up by batches and another decays by epochs, as in scripts for object detection."""
 
 import math
 
@@ -12,17 +12,16 @@ loader = grapevine.loader(inputs, batch_size=16)
 model = torch.nn.Linear(4, 4)
 optimizer = torch.optim.SGD(model.parameters(), 0.05)
 decay = torch.optim.lr_scheduler.MultiStepLR(optimizer, [2])
-grapevine.join(model, optimizer, decay)
+warm_up = torch.optim.lr_scheduler.LinearLR(optimizer, 0.001, total_iters=len(loader) - 1)
+grapevine.join(model, optimizer, decay, warm_up)
 for epoch in grapevine.epochs(3):
-    warm_up = torch.optim.lr_scheduler.LinearLR(optimizer, 0.001, total_iters=len(loader) - 1) if epoch == 0 else None
     for batch in loader:
         optimizer.zero_grad()
         torch.nn.functional.mse_loss(model(batch), batch).backward()
         optimizer.step()
-        if warm_up is not None:
-            warm_up.step()
-        else:
-            assert math.isclose(optimizer.param_groups[0]["lr"], 0.05 if epoch == 1 else 0.005), optimizer
+        warm_up.step()
+        if warm_up.last_epoch >= len(loader):
+            assert math.isclose(optimizer.param_groups[0]["lr"], 0.05 if epoch < 2 else 0.005), optimizer
     decay.step()
 grapevine.finish()
 
