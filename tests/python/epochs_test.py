@@ -426,7 +426,7 @@ class OwnCountsTest(LoopTest):
             "total = total / len(loader)": True, "if total: total, n = 5, 0; mean = total / len(loader)": False,
             "    train_set.append(0)\nmean = total / len(train_set)": False,
             "mean = total / len(list(loader))": True, "mean = total / size": True, "mean = total / sizes[phase]": True,
-            "mean = total / sizes['val']": False, "size = 2; mean = total / size": False})
+            "mean = total / sizes['val']": False, "size = 2; mean = total / size": False, "total / 10": False})
 
     def test_so_does_saving_or_evaluating_by_the_index_of_a_batch(self):
         self.check("StepsByRemainder", {
@@ -438,6 +438,8 @@ class OwnCountsTest(LoopTest):
         for number, (line, warns) in enumerate({
                 "if epoch == 2: flip = False": True, "if epoch + 1 in [3, 9]: flip = False": True,
                 "if epoch == args.last: flip = False": True, "if epoch >= 2: flip = False": False,
+                "if epoch == 4 - args.last: flip = False": True,
+                "chief = grapevine.turn()\n    if chief and epoch == 2: flip = False": False,
                 "if epoch == 1: flip = False": False, "if epoch == 2: print()": False,
                 "if grapevine.turn() and epoch == 2: flip = False": False,
                 "if not grapevine.turn(): continue\n    if epoch == 2: flip = False": False}.items()):

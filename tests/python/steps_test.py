@@ -146,7 +146,8 @@ class Test(SidecarTest):
 
     def test_data_that_is_chosen_by_the_step_is_named_but_a_schedule_is_not(self):
         for body, warns in {"pairs[step - 1]": True, "at = step * 4; tokens[at:at + 4]": True, "rates[step]": False,
-                            "tokens[step]": False, "pairs[step] = 0, 0": False, "pairs[3]": False}.items():
+                            "tokens[step]": False, "pairs[step] = 0, 0": False, "pairs[3]": False,
+                            "rates.append(1); rates[step - 5:step]": False}.items():
             with self.subTest(body):
                 found = self.warnings_of_loop([0, 2, 4], "for step in steps", body)
                 self.assertEqual(["data by the step at FILE:4," in each for each in found], warns * [True])

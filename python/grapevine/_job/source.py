@@ -69,8 +69,7 @@ def means_by_length(lengths: set[int]) -> str:
     sums = {ast.unparse(each.target) for each in ast.walk(loop)
             if isinstance(each, ast.AugAssign) and isinstance(each.op, ast.Add)}
     read = {each.id for each in ast.walk(loop.iter) if isinstance(each, ast.Name)} - {"self"}
-    lists = {ast.unparse(each.value) for each in ast.walk(loop)
-             if isinstance(each, ast.Attribute) and each.attr in ("append", "extend")}
+    lists = _growing_lists(loop)
     nodes = (each for statement in following for each in ast.walk(statement)
              if isinstance(each, (ast.Assign, ast.AugAssign, ast.BinOp)))
     lines = set()
@@ -84,6 +83,7 @@ def means_by_length(lengths: set[int]) -> str:
             else:
                 value = _value(count, frame)
                 is_of_all = type(value) is int and value in lengths and ast.unparse(count) not in assigned
+                is_of_all &= not isinstance(count, ast.Constant)
             if is_of_all and _has(total, sums):
                 lines.add(each.lineno)
     return _named(frame, lines)
@@ -98,15 +98,17 @@ def data_by_step() -> str:
     names |= {ast.unparse(each.targets[0]) for each in ast.walk(loop)
               if isinstance(each, ast.Assign) and isinstance(each.value, ast.BinOp) and _has(each.value, names)}
 
-    def is_data(values: object, index: ast.AST) -> bool:
+    def is_data(read: ast.Subscript) -> bool:
+        values, index = _value(read.value, frame), (getattr(read.slice, "elts", None) or [read.slice])[0]
+        if not _has(index, names) or _has(read.value, _growing_lists(loop)):
+            return False
         if type(values) is list and values:
             return isinstance(index, ast.Slice) or not isinstance(values[0], numbers.Number)
         is_array = type(values).__name__ in ("Tensor", "ndarray", "memmap")
         return is_array and (isinstance(index, ast.Slice) or getattr(values, "ndim", 0) > 1)
 
     return _named(frame, {each.lineno for each in ast.walk(loop)
-                          if isinstance(each, ast.Subscript) and isinstance(each.ctx, ast.Load)
-                          and _has(each.slice, names) and is_data(_value(each.value, frame), each.slice)})
+                          if isinstance(each, ast.Subscript) and isinstance(each.ctx, ast.Load) and is_data(each)})
 
 
 def epoch_tests() -> dict[int, str]:
@@ -116,8 +118,10 @@ def epoch_tests() -> dict[int, str]:
     frame, loop, _ = found
     name, of_chief, places = _variables(loop)[1], set[int](), {}
     blocks = [each for each in ast.walk(loop) if isinstance(each, ast.If)]
+    turns = {ast.unparse(each.targets[0]) for each in ast.walk(loop)
+             if isinstance(each, ast.Assign) and "turn()" in ast.unparse(each.value)}
     for block in blocks:
-        if "turn()" in ast.unparse(block.test):
+        if "turn()" in ast.unparse(block.test) or _has(block.test, turns):
             last = loop if isinstance(block.body[-1], ast.Continue) else block
             of_chief.update(range(block.lineno, (last.end_lineno or 0) + 1))
     conditions = {each for block in blocks for each in ast.walk(block.test)}
@@ -132,9 +136,13 @@ def epoch_tests() -> dict[int, str]:
 
 
 def _value(node: ast.AST, frame: FrameType) -> object:
-    """Of a literal, a variable, an attribute or an entry of a dict; otherwise None. It runs no code of the script."""
+    """Of a literal, variable, attribute, entry of a dict, or sum of these; else None. It runs no code of the script."""
     with contextlib.suppress(ValueError, TypeError):
         return ast.literal_eval(node)
+    if isinstance(node, ast.BinOp) and isinstance(node.op, (ast.Add, ast.Sub)):
+        left, right = _value(node.left, frame), _value(node.right, frame)
+        if type(left) is int and type(right) is int:
+            return left + right if isinstance(node.op, ast.Add) else left - right
     if isinstance(node, ast.Attribute):
         return inspect.getattr_static(_value(node.value, frame), node.attr, None)
     if isinstance(node, ast.Name):
@@ -143,6 +151,11 @@ def _value(node: ast.AST, frame: FrameType) -> object:
         key = _value(node.slice, frame)
         return entries.get(key) if type(key) is str else None
     return None
+
+
+def _growing_lists(loop: ast.For) -> set[str]:
+    return {ast.unparse(each.value) for each in ast.walk(loop)
+            if isinstance(each, ast.Attribute) and each.attr in ("append", "extend")}
 
 
 def _variables(loop: ast.For) -> tuple[str, str]:

@@ -312,8 +312,9 @@ class Worker:
                 self.ending.final_average()
         if restored and self.connection.group.meet(self.replica.loads.are_initial()):
             self.connection.warn("WeightsRestored", "the script has loaded its initial weights before finish(), so "
-                                 "the final model is untrained; a new chief does not get weights that an earlier one "
-                                 "has kept in a variable, so keep the best ones in a file that all workers can read")
+                                 "the final model has none of this job's training; a new chief does not get weights "
+                                 "that an earlier one has kept in a variable, so keep the best ones in a file that all "
+                                 "workers can read")
         if self._loop is not None:
             self._loop.chief.update()
         if isinstance(self._loop, EpochLoop) and (epoch := self._loop.lost_turn()) is not None:
