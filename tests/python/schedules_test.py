@@ -46,6 +46,24 @@ class Test(SidecarTest):
             scheduler = lr_scheduler.SequentialLR(self.optimizer, inner, milestones=[50])
             self.assertEqual((self.train(scheduler, joined=False), inner[1].last_epoch), ([1, 10, 80], 30))
 
+    def test_undoing_the_step_after_an_interrupted_epoch_keeps_the_progress_of_a_warm_up(self):
+        def rates(*messages, donated=None):
+            optimizer, found = torch.optim.SGD(self.model.parameters(), lr=10), []
+            decay, warm_up = lr_scheduler.StepLR(optimizer, 1, 0.5), lr_scheduler.LinearLR(optimizer, 0.1, 1, 9)
+            with self.job(*messages) as sidecar:
+                sidecar.donated, loader = donated, grapevine.loader(range(10))
+                grapevine.join(self.model, optimizer, decay, warm_up)
+                for _ in grapevine.epochs(2):
+                    for _ in loader:
+                        found.append(round(optimizer.param_groups[0]["lr"], 6))
+                        optimizer.step()
+                        warm_up.step()
+                    decay.step()
+                return found, donate()
+
+        _, saved = rates(batches(0, 1, 4), end(7)[:1])
+        self.assertEqual(rates(batches(7, 9, 10), end(20)[:1], donated=saved)[0], [8, 9, 5])
+
     def test_advance_does_the_same(self):
         with self.job(batches(0, 9), end(80)):
             self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1), grapevine.advance), [1, 10, 80])

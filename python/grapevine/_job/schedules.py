@@ -1,8 +1,9 @@
 """Keeps learning rate schedulers where they would be if one process had made the steps of all workers."""
 
+import contextlib
 import copy
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from torch.optim.lr_scheduler import OneCycleLR, ReduceLROnPlateau
@@ -190,6 +191,8 @@ class LoopSchedules(Schedules):
         self._plateaus = plateaus
         self.repeats = False  # the script is in an epoch that its schedulers have counted already
         self.on_other_start: Callable[[int, int], None] = lambda *_: None  # a scheduler's first step, and the job's
+        # Of a scheduler, if others are stepped between batches.
+        self.around_epoch_step: Callable[[Any], contextlib.AbstractContextManager[Any]] = contextlib.nullcontext
         self._steps = 0  # of any scheduler
         self._loads = 0  # of the clock, at the last count
         self._done = self._own = 0  # batches of all workers, and of this one
@@ -220,7 +223,10 @@ class LoopSchedules(Schedules):
         self._steps += 1
         if isinstance(scheduler, ReduceLROnPlateau):
             return self._plateaus.step(scheduler, step)
-        return super()._intercept(scheduler, step, has_arguments)
+        if self._batches.in_pass or self._following or not self._added or not is_scheduler(scheduler):
+            return super()._intercept(scheduler, step, has_arguments)
+        with self.around_epoch_step(scheduler):
+            return super()._intercept(scheduler, step, has_arguments)
 
     def _takes_step(self, scheduler: Any) -> bool:
         if not (is_scheduler(scheduler) and scheduler.last_epoch >= 0
@@ -284,12 +290,23 @@ class EpochSchedules:
         self._carry = carry
         # A script may count its epochs from 1, while a scheduler begins at 0.
         self._behind = [max(start - each.last_epoch, 0) if is_scheduler(each) else 0 for each in carry]
+        self._factors: list[list[float]] = [[] for _ in carry]  # see `around_step`
 
     def state_dict(self) -> dict[str, Any]:
-        return {"behind": self._behind}
+        return {"behind": self._behind, "factors": self._factors}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
-        self._behind = state["behind"]
+        self._behind, self._factors = state["behind"], state.get("factors", self._factors)
+
+    @contextlib.contextmanager
+    def around_step(self, scheduler: Any) -> Iterator[None]:
+        """Keeps the factors by which it changes the rates, to undo only that and not what other schedulers did."""
+        numbers = [at for at, each in enumerate(self._carry) if each is scheduler]
+        groups = scheduler.optimizer.param_groups if numbers else []
+        before = [float(each["lr"]) for each in groups]
+        yield
+        for at in numbers:
+            self._factors[at] = [rate and float(each["lr"]) / rate for each, rate in zip(groups, before, strict=True)]
 
     def skip(self, first: int, end: int) -> None:
         """Steps them through the epochs that have passed without this worker."""
@@ -299,6 +316,7 @@ class EpochSchedules:
 
     def snapshot(self, epoch: int) -> list[Any]:
         """At the beginning of this epoch: the state of each, and the rates that it has set."""
+        self._factors = [[] for _ in self._carry]
         return [copy.deepcopy([each.state_dict(), [{key: value for key, value in group.items() if key != "params"}
                                                    for group in each.optimizer.param_groups]])
                 if is_scheduler(each) and each.last_epoch == epoch - behind else None
@@ -306,8 +324,9 @@ class EpochSchedules:
 
     def undo_last_step(self, snapshot: list[Any]) -> None:
         """For those that a donor had already stepped for the next epoch."""
-        for scheduler, state in zip(self._carry, snapshot, strict=True):
+        for scheduler, state, factors in zip(self._carry, snapshot, self._factors, strict=True):
             if state is not None and scheduler.last_epoch == state[0]["last_epoch"] + 1:
                 scheduler.load_state_dict(state[0])
-                for group, values in zip(scheduler.optimizer.param_groups, state[1], strict=True):
+                for at, group in enumerate(scheduler.optimizer.param_groups):
+                    values = {"lr": float(group["lr"]) / factors[at]} if factors and factors[at] else state[1][at]
                     group.update(settings_for(group, {key: values[key] for key in values if key not in PROGRESS}))

@@ -199,7 +199,7 @@ class Worker:
             self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules,
                                    by_epoch)
             self._rates = RateCheck(batches, self.replica.optimizers, schedules, chief, warn)
-            schedules.on_other_start = self._warn_of_other_start
+            schedules.on_other_start, schedules.around_epoch_step = self._warn_of_other_start, by_epoch.around_step
             with wrappers.intercepted_skipping(self._loop.skips):
                 for epoch in self._loop.run(count):
                     yield epoch
