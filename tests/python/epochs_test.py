@@ -345,7 +345,7 @@ class StepTest(LoopTest):
                 warnings.simplefilter("ignore")
                 self.join(scheduler)
                 with mock.patch.dict("sys.modules", {"accelerate": accelerate, "accelerate.data_loader": accelerate}):
-                    for _ in grapevine.epochs(2, start=1, max_steps=20):
+                    for _ in grapevine.epochs(2, start=1, max_steps=20 if skipped else None):
                         for _ in accelerate.skip_first_batches(self.loader, skipped) if skipped else self.loader:
                             self.optimizer.step()
                             scheduler.step()

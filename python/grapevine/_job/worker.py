@@ -208,11 +208,11 @@ class Worker:
                     self._accumulation.end_epoch(steps.per_epoch, self._step_is_used)
 
     def _warn_of_other_start(self, of_scheduler: int, of_job: int) -> None:
-        if self._step_is_used:
+        if self._step_is_used or self.batches.plan.before:
             self.connection.warn("ResumedAtOtherStep", f"a scheduler resumes at step {of_scheduler}, but the epochs "
                                  f"and batches that the script leaves out amount to step {of_job}, so the schedule "
-                                 "and the job end at different steps; leave out exactly the finished batches with "
-                                 "accelerate's skip_first_batches, or resume from the end of an epoch")
+                                 "and the job end at different steps; leave out exactly the batches that the scheduler "
+                                 "has counted, or resume from the job's own checkpoint")
 
     def steps(self, count: int, start: int) -> Iterator[int]:
         checks.check_steps(self._training_set is not None)
