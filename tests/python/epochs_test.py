@@ -5,7 +5,9 @@ import itertools
 import pathlib
 import pickle
 import runpy
+import textwrap
 import unittest
+import uuid
 import warnings
 from unittest import mock
 
@@ -404,11 +406,12 @@ class StepTest(LoopTest):
 
 
 class OwnCountsTest(LoopTest):
-    def check(self, reason, lines):
+    def check(self, reason, lines, outer=None):
         """`lines`: each follows the beginning of a loop, with whether it causes the warning."""
         loop = "total = 0\nfor index, batch in enumerate(loader):\n    step()\n    total += 1\n"
-        for number, (line, warns) in enumerate(lines.items()):
-            (file := pathlib.Path(f"{number}.py").absolute()).write_text(loop + line)
+        loop = f"{outer}:\n{textwrap.indent(loop, '    ')}" if outer else loop
+        for line, warns in lines.items():
+            (file := pathlib.Path(f"{uuid.uuid4().hex}.py").absolute()).write_text(loop + line)
             with self.subTest(line), self.job(batches(0, 1), end(10)[:1]) as sidecar, warnings.catch_warnings():
                 warnings.simplefilter("ignore")
                 self.join()
@@ -427,6 +430,10 @@ class OwnCountsTest(LoopTest):
             "    train_set.append(0)\nmean = total / len(train_set)": False,
             "mean = total / len(list(loader))": True, "mean = total / size": True, "mean = total / sizes[phase]": True,
             "mean = total / sizes['val']": False, "size = 2; mean = total / size": False, "total / 10": False})
+
+    def test_that_division_may_follow_an_outer_loop_but_not_the_function(self):
+        self.check("MeanByLength", {"total / len(loader)": True}, outer="for _ in [0]")
+        self.check("MeanByLength", {"train(); 0 and total / len(loader)": False}, outer="def train()")
 
     def test_so_does_saving_or_evaluating_by_the_index_of_a_batch(self):
         self.check("StepsByRemainder", {

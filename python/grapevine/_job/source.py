@@ -189,7 +189,7 @@ def _named(frame: FrameType, lines: set[int]) -> str:
 
 
 def _running_loop() -> tuple[FrameType, ast.For, list[ast.stmt]] | None:
-    """With the statements that follow it. One that yields its elements, as a progress bar does, is passed over."""
+    """With what follows it in its function. One that yields its elements, as a progress bar does, is passed over."""
     for frame, line in traceback.walk_stack(inspect.currentframe()):
         if frame.f_code.co_flags & inspect.CO_GENERATOR or frame.f_globals.get("__package__") == __package__:
             continue
@@ -198,10 +198,13 @@ def _running_loop() -> tuple[FrameType, ast.For, list[ast.stmt]] | None:
             tree = ast.parse("".join(linecache.getlines(file, frame.f_globals)))
         except (SyntaxError, ValueError):  # the file may have changed
             return None
+        following: list[ast.stmt] = []  # the walk comes to the outer statements first
         for block in (each for node in ast.walk(tree) for _, each in ast.iter_fields(node) if isinstance(each, list)):
-            for at, loop in enumerate(block):
-                if isinstance(loop, ast.For) and loop.lineno <= line <= (loop.iter.end_lineno or 0):
-                    return frame, loop, block[at + 1:]
+            for at, each in enumerate(block):
+                if isinstance(each, ast.stmt) and each.lineno <= line <= (each.end_lineno or 0):
+                    following = [] if isinstance(each, ast.FunctionDef) else block[at + 1:] + following
+                    if isinstance(each, ast.For) and line <= (each.iter.end_lineno or 0):
+                        return frame, each, following
     return None
 
 
