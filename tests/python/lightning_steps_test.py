@@ -145,6 +145,11 @@ class Test(SidecarTest):
         self.assertEqual((self.trainer.global_step, self.trainer.current_epoch, self.scheduled()), (40, 2, 40))
         self.assertEqual(sidecar.result, {"loss": 9, "accuracy": 0.5, "metrics": {"train_loss": 1}})
 
+    def test_a_callback_logs_before_each_multiple_and_makes_up_for_one_of_another_worker(self):
+        with self.job(batches(0, 4, 12, 17, *range(20, 40)), end(40)):
+            self.fit(others=[callbacks.LearningRateMonitor("step")], log_every_n_steps=10)
+        self.assertEqual(logged("lr-SGD"), [10, 20, 30, 40])
+
     def test_a_stream_that_ends_inside_the_jobs_epoch_causes_a_warning(self):
         stream = type("Stream", (torch.utils.data.IterableDataset,), {"__iter__": lambda _: iter(range(4))})()
         for limit, expected in ((None, ["StreamEndsInEpoch"]), (4, [])):

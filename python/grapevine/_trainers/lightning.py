@@ -69,7 +69,7 @@ class Fit(pl.Callback):
         self._trainer, self._module, self._evaluate, self._fit = trainer, module, evaluate, compat.FitLoop(trainer)
         self._automatic, self._val_batches = module.automatic_optimization, trainer.val_check_batch
         start = trainer.global_step if self._automatic else self._fit.batches_done()
-        self._own = self._logged = self._validated = start  # this worker's steps; the numbers for the next logs
+        self._own = self._begun = self._validated = start  # this worker's steps; the numbers for the next logs
         self._optimizer_steps = self._global_step = trainer.global_step  # this worker's; as it was last set
         self._last = self._ended = self._finished = False  # of the batch, the epoch and the job
         self._estimating = False  # BatchNorm's statistics, in an epoch that a callback has added after the job's last
@@ -112,8 +112,8 @@ class Fit(pl.Callback):
             self._loader = loader
             lease_in_place(loop.worker.batches, loader)
         loop.begin_epoch()
-        self._ended, self._logged = False, max(self._chief.step, loop.epoch_start)
-        self._set_step(self._logged, self._logged)
+        self._ended, step = False, max(self._chief.step, loop.epoch_start)
+        self._set_step(step, step + 1)
         self._fit.begin_epoch(loop.epoch, loop.epoch * loop.steps.batches)
         self._chief.update()
 
@@ -125,7 +125,10 @@ class Fit(pl.Callback):
         self._chief.find_plateaus()
         self._schedulers.begin_batch()
         self._request_validation(False)
-        self._fit.set_logger_step(self._logged - 1)  # callbacks that log before a step see the number of the last one
+        # For callbacks that log before a step. They make up for an interval that ended in another worker's step.
+        before, self._begun = self._begun, max(self._chief.step, self._loop.epoch_start) + 1
+        self._fit.set_logger_step((last_multiple(self._begun, self._trainer.log_every_n_steps, before)
+                                   or self._begun) - 1)
         # An epoch's last batch has to end in an optimiser step, even with gradient accumulation.
         self._last = (self._loop.steps.accumulated > 1 or not self._automatic) and self._loop.ends_epoch()
         self._fit.begin_batch(self._last)
@@ -165,8 +168,7 @@ class Fit(pl.Callback):
         self._fit.set_position(epoch, self._position(step, epoch), self._ended)
         self._request_validation(due := chief.due(self._last_validation(step)))
         self._validated = self._last_validation(step) if due else step
-        self._logged = last_multiple(step, trainer.log_every_n_steps, before) or step
-        self._set_step(step, self._logged, saves)
+        self._set_step(step, last_multiple(step, trainer.log_every_n_steps, before) or step, saves)
         self._averages.follow_steps()
 
     def _call_script(self, last: int, in_batch: bool) -> None:
