@@ -303,7 +303,7 @@ class EpochSchedules:
         """Keeps the factors by which it changes the rates, to undo only that and not what other schedulers did."""
         numbers = [at for at, each in enumerate(self._carry) if each is scheduler]
         groups = scheduler.optimizer.param_groups if numbers else []
-        before = [float(each["lr"]) for each in groups]
+        before = [float(each["lr"] or 0) for each in groups]  # Adafactor may have none
         yield
         for at in numbers:
             self._factors[at] = [rate and float(each["lr"]) / rate for each, rate in zip(groups, before, strict=True)]
