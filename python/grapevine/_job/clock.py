@@ -95,13 +95,16 @@ class Clock:
         self._rewound_at, self.step = self.loads, self.reported - 1
         return True
 
-    def follow(self, own: int) -> None:
-        """Like `advance`, for a loop whose epochs may differ from the job's. It stays below the last step."""
+    def follow(self, own: int, alone: bool) -> None:
+        """Like `advance`, for a loop whose epochs may differ from the job's.
+
+        A loop that sees its last step may stop. So only a worker that is `alone` gets there, since its count is exact.
+        """
         draw, plan, total = self._batches.last, self._batches.plan, self.steps.total
         in_order = self.steps.made_by(draw.epoch * plan.batches + draw.position // (plan.batch_size * plan.parts) + 1)
         is_current = own and draw.leased and not self.loads  # a batch may have been drawn before the job went back
         step = max(self.reported, self.step + own, at_least(in_order, total) if is_current else 0)
-        self.step = max(self.step, min(step, total - 1))
+        self.step = max(self.step, min(step, total if alone and self.reported == total else total - 1))
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         """Updates `step` after `own` steps of this worker.

@@ -213,7 +213,7 @@ class EpochLoop:
     def _advance(self, own: int) -> None:
         if self._clock.rewind():
             self.chief.go_back()
-        self._clock.follow(own)
+        self._clock.follow(own, alone=not self._connection.had_peers)
         self.chief.next_step()
         self._state.set_rate = self.chief.set_rate
 

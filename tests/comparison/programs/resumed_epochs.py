@@ -17,6 +17,9 @@ for epoch in grapevine.epochs(10, start=1, max_steps=5 * 51 + 2):
         optimizer.zero_grad()
         torch.nn.functional.mse_loss(model(batch), batch.sum(1, keepdim=True)).backward()
         optimizer.step()
+        print("step", grapevine.status().step)
+        if grapevine.status().step >= 5 * 51 + 2:
+            break
     scheduler.step()
     if grapevine.turn():
         pathlib.Path(f"epoch-{epoch}").touch()
