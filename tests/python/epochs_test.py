@@ -435,6 +435,13 @@ class OwnCountsTest(LoopTest):
         self.check("MeanByLength", {"total / len(loader)": True}, outer="for _ in [0]")
         self.check("MeanByLength", {"train(); 0 and total / len(loader)": False}, outer="def train()")
 
+    def test_so_does_a_schedule_by_a_counter_but_not_a_mean_or_a_speed(self):
+        self.check("ScheduleFromOwnSteps", {
+            "    beta = min(1, total / size)": True, "    epsilon = 0 and linear_schedule(1, 0, total)": True,
+            "    mean = size / total": False, "    seconds = 2; speed = total / seconds": False,
+            "    total = 7; beta = total / size": False, "    size += len(batch); share = size / 10": False,
+            "    if total > 9: share = total / size; print(share)": False})
+
     def test_so_does_saving_or_evaluating_by_the_index_of_a_batch(self):
         self.check("StepsByRemainder", {
             "    if total and (index + 1) % 7 == 0: torch.save()": True, "    if index % 7 == 6: validate()": True,

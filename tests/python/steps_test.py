@@ -152,6 +152,10 @@ class Test(SidecarTest):
                 found = self.warnings_of_loop([0, 2, 4], "for step in steps", body)
                 self.assertEqual(["data by the step at FILE:4," in each for each in found], warns * [True])
 
+    def test_a_schedule_by_a_counter_of_the_script_is_named(self):
+        (text,) = self.warnings_of_loop([0, 2, 4], "own = 0\nfor step in steps", "own += 4; epsilon = 1 - own / 400")
+        self.assertIn("counter of its own at FILE:5,", text)
+
     def test_an_iteration_without_an_optimizer_step_is_reported_before_the_next_one(self):
         with self.job(batches(0, 1, 2), end(3)[:1]) as sidecar, mock.patch.object(sidecar, "send", wraps=sidecar.send):
             grapevine.join(self.model, self.optimizer)

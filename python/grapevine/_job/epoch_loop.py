@@ -9,7 +9,7 @@ from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._weights.replica import Replica
 from .clock import Clock
-from .loop_checks import OrderCheck
+from .loop_checks import OrderCheck, check_counters
 from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
 from .source import epoch_tests, index_intervals, job_step_tests, last_index_tests, means_by_length
@@ -183,6 +183,7 @@ class EpochLoop:
         if self._has_read_source or not self._connection.had_peers or self._stepped_at[0] != self._batches.passes:
             return
         self._has_read_source = True
+        check_counters(self._connection.warn)
         if places := last_index_tests():
             self._connection.warn("LastBatchByLength", f"the script tests for an epoch's last batch at {places}, but "
                                   "len(loader) counts the batches of all workers, so a worker rarely gets that far; "

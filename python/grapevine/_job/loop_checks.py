@@ -11,6 +11,7 @@ from .._data.batches import Batches
 from .._types import Status
 from .schedules import LoopSchedules
 from .script_chief import ScriptChief
+from .source import schedules_by_counter
 
 _ODD_STEPS = 3  # in a row; a GradScaler skips single steps
 
@@ -31,6 +32,13 @@ class WatchedStatus(Status):
 
     def __reduce_ex__(self, _: Any) -> tuple[Any, ...]:
         return Status, tuple(vars(self).values())
+
+
+def check_counters(warn: Callable[[str, str], None]) -> None:
+    """Call it while the script's loop asks for its next batch or step, in a job of several workers."""
+    if places := schedules_by_counter():
+        warn("ScheduleFromOwnSteps", f"the script computes a value from a counter of its own at {places}, but that has "
+             "only this worker's steps, so a schedule advances too slowly; compute it from grapevine.status().step")
 
 
 def _rates(optimizer: torch.optim.Optimizer) -> list[float]:

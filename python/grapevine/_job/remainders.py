@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 import torch
 
+from .loop_checks import check_counters
 from .source import data_by_step, remainder_tests
 
 _IRREGULAR_STEPS = 16  # of an optimiser, whose numbers do not have one remainder by chance
@@ -39,6 +40,7 @@ class RemainderCheck:
             if self._places:
                 self._warn("StepsByRemainder", f"the script tests step % k at {self._places}, but each worker's "
                            f"numbers have gaps, so it misses some of those steps; {_REMEDY}")
+            check_counters(self._warn)
             if places := data_by_step():
                 self._warn("DataByStep", f"the script chooses data by the step at {places}, but several workers get "
                            "some numbers and none gets others; draw the batch at random inside the loop, or loop over "

@@ -17,6 +17,7 @@ from types import FrameType
 _JOB_STEP = "grapevine.status().step"
 _LOGGING = re.compile(r"print|write|info|debug|log(_\w+)?|add_scalars?|set_postfix|set_description")
 _SAVING = re.compile(r"save|checkpoint|eval|valid")
+_SCHEDULE = re.compile(r"schedule(?!r)|anneal|decay|warm_?up|ramp")
 _NUMBERS = {"item", "float", "int", "len", "sum", "mean", "round", "format", "time", "perf_counter", "get_last_lr"}
 
 
@@ -109,6 +110,31 @@ def data_by_step() -> str:
 
     return _named(frame, {each.lineno for each in ast.walk(loop)
                           if isinstance(each, ast.Subscript) and isinstance(each.ctx, ast.Load) and is_data(each)})
+
+
+def schedules_by_counter() -> str:
+    """Such as `beta = min(1, count / warm_up)` or `epsilon = schedule(count)`, if the loop has `count += 1`."""
+    if (found := _running_loop()) is None:
+        return ""
+    frame, loop, _ = found
+    nodes = list(_unless_for_logs(loop))
+    stores = [ast.unparse(each) for each in ast.walk(loop) if isinstance(getattr(each, "ctx", None), ast.Store)]
+
+    def is_fixed(node: ast.AST) -> bool:
+        return type(_value(node, frame)) in (int, float) and not _has(node, set(stores))
+
+    raised = (ast.unparse(each.target) for each in nodes
+              if isinstance(each, ast.AugAssign) and isinstance(each.op, ast.Add) and is_fixed(each.value))
+    counters = {name for name in raised if stores.count(name) == 1}
+
+    def is_schedule(node: ast.AST) -> bool:
+        if isinstance(node, ast.Call):
+            return bool(_SCHEDULE.search(ast.unparse(node.func))) and _has(node, counters)
+        return (isinstance(node, ast.BinOp) and isinstance(node.op, ast.Div) and is_fixed(node.right)
+                and _has(node.left, counters))
+
+    return _named(frame, {each.lineno for each in nodes
+                          if isinstance(each, ast.Assign) and any(map(is_schedule, ast.walk(each.value)))})
 
 
 def epoch_tests() -> dict[int, str]:
@@ -209,14 +235,17 @@ def _running_loop() -> tuple[FrameType, ast.For, list[ast.stmt]] | None:
 
 
 def _tests(loop: ast.For) -> Iterator[ast.Compare]:
-    """Except those under which the script only logs."""
+    return (each for each in _unless_for_logs(loop) if isinstance(each, ast.Compare))
+
+
+def _unless_for_logs(loop: ast.For) -> Iterator[ast.AST]:
+    """The nodes of its body, except for the `if` statements under which the script only logs."""
     nodes: list[ast.AST] = list(loop.body)
     while nodes:
         if isinstance(node := nodes.pop(), ast.If) and _only_logs(node):
             continue
         nodes += ast.iter_child_nodes(node)
-        if isinstance(node, ast.Compare):
-            yield node
+        yield node
 
 
 def _inside(block: ast.If) -> list[ast.AST]:
