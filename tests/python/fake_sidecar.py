@@ -145,6 +145,7 @@ class SidecarTest(unittest.TestCase):
             stack.enter_context(mock.patch.dict(os.environ, GRAPEVINE_HUB="fake", GRAPEVINE_POD="train-0-0"))
             stack.enter_context(mock.patch.object(_job, "_current", None))
             stack.enter_context(mock.patch("grapevine._sidecar.group.Sidecar", lambda: sidecar))
+            self.at_exit = stack.enter_context(mock.patch("grapevine._job.worker.atexit")).register
             self.clock = stack.enter_context(mock.patch("grapevine._sidecar.role.time")).monotonic
             self.clock.return_value = 0
             yield sidecar

@@ -94,6 +94,16 @@ class Test(SidecarTest):
     def test_so_does_loading_the_initial_weights_as_in_a_new_chief_that_has_found_no_better_ones(self):
         self.assertEqual(self.final_weight([1], batches(9), end(50)), (1, ["WeightsRestored"]))
 
+    def test_also_if_it_loads_them_after_finish(self):
+        for loaded, expected in ((1, ["WeightsRestored"]), (2, [])):
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                _, found = self.final_weight([3], batches(9), end(50))
+                torch.nn.init.constant_(self.model.weight, loaded)
+                at_exit, *arguments = self.at_exit.call_args.args
+                at_exit(*arguments)
+            self.assertEqual(found, expected)
+
     def test_a_rate_that_the_script_sets_on_the_chief_only_causes_a_warning(self):
         def warnings_of_other_worker(end_epoch):
             self.optimizer.param_groups[0]["lr"] = 1

@@ -2,6 +2,7 @@
 
 import atexit
 import contextlib
+import os
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -297,6 +298,16 @@ class Worker:
                                  "that is not the chief, so they only go into the final average; stop under turn()")
         return True
 
+    def _check_weights_at_exit(self, process: int) -> None:
+        with contextlib.suppress(Exception):  # the script may have done anything to its model
+            if os.getpid() == process and self.replica.loads.are_initial():
+                self._warn_of_initial_weights("after finish(), so what it has saved since")
+
+    def _warn_of_initial_weights(self, when: str) -> None:
+        self.connection.warn("WeightsRestored", f"the script has loaded its initial weights {when} has none of this "
+                             "job's training; a new chief does not get weights that an earlier one has kept in a "
+                             "variable, so keep the best ones in a file that all workers can read")
+
     def finish(self, evaluate: Callable[[], Any] | None) -> None:
         def evaluate_final_model() -> Any:
             if not (averaged or restored):
@@ -311,10 +322,9 @@ class Worker:
             with self.replica.sync.buffer.keep_weights() if restored else contextlib.nullcontext():
                 self.ending.final_average()
         if restored and self.connection.group.meet(self.replica.loads.are_initial()):
-            self.connection.warn("WeightsRestored", "the script has loaded its initial weights before finish(), so "
-                                 "the final model has none of this job's training; a new chief does not get weights "
-                                 "that an earlier one has kept in a variable, so keep the best ones in a file that all "
-                                 "workers can read")
+            self._warn_of_initial_weights("before finish(), so the final model")
+        elif self._loop is not None and self.connection.had_peers and not self.replica.loads.are_initial():
+            atexit.register(self._check_weights_at_exit, os.getpid())
         if self._loop is not None:
             self._loop.chief.update()
         if isinstance(self._loop, EpochLoop) and (epoch := self._loop.lost_turn()) is not None:
