@@ -147,6 +147,7 @@ class Job {
   bool stopped_ = false;
   std::map<std::string, Snapshot::Warning> warnings_;  // by reason
   std::vector<std::string> summary_;                   // see JobStats
+  std::set<std::string> pods_that_left_;               // see Snapshot
   std::optional<Snapshot::Unfit> unfit_;
   HealthLog health_;
 

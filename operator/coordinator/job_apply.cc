@@ -100,6 +100,7 @@ RosterChange Job::Depart(const membership::Removal& removal, bool lost, Time now
   if (member == nullptr || member->standing != Standing::kMember) return change;
   LogInfo("member {} left: {}", removal.id, removal.reason);
   change.pod = member->rules.pod;
+  pods_that_left_.insert(change.pod);
   member->standing = Standing::kDeparted;
   --members_;
   update_monitor_.Leave(removal.id);

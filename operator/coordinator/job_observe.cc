@@ -69,6 +69,7 @@ Snapshot Job::Observe() const {
                     .leases_recalled_since = leases_recalled_since_,
                     .stopped = stopped_};
   AddRegistrants(registrants_.by_id, health_, snapshot);
+  if (snapshot.ending.finish_since) snapshot.pods_that_left = pods_that_left_;
   int64_t saved = 0;
   if (!saving_.checkpoints().empty()) {
     snapshot.checkpoint = saving_.checkpoints().back().path();

@@ -112,6 +112,7 @@ struct Snapshot {
   // do not count pauses of the coordinator itself: nobody is late because the operator did not run.
   std::vector<RegistrantView> registrants;
   std::vector<RegistrantView> departed;       // left the roster, but their streams are still open
+  std::set<std::string> pods_that_left;       // of former members; only while the job finishes
   bool had_registrants = false;               // any worker has ever registered with the job
   std::shared_ptr<const graph::Graph> graph;  // never null
   MemberId chief = 0;                         // of a script's job; 0: none

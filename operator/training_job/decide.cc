@@ -288,6 +288,27 @@ void DecideGroup(const Observed& observed, const Standing& standing, const std::
   }
 }
 
+// A script that is still starting can no longer join a job that finishes, and the files that it
+// writes meanwhile could replace those of the final model.
+void DecideLateScripts(const Observed& observed, const Standing& standing, Decision& decision) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  if (!observed.job.spec.scripted || !coordinator.ending.finish_since || standing.members == 0 ||
+      standing.returning || ScriptRunsOn(observed)) {
+    return;
+  }
+  std::set<std::string_view> registered;
+  for (const auto& view : coordinator.registrants) registered.insert(view.rules.pod);
+  // Their pods end by themselves, and the exit status tells why.
+  registered.insert(coordinator.pods_that_left.begin(), coordinator.pods_that_left.end());
+  for (const WorkerPod& pod : observed.pods) {
+    if (!pod.active() || registered.contains(pod.name)) continue;
+    decision.remove.push_back({.name = pod.name,
+                               .uid = pod.uid,
+                               .reason = "training has ended before its script could join",
+                               .short_grace = true});
+  }
+}
+
 void DecidePods(const Observed& observed, const Standing& standing, Decision& decision) {
   const api::TrainingJobSpec& spec = observed.job.spec;
   const bool winding_up =
@@ -299,7 +320,7 @@ void DecidePods(const Observed& observed, const Standing& standing, Decision& de
       return;
     }
   } else if (winding_up) {
-    return;  // a job that is ending gets no new pods and keeps those it has
+    return DecideLateScripts(observed, standing, decision);  // and it gets no new pods
   }
   std::map<std::string, size_t> desired;  // by group; none for a group that was removed
   for (const WorkerPod& pod : observed.pods) desired[pod.group] = 0;

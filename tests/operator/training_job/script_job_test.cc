@@ -66,6 +66,33 @@ TEST(ScriptJob, IsOverOnceTheScriptThatHasTheResultHasEnded) {
   EXPECT_THAT(rig.problems, IsEmpty());
 }
 
+TEST(ScriptJob, EndsAScriptThatIsStillStartingBeforeTheFinalModelIsSaved) {
+  JobRig rig(2, 20, /*scripted=*/true);
+  rig.starts_workers = false;
+  rig.job.spec.workers.replicas = 3;
+  ASSERT_TRUE(rig.RunUntil(5s, [&] { return rig.Members().size() == 2; }));
+  EXPECT_THAT(rig.pods, SizeIs(3));
+  ASSERT_TRUE(rig.RunUntil(60s, [&] { return Finalizes(rig) > 0; }));
+  EXPECT_THAT(rig.pods, SizeIs(2));
+  ASSERT_TRUE(rig.RunUntil(5s, [&] { return Finalizer(rig) != nullptr; }));
+  EXPECT_THAT(rig.Members(), SizeIs(2));
+  rig.End(*Finalizer(rig));
+  rig.Run(1s);
+  EXPECT_TRUE(Succeeded(rig));
+  EXPECT_EQ(rig.job.status.workers.restarts, 0);
+  EXPECT_THAT(rig.problems, IsEmpty());
+}
+
+TEST(ScriptJob, KeepsThePodOfAScriptThatHasLeftAndIsStillExiting) {
+  JobRig rig(2, 20, /*scripted=*/true);
+  ASSERT_TRUE(rig.RunUntil(5s, [&] { return rig.Members().size() == 2; }));
+  rig.Leave(*rig.workers[1], api::kScriptKilled);
+  rig.workers[1]->Disconnect(&rig.coordinator);
+  rig.workers[1]->paused = true;
+  ASSERT_TRUE(rig.RunUntil(60s, [&] { return Finalizer(rig) != nullptr; }));
+  EXPECT_THAT(rig.pods, SizeIs(2));
+}
+
 TEST(ScriptJob, OfOneWorkerEndsWithIt) {
   JobRig rig(1, 2, /*scripted=*/true);
   ASSERT_TRUE(rig.RunUntil(20s, [&] { return Finalizer(rig) != nullptr; }));
