@@ -9,7 +9,7 @@ from torch.optim import lr_scheduler
 import grapevine
 from fake_sidecar import SidecarTest, batches, donate, end
 from grapevine import _job
-from grapevine._job.schedules import Schedules
+from grapevine._job.schedules import EpochSchedules, Schedules
 
 
 class Test(SidecarTest):
@@ -63,6 +63,17 @@ class Test(SidecarTest):
 
         _, saved = rates(batches(0, 1, 4), end(7)[:1])
         self.assertEqual(rates(batches(7, 9, 10), end(20)[:1], donated=saved)[0], [8, 9, 5])
+
+    def test_a_call_in_a_repeated_epoch_does_not_change_what_is_undone(self):
+        optimizer = torch.optim.SGD(self.model.parameters(), lr=10)
+        schedules = EpochSchedules([decay := lr_scheduler.StepLR(optimizer, 1, 0.5)], 0)
+        snapshot = schedules.snapshot(0)
+        optimizer.step()
+        for step in (decay.step, lambda: None):
+            with schedules.around_step(decay):
+                step()
+        schedules.undo_last_step(snapshot)
+        self.assertEqual((decay.last_epoch, optimizer.param_groups[0]["lr"]), (0, 10))
 
     def test_advance_does_the_same(self):
         with self.job(batches(0, 9), end(80)):

@@ -304,8 +304,9 @@ class EpochSchedules:
         numbers = [at for at, each in enumerate(self._carry) if each is scheduler]
         groups = scheduler.optimizer.param_groups if numbers else []
         before = [float(each["lr"] or 0) for each in groups]  # Adafactor may have none
+        steps = scheduler.last_epoch
         yield
-        for at in numbers:
+        for at in numbers if scheduler.last_epoch != steps else ():  # it makes none in an epoch that is repeated
             self._factors[at] = [rate and float(each["lr"]) / rate for each, rate in zip(groups, before, strict=True)]
 
     def skip(self, first: int, end: int) -> None:
