@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import inspect
 import warnings
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -63,6 +64,16 @@ class Schedules:
         return id(scheduler) in self._added
 
 
+def _progress_of(plateau: Any) -> dict[str, Any]:
+    """Its numbers, except the settings, which the script may have changed when a job resumes."""
+    settings = {"mode_worse", "default_min_lr"}
+    for kind in type(plateau).__mro__:
+        if inspect.isfunction(constructor := vars(kind).get("__init__")):
+            settings.update(inspect.signature(constructor).parameters)
+    return {name: each for name, each in vars(plateau).items()
+            if name in ("best", "last_epoch") or isinstance(each, (int, float)) and name not in settings}
+
+
 class Plateaus:
     """Only the chief steps a ReduceLROnPlateau. The other workers multiply their rates by the same factors."""
 
@@ -85,16 +96,25 @@ class Plateaus:
             self._newer.remove(number)
             scheduler.load_state_dict({**scheduler.state_dict(), **decode(self._states[number]["progress"]),
                                        "_last_lr": before})
-        if not self.is_chief():
+        if not self.is_chief() and type(scheduler) is ReduceLROnPlateau:
             return None
+        progress = _progress_of(scheduler)
         self._stepping = True
         try:
             result = step()
+        except TypeError:  # the metric may be None in other workers
+            if self.is_chief():
+                raise
+            result = None
         finally:
             self._stepping = False
+        if not self.is_chief():  # a subclass may return something, or do more than set the rates
+            vars(scheduler).update(progress, _last_lr=before)
+            for group, rate in zip(optimizer.param_groups, before, strict=True):
+                group.update(settings_for(group, {"lr": rate}))
+            return result
         factors = zip(self._factors(number), before, optimizer.param_groups, strict=True)
-        progress = {name: getattr(scheduler, name) for name in ("best", "num_bad_epochs", "cooldown_counter")}
-        self._states[number] = {"progress": encode(progress),
+        self._states[number] = {"progress": encode(_progress_of(scheduler)),
                                 "rates": [float(group["lr"]) for group in optimizer.param_groups],
                                 "factors": [each * float(group["lr"]) / rate if rate else each
                                             for each, rate, group in factors]}
