@@ -466,6 +466,21 @@ class OwnCountsTest(LoopTest):
                                            "args": mock.Mock(last=2)})
                 self.assertEqual(sidecar.warnings, warns * ["EpochSkipped"])
 
+    def test_reading_the_source_neither_raises_nor_changes_what_locals_has_returned(self):
+        def train(decay_at):
+            config = locals()
+            for epoch in grapevine.epochs(1):
+                for _ in self.loader:
+                    self.optimizer.step()
+                if epoch == decay_at:
+                    self.optimizer.zero_grad()
+            return set(config)
+
+        for context in (contextlib.nullcontext(), mock.patch("ast.unparse", side_effect=ValueError)):
+            with self.job(batches(0, 1), end(10)[:1]), context:
+                self.join()
+                self.assertEqual(train(5), {"decay_at", "self"})
+
 
 class RateTest(LoopTest):
     def warnings_of(self, before_step):

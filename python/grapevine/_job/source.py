@@ -13,12 +13,31 @@ import re
 import traceback
 from collections.abc import Callable, Iterator
 from types import FrameType
+from typing import ParamSpec, TypeVar
+
+from .variables import variables_of
 
 _JOB_STEP = "grapevine.status().step"
 _LOGGING = re.compile(r"print|write|info|debug|log(_\w+)?|add_scalars?|set_postfix|set_description")
 _SAVING = re.compile(r"save|checkpoint|eval|valid")
 _SCHEDULE = re.compile(r"schedule(?!r)|anneal|decay|warm_?up|ramp")
 _NUMBERS = {"item", "float", "int", "len", "sum", "mean", "round", "format", "time", "perf_counter", "get_last_lr"}
+
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
+
+
+def _on_error(nothing: _T) -> Callable[[Callable[_P, _T]], Callable[_P, _T]]:
+    """No source may make a script fail: its file may have changed, and `ast.unparse` raises for some valid code."""
+    def decorate(find: Callable[_P, _T]) -> Callable[_P, _T]:
+        def call(*args: _P.args, **kwargs: _P.kwargs) -> _T:
+            with contextlib.suppress(Exception):
+                return find(*args, **kwargs)
+            return nothing
+
+        return call
+
+    return decorate
 
 
 def remainder_tests() -> str:
@@ -57,6 +76,7 @@ def index_intervals() -> str:
     return _places(matches)
 
 
+@_on_error("")
 def means_by_length(lengths: set[int]) -> str:
     """Such as `total / len(loader)` after the loop, of a variable to which the loop adds.
 
@@ -90,6 +110,7 @@ def means_by_length(lengths: set[int]) -> str:
     return _named(frame, lines)
 
 
+@_on_error("")
 def data_by_step() -> str:
     """Such as `samples[step]`, also by way of a variable. A single number, as of a schedule, does not count."""
     if (found := _running_loop()) is None:
@@ -112,6 +133,7 @@ def data_by_step() -> str:
                           if isinstance(each, ast.Subscript) and isinstance(each.ctx, ast.Load) and is_data(each)})
 
 
+@_on_error("")
 def schedules_by_counter() -> str:
     """Such as `beta = min(1, count / warm_up)` or `epsilon = schedule(count)`, if the loop has `count += 1`."""
     if (found := _running_loop()) is None:
@@ -137,6 +159,7 @@ def schedules_by_counter() -> str:
                           if isinstance(each, ast.Assign) and any(map(is_schedule, ast.walk(each.value)))})
 
 
+@_on_error(dict[int, str]())
 def epoch_tests() -> dict[int, str]:
     """Such as `if epoch == 5` or `if epoch in milestones`, by those epochs, unless only the chief comes to them."""
     if (found := _running_loop()) is None:
@@ -172,7 +195,7 @@ def _value(node: ast.AST, frame: FrameType) -> object:
     if isinstance(node, ast.Attribute):
         return inspect.getattr_static(_value(node.value, frame), node.attr, None)
     if isinstance(node, ast.Name):
-        return frame.f_locals.get(node.id, frame.f_globals.get(node.id))
+        return variables_of(frame).get(node.id, frame.f_globals.get(node.id))
     if isinstance(node, ast.Subscript) and type(entries := _value(node.value, frame)) is dict:
         key = _value(node.slice, frame)
         return entries.get(key) if type(key) is str else None
@@ -203,6 +226,7 @@ def _is_length(node: ast.AST) -> bool:
     return re.fullmatch(r"len\(([\w.]+|list\([\w.]+\))\)( - 1)?", ast.unparse(node)) is not None
 
 
+@_on_error("")
 def _places(matches: Callable[[ast.Compare, ast.For], bool]) -> str:
     if (found := _running_loop()) is None:
         return ""
@@ -219,11 +243,7 @@ def _running_loop() -> tuple[FrameType, ast.For, list[ast.stmt]] | None:
     for frame, line in traceback.walk_stack(inspect.currentframe()):
         if frame.f_code.co_flags & inspect.CO_GENERATOR or frame.f_globals.get("__package__") == __package__:
             continue
-        file = frame.f_code.co_filename
-        try:
-            tree = ast.parse("".join(linecache.getlines(file, frame.f_globals)))
-        except (SyntaxError, ValueError):  # the file may have changed
-            return None
+        tree = ast.parse("".join(linecache.getlines(frame.f_code.co_filename, frame.f_globals)))
         following: list[ast.stmt] = []  # the walk comes to the outer statements first
         for block in (each for node in ast.walk(tree) for _, each in ast.iter_fields(node) if isinstance(each, list)):
             for at, each in enumerate(block):

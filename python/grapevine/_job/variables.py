@@ -24,7 +24,7 @@ def variable_digests(carry: list[Any]) -> dict[str, int]:
     frame = inspect.currentframe()
     while frame is not None:
         if frame.f_globals.get("__name__", "").partition(".")[0] != "grapevine":
-            for name, value in _variables(frame).items():
+            for name, value in variables_of(frame).items():
                 with contextlib.suppress(Exception):  # a variable may be anything
                     parts = itertools.islice(_parts(value, _DEPTH, set(map(id, carry))), _MOST_VISITS)
                     if found := [some_values(each) for each in parts if is_array(each)]:
@@ -33,7 +33,7 @@ def variable_digests(carry: list[Any]) -> dict[str, int]:
     return digests
 
 
-def _variables(frame: types.FrameType) -> dict[str, Any]:
+def variables_of(frame: types.FrameType) -> dict[str, Any]:
     if sys.version_info >= (3, 13) or not frame.f_code.co_flags & inspect.CO_OPTIMIZED:
         return dict(frame.f_locals)
     # Reading a function's variables updates the dict that `locals()` has returned, which then keeps them in memory.
