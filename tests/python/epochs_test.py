@@ -36,7 +36,9 @@ class LoopTest(SidecarTest):
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
         stack.enter_context(warnings.catch_warnings())
-        warnings.filterwarnings("error", module="grapevine")
+        warnings.simplefilter("ignore")
+        warnings.filterwarnings("always", module="grapevine")
+        warnings.showwarning = lambda message, *_: self.fail(message)
         self.model = torch.nn.Linear(1, 1)
         self.optimizer = torch.optim.SGD(self.model.parameters(), lr=1)
 

@@ -170,7 +170,9 @@ class Test(SidecarTest):
         with self.job(), self.assertWarnsRegex(UserWarning, "2 batches instead of 3"):
             self.assertEqual(len(grapevine.loader(range(9), 4)), 2)
         with self.job(), warnings.catch_warnings():
-            warnings.simplefilter("error", UserWarning)
+            warnings.simplefilter("ignore")
+            warnings.simplefilter("always", UserWarning)
+            warnings.showwarning = lambda message, *_: self.fail(message)
             self.assertEqual(len(grapevine.loader(range(9), 4, drop_last=True)), 2)
         with self.job():
             self.assertEqual(len(grapevine.share(torch.utils.data.DataLoader(range(9), 4))), 3)

@@ -104,6 +104,13 @@ class Test(SidecarTest):
                 at_exit(*arguments)
             self.assertEqual(found, expected)
 
+    def test_a_warning_does_not_end_a_script_that_makes_warnings_errors(self):
+        with self.job(batches(0), end(50)[:1]) as sidecar, warnings.catch_warnings(), mock.patch("sys.stderr") as log:
+            warnings.simplefilter("error")
+            self.train(lambda: [self.optimizer.step() for _ in range(5)])
+        self.assertEqual(sidecar.warnings, ["StepsNotCounted"])
+        self.assertIn("outside of the first pass", str(log.write.call_args_list))
+
     def test_a_rate_that_the_script_sets_on_the_chief_only_causes_a_warning(self):
         def warnings_of_other_worker(end_epoch):
             self.optimizer.param_groups[0]["lr"] = 1

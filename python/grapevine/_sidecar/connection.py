@@ -1,5 +1,6 @@
 """Dispatches the sidecar's messages, and keeps what they say about the job."""
 
+import sys
 import threading
 import warnings
 from collections import defaultdict
@@ -113,7 +114,10 @@ class Connection:
         """A warning for this worker's log only. Returns whether it is new, and this is rank 0."""
         if new := text not in self._warned and self.group.ranks.rank == 0:
             self._warned.add(text)
-            warnings.warn_explicit(text, UserWarning, "grapevine", 0)  # no line of any source has caused it
+            try:
+                warnings.warn_explicit(text, UserWarning, "grapevine", 0)  # no line of any source has caused it
+            except UserWarning:  # the script makes warnings errors, but a guess must not end it
+                print(f"grapevine: {text}", file=sys.stderr)
         return new
 
     def summarize(self, lines: list[str]) -> None:
