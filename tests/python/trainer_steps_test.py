@@ -196,6 +196,7 @@ class Test(SidecarTest):
 
     def warnings_with(self, state, done=40, source="donated", **options):
         """Of a worker that starts with this state, and trains until the job ends."""
+        options.setdefault("model", Model()).weight.data += 5  # the steps so far
         with self.job(batches(5), end(done), member=2) as sidecar, warnings.catch_warnings(record=True) as warned:
             warnings.simplefilter("always")
             setattr(sidecar, source, state)

@@ -167,6 +167,9 @@ class Batches:
         known = max(self._job_batches, skipped) + self._since_message
         return min(known, self.total)
 
+    def job_has_trained(self) -> bool:
+        return self.done_by_job() > self.plan.before
+
     def left_in_job(self) -> int:
         return self.total - self.done_by_job()
 

@@ -87,7 +87,7 @@ class Worker:
 
     def _with_gradients(self) -> None:
         if not is_capturing():
-            self.replica.note_gradients()
+            self.replica.note_gradients(self.batches.job_has_trained)
 
     def _before_step(self, optimizer: torch.optim.Optimizer) -> None:
         if self._rates is not None:
@@ -134,6 +134,7 @@ class Worker:
 
     def _on_load(self) -> None:
         self.recovery.note_healthy()
+        self.replica.note_load()
         if self._clock is not None:
             self._clock.loads += 1
 

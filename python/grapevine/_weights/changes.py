@@ -11,6 +11,7 @@ from .._sidecar.group import Group
 from .tensors import Slot, some_of
 
 _ELEMENTS = 1021  # of each tensor; a prime, so that they are in different columns
+_REPLACED = 0.25  # of a tensor's norm; a constraint on trained weights changes less
 _CHANGED = 0.01  # relative; less may be rounding by a cast or an exchange
 _BETWEEN_LOOKS = 50  # occasions; more in a long job
 _CLEAN_LOOKS = 2  # in a row, which show that a script has no constraint
@@ -28,6 +29,12 @@ def _sample(slot: Slot) -> torch.Tensor | None:
 def _are_equal(old: torch.Tensor | None, new: torch.Tensor | None) -> bool:
     """Also if the samples cannot be compared."""
     return old is None or new is None or old.shape != new.shape or old.equal(new.to(old.device))
+
+
+def _differ(old: torch.Tensor | None, new: torch.Tensor | None, share: float) -> bool:
+    """By more than this share of the old norm."""
+    return (old is not None and new is not None and old.shape == new.shape
+            and bool((new.to(old.device) - old).norm() > share * old.norm()))
 
 
 class _Looks:
@@ -77,10 +84,7 @@ class Changes:
                        f"--set 'script.localBuffers=[{names[0]}]' or local_buffers=[\"{names[0]}\"]")
 
     def _changed(self, slots: list[Slot]) -> list[str]:
-        pairs = [(each.name, first, now) for each in slots
-                 if (first := self._first.get(each.name)) is not None and (now := _sample(each)) is not None]
-        return [name for name, first, now in pairs
-                if first.shape == now.shape and (now.to(first.device) - first).norm() > _CHANGED * first.norm()]
+        return [each.name for each in slots if _differ(self._first.get(each.name), _sample(each), _CHANGED)]
 
 
 class Zeros:
@@ -162,6 +166,19 @@ class Constraints:
             self._overwritten = self._overwritten + 1 if changed else 0
         elif changed:
             self._clean = 0
+
+
+class FirstEdit:
+    """Finds a script that sets the weights before its first step, as by an initialisation from its first batch."""
+
+    def __init__(self, trained: list[Slot], uses: int) -> None:
+        """Once they have the job's values. `uses`: see `SharedBuffer.uses`."""
+        self._samples, self._uses = {each: _sample(each) for each in trained}, uses
+
+    def find(self, uses: int) -> list[str]:
+        """The names of those that it has set. Waits for a GPU."""
+        return [slot.name for slot, first in self._samples.items()
+                if uses == self._uses and _differ(first, _sample(slot), _REPLACED)]
 
 
 class Loads:

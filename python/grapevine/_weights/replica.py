@@ -19,10 +19,10 @@ from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .changes import Changes, Constraints, Loads, Zeros
+from .changes import Changes, Constraints, FirstEdit, Loads, Zeros
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
-from .tensors import check_local_buffers, slots
+from .tensors import check_local_buffers, slots, some_of
 
 _LOSS_SECONDS = 1.0  # between two reports of the loss
 _FIRST_STEPS = 3  # of each optimiser, after which its state and the activations have been in memory together
@@ -44,6 +44,7 @@ class Replica:
         self._changes = Changes([], [], connection.warn)
         self._constraints = Constraints([], connection.group, int, int)
         self.loads = Loads([])
+        self._first_edit: FirstEdit | None = None  # until the first step
         self._zeros = Zeros([], connection.warn, int)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
@@ -110,7 +111,7 @@ class Replica:
         group.send({"kind": "model"}, [model.file, buffer.memory.file])
         model.close()
         group.wait_for("buffer")
-        self.began = True
+        self.began, self._first_edit = True, FirstEdit(trained, buffer.uses)
 
     def receive(self, message: Message) -> None:
         """The sidecar has handed over the buffer."""
@@ -144,13 +145,23 @@ class Replica:
             for gradient in (each.grad for each in owned if each.grad is not None):  # which the script may accumulate
                 gradient.detach().zero_()
 
+    def note_load(self) -> None:
+        """The job has loaded a state into the model."""
+        self._first_edit = None
+
     def note_batch(self) -> None:
         """The script gets a batch."""
         self._unreported.note_batch(self.sync.buffer.uses)
 
-    def note_gradients(self) -> None:
+    def note_gradients(self, job_has_trained: Callable[[], bool]) -> None:
         """The weights are as an optimiser is about to use them."""
         self._constraints.compare()
+        edit, self._first_edit = self._first_edit, None
+        if edit is not None and job_has_trained() and (names := edit.find(self.sync.buffer.uses)):
+            self._length.omit_next()  # the sidecar then judges the change as it judges steps
+            self._connection.warn("InitializedAgain", f"a worker that started with trained weights has set "
+                                  f"{some_of(names)} anew before its first step; initialise weights before training "
+                                  "begins, or keep the flag for that in a boolean buffer, which a new worker gets")
 
     def before_step(self, optimizer: Any) -> None:
         """A script may make many steps with one batch. Each further one of an optimiser begins a new iteration."""
