@@ -1,6 +1,7 @@
 #include "operator/coordinator/job.h"
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 #include <utility>
 
@@ -26,6 +27,9 @@ constexpr size_t kLongestWarning = 1000;
 constexpr size_t kMostWarnings = 24;
 constexpr size_t kLongestAddress = 300;  // a host name and a port
 constexpr size_t kLongestDevice = 200;
+constexpr const char* kFinalLossWarning =
+    "the final loss is not finite, although the final weights are; look for batches without "
+    "targets in the evaluation";
 
 // True if the API server accepts `text` as the reason of a condition.
 bool IsReason(const std::string& text) {
@@ -290,7 +294,11 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
       return path.has_value();
     }
     case WorkerMessage::kFinalized:
-      return ending_.OnFinalized(*registrant, message.finalized(), now);
+      if (!ending_.OnFinalized(*registrant, message.finalized(), now)) return false;
+      if (!std::isfinite(message.finalized().result().loss())) {
+        warnings_["FinalLossNotFinite"] = {registrant->id, kFinalLossWarning};
+      }
+      return true;
     case WorkerMessage::kSliceEvaluated:
       return ending_.OnSliceEvaluated(*registrant, message.slice_evaluated(), now);
     case WorkerMessage::kLeave:

@@ -29,12 +29,18 @@ OTHERS = {"claims.cc", "auxiliary_resources.cc", "lost_nodes.cc", "make_pod.cc",
           "pod_problems.cc", "pod_reader.cc"}
 
 
+def script_warnings_in_sources():
+    package = "".join(file.read_text() for file in (ROOT / "python/grapevine").rglob("*.py"))
+    return {*re.findall(r'warn\(\s*"((?:[A-Z][a-z]+)+)",', package),
+            *re.findall(r'warnings_\["(\w+)"', (ROOT / "operator/coordinator/job.cc").read_text())}
+
+
 def reasons_in_sources():
     files = [file for pattern in SOURCES for file in ROOT.glob(pattern) if file.name not in OTHERS]
     named = {word for file in files for word in re.findall(r'"((?:[A-Z][a-z]+)+)"', file.read_text())}
     types = re.findall(r'constexpr char k\w+\[\] = "(\w+)"', (ROOT / "api/training_job.h").read_text())
     types += re.findall(r'constexpr char k\w+\[\] = "(\w+)"', (ROOT / "api/worker_health.h").read_text())
-    return named.union(types) - {"True", "False", "Auto"}
+    return named.union(types) - {"True", "False", "Auto"} - script_warnings_in_sources()
 
 
 def variables_in_sources():
@@ -88,9 +94,7 @@ class DocsTest(unittest.TestCase):
 
     def test_each_warning_of_a_script_is_explained_and_none_is_made_up(self):
         section = (ROOT / "docs/troubleshooting.md").read_text().split("## Warnings of a script")[1].split("\n## ")[0]
-        sources = "".join(file.read_text() for file in (ROOT / "python/grapevine").rglob("*.py"))
-        self.assertEqual(set(re.findall(r"^\| `(\w+)`", section, re.M)),
-                         set(re.findall(r'warn\(\s*"((?:[A-Z][a-z]+)+)",', sources)))
+        self.assertEqual(set(re.findall(r"^\| `(\w+)`", section, re.M)), script_warnings_in_sources())
 
     def test_the_table_of_what_works_has_each_program_of_the_comparison(self):
         named = re.findall(r"comparison/programs/(\w+)\.py", (ROOT / "docs/compatibility.md").read_text())

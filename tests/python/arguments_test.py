@@ -94,7 +94,7 @@ class ArgumentsTest(RunTest):
         self.assertEqual([each["reason"] for each in report["warnings"]], ["FinalLossNotFinite"])
         self.assertEqual((report["diverged"], report["loss"], report["accuracy"]), ("", None, 0.5))
         output = (self.folder / "output").read_text()
-        self.assertIn("\nwarning: the final loss is nan", output)
+        self.assertIn("\nwarning: the final loss is not finite, although the final weights are", output)
         self.assertEqual(report["summary"], [
             "averaged: 3 weights", "not averaged: the optimizer's state",
             "data: in each epoch, each of the loader's 4 batches goes to one worker",

@@ -80,8 +80,6 @@ class Ending:
         self._replica.sync.write(final=True)
         self._submitted = True
         if not math.isfinite(result.get("loss", 0)):
-            self._connection.warn("FinalLossNotFinite", f"the final loss is {result['loss']}, although the final "
-                                  "weights are finite; look for batches without targets in the evaluation")
             result = {**result, "loss": None}  # JSON has no NaN
         self._group.send({"kind": "finalized", **result})
         try:
