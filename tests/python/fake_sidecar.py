@@ -44,13 +44,15 @@ def donate():
 class FakeSidecar:
     """Plays its next message whenever the script waits for the job. Nobody else changes the weights."""
 
+    replicas = 3
+
     def __init__(self, messages, member, settings=None):
         self.unplayed = collections.deque(messages)
         self.published = []  # the states that the script has sent as the chief
         self.model = self.result = None  # what it has sent at the start and at the end
         self.warnings = []  # their reasons
-        self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid", "replicas": 3,
-                                            "settings": settings or {}}])
+        self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid",
+                                            "replicas": self.replicas, "settings": settings or {}}])
         self._job = {"done": 0, "over": False, "is_chief": False}
         self._member, self._buffer = member, None
         self.donated = self.checkpoint = None  # a state from `donate`, with which the worker starts

@@ -122,6 +122,11 @@ class SkippingTest(StreamTest):
         self.assertEqual(self.train(self.loader(2, 400), [100, 300, 700], own_shards=True), [100, 300, 700])
         self.check_warnings("that needs 3 shards")
 
+    def test_so_it_does_under_an_operator_of_release_0_4(self):
+        with mock.patch("fake_sidecar.FakeSidecar.replicas", 0):
+            self.assertEqual(self.train(self.loader(), [100, 300], own_shards=True), [100, 300])
+        self.check_warnings("needs an operator")
+
     def test_a_stream_that_shuffles_by_the_global_generators_is_the_same_in_all_workers(self):
         class Shuffled(IterableDataset):
             def __iter__(self):

@@ -90,7 +90,7 @@ void Worker::Build(const proto::Assign& assign) {
   options_.script->Send({{"kind", "assigned"},
                          {"member", assign.member()},
                          {"job", assign.job_uid()},
-                         {"replicas", std::max(assign.replicas(), 1U)},
+                         {"replicas", assign.replicas()},
                          {"settings", ScriptSettingsOf(spec)}});
   introduction_->Await([this, assign](auto script) { BuildParts(assign, std::move(script)); });
 }

@@ -46,6 +46,10 @@ class Stream:
                           for own, other in zip(seeds, of_leader, strict=True)]
         if not own_shards or connection.replicas == 1:
             return
+        if not connection.replicas:
+            connection.warn("StreamNotDivided", "the workers skip each other's batches instead of reading their own "
+                            "shards: that needs an operator of release 0.5.0 or later")
+            return
         if not self._group.meet(shard_count(reader.dataset) >= connection.replicas * reader.processes):
             connection.warn("StreamNotDivided", "the workers skip each other's batches instead of reading their own "
                             f"shards: that needs {connection.replicas * reader.processes} shards for each rank, and a "
