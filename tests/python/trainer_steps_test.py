@@ -210,6 +210,15 @@ class Test(SidecarTest):
             self.assertEqual(reasons, ["SettingsDiffer"])
             self.assertIn("learning_rate is 0.5 instead of 0.25", text)
 
+    def test_a_new_worker_continues_the_running_mean_of_trl(self):
+        def with_mean(mean):
+            running = type("RunningMoments", (), {})()
+            running.mean, running.accelerator = mean, object()
+            return type("Trainer", (transformers.Trainer,), {"running": running})
+
+        self.warnings_with(self.donor(kind=with_mean(-1.5)), kind=with_mean(0))
+        self.assertEqual(self.trainer.running.mean, -1.5)
+
     def test_a_module_may_have_measured_another_number(self):
         self.assertEqual(self.warnings_with(self.donor(), model=Model(0.75))[0], [])
 

@@ -72,6 +72,20 @@ class Counters:
                 to_log["num_tokens"] = [trainer._total_train_tokens or state.num_input_tokens_seen]
 
 
+class RunningMoments:
+    """The statistics of the rewards that TRL's BCO keeps on its Trainer, and uses in its loss."""
+
+    def __init__(self, trainer: Any) -> None:
+        found = getattr(trainer, "running", None)
+        self._values = vars(found) if type(found).__name__ == "RunningMoments" else {}
+
+    def state_dict(self) -> dict[str, float]:
+        return {name: each for name, each in self._values.items() if isinstance(each, (int, float))}
+
+    def load_state_dict(self, state: dict[str, float]) -> None:
+        self._values.update(state)
+
+
 def _last_complete_checkpoint(folder: str) -> str | None:
     found = {int(number): str(file.parent) for file in pathlib.Path(folder).glob(f"checkpoint-*/{STATE_FILE}")
              if (number := file.parent.name.removeprefix("checkpoint-")).isdigit()}

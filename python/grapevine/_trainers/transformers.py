@@ -15,7 +15,7 @@ from transformers.trainer_callback import DefaultFlowCallback, ExportableState
 
 from .._checks import is_scheduler, known_length, only_numbers
 from .._compat import patch
-from .._compat.transformers import STATE_FILE, Counters, remove_unfinished_checkpoints, trainer_of
+from .._compat.transformers import STATE_FILE, Counters, RunningMoments, remove_unfinished_checkpoints, trainer_of
 from .._compat.wrappers import unwrap
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
@@ -55,10 +55,10 @@ class Training(TrainerCallback):
         model, optimizer = objects["model"], unwrap(objects["optimizer"])
         if state.is_hyper_param_search:
             _join_search()
-        self._counts = counts = Counts(Counters(trainer_of(handler)), state.global_step, steps.per_epoch)
+        self._counts = counts = Counts(Counters(trainer := trainer_of(handler)), state.global_step, steps.per_epoch)
         self._loop = loop = Loop([model], [optimizer], [scheduler], loader, args.train_batch_size, steps,
-                                 state.global_step, options, _hyperparameters(args), {"counts": counts},
-                                 _batches_of_generation(args))
+                                 state.global_step, options, _hyperparameters(args),
+                                 {"counts": counts, "moments": RunningMoments(trainer)}, _batches_of_generation(args))
         if is_scheduler(scheduler):
             loop.schedules.add(scheduler, lambda: loop.step)
         loop.begin_epoch()
