@@ -126,6 +126,15 @@ class Test(SidecarTest):
         self.assertEqual((trainer.state.global_step, trainer.state.epoch, trainer.lr_scheduler.last_epoch), (40, 2, 40))
         self.assertEqual(sidecar.result, {"loss": 1, "metrics": {"eval_score": 9}})
 
+    def test_the_step_of_a_new_worker_does_not_go_back_to_one_that_the_chief_has_not_published(self):
+        with self.job(batches(0), end(40)) as chief:
+            self.train()
+        seen, watches = [], transformers.TrainerCallback()
+        watches.on_step_begin = lambda args, state, *_, **__: seen.append(state.global_step)
+        with self.job(batches(12, 13, 14, chief=False, state=chief.published[0]), end(15, False, False), member=2):
+            self.assertRaises(SystemExit, self.train, [watches], logging_steps=10)
+        self.assertEqual(seen, [12, 13, 14])
+
     def test_a_chief_that_loses_its_role_in_a_step_saves_no_more(self):
         stalls = transformers.TrainerCallback()
         stalls.on_optimizer_step = lambda args, state, *_, **__: sidecar.end_term() if state.global_step == 5 else None

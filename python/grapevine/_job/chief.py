@@ -95,7 +95,8 @@ class Chief:
     def _move(self, stops: Iterable[int]) -> int:
         now, over = self._clock.step, self._clock.over
         self._before = min(self._done, now - 1) if over else self._done  # no earlier chief had the final model
-        self.step = now if over or not stops else min((each for each in stops if each > self._before), default=now)
+        after = self._before if self.active else max(self._before, self.step)  # only a chief makes up for steps
+        self.step = now if over or not stops else min((each for each in stops if each > after), default=now)
         self._done = max(self._before, self.step)
         return self.step
 
