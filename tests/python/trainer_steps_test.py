@@ -277,10 +277,11 @@ class Test(SidecarTest):
         self.assertEqual(sidecar.result, {"loss": 1.0})
 
     def test_a_script_that_trains_again_after_the_job_is_warned_once(self):
-        with self.job(batches(0), end(40)), warnings.catch_warnings(record=True) as warned:
+        with self.job(batches(0), end(40)) as sidecar, warnings.catch_warnings(record=True) as warned:
             warnings.simplefilter("always")
             self.train()
             self.train()
+        self.assertEqual(sidecar.warnings, ["TrainsAfterJob"])
         self.assertEqual(sum("now trains in a single worker" in str(each.message) for each in warned), 1)
 
     def test_accumulated_batches_are_one_step(self):

@@ -71,13 +71,14 @@ class Loop(Clock):
     def submit(self, evaluate: Callable[[], Any]) -> None:
         """Ends the job with the result of `evaluate`. If the script trains again after that, it gets one warning."""
         self.worker.ending.submit(evaluate)
-        own = {id(each) for model in self.worker.replica.models for each in model.parameters()}
+        own = {id(each): each.numel() for model in self.worker.replica.models for each in model.parameters()}
         text = ("the job has ended with the script's first train() or fit(), and its result and checkpoint are of "
                 "that one alone; the script now trains in a single worker. To use all workers for each trial of a "
                 "search, start one job for each")
 
         def warn(optimizer: Any, *_: Any) -> None:
-            if any(id(each) in own for each in parameters(optimizer)):
+            now = {id(each): each.numel() for each in parameters(optimizer)}
+            if now.keys() & own.keys() or 2 * sum(now.values()) >= sum(own.values()):
                 self.worker.connection.warn("TrainsAfterJob", text)
             else:  # such as a linear probe
                 self.worker.connection.log_once(text)
