@@ -15,7 +15,7 @@
 namespace grapevine::cluster {
 namespace {
 
-constexpr Duration kLimit = 60s;
+constexpr Duration kLimit = 210s;  // longer than the timeout of any `kubectl wait`
 constexpr int kPollMs = 20;
 
 std::string ContentOf(int fd) {
