@@ -80,16 +80,23 @@ class Script:
 
     def __init__(self, run):
         self.process = int(run.await_word("began")[0][0])
-        with open(f"{run.out}.steps", "rb") as file:
-            self.steps = memoryview(mmap.mmap(file.fileno(), 8, access=mmap.ACCESS_READ)).cast("q")
+        with open(f"{run.out}.steps", "r+b") as file:
+            shared = memoryview(mmap.mmap(file.fileno(), 16))
+        self.steps, self.paused = shared[:8].cast("q"), shared[8:].cast("d")
+        os.sched_setaffinity(self.process, {max(os.sched_getaffinity(0))})  # virtual cores differ in speed
+        self.stop()
+
+    def stop(self):
         os.kill(self.process, signal.SIGSTOP)
+        self.stopped_at = time.perf_counter()
 
     def take_turn(self, steps):
         """How long so many of its steps take."""
+        self.paused[0] += time.perf_counter() - self.stopped_at
         os.kill(self.process, signal.SIGCONT)
         began = self.await_steps(1)
         ended = self.await_steps(steps)
-        os.kill(self.process, signal.SIGSTOP)
+        self.stop()
         return ended - began
 
     def await_steps(self, more):
@@ -117,7 +124,7 @@ def measure_import():
 
 def speed_of_pair(workload, batch, steps):
     """The samples/s in a job, relative to the plain script's. They take turns, since this machine's speed varies."""
-    options = {"WORKLOAD": workload, "BATCH": batch, "STEPS": 2 * TURNS * steps, **ALLOCATOR}
+    options = {"WORKLOAD": workload, "BATCH": batch, "STEPS": 2 * TURNS * steps, "OMP_NUM_THREADS": 1, **ALLOCATOR}
     with Run(PLAIN=1, **options) as plain, Run(*under_grapevine(1), **options) as gossip:
         scripts = [Script(plain), Script(gossip)]
         # First the one begins, then the other: whoever comes second may have the slower machine.

@@ -1,7 +1,8 @@
 """The script that tests/bench/pytorch.py times: alone, under `grapevine run`, and as a member of PyTorch's own DDP.
 
 It writes lines to the file OUT: "reached SECONDS" once the digits are known well enough, "accuracy SHARE", and others.
-The file beside it, OUT.steps, always has the number of steps made, in 8 bytes.
+The file beside it, OUT.steps, always has the number of steps made, in 8 bytes. Into the next 8, the benchmark writes
+the seconds for which it has stopped the script.
 """
 
 import gzip
@@ -71,8 +72,10 @@ def speed():
     if not plain:
         grapevine.join(model, optimizer)
     with open(os.environ["OUT"] + ".steps", "w+b") as file:
-        file.truncate(8)
-        made = memoryview(mmap.mmap(file.fileno(), 8)).cast("q")
+        file.truncate(16)
+        shared = memoryview(mmap.mmap(file.fileno(), 16))
+    made, paused, clock = shared[:8].cast("q"), shared[8:].cast("d"), time.perf_counter
+    time.perf_counter = lambda: clock() - paused[0]  # or the job would plan its hand-overs for steps twice as long
     asked = time.perf_counter()
     for _ in range(1) if plain else grapevine.epochs(1):
         for step, (x, y) in enumerate(loader):
