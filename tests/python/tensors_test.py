@@ -111,6 +111,17 @@ class Test(ExchangeTest):
 
         self.assertEqual(self.warnings_at_end(mask), ["MasksDiffer"])
 
+    def test_a_parameter_that_only_this_worker_freezes_causes_a_warning(self):
+        def freeze(sidecar, steps, in_all=False):
+            self.model[0].weight.requires_grad_(grapevine.status().step not in steps)
+            if in_all:
+                sidecar.weights[:self.model[0].weight.numel()] = 0
+
+        self.assertEqual(self.warnings_at_end(lambda sidecar: freeze(sidecar, range(3, 12))), [])
+        self.assertEqual(self.warnings_at_end(lambda sidecar: freeze(sidecar, range(3, 20))), ["FrozenInSomeWorkers"])
+        self.model.requires_grad_()
+        self.assertEqual(self.warnings_at_end(lambda sidecar: freeze(sidecar, range(3, 20), in_all=True)), [])
+
     def test_lbfgs_causes_a_warning_before_its_first_step(self):
         with self.exchanging(1, members=2) as sidecar, self.assertWarns(UserWarning):
             grapevine.join(self.model, torch.optim.LBFGS(self.model.parameters()))

@@ -16,6 +16,8 @@ _CHANGED = 0.01  # relative; less may be rounding by a cast or an exchange
 _BETWEEN_LOOKS = 50  # occasions; more in a long job
 _CLEAN_LOOKS = 2  # in a row, which show that a script has no constraint
 _LOST_ZEROS = 0.05  # the share that counts
+_TRAINED = 0.1  # of the largest change in an exchange; that of a parameter which nobody trains soon falls below it
+_TRAINED_LOOKS = 4  # in a row
 
 
 def _sample(slot: Slot) -> torch.Tensor | None:
@@ -123,6 +125,36 @@ class Zeros:
 def _zeros(slot: Slot) -> int:
     part = slot.tensor()
     return part.numel() - int(part.count_nonzero()) if shards.is_plain(part) else 0
+
+
+class Freezes:
+    """Finds parameters that the script has frozen in this worker, while other workers still train them."""
+
+    def __init__(self, trained: list[Slot], warn: Callable[[str, str], None], left: Callable[[], int]) -> None:
+        """`left`: see `_Looks`."""
+        self._slots, self._warn, self._looks = trained, warn, _Looks(left)
+        self._in_a_row: dict[str, int] = {}  # the last looks at which a frozen parameter has changed
+
+    @contextlib.contextmanager
+    def around_add(self) -> Iterator[None]:
+        """Of other workers' changes. From time to time it waits for a GPU."""
+        if not self._looks.is_due():
+            yield
+            return
+        frozen = [each for each in self._slots if not each.full().requires_grad]
+        before = {each: _sample(each) for each in self._slots} if frozen else {}
+        yield
+        changes = {slot: float((new - old).abs().max()) for slot, old in before.items()
+                   if old is not None and old.numel() and (new := _sample(slot)) is not None}
+        if (largest := max(changes.values(), default=1.0)) > 0:  # or no exchange has taken place
+            self._in_a_row = {each.name: self._in_a_row.get(each.name, 0) + 1 for each in frozen
+                              if changes.get(each, 0) > _TRAINED * largest}
+
+    def check(self) -> None:
+        """At the end."""
+        if names := [name for name, looks in self._in_a_row.items() if looks >= _TRAINED_LOOKS]:
+            self._warn("FrozenInSomeWorkers", f"the script has frozen {some_of(names)} in one worker, but others still "
+                       "train them; choose what to freeze by something that is the same in all workers")
 
 
 class Constraints:

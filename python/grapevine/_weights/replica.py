@@ -4,7 +4,7 @@ import contextlib
 import json
 import math
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import torch
@@ -19,7 +19,7 @@ from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .changes import Changes, Constraints, FirstEdit, Loads, Zeros
+from .changes import Changes, Constraints, FirstEdit, Freezes, Loads, Zeros
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
 from .tensors import check_local_buffers, slots, some_of
@@ -46,6 +46,7 @@ class Replica:
         self.loads = Loads([])
         self._first_edit: FirstEdit | None = None  # until the first step
         self._zeros = Zeros([], connection.warn, int)
+        self._freezes = Freezes([], connection.warn, int)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
         self._length = StepLength([])
@@ -101,10 +102,12 @@ class Replica:
         self._constraints = Constraints(trained, group, left, lambda: buffer.uses)
         self.loads = Loads(trained)
         self._zeros = Zeros(buffer.slots, self._connection.warn, left)
+        # With several optimisers, a script may freeze the parameters of each for the steps of the others.
+        self._freezes = Freezes(trained if len(self.optimizers) == 1 else [], self._connection.warn, left)
         sync = self._sync = WeightSync(
             buffer, options, group,
             lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}), length.take,
-            lambda: self._zeros.around_add() if self._connection.had_peers else contextlib.nullcontext())
+            lambda: self._around_add() if self._connection.had_peers else contextlib.nullcontext())
         sync.write()
         text = json.dumps({"tensors": buffer.describe(), **data, "every": math.ceil(min(sync.own_every or 0, 2**31))})
         model = Memory.make(len(text), text.encode())  # it may be too long for a message
@@ -112,6 +115,11 @@ class Replica:
         model.close()
         group.wait_for("buffer")
         self.began, self._first_edit = True, FirstEdit(trained, buffer.uses)
+
+    @contextlib.contextmanager
+    def _around_add(self) -> Iterator[None]:
+        with self._zeros.around_add(), self._freezes.around_add():
+            yield
 
     def receive(self, message: Message) -> None:
         """The sidecar has handed over the buffer."""
@@ -233,6 +241,7 @@ class Replica:
     def check_at_end(self) -> None:
         self.check()
         self._zeros.check()
+        self._freezes.check()
 
     def note_loss(self, loss: Any) -> None:
         # It is read later, when a CUDA graph may have reused the memory of its output.
