@@ -126,6 +126,12 @@ void ScriptStates::OnFrozen(const Message& message) {
   recent_.clear();  // they may leave out a tensor that has changed
 }
 
+void ScriptStates::OnSteps(int64_t steps) {
+  if (steps == 0 || std::exchange(stepped_, true)) return;
+  MutexLock lock(mutex_);
+  recent_.clear();
+}
+
 void ScriptStates::Stop() {
   stopped_ = true;
   for (const Saved& done : std::exchange(saves_, {})) done(absl::CancelledError(kStopped));

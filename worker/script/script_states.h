@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <map>
@@ -47,9 +48,12 @@ class ScriptStates {
   using Saved = std::function<void(absl::StatusOr<SavedState>)>;
   void Save(std::optional<std::vector<std::string>> stored, Saved done);
 
-  // These three only on the link's thread.
+  // These four only on the link's thread.
   void OnState(const Message& message);
   void OnFrozen(const Message& message);
+  // A state from before the script's first step is not reused after it: it lacks the optimiser's
+  // state, and whatever the script initialises from its first batch.
+  void OnSteps(int64_t steps);
   // Ends every Save, also later ones, with Cancelled.
   void Stop();
 
@@ -66,6 +70,7 @@ class ScriptStates {
 
   // Used only on the link's thread.
   std::deque<Saved> saves_;  // answered in turn
+  bool stepped_ = false;
   bool stopped_ = false;
 
   mutable Mutex mutex_;

@@ -391,6 +391,7 @@ json ScriptTrainer::Status() const {
 
 void ScriptTrainer::NoteWork(const json& body) {
   NoteBatches(CountIn(body, "skipped"), CountIn(body, "done"));
+  states_.OnSteps(CountIn(body, "steps"));
   unmerged_.count += CountIn(body, "steps");
   unmerged_.rate += NumberIn(body, "rate_sum").value_or(0);
   unmerged_.decay += NumberIn(body, "decay_sum").value_or(0);

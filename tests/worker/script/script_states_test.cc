@@ -46,6 +46,18 @@ TEST_F(ScriptStatesTest, JoinersShareAStateOnlyIfTheyLackTheSameTensors) {
   EXPECT_EQ(For({1, 2, 8}), 0u);
 }
 
+TEST_F(ScriptStatesTest, AStateFromBeforeTheFirstStepIsNotReusedAfterIt) {
+  For({});
+  Answer("0");
+  states_.OnSteps(0);
+  EXPECT_EQ(For({}), 1u);
+  states_.OnSteps(1);
+  EXPECT_EQ(For({}), 0u);
+  Answer("01");
+  states_.OnSteps(1);
+  EXPECT_EQ(For({}), 2u);
+}
+
 TEST_F(ScriptStatesTest, AStateIsNotReusedAfterAFrozenTensorHasChanged) {
   For({1, 2});
   Answer("3");
