@@ -454,7 +454,8 @@ class OwnCountsTest(LoopTest):
         for number, (line, warns) in enumerate({
                 "if epoch == 2: flip = False": True, "if epoch + 1 in [3, 9]: flip = False": True,
                 "if epoch == args.last: flip = False": True, "if epoch >= 2: flip = False": False,
-                "if epoch == 4 - args.last: flip = False": True,
+                "if epoch == 4 - args.last: flip = False": True, "epochs += 1": True, "epoch += 1": False,
+                "if epoch: epochs += 1": False, "epochs += 1\n    if epoch: epochs = 0": False,
                 "chief = grapevine.turn()\n    if chief and epoch == 2: flip = False": False,
                 "if epoch == 1: flip = False": False, "if epoch == 2: print()": False,
                 "if grapevine.turn() and epoch == 2: flip = False": False,
@@ -465,7 +466,7 @@ class OwnCountsTest(LoopTest):
                 warnings.simplefilter("ignore")
                 self.join()
                 runpy.run_path(str(file), {"grapevine": grapevine, "loader": self.loader, "step": self.optimizer.step,
-                                           "args": mock.Mock(last=2)})
+                                           "args": mock.Mock(last=2), "epochs": 0})
                 self.assertEqual(sidecar.warnings, warns * ["EpochSkipped"])
 
     def test_reading_the_source_neither_raises_nor_changes_what_locals_has_returned(self):

@@ -12,7 +12,7 @@ from .clock import Clock
 from .loop_checks import OrderCheck, check_counters
 from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
-from .source import epoch_tests, index_intervals, job_step_tests, last_index_tests, means_by_length
+from .source import epoch_counters, epoch_tests, index_intervals, job_step_tests, last_index_tests, means_by_length
 from .transfer import StateTransfer
 
 _LONG_WAIT = 0.5  # seconds; a shorter one may only be for news of the chief
@@ -55,13 +55,18 @@ class EpochLoop:
 
     def run(self, count: int) -> Iterator[int]:
         self.running = True
-        tests, last = epoch_tests(), self._batches.plan.before // max(self._batches.plan.batches, 1)
+        tests, counters = epoch_tests(), epoch_counters()
+        first = last = self._batches.plan.before // max(self._batches.plan.batches, 1)
         try:
             for number, epoch in enumerate(self._epochs(count)):
                 for each in sorted(each for each in tests if last < each < epoch):
                     self._connection.warn("EpochSkipped", f"the script tests for epoch {each} at {tests[each]}, but a "
                                           "worker has skipped that epoch or joined later; test with >= for a change "
                                           "that all workers need, and use turn() for what one worker does")
+                if counters and epoch > first + number:
+                    self._connection.warn("EpochSkipped", f"the script counts the epochs itself at {counters}, but a "
+                                          "worker has skipped some or joined later, so its number is too low; use the "
+                                          "number that grapevine.epochs() gives")
                 last = epoch
                 if number == 0:
                     self._begin(epoch)

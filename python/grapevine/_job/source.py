@@ -159,6 +159,18 @@ def schedules_by_counter() -> str:
                           if isinstance(each, ast.Assign) and any(map(is_schedule, ast.walk(each.value)))})
 
 
+@_on_error("")
+def epoch_counters() -> str:
+    """Such as `epoch_number += 1`, in each round of the loop."""
+    if (found := _running_loop()) is None:
+        return ""
+    frame, loop, _ = found
+    stores = [each.id for each in ast.walk(loop) if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Store)]
+    return _named(frame, {each.lineno for each in loop.body if isinstance(each, ast.AugAssign)
+                          and re.fullmatch(r"\w*epoch\w* \+= 1", ast.unparse(each))
+                          and stores.count(ast.unparse(each.target)) == 1})
+
+
 @_on_error(dict[int, str]())
 def epoch_tests() -> dict[int, str]:
     """Such as `if epoch == 5` or `if epoch in milestones`, by those epochs, unless only the chief comes to them."""
