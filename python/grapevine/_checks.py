@@ -36,7 +36,8 @@ def check_join(joined: bool, models: list[Any], optimizers: list[Any], carry: li
 
 def check_first_set(call: str, has_batches: bool) -> None:
     if has_batches:
-        raise Unsupported(f"{call}(): the job already has a training set; use a plain DataLoader for other datasets")
+        raise Unsupported(f"{call}(): the job already has a training set; use a plain DataLoader for other datasets, "
+                          "and choose the batch size before the first call")
 
 
 def check_loader(dataset: Any, batch_size: int, options: dict[str, Any]) -> None:
