@@ -51,6 +51,8 @@ class Standalone:
         self._models: list[torch.nn.Module] = []
         self._outer: OuterStep | None = None
         self._hooks: list[StepHooks] = []
+        self._schedulers: list[Any] = []
+        self._counts: list[list[int]] = []  # of the schedulers, at the first two steps
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
@@ -61,6 +63,7 @@ class Standalone:
             warnings.warn(f"a job would refuse this script: {error}", stacklevel=3)
         self.joined = True
         self._models, self._optimizers, self._options = models, optimizers, options
+        self._schedulers = [each for each in map(unwrap, carry) if checks.is_scheduler(each)]
         if options.outer is not None:
             self._hooks.append(StepHooks(optimizers, lambda _: None, lambda _: self._step_outer()))
 
@@ -135,7 +138,16 @@ class Standalone:
         if step > self._step == self._max_steps:
             warnings.warn("epochs(): outside a job, max_steps cannot end the loop over these batches; add "
                           "`if grapevine.status().step >= max_steps: break` to it", stacklevel=1)
+        if step > self._step and self._max_steps is not None and len(self._counts) < 2:
+            self._counts.append([each.last_epoch for each in self._schedulers])
+            self._check_start(step - 2)
         self._step = max(self._step, step)
+
+    def _check_start(self, start: int) -> None:
+        """Two steps show how fast each scheduler counts."""
+        for first, second in zip(self._counts[0], self._counts[-1], strict=True):
+            if second > first and (own := first // (second - first)) > start + 1:
+                print(f"grapevine: {checks.other_start(own, start)}", file=sys.stderr)
 
     def _is_over(self) -> bool:
         return self._max_steps is not None and self._step >= self._max_steps

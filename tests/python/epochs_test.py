@@ -1,6 +1,7 @@
 """Tests turn(), the step and the warnings of a loop over epochs exactly: outside a job, and against a fake sidecar."""
 
 import contextlib
+import io
 import itertools
 import pathlib
 import pickle
@@ -405,6 +406,18 @@ class StepTest(LoopTest):
     def test_wrong_arguments(self):
         self.assertRaisesRegex(ValueError, "max_steps must be at least 1, got 0", grapevine.epochs, 5, max_steps=0)
         self.assertRaisesRegex(TypeError, "accumulate must be an integer", grapevine.epochs, 5, accumulate=0.5)
+
+    def test_a_scheduler_that_resumes_ahead_of_the_loop_causes_a_warning_outside_a_job_too(self):
+        for done, calls, warns in (10, 1, False), (10, 2, False), (0, 1, False), (14, 1, True), (14, 2, True):
+            with self.subTest(done=done, calls=calls), self.alone(), contextlib.redirect_stderr(io.StringIO()) as said:
+                self.join(scheduler := lr_scheduler.StepLR(self.optimizer, 5))
+                scheduler.last_epoch = done * calls
+                for _ in grapevine.epochs(3, start=1, max_steps=25):
+                    for _ in self.loader:
+                        self.optimizer.step()
+                        scheduler.last_epoch += calls
+                grapevine.finish()
+                self.assertEqual(said.getvalue().split(",")[0], warns * "grapevine: a scheduler resumes at step 14")
 
 
 class OwnCountsTest(LoopTest):

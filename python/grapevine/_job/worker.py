@@ -211,10 +211,7 @@ class Worker:
 
     def _warn_of_other_start(self, of_scheduler: int, of_job: int) -> None:
         if self._step_is_used or self.batches.plan.before:
-            self.connection.warn("ResumedAtOtherStep", f"a scheduler resumes at step {of_scheduler}, but the epochs "
-                                 f"and batches that the script leaves out amount to step {of_job}, so the schedule "
-                                 "and the job end at different steps; leave out exactly the batches that the scheduler "
-                                 "has counted, or resume from the job's own checkpoint")
+            self.connection.warn("ResumedAtOtherStep", checks.other_start(of_scheduler, of_job))
 
     def steps(self, count: int, start: int) -> Iterator[int]:
         checks.check_steps(self._training_set is not None)
