@@ -455,6 +455,7 @@ class OwnCountsTest(LoopTest):
             "    beta = min(1, total / size)": True, "    epsilon = 0 and linear_schedule(1, 0, total)": True,
             "    mean = size / total": False, "    seconds = 2; speed = total / seconds": False,
             "    total = 7; beta = total / size": False, "    size += len(batch); share = size / 10": False,
+            "    speed = total / 1000; f'{speed}'": False, "    beta = total / size; f'{beta}'; 2 * beta": True,
             "    if total > 9: share = total / size; print(share)": False})
 
     def test_so_does_saving_or_evaluating_by_the_index_of_a_batch(self):

@@ -155,8 +155,8 @@ def schedules_by_counter() -> str:
         return (isinstance(node, ast.BinOp) and isinstance(node.op, ast.Div) and is_fixed(node.right)
                 and _has(node.left, counters))
 
-    return _named(frame, {each.lineno for each in nodes
-                          if isinstance(each, ast.Assign) and any(map(is_schedule, ast.walk(each.value)))})
+    return _named(frame, {each.lineno for each in nodes if isinstance(each, ast.Assign)
+                          and any(map(is_schedule, ast.walk(each.value))) and not _is_for_logs(each.targets[0], loop)})
 
 
 @_on_error("")
@@ -278,6 +278,15 @@ def _unless_for_logs(loop: ast.For) -> Iterator[ast.AST]:
             continue
         nodes += ast.iter_child_nodes(node)
         yield node
+
+
+def _is_for_logs(variable: ast.AST, loop: ast.For) -> bool:
+    """Whether the loop logs it, and reads it nowhere else."""
+    reads = {each for each in ast.walk(loop)
+             if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Load) and each.id == ast.unparse(variable)}
+    logs = (each for each in ast.walk(loop) if isinstance(each, ast.JoinedStr)
+            or isinstance(each, ast.Call) and _LOGGING.fullmatch(ast.unparse(each.func).rpartition(".")[2]))
+    return bool(reads) and reads <= {each for log in logs for each in ast.walk(log)}
 
 
 def _inside(block: ast.If) -> list[ast.AST]:
