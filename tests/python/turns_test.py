@@ -21,13 +21,14 @@ class Test(SidecarTest):
         self.model = torch.nn.Linear(1, 1)
         self.optimizer = torch.optim.SGD(self.model.parameters(), lr=1)
 
-    def train(self, end_epoch=lambda: None, begin_epoch=lambda epoch: None):
+    def train(self, end_epoch=lambda: None, begin_epoch=lambda epoch: None, on_batch=lambda epoch: None):
         """Five epochs of ten batches. Returns the learning rate of each step."""
         loader, rates = grapevine.loader(range(10)), []
         grapevine.join(self.model, self.optimizer)
         for epoch in grapevine.epochs(5):
             begin_epoch(epoch)
             for _ in loader:
+                on_batch(epoch)
                 rates.append(self.optimizer.param_groups[0]["lr"])
                 self.optimizer.step()
             end_epoch()
@@ -105,12 +106,13 @@ class Test(SidecarTest):
             self.assertEqual(found, expected)
 
     def test_a_new_worker_that_initialises_trained_weights_warns_and_does_not_report_that_as_an_edit(self):
-        for done, value, warns in ((0, 5, False), (12, 1.1, False), (12, 5, True)):
+        for done, value, place, warns in ((0, 5, "on_batch", False), (12, 1.1, "on_batch", False),
+                                          (12, 5, "begin_epoch", False), (12, 5, "on_batch", True)):
             torch.nn.init.ones_(self.model.weight)
             with (self.job(batches(done), end(50)[:1]) as sidecar, warnings.catch_warnings(),
                   mock.patch.object(sidecar, "send", wraps=sidecar.send) as send):
                 warnings.simplefilter("ignore")
-                self.train(begin_epoch=lambda _, value=value: torch.nn.init.constant_(self.model.weight, value))
+                self.train(**{place: lambda _, value=value: torch.nn.init.constant_(self.model.weight, value)})
             update = next(each.args[0] for each in send.call_args_list if each.args[0]["kind"] == "weights")
             self.assertEqual((sidecar.warnings, "step_length" not in update), (warns * ["InitializedAgain"], warns))
 

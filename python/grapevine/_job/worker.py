@@ -134,7 +134,6 @@ class Worker:
 
     def _on_load(self) -> None:
         self.recovery.note_healthy()
-        self.replica.note_load()
         if self._clock is not None:
             self._clock.loads += 1
 

@@ -201,16 +201,24 @@ class Constraints:
 
 
 class FirstEdit:
-    """Finds a script that sets the weights before its first step, as by an initialisation from its first batch."""
+    """Finds a script that sets the weights between its first batch and its first step, as to initialise them.
 
-    def __init__(self, trained: list[Slot], uses: int) -> None:
-        """Once they have the job's values. `uses`: see `SharedBuffer.uses`."""
-        self._samples, self._uses = {each: _sample(each) for each in trained}, uses
+    An earlier change does not count: the script may make it at the beginning of each epoch, as ReLoRA does.
+    """
 
-    def find(self, uses: int) -> list[str]:
+    def __init__(self, trained: list[Slot], uses: Callable[[], int]) -> None:
+        """`uses`: see `SharedBuffer.uses`."""
+        self._slots, self._uses, self._sampled_at = trained, uses, 0
+        self._samples: dict[Slot, torch.Tensor | None] = {}
+
+    def note_batch(self) -> None:
+        if not self._samples:
+            self._samples, self._sampled_at = {each: _sample(each) for each in self._slots}, self._uses()
+
+    def find(self) -> list[str]:
         """The names of those that it has set. Waits for a GPU."""
         return [slot.name for slot, first in self._samples.items()
-                if uses == self._uses and _differ(first, _sample(slot), _REPLACED)]
+                if self._uses() == self._sampled_at and _differ(first, _sample(slot), _REPLACED)]
 
 
 class Loads:

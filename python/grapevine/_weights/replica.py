@@ -114,7 +114,7 @@ class Replica:
         group.send({"kind": "model"}, [model.file, buffer.memory.file])
         model.close()
         group.wait_for("buffer")
-        self.began, self._first_edit = True, FirstEdit(trained, buffer.uses)
+        self.began, self._first_edit = True, FirstEdit(trained, lambda: buffer.uses)
 
     @contextlib.contextmanager
     def _around_add(self) -> Iterator[None]:
@@ -153,19 +153,17 @@ class Replica:
             for gradient in (each.grad for each in owned if each.grad is not None):  # which the script may accumulate
                 gradient.detach().zero_()
 
-    def note_load(self) -> None:
-        """The job has loaded a state into the model."""
-        self._first_edit = None
-
     def note_batch(self) -> None:
         """The script gets a batch."""
         self._unreported.note_batch(self.sync.buffer.uses)
+        if self._first_edit is not None:
+            self._first_edit.note_batch()
 
     def note_gradients(self, job_has_trained: Callable[[], bool]) -> None:
         """The weights are as an optimiser is about to use them."""
         self._constraints.compare()
         edit, self._first_edit = self._first_edit, None
-        if edit is not None and job_has_trained() and (names := edit.find(self.sync.buffer.uses)):
+        if edit is not None and job_has_trained() and (names := edit.find()):
             self._length.omit_next()  # the sidecar then judges the change as it judges steps
             self._connection.warn("InitializedAgain", f"a worker that started with trained weights has set "
                                   f"{some_of(names)} anew before its first step; initialise weights before training "
