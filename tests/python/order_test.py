@@ -125,6 +125,44 @@ class Test(unittest.TestCase):
                              [expected[3][2], expected[2], expected[6]])
             self.assertEqual([epoch(other, 1), epoch(other, 7)], [expected[1], epoch(one, 7)])
 
+    def test_so_do_those_whose_sampler_changes_only_in_some_epochs(self):
+        class Sometimes(Dictated):
+            def set_epoch(self, epoch):
+                self.epoch = epoch
+
+            def __iter__(self):
+                if self.epoch in shuffling:
+                    random.shuffle(self.batches)
+                yield from self.batches
+
+        for shuffling in (range(1, 9), (0, 3, 6), (2,), (7,)):
+            one, other = self.workers(lambda: Sometimes([[each] for each in range(10)], 10))
+            expected = [epoch(one, number) for number in range(9)]
+            self.assertEqual([epoch(other, 5), epoch(other, 4), epoch(other, 8)],
+                             [expected[5], expected[4], expected[8]], shuffling)
+
+    def test_a_sampler_that_depends_only_on_set_epoch_draws_one_batch_of_each_further_missed_epoch(self):
+        drawn = []
+
+        class ByEpoch(Sampler):
+            def set_epoch(self, epoch):
+                self.epoch = epoch
+
+            def __iter__(self):
+                return (drawn.append(self.epoch) or [each] for each in range(10))
+
+        ordered(ByEpoch()).batch(4, 0)
+        self.assertEqual(drawn, 10 * [0] + [1, 2, 3, 4])
+
+    def test_a_sampler_that_only_fills_a_cache_draws_two_of_the_epochs_that_were_missed(self):
+        class Caching(Drawing):
+            def __iter__(self):
+                self.count = 10
+                return super().__iter__()
+
+        Order(Caching(), 10, on_progress=(drawn := unittest.mock.Mock())).batch(50, 0)
+        self.assertEqual(drawn.call_count, 2)
+
     def test_a_sampler_without_a_state_draws_only_one_of_the_epochs_that_were_missed(self):
         Order(Drawing(), 10, on_progress=(drawn := unittest.mock.Mock())).batch(50, 0)
         self.assertEqual(drawn.call_count, 1)

@@ -105,7 +105,9 @@ class Order:
         """`length`: batches in an epoch; the sampler may have more, or no end. `first`: the script's first epoch."""
         self._first, self._on_progress, self._warn = first, on_progress, warn
         self._is_custom = not all(type(each).__module__.startswith(_STATELESS) for each in _parts(sampler))
-        self._may_have_state = self._is_custom
+        self._may_have_state, self._has_state = self._is_custom, False
+        # With this, it may change its state in some epochs only.
+        self._knows_epoch = self._is_custom and any(hasattr(each, "set_epoch") for each in _parts(sampler))
         self.seed = seed_of(sampler)  # workers that join later get the first one's
         self.offset = 0  # of this rank's seed, where a script gives its ranks different batches that way
         self._sampler, self._length, self._is_whole = sampler, length, known_length(sampler) == length
@@ -132,7 +134,8 @@ class Order:
 
     def note_carry(self, carry: list[Any]) -> None:
         """A sampler among these gets its state from another worker."""
-        self._may_have_state &= not any(part is each for part in _parts(self._sampler) for each in carry)
+        if any(part is each for part in _parts(self._sampler) for each in carry):
+            self._may_have_state = self._knows_epoch = False
 
     def _finish(self) -> None:
         for each in self._epochs.values():
@@ -148,10 +151,18 @@ class Order:
     def _pass_through(self, epochs: range) -> None:
         """Those that have passed without this worker. A sampler may keep a state, as by shuffling a list in place."""
         for epoch in epochs:
-            if not self._may_have_state:
+            if not (self._may_have_state or self._knows_epoch):
                 return
-            before = [state_of(each) for each in _parts(self._sampler)]
+            before, is_first = self._state(), not self._epochs  # in which it may only fill a cache
             self._begin(epoch)
-            self._finish()
-            self._may_have_state = before != [state_of(each) for each in _parts(self._sampler)]
+            self._epochs[epoch].draw(1)
+            if self._may_have_state or before != self._state():
+                self._finish()
+                self._may_have_state = self._has_state or before != self._state()
+                self._has_state = self._may_have_state and not is_first
+            else:
+                del self._epochs[epoch]
             self._on_progress()
+
+    def _state(self) -> list[Any]:
+        return [state_of(each) for each in _parts(self._sampler)]
