@@ -1,5 +1,6 @@
 """Tests how learning rates grow with the number of workers."""
 
+import itertools
 import unittest
 
 import torch
@@ -15,8 +16,9 @@ class RatesTest(unittest.TestCase):
         self.workers = 4
 
     def hooks(self, factor):
-        self.counted = []
-        return StepHooks([self.optimizer], lambda _: None, self.counted.append, factor)
+        self.counted, self.warned = [], set()
+        return StepHooks([self.optimizer], lambda _: None, self.counted.append, factor,
+                         warn=lambda reason, _: self.warned.add(reason))
 
     def steps(self, count):
         """How many times as far as by itself the optimizer goes in each."""
@@ -45,6 +47,34 @@ class RatesTest(unittest.TestCase):
             self.optimizer.step(lambda: 1 / 0)
         hooks.forget_failed_steps()
         self.assertAlmostEqual(self.steps(1)[0], 4)
+
+    def test_a_closure_sees_and_sets_the_scripts_own_rate(self):
+        class Twice(torch.optim.SGD):
+            def step(self, closure):
+                closure()
+                super().step(closure)
+
+        def halve():
+            self.optimizer.param_groups[0]["lr"] *= 0.5
+            self.seen.append(float(self.optimizer.param_groups[0]["lr"]))
+
+        for (kind, seen), number, factor in itertools.product(((torch.optim.SGD, [0.25]), (Twice, [0.25, 0.125])),
+                                                              (float, torch.tensor), (0, 1, 4)):
+            self.optimizer, self.seen, before = kind([self.weight], lr=number(0.5)), [], self.weight.item()
+            self.hooks(lambda factor=factor: factor)
+            self.optimizer.step(halve)
+            self.assertEqual((self.seen, self.optimizer.param_groups[0]["lr"], self.warned), (seen, seen[-1], set()))
+            self.assertEqual(self.weight.item() - before, factor * seen[-1])
+
+    def test_a_rate_that_a_hook_sets_in_the_step_is_that_of_the_next_step_and_causes_a_warning(self):
+        for change, moved in ((lambda rate: rate / 2, 2 + 1 + 0.5), (lambda _: 0.125, 2 + 0.125 + 0.125)):
+            self.setUp()
+            self.optimizer.register_step_post_hook(
+                lambda own, *_, change=change: own.param_groups[0].update(lr=change(own.param_groups[0]["lr"])))
+            self.hooks(lambda: 4)
+            for _ in range(3):
+                self.optimizer.step()
+            self.assertEqual((self.weight.item(), self.warned), (moved, {"RateSetByOptimizer"}))
 
     def test_the_step_of_a_base_class_or_of_an_inner_optimizer_counts_and_is_scaled_once(self):
         class Derived(torch.optim.SGD):

@@ -101,18 +101,25 @@ def never_compiled(function: _Function) -> _Function:
 
 
 def around_step(optimizer: Any, before: Callable[[], None], after: Callable[[], None],
-                with_gradients: Callable[[], None]) -> None:
+                with_gradients: Callable[[], None], before_closure: Callable[[], None],
+                after_closure: Callable[[], None]) -> None:
     """Calls these in each `optimizer.step()` until the job ends, also for a wrapper that has no hooks.
 
     `with_gradients` comes before `before`, or after each call of the closure if the step has one.
     """
-    after_closure = never_compiled(with_gradients)
+    enter_closure: Callable[[], None] = never_compiled(lambda: before_closure())
+
+    @never_compiled
+    def leave_closure() -> None:
+        with_gradients()
+        after_closure()
 
     def followed(closure: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(closure)
         def call(*args: Any, **kwargs: Any) -> Any:
+            enter_closure()
             loss = closure(*args, **kwargs)
-            after_closure()
+            leave_closure()
             return loss
 
         return call

@@ -82,7 +82,8 @@ class Worker:
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
         self._hooks = StepHooks(optimizers, self._before_step, self._after_step,
-                                lambda: 0.0 if self.batches.extra else self.replica.rate_factor, self._with_gradients)
+                                lambda: 0.0 if self.batches.extra else self.replica.rate_factor, self._with_gradients,
+                                self.connection.warn)
         self._hooks.watch_others(models, OtherOptimizers(self.connection, self.batches).note_step)
 
     def _with_gradients(self) -> None:

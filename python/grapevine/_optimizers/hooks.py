@@ -2,6 +2,7 @@
 
 import functools
 from collections.abc import Callable
+from numbers import Real
 from typing import Any
 
 import torch
@@ -27,22 +28,26 @@ def is_capturing() -> bool:
 class StepHooks:
     """A step of an inner optimiser or of a base class is part of the step that calls it.
 
-    The learning rates are multiplied during the step only, so schedulers and the script see their own.
+    The learning rates are multiplied during the step only, and not in its closure, where Lightning runs
+    `training_step`. So schedulers and the script see and set their own.
     """
 
     def __init__(self, optimizers: list[Any], before: Callable[[Any], None], after: Callable[[Any], None],
-                 factor: Callable[[], float] = lambda: 1.0, with_gradients: Callable[[], None] = lambda: None) -> None:
+                 factor: Callable[[], float] = lambda: 1.0, with_gradients: Callable[[], None] = lambda: None,
+                 warn: Callable[[str, str], None] = lambda *_: None) -> None:
         """`before` and `after` get one of `optimizers`. `with_gradients`: see `around_step`."""
-        self._before, self._after, self._factor = before, after, factor
+        self._before, self._after, self._factor, self._warn = before, after, factor, warn
         self._depth = dict.fromkeys(map(id, optimizers), 0)  # calls of step() that have not returned
-        self._rates: dict[int, list[tuple[dict[str, Any], Any]]] = {}  # by optimiser: each scaled group, and its rate
+        # By optimiser: each scaled group, its own rate, and the factor.
+        self._rates: dict[int, list[tuple[dict[str, Any], Any, float]]] = {}
         self._known = {id(each): each for each in optimizers}
         for optimizer in optimizers:
             inner = {id(each): each for each in inner_optimizers(optimizer) if id(each) not in self._known}
             self._known |= inner
             for each in (optimizer, *inner.values()):
                 around_step(each, functools.partial(self._enter, optimizer), functools.partial(self._leave, optimizer),
-                            with_gradients)
+                            with_gradients, functools.partial(self._unscale, id(optimizer)),
+                            functools.partial(self._scale, optimizer))
 
     def watch_others(self, models: list[torch.nn.Module], on_step: Callable[[Any], None]) -> None:
         """From now on, any other optimiser that updates these models raises. `on_step` gets the remaining ones."""
@@ -69,11 +74,8 @@ class StepHooks:
         key = id(optimizer)
         if not self._depth[key]:
             self._before(optimizer)
-            if (factor := self._factor()) != 1:
-                self._rates[key] = [(each, each["lr"]) for each in optimizer.param_groups if each.get("lr") is not None]
-                for group, rate in self._rates[key]:
-                    group["lr"] = rate * factor
         self._depth[key] += 1
+        self._scale(optimizer)
 
     def _leave(self, optimizer: Any) -> None:
         key = id(optimizer)
@@ -84,5 +86,22 @@ class StepHooks:
 
     def _end(self, key: int) -> None:
         self._depth[key] = 0
-        for group, rate in self._rates.pop(key, ()):
-            group["lr"] = rate
+        self._unscale(key)
+
+    def _scale(self, optimizer: Any) -> None:
+        key = id(optimizer)
+        if self._depth[key] and key not in self._rates and (factor := self._factor()) != 1:
+            groups = [each for each in optimizer.param_groups if each.get("lr") is not None]
+            self._rates[key] = [(each, each["lr"], factor) for each in groups]
+            for group, rate, _ in self._rates[key]:
+                group["lr"] = rate * factor
+
+    def _unscale(self, key: int) -> None:
+        """A rate that was set meanwhile may come from the scaled one, so the next step must not multiply it again."""
+        for group, rate, factor in self._rates.pop(key, ()):
+            now, group["lr"] = group.get("lr"), rate
+            if factor and isinstance(now, Real) and isinstance(rate, Real) and now != rate * factor:
+                group["lr"] = now / factor
+                self._warn("RateSetByOptimizer", "the optimizer or one of its hooks sets the learning rate inside of "
+                           "step(), so that rate may lack the factor for the number of workers, and follows only this "
+                           "worker's steps; if that matters, set it with a scheduler outside of step()")
