@@ -179,6 +179,18 @@ class Test(SidecarTest):
         with self.job(batches(0, 45, 65), end(80)):
             self.assertEqual(self.fit(max_epochs=4, check_val_every_n_epoch=2).validated, [(1, 40), (3, 80)])
 
+    def test_a_callback_may_read_and_change_the_interval(self):
+        halves = callbacks.LambdaCallback(
+            on_train_epoch_end=lambda trainer, _: setattr(trainer, "val_check_batch", trainer.val_check_batch // 2))
+        with self.job(batches(0, 11, 22, 33, 34), end(40)):
+            self.assertEqual(self.fit(others=[halves]).validated, [(0, 20), (1, 30), (1, 40)])
+
+    def test_a_new_chief_validates_if_a_callback_has_switched_that_on(self):
+        enables = callbacks.LambdaCallback(on_train_batch_start=lambda trainer, *_: (
+            trainer.global_step < 5 and setattr(trainer, "limit_val_batches", 1.0)))
+        with self.job(batches(0, 7, 12, chief=False), batches(16, 23), end(40)):
+            self.assertEqual(self.fit(others=[enables], limit_val_batches=0).validated, [(0, 20), (1, 40)])
+
     def test_an_interval_may_run_across_epochs(self):
         with self.job(batches(0, 16, 22, 31), end(40)):
             module = self.fit(val_check_interval=15, check_val_every_n_epoch=None)

@@ -116,6 +116,10 @@ class FitLoop:
     def stops_early(self) -> bool:
         return bool(self._trainer.should_stop and self._fit._can_stop_early)
 
+    def around_validation_check(self, handle: Callable[[Callable[[], bool]], bool]) -> None:
+        """`handle` gets each call in which Lightning decides whether to validate now."""
+        intercept_hook(self._batches, "_should_check_val_fx", handle)
+
     def validate_if_due(self) -> None:
         if self._batches._should_check_val_fx(self._fit._data_fetcher):
             self._trainer.validating = True

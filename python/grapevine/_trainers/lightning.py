@@ -9,6 +9,7 @@ from typing import Any
 import torch
 
 from .._checks import known_length, only_numbers
+from .._compat import changed
 from .._compat import lightning as compat
 from .._compat.lightning import pl
 from .._compat.shards import fsdp1
@@ -67,7 +68,7 @@ class Fit(pl.Callback):
                  evaluate: Callable[[], Any] | None) -> None:
         module = trainer.lightning_module
         self._trainer, self._module, self._evaluate, self._fit = trainer, module, evaluate, compat.FitLoop(trainer)
-        self._automatic, self._val_batches = module.automatic_optimization, trainer.val_check_batch
+        self._automatic, self._validation_is_due = module.automatic_optimization, False
         start = trainer.global_step if self._automatic else self._fit.batches_done()
         self._own = self._begun = self._validated = start  # this worker's steps; the numbers for the next logs
         self._optimizer_steps = self._global_step = trainer.global_step  # this worker's; as it was last set
@@ -85,6 +86,7 @@ class Fit(pl.Callback):
                                  settings, {"schedulers": self._schedulers, "averages": self._averages})
         self._schedulers.begin(loop)
         self._fit.restart(loop.steps.batches)
+        self._fit.around_validation_check(self._validates)
         loop.begin_epoch()
         self._chief = _Chief(loop, trainer)
         self._hooks = BatchHooks(trainer, loop.worker.connection.warn)
@@ -104,7 +106,7 @@ class Fit(pl.Callback):
             if loop.interrupted or not self._averages.is_in_added_epoch():
                 raise StopIteration  # the job has ended before the Trainer's last epoch
             # The Trainer counts this epoch as one step, without which it would save no checkpoint of it.
-            self._estimating, self._validated, self._trainer.val_check_batch = True, loop.step + 1, self._val_batches
+            self._estimating, self._validated = True, loop.step + 1
             return
         self._chief.publish()
         self._schedulers.update(loop.step)
@@ -124,7 +126,7 @@ class Fit(pl.Callback):
         self._chief.check_role()
         self._chief.find_plateaus()
         self._schedulers.begin_batch()
-        self._request_validation(False)
+        self._validation_is_due = False
         # For callbacks that log before a step. They make up for an interval that ended in another worker's step.
         before, self._begun = self._begun, max(self._chief.step, self._loop.epoch_start) + 1
         self._fit.set_logger_step((last_multiple(self._begun, self._trainer.log_every_n_steps, before)
@@ -166,7 +168,7 @@ class Fit(pl.Callback):
         self._called = max(self._called, step)
         self._ended = last or loop.over or step == (epoch + 1) * steps.per_epoch
         self._fit.set_position(epoch, self._position(step, epoch), self._ended)
-        self._request_validation(due := chief.due(self._last_validation(step)))
+        due = self._validation_is_due = chief.due(self._last_validation(step))
         self._validated = self._last_validation(step) if due else step
         self._set_step(step, last_multiple(step, trainer.log_every_n_steps, before) or step, saves)
         self._averages.follow_steps()
@@ -204,7 +206,7 @@ class Fit(pl.Callback):
 
     def _last_validation(self, step: int) -> int:
         """The last step, up to `step`, at which `val_check_interval` was over."""
-        steps, every = self._loop.steps, self._val_batches
+        steps, every = self._loop.steps, self._trainer.val_check_batch
         if not isinstance(every, int):
             return 0
         batches = steps.batches_for(step)
@@ -213,9 +215,12 @@ class Fit(pl.Callback):
         first = max(batches - every, 0) // steps.batches * steps.batches  # of the last epoch that has a validation
         return steps.made_by(first + last_multiple(min(batches - first, steps.batches), every) + steps.accumulated - 1)
 
-    def _request_validation(self, due: bool) -> None:
-        if isinstance(self._val_batches, int):
-            self._trainer.val_check_batch = 1 if due else NEVER
+    def _validates(self, check: Callable[[], bool]) -> bool:
+        """Lightning's `check` would miss an interval that has ended in another worker's step."""
+        if self._estimating or not isinstance(self._trainer.val_check_batch, int):
+            return check()
+        with changed(self._trainer, val_check_batch=1 if self._validation_is_due else NEVER):
+            return check()
 
     def _set_step(self, step: int, logged: int, saves: Iterable[int] = ()) -> None:
         """`saves`: intervals of `global_step`, which stops at a multiple that it would pass."""
@@ -320,6 +325,8 @@ class _Chief(Chief):
         trainer, module, starts = self._trainer, self._trainer.lightning_module, self.active is None
         compat.set_rank(trainer, ranks().rank + (not active))
         compat.enable_monitors(trainer, self._monitors, active, self._warn_of_metric)
+        if self.active or trainer.limit_val_batches:  # the script may have set it
+            self._limit = trainer.limit_val_batches
         trainer.limit_val_batches = self._limit if active else 0
         for config, frequency in self._plateaus:
             config.frequency = frequency if active else NEVER
