@@ -191,6 +191,26 @@ class Test(SidecarTest):
         with self.job(batches(0, 7, 12, chief=False), batches(16, 23), end(40)):
             self.assertEqual(self.fit(others=[enables], limit_val_batches=0).validated, [(0, 20), (1, 40)])
 
+    def test_a_rate_that_depends_on_this_workers_steps_causes_a_warning(self):
+        class Multiplies(Module):
+            def on_before_optimizer_step(self, optimizer):
+                optimizer.param_groups[0]["lr"] *= 0.99
+
+        class AtOneStep(Module):
+            def training_step(self, batch, index):
+                if self.global_step == 10:
+                    self.optimizers().param_groups[0]["lr"] = 0.1
+                return super().training_step(batch, index)
+
+        class Computes(Module):
+            def on_before_optimizer_step(self, optimizer):
+                optimizer.param_groups[0]["lr"] = 0.99**self.global_step
+
+        for kind, warns in ((Multiplies, True), (AtOneStep, True), (Computes, False)):
+            with self.subTest(kind), self.job(batches(0, 11, 33), end(40)) as sidecar:
+                self.fit(kind())
+            self.assertEqual(sidecar.warnings, warns * ["RateFromOwnSteps"], kind)
+
     def test_an_interval_may_run_across_epochs(self):
         with self.job(batches(0, 16, 22, 31), end(40)):
             module = self.fit(val_check_interval=15, check_val_every_n_epoch=None)

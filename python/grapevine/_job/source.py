@@ -1,4 +1,4 @@
-"""Finds expressions in and after the script's `for` statement that is asking for its next element.
+"""Finds expressions in and after the script's `for` statement that is asking for its next element, or in a hook.
 
 They only justify a warning. Their places are given as FILE:LINE, or as "" if there is none or no source.
 """
@@ -10,6 +10,7 @@ import linecache
 import numbers
 import os
 import re
+import textwrap
 import traceback
 from collections.abc import Callable, Iterator
 from types import FrameType
@@ -194,6 +195,22 @@ def epoch_tests() -> dict[int, str]:
                 if type(each) is int:
                     places[each - offset] = _named(frame, {test.lineno})
     return places
+
+
+@_on_error("")
+def rates_by_own_steps(hook: Callable[..., object]) -> str:
+    """Such as `group["lr"] *= 0.99`, or `group["lr"] = 0.01` under `if self.global_step == k`, in this function."""
+    lines, first = inspect.getsourcelines(hook := inspect.unwrap(hook))
+    nodes = list(ast.walk(ast.parse(textwrap.dedent("".join(lines)))))
+    once = {each for block in nodes if isinstance(block, ast.If)
+            and re.search(r"global_step (==|in) (?!0)", ast.unparse(block.test)) for each in _inside(block)}
+
+    def matches(statement: ast.stmt) -> bool:
+        found = re.fullmatch(r"(\S+\['lr'\]) (\S?)= (.*)", ast.unparse(statement))
+        return found is not None and bool(found[2] or found[1] in found[3] or statement in once)
+
+    return ", ".join(f"{os.path.basename(inspect.getfile(hook))}:{first + each.lineno - 1}"
+                     for each in nodes if isinstance(each, (ast.Assign, ast.AugAssign)) and matches(each))
 
 
 def _value(node: ast.AST, frame: FrameType) -> object:

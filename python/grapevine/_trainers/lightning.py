@@ -17,6 +17,7 @@ from .._data.loader import IterableLoader, lease_in_place
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
 from .._job.settings import Values
+from .._job.source import rates_by_own_steps
 from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._sidecar.ranks import ranks, several_hosts
 from .._types import Options, Unsupported
@@ -90,6 +91,8 @@ class Fit(pl.Callback):
         loop.begin_epoch()
         self._chief = _Chief(loop, trainer)
         self._hooks = BatchHooks(trainer, loop.worker.connection.warn)
+        in_step = module.training_step, module.on_before_optimizer_step, module.optimizer_step
+        self._own_rates = ", ".join(filter(None, map(rates_by_own_steps, in_step)))  # places that are yet to be named
         self._called = loop.step  # the last step for which the script's on_train_batch_end has run
         self._chief.update()
 
@@ -142,6 +145,11 @@ class Fit(pl.Callback):
         if self._estimating:
             return
         self._hooks.note_batch(outputs, batch)
+        if self._own_rates and (connection := self._loop.worker.connection).had_peers:
+            connection.warn("RateFromOwnSteps", f"the script changes the learning rate at {self._own_rates}, but that "
+                            "code runs only in this worker's steps; use a scheduler, or compute the rate from "
+                            "global_step alone")
+            self._own_rates = ""
         if isinstance(outputs, dict) and isinstance(outputs.get("loss"), torch.Tensor):
             self._loop.worker.log(outputs["loss"] * self._loop.steps.accumulated)
         if (made := trainer.global_step - self._global_step) or not self._automatic:  # else gradients accumulate
