@@ -8,6 +8,7 @@ import torch
 from .._compat import shards
 from .._compat.torch import keeps_statistics
 from .._sidecar.group import Group
+from .limits import Limits
 from .tensors import Slot, some_of
 
 _ELEMENTS = 1021  # of each tensor; a prime, so that they are in different columns
@@ -165,11 +166,13 @@ class Constraints:
     All ranks call each method.
     """
 
-    def __init__(self, trained: list[Slot], group: Group, left: Callable[[], int], uses: Callable[[], int]) -> None:
+    def __init__(self, trained: list[Slot], group: Group, left: Callable[[], int], uses: Callable[[], int],
+                 limits: Limits) -> None:
         """`left`: see `_Looks`. `uses`: see `SharedBuffer.uses`."""
         self._slots, self._group, self._looks, self._uses = trained, group, _Looks(left), uses
         self._samples: list[torch.Tensor | None] | None = None
         self._sampled_at, self._at_batch = 0, False
+        self._limits, self._has_new_limit = limits, False
         self._watches = False  # in this iteration
         self._clean = 0  # watched iterations since the last one with such a change
         self._overwritten = 0  # watched iterations in a row after which the script has set the weights
@@ -180,7 +183,8 @@ class Constraints:
 
     def begin_iteration(self) -> None:
         """At its first step."""
-        self._watches = self._looks.is_due() or 0 < self._clean <= _CLEAN_LOOKS
+        self._watches = self._looks.is_due() or 0 < self._clean <= _CLEAN_LOOKS or self._has_new_limit
+        self._has_new_limit = False
         self._clean += self._watches
 
     def sample(self, at_batch: bool) -> None:
@@ -193,11 +197,16 @@ class Constraints:
         samples, self._samples = self._samples, None
         if samples is None or self._sampled_at != self._uses():
             return
-        changed = not self._group.meet(all(map(_are_equal, samples, map(_sample, self._slots))))
+        changes = [None if old is None or new is None or _are_equal(old, new) else (old, new)
+                   for old, new in zip(samples, map(_sample, self._slots), strict=True)]
+        changed = not self._group.meet(not any(changes))
         if self._at_batch:
             self._overwritten = self._overwritten + 1 if changed else 0
-        elif changed:
+            return
+        new_limits = sum(map(self._limits.note_look, self._slots, changes))
+        if changed:
             self._clean = 0
+            self._has_new_limit |= not self._group.meet(not new_limits)
 
 
 class FirstEdit:

@@ -20,6 +20,7 @@ from .._sidecar.protocol import Memory, Message
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
 from .changes import Changes, Constraints, FirstEdit, Freezes, Loads, Zeros
+from .limits import Limits
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
 from .tensors import check_local_buffers, slots, some_of
@@ -42,7 +43,9 @@ class Replica:
         self._sync: WeightSync | None = None
         self._unreported = UnreportedSteps([], connection.warn)
         self._changes = Changes([], [], connection.warn)
-        self._constraints = Constraints([], connection.group, int, int)
+        self.limits = Limits()
+        self._in_step = False  # so the script's own constraint follows an exchange
+        self._constraints = Constraints([], connection.group, int, int, self.limits)
         self.loads = Loads([])
         self._first_edit: FirstEdit | None = None  # until the first step
         self._zeros = Zeros([], connection.warn, int)
@@ -99,7 +102,7 @@ class Replica:
         self._changes = Changes(frozen, buffer.slots, self._connection.warn)
         in_optimizers = {id(each) for some in map(parameters, self.optimizers) for each in some}
         trained = [each for each in buffer.slots if id(each.full()) in in_optimizers]
-        self._constraints = Constraints(trained, group, left, lambda: buffer.uses)
+        self._constraints = Constraints(trained, group, left, lambda: buffer.uses, self.limits)
         self.loads = Loads(trained)
         self._zeros = Zeros(buffer.slots, self._connection.warn, left)
         # With several optimisers, a script may freeze the parameters of each for the steps of the others.
@@ -114,11 +117,13 @@ class Replica:
         group.send({"kind": "model"}, [model.file, buffer.memory.file])
         model.close()
         group.wait_for("buffer")
+        self.limits.begin(trained)
         self.began, self._first_edit = True, FirstEdit(trained, lambda: buffer.uses)
 
     @contextlib.contextmanager
     def _around_add(self) -> Iterator[None]:
-        with self._zeros.around_add(), self._freezes.around_add():
+        limits = contextlib.nullcontext() if self._in_step else self.limits.around_add()
+        with limits, self._zeros.around_add(), self._freezes.around_add():
             yield
 
     def receive(self, message: Message) -> None:
@@ -205,11 +210,13 @@ class Replica:
         if is_first and self._connection.had_peers:
             self._constraints.begin_iteration()
         with self._connection.uninterrupted:
+            self._in_step = True
             self.sync.note_step()
             if not self._constraints.possible:
                 self.sync.exchange()
             elif is_first:  # a constraint may follow any step of the iteration, and has to apply to the changes too
                 self.sync.add_arrived()
+            self._in_step = False
         self._constraints.sample(at_batch=False)
 
     def end_iteration(self) -> None:
@@ -217,6 +224,7 @@ class Replica:
         if self.steps != self._ended_at:
             self._ended_at = self.steps
             self._constraints.compare()
+            self.limits.end_iteration()
             with self._connection.uninterrupted:
                 self.sync.exchange(may_add=False)
             self._constraints.sample(at_batch=True)
