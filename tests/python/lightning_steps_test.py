@@ -129,8 +129,8 @@ class Test(SidecarTest):
                 "max_epochs": 2, "accelerator": "cpu", "logger": loggers.CSVLogger("."), "num_sanity_val_steps": 0,
                 "enable_model_summary": False, "callbacks": [self.kept, *others, grapevine.lightning.GossipCallback()],
                 **options})
-            self.trainer.fit(self.module, torch.utils.data.DataLoader(data), torch.utils.data.DataLoader([0]),
-                             ckpt_path=resume)
+            loader = None if data is None else torch.utils.data.DataLoader(data)
+            self.trainer.fit(self.module, loader, torch.utils.data.DataLoader([0]), ckpt_path=resume)
         return self.module
 
     def scheduled(self):
@@ -210,6 +210,17 @@ class Test(SidecarTest):
             with self.subTest(kind), self.job(batches(0, 11, 33), end(40)) as sidecar:
                 self.fit(kind())
             self.assertEqual(sidecar.warnings, warns * ["RateFromOwnSteps"], kind)
+
+    def test_a_reloaded_loader_of_another_length_causes_a_warning_and_each_epoch_is_still_validated(self):
+        class Reloading(Module):
+            def train_dataloader(self):
+                return torch.utils.data.DataLoader(range(length if self.current_epoch else 20))
+
+        for length in (20, 30, 12):
+            with self.job(batches(*range(60)), end(60)) as sidecar:
+                module = self.fit(Reloading(), data=None, max_epochs=3, reload_dataloaders_every_n_epochs=1)
+            self.assertEqual(module.validated, [(0, 20), (1, 40), (2, 60)], length)
+            self.assertEqual(sidecar.warnings, (length != 20) * ["DatasetResized"])
 
     def test_an_interval_may_run_across_epochs(self):
         with self.job(batches(0, 16, 22, 31), end(40)):

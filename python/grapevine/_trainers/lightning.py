@@ -76,6 +76,7 @@ class Fit(pl.Callback):
         self._last = self._ended = self._finished = False  # of the batch, the epoch and the job
         self._estimating = False  # BatchNorm's statistics, in an epoch that a callback has added after the job's last
         self._loader = loader = self._longest_loader()
+        self._resized = False  # a reloaded one has had another length
         # Lightning's own handler would end the ranks at different steps, and all workers at Slurm's time limit.
         if trainer.world_size > 1 or "SLURM_JOB_ID" in os.environ:
             connect().ending.handle_sigterm()
@@ -116,6 +117,11 @@ class Fit(pl.Callback):
         if (loader := self._longest_loader()) is not self._loader:  # reload_dataloaders_every_n_epochs
             self._loader = loader
             lease_in_place(loop.worker.batches, loader)
+        if (length := self._trainer.num_training_batches) not in (loop.steps.batches, math.inf) and not self._resized:
+            self._resized = True
+            loop.worker.connection.warn("DatasetResized", f"the reloaded training loader has {length} batches, but "
+                                        f"each epoch of the job has {loop.steps.batches}, as its first one had; some "
+                                        "samples will be repeated or skipped")
         loop.begin_epoch()
         self._ended, step = False, max(self._chief.step, loop.epoch_start)
         self._set_step(step, step + 1)
@@ -217,6 +223,9 @@ class Fit(pl.Callback):
         steps, every = self._loop.steps, self._trainer.val_check_batch
         if not isinstance(every, int):
             return 0
+        share, length = self._trainer.val_check_interval, self._trainer.num_training_batches
+        if isinstance(share, float) and length != math.inf and every == max(1, int(share * length)):
+            every = max(1, int(share * steps.batches))  # a reloaded loader may have another length than an epoch
         batches = steps.batches_for(step)
         if self._trainer.check_val_every_n_epoch is None:  # the interval runs across epochs
             return steps.made_by(last_multiple(batches, every) + steps.accumulated - 1)
