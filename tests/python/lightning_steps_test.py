@@ -205,6 +205,7 @@ class Test(SidecarTest):
         class Computes(Module):
             def on_before_optimizer_step(self, optimizer):
                 optimizer.param_groups[0]["lr"] = 0.99**self.global_step
+                optimizer.param_groups[0]["lr"] *= 0.5
 
         for kind, warns in ((Multiplies, True), (AtOneStep, True), (Computes, False)):
             with self.subTest(kind), self.job(batches(0, 11, 33), end(40)) as sidecar:

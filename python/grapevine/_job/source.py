@@ -204,13 +204,15 @@ def rates_by_own_steps(hook: Callable[..., object]) -> str:
     nodes = list(ast.walk(ast.parse(textwrap.dedent("".join(lines)))))
     once = {each for block in nodes if isinstance(block, ast.If)
             and re.search(r"global_step (==|in) (?!0)", ast.unparse(block.test)) for each in _inside(block)}
-
-    def matches(statement: ast.stmt) -> bool:
-        found = re.fullmatch(r"(\S+\['lr'\]) (\S?)= (.*)", ast.unparse(statement))
-        return found is not None and bool(found[2] or found[1] in found[3] or statement in once)
-
-    return ", ".join(f"{os.path.basename(inspect.getfile(hook))}:{first + each.lineno - 1}"
-                     for each in nodes if isinstance(each, (ast.Assign, ast.AugAssign)) and matches(each))
+    computed, places = set[str](), []
+    for each in sorted((each for each in nodes if isinstance(each, ast.stmt)), key=lambda each: each.lineno):
+        if found := re.fullmatch(r"(\S+\['lr'\]) (\S?)= (.*)", ast.unparse(each)):
+            rate, operator, value = found.groups()
+            if each in once or (operator or rate in value) and rate not in computed:
+                places.append(f"{os.path.basename(inspect.getfile(hook))}:{first + each.lineno - 1}")
+            else:
+                computed.add(rate)
+    return ", ".join(places)
 
 
 def _value(node: ast.AST, frame: FrameType) -> object:
