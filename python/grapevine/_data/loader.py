@@ -99,7 +99,7 @@ def _sampled(assigned: Batches, loader: Any, batches: Callable[[], Iterator[Any]
 
     def available() -> Iterator[Any]:
         if _size(loader) != size:
-            _warn_of_new_size(assigned)
+            warn_of_new_size(assigned)
         with contextlib.ExitStack() as beginning:  # until the first batch: accelerate's loaders only begin for that
             # Batches are counted in the order in which they were assigned.
             order = {"in_order": True} if hasattr(loader, "in_order") else {}
@@ -120,7 +120,7 @@ def _size(loader: Any) -> tuple[int | None, int | None]:
     return known_length(loader.dataset), known_length(loader.batch_sampler)
 
 
-def _warn_of_new_size(assigned: Batches) -> None:
+def warn_of_new_size(assigned: Batches) -> None:
     assigned.warn("DatasetResized", "the size of the training set has changed, but the job keeps the size of an epoch "
                   "with which it began; some samples are repeated or left out")
 
@@ -313,7 +313,7 @@ class _SharedIterable(_FixedLength):
             return
         if assigned.sequence is not None:
             if len(self._wrapped) != self._size:
-                _warn_of_new_size(assigned)
+                warn_of_new_size(assigned)
             epoch = draw.epoch - assigned.plan.before // self._length  # the script alone begins at the first element
             number = epoch * self._length + draw.position // assigned.plan.batch_size
             yield self._wrapped[number % len(self._wrapped)]

@@ -13,7 +13,7 @@ from .._compat import changed
 from .._compat import lightning as compat
 from .._compat.lightning import pl
 from .._compat.shards import fsdp1
-from .._data.loader import IterableLoader, lease_in_place
+from .._data.loader import IterableLoader, lease_in_place, warn_of_new_size
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
 from .._job.settings import Values
@@ -76,7 +76,6 @@ class Fit(pl.Callback):
         self._last = self._ended = self._finished = False  # of the batch, the epoch and the job
         self._estimating = False  # BatchNorm's statistics, in an epoch that a callback has added after the job's last
         self._loader = loader = self._longest_loader()
-        self._resized = False  # a reloaded one has had another length
         # Lightning's own handler would end the ranks at different steps, and all workers at Slurm's time limit.
         if trainer.world_size > 1 or "SLURM_JOB_ID" in os.environ:
             connect().ending.handle_sigterm()
@@ -117,11 +116,8 @@ class Fit(pl.Callback):
         if (loader := self._longest_loader()) is not self._loader:  # reload_dataloaders_every_n_epochs
             self._loader = loader
             lease_in_place(loop.worker.batches, loader)
-        if (length := self._trainer.num_training_batches) not in (loop.steps.batches, math.inf) and not self._resized:
-            self._resized = True
-            loop.worker.connection.warn("DatasetResized", f"the reloaded training loader has {length} batches, but "
-                                        f"each epoch of the job has {loop.steps.batches}, as its first one had; some "
-                                        "samples will be repeated or skipped")
+        if self._trainer.num_training_batches not in (loop.steps.batches, math.inf):
+            warn_of_new_size(loop.worker.batches)
         loop.begin_epoch()
         self._ended, step = False, max(self._chief.step, loop.epoch_start)
         self._set_step(step, step + 1)
