@@ -67,7 +67,8 @@ class RatesTest(unittest.TestCase):
             self.assertEqual(self.weight.item() - before, factor * seen[-1])
 
     def test_a_rate_that_a_hook_sets_in_the_step_is_that_of_the_next_step_and_causes_a_warning(self):
-        for change, moved in ((lambda rate: rate / 2, 2 + 1 + 0.5), (lambda _: 0.125, 2 + 0.125 + 0.125)):
+        for change, moved in ((lambda rate: rate / 2, 2 + 1 + 0.5), (lambda _: 0.125, 2 + 0.125 + 0.125),
+                              (lambda _: 0.5, 2 + 2 + 2)):
             self.setUp()
             self.optimizer.register_step_post_hook(
                 lambda own, *_, change=change: own.param_groups[0].update(lr=change(own.param_groups[0]["lr"])))

@@ -101,7 +101,7 @@ class StepHooks:
         for group, rate, factor in self._rates.pop(key, ()):
             now, group["lr"] = group.get("lr"), rate
             if factor and isinstance(now, Real) and isinstance(rate, Real) and now != rate * factor:
-                group["lr"] = now / factor
+                group["lr"] = rate if now == rate else now / factor  # a constant schedule sets the script's own
                 self._warn("RateSetByOptimizer", "the optimizer or one of its hooks sets the learning rate inside of "
                            "step(), so that rate may lack the factor for the number of workers, and follows only this "
                            "worker's steps; if that matters, set it with a scheduler outside of step()")
