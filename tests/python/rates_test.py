@@ -77,6 +77,31 @@ class RatesTest(unittest.TestCase):
                 self.optimizer.step()
             self.assertEqual((self.weight.item(), self.warned), (moved, {"RateSetByOptimizer"}))
 
+    def test_a_hook_may_write_to_a_rate_that_is_a_tensor_or_replace_it(self):
+        for change, moved, is_same in ((lambda rate: rate.div_(2), 2 + 1 + 0.5, True),
+                                       (lambda rate: rate.fill_(0.125), 2 + 0.125 + 0.125, True),
+                                       (lambda rate: rate.fill_(0.5), 2 + 2 + 2, True),
+                                       (lambda rate: rate / 2, 2 + 1 + 0.5, False),
+                                       (lambda _: 0.125, 2 + 0.125 + 0.125, False)):
+            self.assertEqual(self.steps_with_tensor_rate(change), (moved, is_same, {"RateSetByOptimizer"}))
+
+    def test_a_tensor_that_keeps_its_value_causes_no_warning(self):
+        for change in (lambda rate: rate, lambda rate: rate.mul_(1), torch.clone, float):
+            self.assertEqual(self.steps_with_tensor_rate(change), (6, True, set()))
+        with torch.inference_mode():
+            self.assertEqual(self.steps_with_tensor_rate(lambda rate: rate), (6, True, set()))
+
+    def steps_with_tensor_rate(self, change):
+        """The weight after three steps, whether the group still has the script's tensor, and the warnings."""
+        self.setUp()
+        group = self.optimizer.param_groups[0]
+        group["lr"] = rate = torch.tensor(0.5)
+        self.optimizer.register_step_post_hook(lambda *_: group.update(lr=change(group["lr"])))
+        self.hooks(lambda: 4)
+        for _ in range(3):
+            self.optimizer.step()
+        return self.weight.item(), group["lr"] is rate, self.warned
+
     def test_the_step_of_a_base_class_or_of_an_inner_optimizer_counts_and_is_scaled_once(self):
         class Derived(torch.optim.SGD):
             def step(self):

@@ -9,7 +9,7 @@ import torch
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
 from .._compat import until_job_ends
-from .._compat.torch import around_step, never_compiled
+from .._compat.torch import around_step, never_compiled, was_written
 from .._types import Unsupported
 from .probe import inner_optimizers, parameters
 
@@ -25,6 +25,14 @@ def is_capturing() -> bool:
     return torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing()
 
 
+def _differ(rate: Any, other: Any) -> bool:
+    """False if that cannot be known: tensors cannot be read while a CUDA graph is recorded."""
+    if not all(isinstance(each, (Real, torch.Tensor)) for each in (rate, other)):
+        return False
+    unequal = rate != other
+    return not is_capturing() and bool(unequal.any()) if isinstance(unequal, torch.Tensor) else bool(unequal)
+
+
 class StepHooks:
     """A step of an inner optimiser or of a base class is part of the step that calls it.
 
@@ -38,8 +46,8 @@ class StepHooks:
         """`before` and `after` get one of `optimizers`. `with_gradients`: see `around_step`."""
         self._before, self._after, self._factor, self._warn = before, after, factor, warn
         self._depth = dict.fromkeys(map(id, optimizers), 0)  # calls of step() that have not returned
-        # By optimiser: each scaled group, its own rate, and the factor.
-        self._rates: dict[int, list[tuple[dict[str, Any], Any, float]]] = {}
+        # By optimiser: each scaled group, its own rate, the scaled rate, and the factor.
+        self._rates: dict[int, list[tuple[dict[str, Any], Any, Any, float]]] = {}
         self._known = {id(each): each for each in optimizers}
         for optimizer in optimizers:
             inner = {id(each): each for each in inner_optimizers(optimizer) if id(each) not in self._known}
@@ -92,16 +100,22 @@ class StepHooks:
         key = id(optimizer)
         if self._depth[key] and key not in self._rates and (factor := self._factor()) != 1:
             groups = [each for each in optimizer.param_groups if each.get("lr") is not None]
-            self._rates[key] = [(each, each["lr"], factor) for each in groups]
-            for group, rate, _ in self._rates[key]:
-                group["lr"] = rate * factor
+            self._rates[key] = [(each, each["lr"], each["lr"] * factor, factor) for each in groups]
+            for group, _, scaled, _ in self._rates[key]:
+                group["lr"] = scaled
 
     def _unscale(self, key: int) -> None:
         """A rate that was set meanwhile may come from the scaled one, so the next step must not multiply it again."""
-        for group, rate, factor in self._rates.pop(key, ()):
-            now, group["lr"] = group.get("lr"), rate
-            if factor and isinstance(now, Real) and isinstance(rate, Real) and now != rate * factor:
-                group["lr"] = rate if now == rate else now / factor  # a constant schedule sets the script's own
-                self._warn("RateSetByOptimizer", "the optimizer or one of its hooks sets the learning rate inside of "
-                           "step(), so that rate may lack the factor for the number of workers, and follows only this "
-                           "worker's steps; if that matters, set it with a scheduler outside of step()")
+        for group, rate, scaled, factor in self._rates.pop(key, ()):
+            now, group["lr"] = group.get("lr", scaled), rate
+            is_untouched = now is scaled and not was_written(scaled)
+            if is_untouched or not factor or not _differ(now, rate * factor):
+                continue
+            if _differ(now, rate):  # a constant schedule sets the script's own rate
+                if now is scaled:  # the script or a compiled step may hold its tensor
+                    rate.detach().copy_(scaled.detach() / factor)
+                else:
+                    group["lr"] = now / factor
+            self._warn("RateSetByOptimizer", "the optimizer or one of its hooks sets the learning rate inside of "
+                       "step(), so that rate may lack the factor for the number of workers, and follows only this "
+                       "worker's steps; if that matters, set it with a scheduler outside of step()")
