@@ -77,6 +77,19 @@ class RatesTest(unittest.TestCase):
                 self.optimizer.step()
             self.assertEqual((self.weight.item(), self.warned), (moved, {"RateSetByOptimizer"}))
 
+    def test_a_decay_by_exactly_the_factor_is_not_taken_for_a_constant_schedule(self):
+        schedulers = torch.optim.lr_scheduler
+        cases = ((lambda own: schedulers.StepLR(own, 2, 0.5), 1 + 1 + 0.5 + 0.5 + 0.25),
+                 (lambda own: schedulers.LambdaLR(own, lambda _: 1), 5))
+        for (make, moved), closure in itertools.product(cases, (None, lambda: None)):
+            self.setUp()
+            scheduler = make(self.optimizer)
+            self.optimizer.register_step_post_hook(lambda *_, scheduler=scheduler: scheduler.step())
+            self.hooks(lambda: 2)
+            for _ in range(5):
+                self.optimizer.step(closure)
+            self.assertEqual(self.weight.item(), moved)
+
     def test_a_hook_may_write_to_a_rate_that_is_a_tensor_or_replace_it(self):
         for change, moved, is_same in ((lambda rate: rate.div_(2), 2 + 1 + 0.5, True),
                                        (lambda rate: rate.fill_(0.125), 2 + 0.125 + 0.125, True),

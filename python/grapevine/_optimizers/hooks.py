@@ -48,6 +48,7 @@ class StepHooks:
         self._depth = dict.fromkeys(map(id, optimizers), 0)  # calls of step() that have not returned
         # By optimiser: each scaled group, its own rate, the scaled rate, and the factor.
         self._rates: dict[int, list[tuple[dict[str, Any], Any, Any, float]]] = {}
+        self._not_always_set: set[tuple[int, int]] = set()  # by optimiser and group: a step has left the rate alone
         self._known = {id(each): each for each in optimizers}
         for optimizer in optimizers:
             inner = {id(each): each for each in inner_optimizers(optimizer) if id(each) not in self._known}
@@ -94,7 +95,7 @@ class StepHooks:
 
     def _end(self, key: int) -> None:
         self._depth[key] = 0
-        self._unscale(key)
+        self._unscale(key, at_end=True)
 
     def _scale(self, optimizer: Any) -> None:
         key = id(optimizer)
@@ -104,18 +105,24 @@ class StepHooks:
             for group, _, scaled, _ in self._rates[key]:
                 group["lr"] = scaled
 
-    def _unscale(self, key: int) -> None:
-        """A rate that was set meanwhile may come from the scaled one, so the next step must not multiply it again."""
-        for group, rate, scaled, factor in self._rates.pop(key, ()):
+    def _unscale(self, key: int, at_end: bool = False) -> None:
+        """A rate that was set meanwhile may come from the scaled one, so the next step must not multiply it again.
+
+        The exception is a constant schedule, which sets the script's own rate in every step. A decay by exactly the
+        factor gives that rate too, but only in some steps.
+        """
+        for at, (group, rate, scaled, factor) in enumerate(self._rates.pop(key, ())):
             now, group["lr"] = group.get("lr", scaled), rate
             is_untouched = now is scaled and not was_written(scaled)
             if is_untouched or not factor or not _differ(now, rate * factor):
+                if at_end and factor:
+                    self._not_always_set.add((key, at))
                 continue
-            if _differ(now, rate):  # a constant schedule sets the script's own rate
+            if (key, at) in self._not_always_set or _differ(now, rate):
                 if now is scaled:  # the script or a compiled step may hold its tensor
                     rate.detach().copy_(scaled.detach() / factor)
                 else:
                     group["lr"] = now / factor
             self._warn("RateSetByOptimizer", "the optimizer or one of its hooks sets the learning rate inside of "
-                       "step(), so that rate may lack the factor for the number of workers, and follows only this "
+                       "step(). This rate may lack the factor for the number of workers, and follows only this "
                        "worker's steps; if that matters, set it with a scheduler outside of step()")
