@@ -207,7 +207,22 @@ class Test(SidecarTest):
                 optimizer.param_groups[0]["lr"] = 0.99**self.global_step
                 optimizer.param_groups[0]["lr"] *= 0.5
 
-        for kind, warns in ((Multiplies, True), (AtOneStep, True), (Computes, False)):
+        class AfterWarmUp(Module):
+            def on_before_optimizer_step(self, optimizer):
+                for group in optimizer.param_groups:
+                    if self.global_step < 5:
+                        group["lr"] = 0.01 * self.global_step
+                    else:
+                        group["lr"] = max(0.99 * group["lr"], 1e-6)
+
+        class Floor(Module):
+            def on_before_optimizer_step(self, optimizer):
+                if self.global_step == 10:
+                    self.log("reached", 1.0)
+                else:
+                    optimizer.param_groups[0]["lr"] = max(optimizer.param_groups[0]["lr"], 1e-6)
+
+        for kind, warns in {Multiplies: 1, AtOneStep: 1, AfterWarmUp: 1, Computes: 0, Floor: 0}.items():
             with self.subTest(kind), self.job(batches(0, 11, 33), end(40)) as sidecar:
                 self.fit(kind())
             self.assertEqual(sidecar.warnings, warns * ["RateFromOwnSteps"], kind)

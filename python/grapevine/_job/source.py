@@ -201,18 +201,31 @@ def epoch_tests() -> dict[int, str]:
 def rates_by_own_steps(hook: Callable[..., object]) -> str:
     """Such as `group["lr"] *= 0.99`, or `group["lr"] = 0.01` under `if self.global_step == k`, in this function."""
     lines, first = inspect.getsourcelines(hook := inspect.unwrap(hook))
-    nodes = list(ast.walk(ast.parse(textwrap.dedent("".join(lines)))))
-    once = {each for block in nodes if isinstance(block, ast.If)
-            and re.search(r"global_step (==|in) (?!0)", ast.unparse(block.test)) for each in _inside(block)}
-    computed, places = set[str](), []
-    for each in sorted((each for each in nodes if isinstance(each, ast.stmt)), key=lambda each: each.lineno):
-        if found := re.fullmatch(r"(\S+\['lr'\]) (\S?)= (.*)", ast.unparse(each)):
-            rate, operator, value = found.groups()
-            if each in once or (operator or rate in value) and rate not in computed:
-                places.append(f"{os.path.basename(inspect.getfile(hook))}:{first + each.lineno - 1}")
+    found = _relative_rates(ast.parse(textwrap.dedent("".join(lines))).body, set(), at_one_step=False)
+    return ", ".join(f"{os.path.basename(inspect.getfile(hook))}:{first + line - 1}" for line in found)
+
+
+def _relative_rates(statements: list[ast.stmt], computed: set[str], at_one_step: bool) -> list[int]:
+    """The lines for `rates_by_own_steps`. `computed`: the rates that were set anew on every way to here."""
+    lines = []
+    for each in statements:
+        if isinstance(each, ast.If):
+            is_exact = re.search(r"global_step (==|in) (?!0)", ast.unparse(each.test)) is not None
+            lines += _relative_rates(each.body, then := set(computed), at_one_step or is_exact)
+            lines += _relative_rates(each.orelse, otherwise := set(computed), at_one_step)
+            computed |= then & otherwise
+        elif found := re.fullmatch(r"(\S+\['lr'\]) (\S?)= .*", ast.unparse(each)):
+            rate, operator = found.groups()
+            operands = {ast.unparse(side) for node in ast.walk(each) if isinstance(node, ast.BinOp)
+                        for side in (node.left, node.right)}
+            if at_one_step or (operator or rate in operands) and rate not in computed:
+                lines.append(each.lineno)
             else:
                 computed.add(rate)
-    return ", ".join(places)
+        else:
+            inner = [node for node in ast.iter_child_nodes(each) if isinstance(node, ast.stmt)]
+            lines += _relative_rates(inner, computed, at_one_step)
+    return lines
 
 
 def _value(node: ast.AST, frame: FrameType) -> object:
