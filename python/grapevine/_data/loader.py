@@ -121,8 +121,8 @@ def _size(loader: Any) -> tuple[int | None, int | None]:
 
 
 def warn_of_new_size(assigned: Batches) -> None:
-    assigned.warn("DatasetResized", "the size of the training set has changed, but the job keeps the size of an epoch "
-                  "with which it began; some samples are repeated or left out")
+    assigned.warn("DatasetResized", "the number of training samples or batches has changed, but the job keeps the "
+                  "size of an epoch with which it began; some samples are repeated or left out")
 
 
 def _next_of_stream(assigned: Batches, stream: Stream) -> Iterator[Any]:
