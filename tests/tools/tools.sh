@@ -2,7 +2,7 @@
 # Part of ./dev: fetches or builds the tools that tests need.
 
 # The environment of the tests and benchmarks written in Python, and that in which wheels are built.
-pytorch_packages=(torch==2.15.0 torchvision==0.29.2 numpy==2.4.6 safetensors==0.8.0 pytest==9.2.0
+pytorch_packages=(torch==2.16.0 torchvision==0.29.2 numpy==2.4.6 safetensors==0.8.0 pytest==9.2.0
   PyYAML==6.0.5 certifi==2026.10.19.post1 PySocks==1.7.1 urllib3==2.8.1)
 python_packages=("${pytorch_packages[@]}" ruff==0.17.8 mypy==2.5.0
   transformers==5.27.1 accelerate==1.16.0 peft==0.22.0 lightning==2.6.6 trl==1.20.0 datasets==5.2.0 schedulefree==1.4.1

@@ -15,7 +15,7 @@ import torch
 
 from . import Library, patch, until_job_ends
 
-TORCH = Library("torch", "2.4", "2.15")
+TORCH = Library("torch", "2.4", "2.16")
 _NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
           "nn.modules.batchnorm:_BatchNorm", "nn.modules.batchnorm:_NormBase",
           "optim:Optimizer._optimizer_step_post_hooks", "_tensor:Tensor._version")
