@@ -119,15 +119,14 @@ class TopologyClient::Thread {
 
   void Post(std::function<void(Session&)> work) {
     MutexLock lock(mutex_);
-    if (!ending_) posted_.Put(std::move(work));
+    if (!end_by_) posted_.Put(std::move(work));
     WakeLocked();
   }
 
   void Stop(Time deadline) {
     {
       MutexLock lock(mutex_);
-      if (!ending_) end_by_ = deadline;
-      ending_ = true;
+      if (!end_by_) end_by_ = deadline;
       WakeLocked();
     }
     if (thread_.joinable()) thread_.join();
@@ -146,8 +145,13 @@ class TopologyClient::Thread {
     alarm_.Set(&queue_, After(Duration::zero()), ToTag(kWoken));
   }
 
+  std::optional<Time> EndBy() {
+    MutexLock lock(mutex_);
+    return end_by_;
+  }
+
   void Run();
-  bool Ending(Time now);
+  bool Close();
   void Dial();
   void WriteNext();
   void OnEvent(Tag tag, bool ok);
@@ -181,18 +185,18 @@ class TopologyClient::Thread {
   Inbox<std::function<void(Session&)>> posted_;
   Mutex mutex_;
   bool alarm_set_ ABSL_GUARDED_BY(mutex_) = false;
-  bool ending_ ABSL_GUARDED_BY(mutex_) = false;
-  bool ended_ ABSL_GUARDED_BY(mutex_) = false;  // no more alarms
-  Time end_by_ ABSL_GUARDED_BY(mutex_){};
+  bool ended_ ABSL_GUARDED_BY(mutex_) = false;          // no more alarms
+  std::optional<Time> end_by_ ABSL_GUARDED_BY(mutex_);  // set by Stop
 
   std::thread thread_;
 };
 
 void TopologyClient::Thread::Run() {
   while (true) {
+    const std::optional<Time> end_by = EndBy();  // first: all that was posted before Stop must run
     for (const auto& work : posted_.TakeAll()) work(session_);
     const Time now = clock_.Now();
-    if (Ending(now)) break;
+    if (end_by && (now >= *end_by || Close())) break;
     if (state_ == State::kIdle && now >= retry_at_) Dial();
     if (state_ == State::kOpen && !half_closed_) session_.Tick(now);
     WriteNext();
@@ -206,13 +210,11 @@ void TopologyClient::Thread::Run() {
   Drain();
 }
 
-// Whether the thread can end: the coordinator has read everything, there is no coordinator, or the
-// deadline has passed. Cancelling the stream would lose what the coordinator has not read yet, so
-// it is half-closed and the coordinator ends it.
-bool TopologyClient::Thread::Ending(Time now) {
-  MutexLock lock(mutex_);
-  if (!ending_) return false;
-  if (stream_ == nullptr || state_ == State::kConnecting || now >= end_by_) return true;
+// Returns true once the coordinator has read everything, or if there is no coordinator. Cancelling
+// the stream would lose what the coordinator has not read yet, so it is half-closed and the
+// coordinator ends it.
+bool TopologyClient::Thread::Close() {
+  if (stream_ == nullptr || state_ == State::kConnecting) return true;
   if (state_ == State::kOpen && outbox_.empty() && !half_closed_) {
     half_closed_ = true;
     writing_ = true;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <atomic>
 #include <future>
+#include <memory>
+#include <thread>
 
 #include "base/log.h"
 #include "gmock/gmock.h"
@@ -297,6 +299,27 @@ TEST_F(TopologyClientTest, WhatIsSaidBeforeStopArrives) {
   worker_.client.Start();
   Admit(1);
   ASSERT_TRUE(worker_.parts.WaitFor("train"));
+  worker_.client.Post([](Session& session) { session.Leave("asked to end"); });
+  worker_.client.Stop(clock_.Now() + kPatience);
+  EXPECT_TRUE(Eventually([](const auto& view) { return view.rules.leaving.has_value(); }));
+}
+
+TEST_F(TopologyClientTest, WhatIsSaidBeforeStopArrivesIfTheThreadIsBusy) {
+  MakeJob();
+  worker_.client.Start();
+  Admit(1);
+  ASSERT_TRUE(worker_.parts.WaitFor("train"));
+  const auto drops_posts = [this] {  // as it does from the moment of Stop
+    const auto token = std::make_shared<int>();
+    worker_.client.Post([token](Session&) {});
+    return token.use_count() == 1;
+  };
+  std::promise<void> busy;
+  worker_.client.Post([&](Session&) {
+    busy.set_value();
+    while (!drops_posts()) std::this_thread::sleep_for(1ms);
+  });
+  busy.get_future().wait();
   worker_.client.Post([](Session& session) { session.Leave("asked to end"); });
   worker_.client.Stop(clock_.Now() + kPatience);
   EXPECT_TRUE(Eventually([](const auto& view) { return view.rules.leaving.has_value(); }));
