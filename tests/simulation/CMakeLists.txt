@@ -6,6 +6,10 @@ grapevine_test(simulation_gossip_test SINGLE_THREADED SOURCES gossip_world_test.
   DEPS simulation_gossip_world)
 grapevine_test(simulation_mixing_threads_test SOURCES mixing_threads_test.cc DEPS simulation_gossip_world)
 
+add_library(simulation_learning STATIC script_learning.cc student.cc)
+target_link_libraries(simulation_learning PUBLIC worker_script PRIVATE simulation_gossip_world)
+grapevine_test(simulation_learning_test SINGLE_THREADED SOURCES script_learning_test.cc DEPS simulation_learning)
+
 add_library(simulation_job_world STATIC job_world.cc)
 target_link_libraries(simulation_job_world PUBLIC operator_graph worker_driver worker_store worker_transport)
 grapevine_test(simulation_job_test SINGLE_THREADED SOURCES job_world_test.cc DEPS simulation_job_world)

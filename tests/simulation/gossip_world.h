@@ -44,6 +44,7 @@ class GossipWorld {
   Time now() const { return now_; }
   size_t size() const { return members_.size(); }
   const Engine& engine(MemberId id) const { return members_.at(id).engine; }
+  store::HostStore& store(MemberId id) { return *members_.at(id).store; }
   bool alive(MemberId id) const { return members_.at(id).alive; }
   const std::string& violation() const { return violation_; }
   std::mt19937_64& random() { return random_; }
