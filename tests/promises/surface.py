@@ -13,6 +13,7 @@ OPTION = re.compile(r"  (?:-\w,)?(?P<name>--[\w-]+|\w+(?= [A-Z]))"
                     r"(?P<marks>(?: \.\.\.| REQUIRED| \(Env:\w+\))*))?(?: .*)?")
 VARIABLE = re.compile(r'"((?:GRAPEVINE|POD|KUBERNETES|CUDA|OMP)_\w+|KUBECONFIG|\w+_PROXY)"')
 CONSTANT = re.compile(r'constexpr char k\w+\[\] =\s+"([^"]+)"')
+REASON = re.compile(r'"([A-Z][a-z]\w+)"')
 ROUTE = re.compile(r'"(/[\w./-]*)"')
 MESSAGE = re.compile(r"(?P<block>message|enum|service|oneof) (?P<name>\w+) \{(?P<end>\})?|(?P<close>\})|"
                      r"rpc (?P<rpc>\w+)(?P<call>\(.*\));|(?P<type>[\w<>, ]*?) ?(?P<field>\w+) = (?P<number>\d+);")
@@ -131,6 +132,14 @@ def names(tree):
     }
 
 
+def reasons(tree):
+    """Of conditions and events: the capitalised words that the programs have in quotes, and that the manual names."""
+    sources = "\n".join(path.read_text() for folder in ("api", "operator", "worker")
+                        for path in (tree / folder).rglob("*") if path.suffix in (".cc", ".h"))
+    manual = (tree / "docs/troubleshooting.md").read_text()
+    return named(set(REASON.findall(sources)) & set(re.findall(r"`(\w+)`", manual)))
+
+
 def surface(tree, programs):
     package = tree / "python/grapevine"
     parts = {
@@ -142,5 +151,6 @@ def surface(tree, programs):
         "import grapevine.transformers": module(package / "transformers.py"),
         "messages of operator and workers": messages((tree / "api/topology.proto").read_text()),
         **names(tree),
+        "reasons": reasons(tree),
     }
     return {"type": "object", "properties": parts}
