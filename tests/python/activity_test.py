@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests what a script shows its sidecar of its activity, and that a former chief does not write."""
 
 import os

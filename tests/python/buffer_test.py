@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests which tensors workers average, and how these go through the shared buffer."""
 
 import unittest

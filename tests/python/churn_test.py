@@ -1,3 +1,4 @@
+# labels: slow each_change two_cores
 """Tests that each sample counts once an epoch, whoever joins, leaves or dies."""
 
 import sys

@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests the check of other libraries' private names, and that patches end with the job."""
 
 import contextlib

@@ -1,3 +1,4 @@
+# labels: slow each_change frameworks two_cores
 """Tests that scripts train on a pretended GPU under `grapevine run`."""
 
 import unittest

@@ -1,3 +1,4 @@
+# labels: slow frameworks two_cores
 """Tests that a Trainer stops early and resumes with the real sidecar, whose behaviour the fake one only assumes."""
 
 import json

@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests turn(), the step and the warnings of a loop over epochs exactly: outside a job, and against a fake sidecar."""
 
 import contextlib

@@ -1,3 +1,4 @@
+# labels: two_cores
 """Tests the scripts of examples/pytorch as they are."""
 
 import pathlib

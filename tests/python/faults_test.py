@@ -1,3 +1,4 @@
+# labels: slow
 """Tests what becomes of scripts with faults."""
 
 import unittest

@@ -1,8 +1,8 @@
+# labels: slow frameworks two_cores
 """Tests examples/pytorch/finetune.py as it is, with a pretrained model, under `python -m grapevine`."""
 
 import json
 import pathlib
-import sys
 import unittest
 
 import peft
@@ -13,6 +13,13 @@ from runs import RunTest
 
 ROOT = pathlib.Path(__file__).parents[2]
 MODEL = "distilbert/distilgpt2"
+
+
+def setUpModule():
+    try:
+        snapshot_download(MODEL, allow_patterns=["*.json", "*.txt", "model.safetensors"])
+    except OSError as error:
+        raise unittest.SkipTest(f"no {MODEL}: {error}") from error
 
 
 class Test(RunTest):
@@ -36,9 +43,4 @@ class Test(RunTest):
 
 
 if __name__ == "__main__":
-    try:
-        snapshot_download(MODEL, allow_patterns=["*.json", "*.txt", "model.safetensors"])
-    except OSError as error:
-        print(f"no {MODEL}: {error}")
-        sys.exit(77)
     unittest.main()

@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests the checkpoints of a job whose model has a frozen base."""
 
 import json

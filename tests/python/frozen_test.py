@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests that frozen tensors are left out of state transfers and checkpoints only where that is right."""
 
 import array

@@ -1,44 +1,24 @@
+# labels: slow two_cores
 """Tests that a worker may be several processes, as torchrun starts them."""
 
-import json
 import os
 import subprocess
 import sys
 import unittest
 
 import torch
-from safetensors.torch import load_file
 
-from runs import SAMPLES, SCRIPTS, RunTest
+from fsdp_test import ShardedTest
+from runs import SAMPLES, SCRIPTS
 
 
-class Test(RunTest):
+class Test(ShardedTest):
     def torchrun(self, ranks, script, **environment):
         ended = subprocess.run([sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc-per-node",
                                 str(ranks), script], cwd=self.folder, env={**os.environ, **environment}, timeout=600,
                                text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.assertEqual(ended.returncode, 0, ended.stdout)
         return ended.stdout
-
-    def began(self):
-        return [json.loads(line) for line in (self.folder / "began").read_text().splitlines()]
-
-    def check_model(self, report):
-        self.assertGreater(report["accuracy"], 0.93)
-        (saved,) = map(json.loads, self.saved())
-        self.assertTrue(saved["own_schedule"])
-        self.assertEqual(saved["scheduled"], 1)
-        checkpoint, model = load_file(self.folder / report["final_checkpoint"]), torch.load(self.folder / "model.pt")
-        self.assertEqual([name for name, tensor in model.items() if not tensor.equal(checkpoint[name])], [])
-        self.assertEqual(len({own for each in self.began() for own in each["own"]}), 1)
-
-    def test_fsdp_trains_beside_a_single_process(self):
-        report = self.run_sizes(["fsdp:2:16", "plain:1:16"], EPOCHS="12")
-        self.assertEqual(report["samples"], 12 * SAMPLES)
-        self.assertEqual(self.trained(12), 12 * SAMPLES * [1])
-        self.assertEqual([member["samples"] > SAMPLES / 10 for member in report["per_member"]], [True, True])
-        self.assertGreater(report["exchanges"]["completed"], 10)
-        self.check_model(report)
 
     def test_ranks_share_out_the_batches_of_a_distributed_sampler(self):
         report = self.run_sizes(["ddp:2:10", "plain:1:10"], EPOCHS="8", SHARE="sampler")

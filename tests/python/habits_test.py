@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests that two members get along whatever their scripts do."""
 
 import unittest

@@ -1,3 +1,4 @@
+# labels: slow two_cores
 """Tests that members learn together what one learns alone."""
 
 import unittest

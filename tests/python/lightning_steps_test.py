@@ -1,3 +1,4 @@
+# labels: slow each_change frameworks also_earlier
 """Tests the steps, validations and checkpoints of Lightning's Trainer exactly, against a fake sidecar."""
 
 import contextlib

@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests that weights which arrive outside of a step stay within the script's clamp, and that no others are cut off."""
 
 import unittest

@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests master weights, the types of an optimiser's state, and which optimisers are refused."""
 
 import contextlib

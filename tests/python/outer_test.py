@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests the outer step: its arithmetic, that exchanges leave the mean alone, and what joiners get of it."""
 
 import random

@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests that a job overrides the options of its script."""
 
 import unittest

@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests how learning rates grow with the number of workers."""
 
 import itertools

@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests whole jobs with values that are not finite."""
 
 import unittest

@@ -1,3 +1,4 @@
+# labels: slow each_change two_cores also_oldest
 """Tests that a script trains: by two workers, and without a job."""
 
 import os

@@ -1,3 +1,4 @@
+# labels: slow each_change frameworks
 """Tests the optimisers of the package schedulefree, with a fake sidecar."""
 
 import functools

@@ -1,3 +1,4 @@
+# labels: slow frameworks two_cores
 """Tests that schedule-free AdamW under Hugging Face's Trainer learns as much in a job as with DDP."""
 
 import os

@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests that the schedulers of a hand-written loop follow the job, against a fake sidecar."""
 
 import unittest

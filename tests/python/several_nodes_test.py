@@ -1,3 +1,4 @@
+# labels: slow each_change
 """`grapevine run --listen` and `grapevine join` on the loopback address: several jobs, tokens and containers."""
 
 import json

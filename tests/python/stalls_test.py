@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests a whole job whose chief hangs. activity_test.py has the exact cases."""
 
 import unittest

@@ -1,3 +1,4 @@
+# labels: slow
 """Tests that `./dev bench storm` causes the faults that it describes, judges the results correctly, and runs."""
 
 import math

@@ -1,3 +1,4 @@
+# labels: slow frameworks two_cores
 """Tests streams in workers with several ranks."""
 
 import unittest

@@ -1,3 +1,4 @@
+# labels: slow each_change frameworks
 """Tests exactly which samples of a stream a worker trains on, against a fake sidecar."""
 
 import contextlib

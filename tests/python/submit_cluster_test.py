@@ -1,3 +1,4 @@
+# labels: slow
 """Tests `grapevine submit` against a real API server. There is no operator, so the tests write the jobs' status."""
 
 import base64
@@ -27,6 +28,11 @@ SCRIPT = "-- python train.py"
 
 def worker_of(job):
     return job["spec"]["workers"]["template"]["spec"]["containers"][0]
+
+
+def setUpModule():
+    if not all((PROGRAMS / program).exists() for program in ("etcd", "kube-apiserver", "kubectl")):
+        raise unittest.SkipTest("no Kubernetes programs: ./dev tools control-plane")
 
 
 class ApiServer:
@@ -293,7 +299,4 @@ class ClusterTest(SubmitTest):
 
 
 if __name__ == "__main__":
-    if not all((PROGRAMS / program).exists() for program in ("etcd", "kube-apiserver", "kubectl")):
-        print("no Kubernetes programs: ./dev tools control-plane")
-        sys.exit(77)
     unittest.main()

@@ -1,3 +1,4 @@
+# labels: slow
 """Tests how `grapevine submit` logs in again, waits for a busy server, and chooses a proxy."""
 
 import concurrent.futures

@@ -1,3 +1,4 @@
+# labels: slow
 """Tests `grapevine submit` against a stand-in for the API server, whose pods print and whose connections break."""
 
 import contextlib

@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests the job that a command line of `grapevine submit` describes, and where its model goes."""
 
 import contextlib

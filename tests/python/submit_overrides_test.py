@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests that `grapevine submit` treats --set, --workers and job names as `grapevine run` does.
 
 tests/cli/files/job_file_test.cc runs the same cases through `grapevine run`.

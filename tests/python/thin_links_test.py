@@ -1,3 +1,4 @@
+# labels: slow two_cores
 """Tests jobs whose members exchange rarely, or over thin links."""
 
 import json

@@ -1,3 +1,4 @@
+# labels: slow frameworks two_cores
 """Tests `trl sft` with LoRA, whose Trainer runs in a child process, against DistributedDataParallel."""
 
 import json

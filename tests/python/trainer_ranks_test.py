@@ -1,3 +1,4 @@
+# labels: slow frameworks two_cores
 """Tests whole jobs in which both frameworks shard a model or have several devices."""
 
 import signal

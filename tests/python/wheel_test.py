@@ -1,3 +1,4 @@
+# labels: two_cores
 """Tests the wheel of `./dev wheel` as a user has it: in a bare environment, far from any checkout."""
 
 import json
@@ -11,6 +12,11 @@ import unittest
 
 WHEELS = pathlib.Path(os.environ["GRAPEVINE_WHEELS"])
 EPOCHS = 100  # enough for the events of the demo
+
+
+def setUpModule():
+    if not any(WHEELS.glob("*.whl")):
+        raise unittest.SkipTest(f"no wheel in {WHEELS}: ./dev wheel")
 
 
 class Installed(unittest.TestCase):
@@ -97,7 +103,4 @@ class WheelTest(Installed):
 
 
 if __name__ == "__main__":
-    if not any(WHEELS.glob("*.whl")):
-        print(f"no wheel in {WHEELS}: ./dev wheel")
-        sys.exit(77)
     unittest.main()

@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests scripts behind a shell that hides their exit status."""
 
 import sys

@@ -1,3 +1,4 @@
+# labels: slow frameworks two_cores
 """Tests that eight workers with nothing set learn about as much as eight processes of DistributedDataParallel."""
 
 import pathlib
