@@ -1,0 +1,45 @@
+# Runs all parts of `.ci/run all` each week. Each has a job of its own: together they exceed a job's time limit.
+name: all
+
+on:
+  schedule:
+    - cron: "17 2 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      parts: ${{ steps.list.outputs.parts }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "parts=$(.ci/run list | jq -cnR '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  part:
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.list.outputs.parts) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    container:
+      image: buildpack-deps:bookworm-scm # Debian 12 with git
+      options: --init --privileged # the tests with several nodes make namespaces and mount file systems
+    env: # the checkout belongs to the runner's user, but the container runs as root
+      GIT_CONFIG_COUNT: 1
+      GIT_CONFIG_KEY_0: safe.directory
+      GIT_CONFIG_VALUE_0: "*"
+      PART: ${{ matrix.part }}
+    steps: # no cache: each part must install what it needs
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # the part `released` takes earlier releases from the history
+          persist-credentials: false
+      - run: .ci/run "$PART"
