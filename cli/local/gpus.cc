@@ -41,7 +41,12 @@ std::string AskedOfLauncher(const json& container) {
     if (word == option) return words >> word ? word : "";
     const std::string name = word.substr(word.rfind('/') + 1);
     if (name == "torchrun" || name == "torch.distributed.run") option = "--nproc-per-node";
-    if (name == "accelerate") option = "--num-processes";
+    // As the value of an option, such as a folder, `trl` is not followed by a subcommand.
+    const bool is_trl = name == "trl" && option.empty() && (words >> std::ws).peek() != '-';
+    if (is_trl || name == "accelerate" || name == "accelerate-launch" ||
+        name == "accelerate.commands.launch") {
+      option = "--num-processes";
+    }
     if (name.ends_with(".py")) option.clear();
   }
   return "";

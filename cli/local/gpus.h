@@ -11,7 +11,7 @@
 namespace grapevine::local {
 
 // How many processes train in a pod, on a node with so many GPUs and cores: as many as its
-// command tells torchrun or accelerate to start, or else one.
+// command tells torchrun, accelerate or TRL to start, or else one.
 size_t ProcessesOf(const nlohmann::json& pod, size_t gpus, size_t cores);
 
 // How many of a node's `gpus` a pod gets: one, or if it is `scripted`, as many as its limit of

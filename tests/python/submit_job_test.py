@@ -153,7 +153,8 @@ class JobTest(unittest.TestCase):
 
     def test_gpus_per_worker_has_the_checks_of_run(self):
         for line in ("torchrun --nproc-per-node=2 a.py", "torchrun --nproc-per-node gpu a.py",
-                     "torchrun a.py --nproc-per-node 3", "python a.py --num_processes 3"):
+                     "torchrun a.py --nproc-per-node 3", "python a.py --num_processes 3",
+                     "python a.py --output runs/trl --num_processes 3"):
             spec = described("--image=i", "--", *line.split())["spec"]
             gpu_limit.set_limit(spec, 2, {})
             self.assertEqual(worker(spec["workers"])["resources"], {"limits": {"nvidia.com/gpu": 2}})
@@ -161,6 +162,10 @@ class JobTest(unittest.TestCase):
                                  (["--env=CUDA_VISIBLE_DEVICES=0", "--", "x"], "also selects GPUs"),
                                  ("-- /bin/torchrun --nproc_per_node=3 a.py".split(), "starts 3 processes"),
                                  ("-- python -m torch.distributed.run --nproc-per-node 3".split(), "starts 3"),
+                                 ("-- trl sft --bf16 --num_processes 3".split(), "starts 3"),
+                                 ("-- torchrun --log-dir trl --nproc-per-node 3".split(), "starts 3"),
+                                 ("-- accelerate-launch --num_processes 3".split(), "starts 3"),
+                                 ("-- python -m accelerate.commands.launch --num_processes=3".split(), "starts 3"),
                                  (["--", "sh", "-c", "accelerate launch --num_processes 4 a.py"], "starts 4")):
             with self.subTest(arguments), self.assertRaisesRegex(Problem, f"--gpus-per-worker 2: .*{words}"):
                 gpu_limit.set_limit(described("--image=i", *arguments)["spec"], 2, {})

@@ -9,7 +9,8 @@ _NVIDIA, _AMD = "nvidia.com/gpu", "amd.com/gpu"
 _SELECTORS = {_NVIDIA: ["CUDA_VISIBLE_DEVICES"],
               _AMD: ["CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES"]}
 _LAUNCHERS = {"torchrun": "--nproc-per-node", "torch.distributed.run": "--nproc-per-node",
-              "accelerate": "--num-processes"}
+              "accelerate": "--num-processes", "accelerate-launch": "--num-processes",
+              "accelerate.commands.launch": "--num-processes", "trl": "--num-processes"}
 
 
 def _processes(worker: Object) -> int:
@@ -23,7 +24,10 @@ def _processes(worker: Object) -> int:
         if word == option:
             number = re.match(r"[0-9]{1,9}", following)
             return int(number[0]) if number else 0
-        option = None if word.endswith(".py") else _LAUNCHERS.get(word.rpartition("/")[2], option)
+        name = word.rpartition("/")[2]
+        if name == "trl" and (option or following.startswith("-")):  # the value of an option, such as a folder
+            continue
+        option = None if name.endswith(".py") else _LAUNCHERS.get(name, option)
     return 0
 
 
