@@ -40,19 +40,68 @@ bool IsNvidiaGpu(const std::filesystem::path& device) {
          name.find_first_not_of("0123456789", kPrefix.size()) == std::string::npos;
 }
 
-// 0 if it is not installed.
-size_t ListedByNvidiaSmi(const std::filesystem::path& root) {
-  for (const char* program : {"usr/lib/wsl/lib/nvidia-smi", "usr/bin/nvidia-smi"}) {
-    const Ended ended = RunToEnd({.arguments = {root / program, "-L"}}, kNvidiaSmiTimeout);
-    std::istringstream lines(ended.output);
-    size_t listed = 0;
-    for (std::string line; std::getline(lines, line);) listed += line.starts_with("GPU ") ? 1 : 0;
-    if (listed > 0) return listed;
-  }
-  return 0;
+// CUDA and HIP number the GPUs that they can open from 0, whatever their device files are called.
+std::vector<std::string> IdsFromZero(size_t count) {
+  std::vector<std::string> ids;
+  while (ids.size() < count) ids.push_back(std::to_string(ids.size()));
+  return ids;
 }
 
-size_t CountNvidiaGpus(const std::filesystem::path& root) {
+struct NvidiaList {
+  size_t gpus = 0;
+  std::vector<std::string> whole;      // the UUIDs of the GPUs that MIG does not divide
+  std::vector<std::string> instances;  // those of MIG
+};
+
+// Of a line that ends with "(UUID: GPU-1a)"; empty for any other.
+std::string UuidIn(const std::string& line) {
+  constexpr std::string_view kLabel = "(UUID: ";
+  const size_t label = line.find(kLabel);
+  if (label == std::string::npos) return "";
+  const size_t first = label + kLabel.size();
+  return line.substr(first, line.find(')', first) - first);
+}
+
+// `nvidia-smi -L` has a line for each GPU, followed by one for each of its instances.
+NvidiaList ParseNvidiaList(const std::string& text) {
+  NvidiaList list;
+  std::istringstream lines(text);
+  std::string gpu;
+  for (std::string line; std::getline(lines >> std::ws, line);) {
+    const std::string uuid = UuidIn(line);
+    if (line.starts_with("GPU ")) {
+      ++list.gpus;
+      gpu = uuid;
+      if (!uuid.empty()) list.whole.push_back(uuid);
+    } else if (uuid.starts_with("MIG-")) {
+      std::erase(list.whole, gpu);
+      list.instances.push_back(uuid);
+    }
+  }
+  return list;
+}
+
+// Empty if it is not installed.
+NvidiaList ListedByNvidiaSmi(const std::filesystem::path& root) {
+  for (const char* program : {"usr/lib/wsl/lib/nvidia-smi", "usr/bin/nvidia-smi"}) {
+    NvidiaList list =
+        ParseNvidiaList(RunToEnd({.arguments = {root / program, "-L"}}, kNvidiaSmiTimeout).output);
+    if (!list.instances.empty() && !list.whole.empty()) {
+      // A GPU in MIG mode may have no instance for this process, and then cannot be used.
+      const Ended modes =
+          RunToEnd({.arguments = {root / program, "--query-gpu=uuid,mig.mode.current",
+                                  "--format=csv,noheader"}},
+                   kNvidiaSmiTimeout);
+      std::erase_if(list.whole, [&](const std::string& uuid) {
+        return modes.output.find(uuid + ", Enabled") != std::string::npos;
+      });
+    }
+    if (list.gpus > 0) return list;
+  }
+  return {};
+}
+
+std::vector<std::string> NvidiaIds(const std::filesystem::path& root) {
   const auto opened =
       static_cast<size_t>(std::ranges::count_if(FilesIn(root / "dev"), [](const auto& device) {
         return IsNvidiaGpu(device) && CanOpenDevice(device);
@@ -61,7 +110,14 @@ size_t CountNvidiaGpus(const std::filesystem::path& root) {
   // a container; but on a host, device files may be missing only because nothing has used them yet.
   const bool may_have_more =
       CanOpenDevice(root / "dev/dxg") || opened < FilesIn(root / "proc/driver/nvidia/gpus").size();
-  return may_have_more ? std::max(opened, ListedByNvidiaSmi(root)) : opened;
+  if (opened == 0 && !may_have_more) return {};
+  const NvidiaList list = ListedByNvidiaSmi(root);
+  if (list.instances.empty())
+    return IdsFromZero(may_have_more ? std::max(opened, list.gpus) : opened);
+  // Only a UUID selects an instance. Whole GPUs come first, since a worker can use several of them.
+  std::vector<std::string> ids = list.whole;
+  ids.insert(ids.end(), list.instances.begin(), list.instances.end());
+  return ids;
 }
 
 // As ROCm does: the nodes of the topology whose render device can be opened. A CPU's node has none.
@@ -75,13 +131,6 @@ size_t CountAmdGpus(const std::filesystem::path& root) {
     }
   }
   return count;
-}
-
-// CUDA and HIP number the GPUs that they can open from 0, whatever their device files are called.
-std::vector<std::string> IdsFromZero(size_t count) {
-  std::vector<std::string> ids;
-  while (ids.size() < count) ids.push_back(std::to_string(ids.size()));
-  return ids;
 }
 
 // The list ends at an entry that names no GPU, such as -1, or the NoDevFiles of Slurm.
@@ -122,12 +171,11 @@ VisibleGpus FindGpus(const std::function<const char*(const char*)>& variable,
   const char* cuda = variable(kCudaVisibleDevices);
   const size_t amd = CountAmdGpus(root);
   // The variables do not tell the vendor: Slurm sets those of both.
-  const size_t nvidia = cuda == nullptr || amd > 0 ? CountNvidiaGpus(root) : 0;
-  if (amd > 0 && nvidia == 0) {
+  const auto nvidia = cuda == nullptr || amd > 0 ? NvidiaIds(root) : std::vector<std::string>();
+  if (amd > 0 && nvidia.empty()) {
     return SelectAmdGpus(amd, variable(kRocrVisibleDevices), variable(kHipVisibleDevices), cuda);
   }
-  return cuda != nullptr ? SelectedBy(kCudaVisibleDevices, cuda)
-                         : VisibleGpus{.ids = IdsFromZero(nvidia)};
+  return cuda != nullptr ? SelectedBy(kCudaVisibleDevices, cuda) : VisibleGpus{.ids = nvidia};
 }
 
 }  // namespace grapevine::local

@@ -11,7 +11,7 @@ inline constexpr char kCudaVisibleDevices[] = "CUDA_VISIBLE_DEVICES";
 inline constexpr char kHipVisibleDevices[] = "HIP_VISIBLE_DEVICES";
 inline constexpr char kRocrVisibleDevices[] = "ROCR_VISIBLE_DEVICES";
 
-// The GPUs that this process may use.
+// The GPUs that this process may use. An instance of MIG counts as a GPU.
 struct VisibleGpus {
   // As a child process needs them in CUDA_VISIBLE_DEVICES and HIP_VISIBLE_DEVICES.
   std::vector<std::string> ids;

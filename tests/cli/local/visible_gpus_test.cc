@@ -77,9 +77,32 @@ TEST_F(FindGpusTest, NumbersTheGpusOfAContainerFromZero) {
 TEST_F(FindGpusTest, AsksNvidiaSmiWhenTheDeviceFilesAreNotCreatedYet) {
   AddNvidiaDriver(2);
   AddProgram("usr/bin/nvidia-smi",
-             "echo 'GPU 0: A100 (UUID: GPU-1a)'; echo '  MIG 1g.5gb Device 0: (UUID: MIG-3c)'\n"
+             "echo 'GPU 0: A100 (UUID: GPU-1a)'\n"
              "echo 'GPU 1: A100 (UUID: GPU-2b)'");
   EXPECT_THAT(Find().ids, ElementsAre("0", "1"));
+}
+
+TEST_F(FindGpusTest, EachInstanceOfMigIsAGpu) {
+  AddNvidiaDriver(1);
+  AddFile("dev/nvidia0");
+  AddProgram("usr/bin/nvidia-smi",
+             "echo 'GPU 0: NVIDIA A100-SXM4-40GB (UUID: GPU-1a)'\n"
+             "echo '  MIG 3g.20gb     Device  0: (UUID: MIG-3c)'\n"
+             "echo '  MIG 1g.5gb Device 1: (UUID: MIG-GPU-1a/7/0)'");  // before driver 470
+  EXPECT_THAT(Find().ids, ElementsAre("MIG-3c", "MIG-GPU-1a/7/0"));
+  EXPECT_THAT(Find({{kCudaVisibleDevices, "MIG-3c"}}).ids, ElementsAre("MIG-3c"));
+}
+
+TEST_F(FindGpusTest, WholeGpusComeBeforeInstancesUnlessTheyAreInMigMode) {
+  AddNvidiaDriver(4);
+  AddProgram("usr/bin/nvidia-smi",
+             "if [ \"$1\" != -L ]; then\n"
+             "  printf 'GPU-%s, %s\\n' 1a Enabled 2b Disabled 4d Enabled 5e '[N/A]'; exit\n"
+             "fi\n"
+             "echo 'GPU 0: A100 (UUID: GPU-1a)'; echo '  MIG 1g.5gb Device 0: (UUID: MIG-3c)'\n"
+             "echo 'GPU 1: A100 (UUID: GPU-2b)'; echo 'GPU 2: A100 (UUID: GPU-4d)'\n"
+             "echo 'GPU 3: TITAN X (Pascal) (UUID: GPU-5e)'");
+  EXPECT_THAT(Find().ids, ElementsAre("GPU-2b", "GPU-5e", "MIG-3c"));
 }
 
 TEST_F(FindGpusTest, AsksNvidiaSmiUnderWsl) {
