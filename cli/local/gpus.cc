@@ -76,6 +76,25 @@ void ReplaceVariable(const std::string& name, const std::string& value, Command&
   command.environment.push_back(name + "=" + value);
 }
 
+// How many GPUs the pods before this one take. It may be more than `all`.
+size_t FirstGpuOf(const json& pod, const std::vector<api::WorkerGroup>& groups, bool scripted,
+                  size_t all) {
+  const json& labels = api::Child(api::Child(pod, "metadata"), "labels");
+  size_t first = CountIn(api::Text(labels, api::kSlotLabel)) * GpusOf(pod, scripted, all);
+  for (const api::WorkerGroup& group : groups) {
+    if (group.name == api::Text(labels, api::kWorkerGroupLabel)) break;
+    first += static_cast<size_t>(group.replicas) * GpusOf(group.pod_template, scripted, all);
+  }
+  return first;
+}
+
+std::string IdsAt(const VisibleGpus& gpus, size_t first, size_t count) {
+  std::string ids;
+  for (size_t i = 0; i < count; ++i)
+    ids += (i > 0 ? "," : "") + gpus.ids[(first + i) % gpus.ids.size()];
+  return ids;
+}
+
 }  // namespace
 
 size_t ProcessesOf(const json& pod, size_t gpus, size_t cores) {
@@ -120,17 +139,19 @@ void GiveGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& grou
   // With a single GPU of AMD, the inherited variables may still contradict each other.
   const bool select_single = gpus.amd || gpus.divided_among > 1;
   if (all < (select_single ? 1 : 2) || OwnSelection(pod, gpus.amd) != nullptr) return;
-  const json& labels = api::Child(api::Child(pod, "metadata"), "labels");
-  const size_t count = GpusOf(pod, scripted, all);
-  size_t first = CountIn(api::Text(labels, api::kSlotLabel)) * count;
-  for (const api::WorkerGroup& group : groups) {
-    if (group.name == api::Text(labels, api::kWorkerGroupLabel)) break;
-    first += static_cast<size_t>(group.replicas) * GpusOf(group.pod_template, scripted, all);
-  }
-  std::string ids;
-  for (size_t i = 0; i < count; ++i) ids += (i > 0 ? "," : "") + gpus.ids[(first + i) % all];
+  const std::string ids =
+      IdsAt(gpus, FirstGpuOf(pod, groups, scripted, all), GpusOf(pod, scripted, all));
   ReplaceVariable(kCudaVisibleDevices, ids, command);
   if (gpus.amd) ReplaceVariable(kHipVisibleDevices, ids, command);
+}
+
+void NameAssignedGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups,
+                      const json& pod, Command& command) {
+  const size_t all = gpus.ids.size();
+  if (all == 0 || OwnSelection(pod, gpus.amd) != nullptr) return;
+  const size_t first = FirstGpuOf(pod, groups, /*scripted=*/true, all);
+  ReplaceVariable("GRAPEVINE_ASSIGNED_GPUS",
+                  IdsAt(gpus, first, GpusOf(pod, /*scripted=*/true, all)), command);
 }
 
 }  // namespace grapevine::local

@@ -32,4 +32,8 @@ absl::Status CheckGpuLimit(int count, const nlohmann::json& pod, bool scripted, 
 void GiveGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups, bool scripted,
               const nlohmann::json& pod, Command& command);
 
+// Repeats that choice for a script, so that the package notices if a launcher replaces it.
+void NameAssignedGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups,
+                      const nlohmann::json& pod, Command& command);
+
 }  // namespace grapevine::local

@@ -75,6 +75,7 @@ std::string LackOfGpus(int count, const PodSetup& setup) {
 
 void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& command) {
   SetDefault("GRAPEVINE_WORKER", setup.worker, command);
+  local::NameAssignedGpus(setup.gpus, setup.groups, pod, command);
   const size_t threads = OwnProcessors() / std::max(1, setup.workers) / RanksOf(setup, pod);
   SetDefault("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
   SetDefault("PYTHONUNBUFFERED", "1", command);  // so that what it prints is in its log at once

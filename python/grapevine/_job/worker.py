@@ -22,6 +22,7 @@ from .._sidecar.protocol import Message
 from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
 from .._weights.replica import Replica
+from .assigned_gpus import check_assigned_gpus
 from .clock import Clock, Steps
 from .ending import Ending
 from .epoch_loop import EpochLoop
@@ -165,6 +166,7 @@ class Worker:
         connection.check_thread()
         connection.wait_for_id()
         replica.take_settings()
+        check_assigned_gpus(connection.warn)
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
         variables = {} if self.batches.has_loader else variable_digests(self.transfer.carry)

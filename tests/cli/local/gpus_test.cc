@@ -116,6 +116,20 @@ TEST(Gpus, WorkerGroupsTakeTheirsBeforeTheOtherWorkers) {
   EXPECT_EQ(given("", PodWith({}, "1")), "CUDA_VISIBLE_DEVICES=0");
 }
 
+TEST(Gpus, AScriptIsToldWhichOnesItWasAssigned) {
+  const auto told = [](const std::vector<std::string>& ids, const json& container) {
+    Command command;
+    NameAssignedGpus({ids}, {}, PodWith(container, "1"), command);
+    return command.environment;
+  };
+  EXPECT_THAT(told({"3", "5", "7"}, R"({"resources": {"limits": {"nvidia.com/gpu": 2}}})"_json),
+              ElementsAre("GRAPEVINE_ASSIGNED_GPUS=7,3"));
+  EXPECT_THAT(told({"3"}, {}), ElementsAre("GRAPEVINE_ASSIGNED_GPUS=3"));
+  EXPECT_THAT(told({}, {}), ElementsAre());
+  EXPECT_THAT(told({"3", "5"}, R"({"env": [{"name": "CUDA_VISIBLE_DEVICES"}]})"_json),
+              ElementsAre());
+}
+
 TEST(Gpus, ProcessesAreReadFromTheOptionsOfALauncher) {
   const struct {
     std::vector<std::string> command;
