@@ -154,4 +154,27 @@ void NameAssignedGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGrou
                   IdsAt(gpus, first, GpusOf(pod, /*scripted=*/true, all)), command);
 }
 
+bool SharesGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups, int workers,
+                const json& pod) {
+  const size_t all = gpus.ids.size();
+  if (all == 0) return false;
+  const json& labels = api::Child(api::Child(pod, "metadata"), "labels");
+  const api::WorkerGroup* own = nullptr;
+  size_t taken = 0;
+  int ungrouped = workers;
+  for (const api::WorkerGroup& group : groups) {
+    if (group.name == api::Text(labels, api::kWorkerGroupLabel)) own = &group;
+    taken +=
+        static_cast<size_t>(group.replicas) * GpusOf(group.pod_template, /*scripted=*/true, all);
+    ungrouped -= group.replicas;
+  }
+  if (OwnSelection(pod, gpus.amd) != nullptr)
+    return (own != nullptr ? own->replicas : ungrouped) > 1;
+  const size_t first = FirstGpuOf(pod, groups, /*scripted=*/true, all);
+  const size_t count = GpusOf(pod, /*scripted=*/true, all);
+  // A group's pod does not show how many the others take, which is at least one.
+  taken += static_cast<size_t>(std::max(ungrouped, 0)) * (own != nullptr ? 1 : count);
+  return first + count > all || first + all < taken;
+}
+
 }  // namespace grapevine::local

@@ -36,4 +36,9 @@ void GiveGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& grou
 void NameAssignedGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups,
                       const nlohmann::json& pod, Command& command);
 
+// Whether a script's pod has a GPU that another of the node's `workers` has too. These include the
+// workers of `groups`.
+bool SharesGpus(const VisibleGpus& gpus, const std::vector<api::WorkerGroup>& groups, int workers,
+                const nlohmann::json& pod);
+
 }  // namespace grapevine::local

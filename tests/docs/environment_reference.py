@@ -38,6 +38,9 @@ VARIABLES = {
                           "its port named `metrics`; with `hostNetwork` or without Kubernetes, `127.0.0.1:0`."),
     "GRAPEVINE_CUDNN_HEURISTICS": (SetBy.USER, "If it is set, a built-in model takes cuDNN's first choice of kernel "
                                    "for each convolution, instead of timing several."),
+    "GRAPEVINE_SMALL_STAGING": (SetBy.USER, "Unless it is `0` or empty, a script keeps the small "
+                                "[staging buffer](gpus.md#staging-buffer). Default: `1` for workers to which "
+                                "`grapevine run` or `join` gives the same GPU."),
     "GRAPEVINE_JOIN_TOKEN": (SetBy.USER, "The head's token, for `grapevine join` with an address and without `--token` "
                              "or `--token-file`. Workers do not inherit it."),
     "GRAPEVINE_SMALL_WHEEL": (SetBy.USER, "If it is set while pip builds the package, the result is the "

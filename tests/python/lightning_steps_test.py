@@ -146,6 +146,14 @@ class Test(SidecarTest):
         self.assertEqual((self.trainer.global_step, self.trainer.current_epoch, self.scheduled()), (40, 2, 40))
         self.assertEqual(sidecar.result, {"loss": 9, "accuracy": 0.5, "metrics": {"train_loss": 1}})
 
+    def test_the_large_staging_buffer_is_freed_for_each_validation(self):
+        seen = []
+        watches = callbacks.LambdaCallback(on_after_backward=lambda *_: shrink.reset_mock(),
+                                           on_validation_batch_start=lambda *_: seen.append(shrink.called))
+        with self.job(batches(0, 23), end(40)), mock.patch("grapevine._weights.buffer.SharedBuffer.shrink") as shrink:
+            self.fit(others=[watches])
+        self.assertEqual(seen, [True, True])
+
     def test_a_callback_logs_before_each_multiple_and_makes_up_for_one_of_another_worker(self):
         with self.job(batches(0, 4, 12, 17, *range(20, 40)), end(40)):
             self.fit(others=[callbacks.LearningRateMonitor("step")], log_every_n_steps=10)

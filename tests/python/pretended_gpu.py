@@ -331,6 +331,7 @@ def install():
         current_device=lambda: machine.device, set_device=lambda device: setattr(machine, "device", index_of(device)),
         is_current_stream_capturing=lambda: machine.graph is not None,
         mem_get_info=lambda device=None: (machine.capacity - machine.allocated[index_of(device)], machine.capacity),
+        memory_allocated=lambda device=None: machine.allocated[index_of(device)],
         memory_reserved=lambda device=None: machine.allocated[index_of(device)],
         max_memory_reserved=lambda device=None: machine.peak[index_of(device)],
         cudart=lambda: machine, device_count=constant(1), is_available=constant(True),

@@ -4,6 +4,7 @@ import contextlib
 import gc
 import io
 import json
+import os
 import pathlib
 import runpy
 import sys
@@ -174,6 +175,46 @@ class Test(unittest.TestCase):
             exchange(buffer)
         self.assertEqual(self.host_bytes_of_an_exchange(buffer), 2 * BYTES)
         self.assertEqual(weights(buffer), ELEMENTS * [3])
+
+    def enlarged(self):
+        with in_pieces():
+            buffer = buffer_of(network("cuda"))
+        buffer.enlarge()
+        exchange(buffer)
+        return buffer
+
+    def test_a_variable_keeps_it_in_pieces(self):
+        for value, expected in (("1", 2 * BYTES), ("0", 0), ("", 0)):
+            with unittest.mock.patch.dict(os.environ, GRAPEVINE_SMALL_STAGING=value):
+                self.assertEqual(self.host_bytes_of_an_exchange(self.enlarged()), expected)
+
+    def test_it_grows_again_after_an_evaluation_unless_that_has_kept_the_memory(self):
+        self.machine.capacity = 3 * BYTES
+        buffer, kept = self.enlarged(), []
+        for elements, expected in ((0, 0), (800, 2 * BYTES)):
+            buffer.shrink()
+            torch.empty(1900, device="cuda")
+            kept.append(torch.empty(elements, device="cuda"))
+            buffer.enlarge()
+            exchange(buffer)
+            self.assertEqual(self.host_bytes_of_an_exchange(buffer), expected)
+
+    def test_shrinking_loses_no_change_that_was_loaded(self):
+        buffer = self.enlarged()
+        buffer._flat.fill_(5)
+        buffer.load()
+        buffer.shrink()
+        buffer.add()
+        buffer.put()
+        buffer.wait()
+        self.assertEqual(weights(buffer), ELEMENTS * [7])
+
+    def test_the_memory_is_freed_only_after_the_copy_from_it(self):
+        buffer = self.enlarged()
+        buffer._flat.zero_()
+        buffer.put()
+        buffer.shrink()
+        self.assertEqual(weights(buffer), ELEMENTS * [2])
 
     def test_a_model_on_two_gpus_and_the_cpu(self):
         model = network("cuda:1", "cpu", "cuda:0", "cuda:1")

@@ -144,6 +144,15 @@ class Test(SidecarTest):
                 self.train([stalls], **STEPS)
         self.assertEqual((evaluated(self.trainer), saved()), ([5], [5]))
 
+    def test_the_large_staging_buffer_is_freed_for_each_evaluation(self):
+        seen, watches = [], transformers.TrainerCallback()
+        watches.on_step_begin = lambda *_, **__: shrink.reset_mock()
+        watches.on_prediction_step = lambda *_, **__: seen.append(shrink.called)
+        for options in ({"eval_strategy": "steps", "eval_steps": 10}, EPOCHS):
+            with self.job(batches(0, 12, 23, 31), end(40)), mock.patch.object(SharedBuffer, "shrink") as shrink:
+                self.train([watches], **options)
+        self.assertEqual(seen, 6 * [True])
+
     def test_evaluations_and_checkpoints_have_their_own_intervals(self):
         with self.job(batches(0, 13, 14, 22, 25, 31), end(40)):
             trainer = self.train(eval_strategy="steps", eval_steps=10, save_steps=12)

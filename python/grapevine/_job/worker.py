@@ -226,7 +226,9 @@ class Worker:
         checks.check_due(self._loop is not None and self._loop.running)
         assert self._loop is not None
         self._step_is_used = True
-        return self._loop.chief.interval_due(every)
+        if (due := self._loop.chief.interval_due(every)) and every > 1:  # otherwise it is a part of each step
+            self.replica.before_evaluation()
+        return due
 
     @contextlib.contextmanager
     def _around_loop(self, epochs: int, clock: Clock, **extras: Any) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
@@ -249,7 +251,8 @@ class Worker:
         checks.check_turn(isinstance(loop, StepLoop) and loop.running)
         if not isinstance(loop, EpochLoop) or not loop.running:
             return self.connection.role.may_write()
-        turn = loop.turn()
+        if turn := loop.turn():
+            self.replica.before_evaluation()
         if loop.is_last_turn() and not self._averaged:
             self._average_for_last_turn()
         return turn

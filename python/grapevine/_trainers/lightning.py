@@ -245,6 +245,7 @@ class Fit(pl.Callback):
         self._fit.set_logger_step(logged - 1)
 
     def on_validation_start(self, *_: Any, **__: Any) -> None:
+        self._loop.worker.replica.before_evaluation()
         self._set_step(self._validated, self._validated)
         self._chief.note_change()
 

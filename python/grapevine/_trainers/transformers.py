@@ -109,6 +109,8 @@ class Training(TrainerCallback):
             handler.callbacks = [each]
             hook = functools.partial(handler.call_event, event, self._args, self._state, control)
             control = (call(each, event, hook) if _is_of_script(each) else hook()) or control
+        if control.should_evaluate:
+            self._loop.worker.replica.before_evaluation()
         return control
 
     def _pair_begin(self) -> None:
@@ -143,6 +145,8 @@ class Training(TrainerCallback):
         if self._finished:
             return
         self._chief.keep_role()
+        if self._chief.active:
+            loop.worker.replica.before_evaluation()
         if self._own_in_epoch == 0:  # the Trainer takes that for the end of the data
             control.should_training_stop = False
         if control.should_training_stop and not loop.over:  # a callback stops early

@@ -154,6 +154,11 @@ class SharedBuffer:
         for stage in self._stages:
             stage.enlarge()
 
+    def shrink(self) -> None:
+        """Undoes `enlarge`. A single rank may call it, at any time."""
+        for stage in self._stages:
+            stage.shrink()
+
     @contextlib.contextmanager
     def keep_weights(self) -> Iterator[None]:
         """Undoes what is taken or added within. The copy is in host memory, since a GPU may have no space for it."""

@@ -58,11 +58,13 @@ class Replica:
         self.steps = self._reported_steps = 0
         self._ended_at = 0  # `steps` at the end of the last iteration
         self._next_check = _FIRST_CHECK
+        self._enlarges_at = 0  # the step after which the staging buffer may grow
         self._loss: Any = None  # a number or a tensor
         self._loss_reported_at = -math.inf
         connection.on("next", self._follow_plan)
         connection.on("mixed", lambda _: self.sync.note_mixed())
         connection.on("request_weights", lambda _: self.sync.return_buffer())
+        connection.on("finalize", lambda _: self.before_evaluation())
 
     @property
     def sync(self) -> WeightSync:
@@ -80,6 +82,7 @@ class Replica:
         self.models, self.optimizers, self.options = models, optimizers, options
         self._unreported = UnreportedSteps(optimizers, self._connection.warn)
         self._rates = StepRates(optimizers)
+        self._enlarges_at = _FIRST_STEPS * len(optimizers)
 
     def take_settings(self) -> None:
         """Once the job has assigned an id."""
@@ -201,7 +204,7 @@ class Replica:
         if (outer := self.sync.outer) is not None and outer.is_next:
             self._rates.note_outer_step(outer.every)
         self.steps += 1
-        if self.steps == _FIRST_STEPS * len(self.optimizers):
+        if self.steps == self._enlarges_at:
             self.sync.buffer.enlarge()
         if self.steps == self._next_check:
             self._next_check += min(self.steps, _MOST_BETWEEN_CHECKS)
@@ -230,6 +233,11 @@ class Replica:
             self._constraints.sample(at_batch=True)
         self._stepped.clear()
         self.loads.forget()
+
+    def before_evaluation(self) -> None:
+        """Until its next step, the script may need more GPU memory than for training. A single rank may call it."""
+        self.sync.buffer.shrink()
+        self._enlarges_at = max(self._enlarges_at, self.steps + 1)
 
     def check(self) -> None:
         """Warns of what may go wrong when this model is averaged with others."""

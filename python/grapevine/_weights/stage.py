@@ -5,6 +5,7 @@ The buffer is in host memory and holds float32. A GPU reads and writes it throug
 
 import contextlib
 import math
+import os
 import warnings
 import weakref
 from collections import deque
@@ -151,6 +152,9 @@ class Stage:
     def enlarge(self) -> None:
         """The script has all the memory that it needs, so the stage may use what is left."""
 
+    def shrink(self) -> None:
+        """Frees that memory until the next `enlarge`. It waits for the copies that use it."""
+
     def stopped_seconds(self) -> float:
         """For how long the device has stopped training, by the measurements that have finished since the last call."""
         return 0.0
@@ -204,7 +208,7 @@ def _record(stream: torch.cuda.Stream) -> torch.cuda.Event:
 
 
 class CudaStage(BlockingStage):
-    """For a CUDA GPU. No call blocks if the shared buffer is pinned, except those that are named `wait`.
+    """For a CUDA GPU. No call blocks if the shared buffer is pinned, except those that are named `wait`, and `shrink`.
 
     If the staging buffer holds all tensors, copies to and from the host run on a side stream, and the training stream
     only copies and adds within the GPU. Otherwise the training stream does it all, piece by piece. A large model begins
@@ -226,6 +230,8 @@ class CudaStage(BlockingStage):
         copies = {part.number: copy for part, copy in self._strided}
         super().__init__([part._replace(host=copies.get(part.number, part.host)) for part in parts], device)
         self._side = torch.cuda.Stream(device)
+        self._small = self._pieces  # it stays allocated, so that `shrink` needs no memory
+        self._first_use: tuple[int, int] | None = None  # bytes after the first steps: reserved at most, and allocated
         self._enlarges = False  # at the next `put`, when the staging buffer holds nothing of value
         # The last use of the staging buffer by the training stream and by the side stream, and the last read of the
         # shared buffer.
@@ -285,7 +291,14 @@ class CudaStage(BlockingStage):
         self._finish_put()
 
     def enlarge(self) -> None:
-        self._enlarges = self._in_pieces
+        self._enlarges = self._in_pieces and os.environ.get("GRAPEVINE_SMALL_STAGING", "") in ("", "0")
+
+    def shrink(self) -> None:
+        self._enlarges = False
+        if self._pieces is not self._small:  # `apply` loads again what was loaded into the large one
+            self._used.synchronize()
+            self._copied.synchronize()
+            self._pieces = self._small
 
     def stopped_seconds(self) -> float:
         seconds = 0.0
@@ -300,8 +313,12 @@ class CudaStage(BlockingStage):
 
     def _allocate_if_it_fits(self) -> None:
         free, total = torch.cuda.mem_get_info(self._device)
-        # What the script has given back by empty_cache(), it will need again.
-        free -= torch.cuda.max_memory_reserved(self._device) - torch.cuda.memory_reserved(self._device)
+        allocated = torch.cuda.memory_allocated(self._device)
+        if self._first_use is None:  # a later peak includes evaluations and the large staging buffer
+            self._first_use = torch.cuda.max_memory_reserved(self._device), allocated
+        peak, first_allocated = self._first_use
+        # Steps need their peak again, even after empty_cache(), beside what the script has kept since.
+        free -= peak + max(allocated - first_allocated, 0) - torch.cuda.memory_reserved(self._device)
         if 4 * self._elements <= free - _RESERVE * total:
             with contextlib.suppress(torch.cuda.OutOfMemoryError):  # another process may have taken it since
                 self._allocate(self._elements)

@@ -130,6 +130,32 @@ TEST(Gpus, AScriptIsToldWhichOnesItWasAssigned) {
               ElementsAre());
 }
 
+TEST(Gpus, BothWorkersOfAGpuShareIt) {
+  const VisibleGpus three{.ids = {"0", "1", "2"}};
+  EXPECT_FALSE(SharesGpus(three, {}, 3, PodWith({}, "0")));
+  EXPECT_TRUE(SharesGpus(three, {}, 4, PodWith({}, "0")));
+  EXPECT_FALSE(SharesGpus(three, {}, 4, PodWith({}, "1")));
+  EXPECT_FALSE(SharesGpus(three, {}, 4, PodWith({}, "2")));
+  EXPECT_TRUE(SharesGpus(three, {}, 4, PodWith({}, "3")));
+  EXPECT_TRUE(SharesGpus(three, {}, 3, PodWith({}, "3"))) << "it was added later";
+  EXPECT_TRUE(SharesGpus({.ids = {"0"}}, {}, 2, PodWith({})));
+  EXPECT_FALSE(SharesGpus({}, {}, 2, PodWith({})));
+}
+
+TEST(Gpus, SharingFollowsLimitsGroupsAndATemplatesOwnSelection) {
+  const VisibleGpus three{.ids = {"0", "1", "2"}};
+  json two = PodWith(R"({"resources": {"limits": {"nvidia.com/gpu": 2}}})"_json);
+  EXPECT_TRUE(SharesGpus(three, {}, 2, two));
+  two["metadata"]["labels"][api::kWorkerGroupLabel] = "large";
+  const std::vector<api::WorkerGroup> groups = {{"large", 1, two}};
+  EXPECT_FALSE(SharesGpus(three, groups, 2, two));
+  EXPECT_TRUE(SharesGpus(three, groups, 3, two));
+  EXPECT_FALSE(SharesGpus(three, groups, 3, PodWith({})));
+  const json own = PodWith(R"({"env": [{"name": "CUDA_VISIBLE_DEVICES", "value": "2"}]})"_json);
+  EXPECT_TRUE(SharesGpus(three, {}, 2, own));
+  EXPECT_FALSE(SharesGpus(three, groups, 2, own));
+}
+
 TEST(Gpus, ProcessesAreReadFromTheOptionsOfALauncher) {
   const struct {
     std::vector<std::string> command;
