@@ -9,6 +9,8 @@ import torch
 import grapevine
 import pretended_gpu
 from exchanging_sidecar import ExchangeTest
+from grapevine._optimizers.gpu_rates import GpuStepRates
+from grapevine._optimizers.measures import StepRates
 from grapevine._weights import stage
 
 ELEMENTS = 10_000
@@ -62,6 +64,60 @@ class StagingTest(GpuTest):
                     seen.append(("turn", before, self.is_large()))
             grapevine.finish(lambda: seen.append(("finish", before, self.is_large())))
         self.assertEqual(seen, [(each, True, False) for each in ("due", "turn", "due", "finish")])
+
+
+class RatesTest(GpuTest):
+    def run_with(self, rate):
+        """Step n has the rate n. Returns the waits for the GPU, and the sum and rate known at each hand-over."""
+        group = self.optimizer.param_groups[0]
+        with self.exchanging(20) as sidecar, mock.patch.object(sidecar, "send", wraps=sidecar.send) as send:
+            grapevine.join(self.model, self.optimizer)
+            for step in grapevine.steps(20):
+                group["lr"] = rate(step + 1)
+                self.optimizer.step()
+                if step == 0:
+                    self.machine.waits.clear()
+        sums, total = [], 0
+        for message in (each.args[0] for each in send.call_args_list):
+            total += message.get("rate_sum", 0)
+            if message["kind"] == "weights":
+                sums.append((total, message["learning_rate"]))
+        return dict(self.machine.waits), sums
+
+    def test_a_rate_on_the_gpu_adds_no_wait_and_arrives_with_the_weights_of_its_step(self):
+        waits, sums = self.run_with(torch.ones((), device="cuda").fill_)
+        self.assertEqual(sums, [(step * (step + 1) / 2, step) for step in range(1, 21)])
+        self.assertEqual(waits, self.run_with(float)[0])
+
+    def test_the_reports_are_those_of_rates_that_are_read_at_once(self):
+        weights = [torch.nn.Parameter(torch.zeros(4)) for _ in range(4)]
+        optimizer = torch.optim.AdamW([{"params": [each]} for each in weights])
+        tensors = [torch.ones((), device="cuda"), torch.ones(1, device="cuda:1"), torch.ones(())]
+        late, at_once, changes = GpuStepRates([optimizer]), StepRates([optimizer]), []
+        for rates, thaws in (((1, 2), False), ((16, 1), False), ((1, 0, 1), False), ((1,), True)):
+            for rate in rates:
+                weights[0].grad = torch.ones(4) if thaws else None
+                for group, tensor in zip(optimizer.param_groups, tensors, strict=False):
+                    group["lr"] = tensor.fill_(rate)
+                for each in (late, at_once):
+                    each.note_step(2.0)
+                    each.note_outer_step(3)
+                optimizer.zero_grad()
+            late.take()
+            self.assertEqual(late.report()["rate_sum"], 0, "the copy has not finished")
+            for device in (0, 1):
+                torch.cuda.synchronize(device)
+            self.assertEqual(late.report(), report := at_once.report())
+            changes.append(report["training_changed"])
+        self.assertEqual(changes, [False, True, False, True])
+
+    def test_rates_arrive_without_a_hand_over_too(self):
+        self.optimizer.param_groups[0]["lr"] = torch.full((), 0.5, device="cuda")
+        rates = GpuStepRates([self.optimizer])
+        for _ in range(100):
+            rates.note_step(1.0)
+        torch.cuda.synchronize()
+        self.assertEqual((rates.report()["rate_sum"], rates.first_rate()), (32, 0.5))
 
 
 if __name__ == "__main__":

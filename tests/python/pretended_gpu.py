@@ -5,7 +5,8 @@ usage: pretended_gpu.py SCRIPT [ARGUMENT...]    runs a script, for which torch.c
 The tensors of a pretended GPU say `cuda` to Python, are of a PrivateUse1 device to C++, and lie in host memory.
 
 - An operation that changes a tensor in place waits in its stream until somebody waits for that stream. So a missing
-  wait gives wrong numbers in every run. Other operations run at once, after all that is before them in their stream.
+  wait gives wrong numbers in every run. So do those in `QUEUED`, and a non-blocking copy to the host, whose results
+  are NaN until then. Other operations run at once, after all that is before them in their stream.
 - Time is simulated. Only copies between host and GPU, and `compute`, take any.
 - `machine` counts bytes, waits and memory, and has the limits that a test may set.
 - Libraries are told of one GPU, but a test may put tensors on `cuda:1` too.
@@ -29,6 +30,7 @@ HOST_KERNELS = torch.DispatchKeySet(torch.DispatchKey.CPU)
 aten = torch.ops.aten
 COPIES = (aten.copy_, aten._foreach_copy_, aten._to_copy)
 MAY_MIX_DEVICES = (*COPIES, aten.index, aten.index_put_)
+QUEUED = (aten.clone, aten.mul, aten.stack, aten.linalg_vector_norm)
 real_device = torch._C.TensorBase.device.__get__
 
 
@@ -82,6 +84,11 @@ class Stream:
         with torch._C._DisableTorchDispatch(), torch.no_grad():
             work()
 
+    def record_event(self):
+        event = Event()
+        event.record(self)
+        return event
+
     def wait_event(self, event):
         def wait():
             event.reach()
@@ -101,7 +108,7 @@ class Stream:
 
 
 class Graph:
-    """Captures only operations that change a tensor in place. Others run once, during the capture."""
+    """Captures only operations that wait in their stream. Others run once, during the capture."""
 
     def __init__(self):
         self.work = []
@@ -286,9 +293,10 @@ class Dispatch(TorchDispatchMode):
         if op.namespace == "c10d":
             return self._collective(stream, run, args)
         if not op._schema.is_mutable:
-            if op.overloadpacket is not aten.empty:
+            is_queued = op.overloadpacket in QUEUED or kwargs.get("non_blocking") and not to_gpu
+            if not is_queued and op.overloadpacket is not aten.empty:
                 stream.synchronize()
-            result = run()
+            result = self._queued(stream, run) if is_queued else run()
             return convert(result, functools.partial(on_gpu, index)) if to_gpu else result
         if machine.graph is not None:
             machine.graph.work.append(run)
@@ -298,6 +306,14 @@ class Dispatch(TorchDispatchMode):
             if hosts and not (non_blocking and machine.is_pinned(hosts[0])):
                 stream.synchronize()
         return kwargs.get("out", args[0]) if op._schema.returns else None
+
+    @staticmethod
+    def _queued(stream, run):
+        result = run()  # for its shape
+        storage = result.untyped_storage().fill_(255)
+        enqueue = stream.enqueue if machine.graph is None else machine.graph.work.append
+        enqueue(lambda: storage.copy_(run().untyped_storage()))
+        return result
 
     @staticmethod
     def _collective(stream, run, args):

@@ -50,6 +50,11 @@ class StepRatesTest(unittest.TestCase):
     def test_a_rate_may_be_a_tensor_or_left_to_the_optimizer(self):
         self.assertEqual(self.steps((torch.tensor(2.0), None)), (2, False))
 
+    def test_a_sum_that_is_not_finite_is_left_out(self):
+        self.optimizer.param_groups[0]["lr"] = float("inf")
+        self.rates.note_step(1)
+        self.assertEqual(self.rates.report(), {"decay_sum": 0, "bound_sum": 0, "training_changed": False})
+
     def test_decay_is_amplified_by_momentum_and_only_adam_and_rmsprop_have_a_bound(self):
         weights = [torch.nn.Parameter(torch.zeros(100))]
         for optimizer, decay, bound in ((torch.optim.SGD(weights, 0.1, 0.75, weight_decay=0.5), 0.4, 0),

@@ -45,9 +45,13 @@ class StepRates:
 
     def note_step(self, factor: float) -> None:
         """`factor`: what the rates were multiplied by during the step."""
+        self._add([group for each in self._optimizers for group in each.param_groups], factor)
+
+    def _add(self, groups: list[dict[str, Any]], factor: float, thawed: list[bool] | None = None) -> None:
+        """`thawed`: for an earlier step, what `_thaws` has returned then for each group."""
         self._steps += 1
         largest, decay, squares, changed = 0.0, 0.0, 0.0, False
-        for number, group in enumerate(group for each in self._optimizers for group in each.param_groups):
+        for number, group in enumerate(groups):
             if not (rate := 1.0 if (own := rate_of(group)) is None else own) > 0:
                 continue
             largest = max(largest, factor * rate)
@@ -59,25 +63,40 @@ class StepRates:
                 squares += self._elements[number] * rate**2
             changed |= rate > _JUMP * self._rates.get(number, 0.0)
             self._rates[number] = rate
-            if before := self._untrained.get(number, group["params"]):
-                self._untrained[number] = [each for each in before if each.grad is None]
-                changed |= len(self._untrained[number]) < len(before)
+            changed |= self._thaws(number, group) if thawed is None else thawed[number]
         self._changed |= changed and self._steps > len(self._optimizers)  # a first step has nothing to differ from
         self._highest = max(self._highest, largest)
         self._sum += largest
         self._decay += factor * decay
         self._bound += factor * _MOST_STEP * math.sqrt(squares)
 
+    def _thaws(self, number: int, group: dict[str, Any]) -> bool:
+        """Whether one of its parameters has a gradient for the first time."""
+        if not (before := self._untrained.get(number, group["params"])):
+            return False
+        self._untrained[number] = [each for each in before if each.grad is None]
+        return len(self._untrained[number]) < len(before)
+
     def note_outer_step(self, steps: int) -> None:
         """It changes the weights about as much as the `steps` before it. Its momentum remembers higher rates."""
         self._sum += steps * self._highest
 
+    def take(self) -> None:
+        """Before the weights are copied for the sidecar. Once that has finished, `report` has all steps until now."""
+
+    def first_rate(self) -> float | None:
+        """That of the first group, which the job shows."""
+        return rate_of(self._optimizers[0].param_groups[0])
+
     def report(self) -> Message:
         """What has happened since the last call."""
-        sums = {"rate_sum": self._sum, "decay_sum": self._decay, "bound_sum": self._bound}
-        changed, self._changed = self._changed, False
+        report = {"rate_sum": self._sum, "decay_sum": self._decay, "bound_sum": self._bound,
+                  "training_changed": self._changed}
+        if not math.isfinite(self._sum + self._decay + self._bound):
+            report = {name: each for name, each in report.items() if math.isfinite(each)}
         self._sum = self._decay = self._bound = 0.0
-        return {**{name: each for name, each in sums.items() if math.isfinite(each)}, "training_changed": changed}
+        self._changed = False
+        return report
 
 
 class _Sample:

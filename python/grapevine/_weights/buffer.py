@@ -53,6 +53,7 @@ class SharedBuffer:
         self._flat = torch.frombuffer(self.memory.map, dtype=torch.float32, count=elements)
         self._own_shapes = [slot.tensor().shape for slot in self.slots]
         self._stages = self._make_stages()
+        self.gpus = list(dict.fromkeys(part.device for slot in self.slots if (part := slot.tensor()).is_cuda))
         on_gpu = any(isinstance(stage, CudaStage) for stage in self._stages)
         self._may_lag = not group.meet(not on_gpu)  # on some rank, `put` returns before it has finished
         self._order = memoryview(self.memory.map)[4 * elements:].cast("i")

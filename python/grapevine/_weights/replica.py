@@ -10,8 +10,9 @@ from typing import Any
 import torch
 
 from .._compat import shards
+from .._optimizers.gpu_rates import GpuStepRates
 from .._optimizers.hooks import rate_factor
-from .._optimizers.measures import StepLength, StepRates, rate_of
+from .._optimizers.measures import StepLength, StepRates
 from .._optimizers.optimizer_weights import OptimizerWeights
 from .._optimizers.probe import parameters
 from .._optimizers.reset import OptimizerReset
@@ -81,7 +82,6 @@ class Replica:
         shards.reshard(shards.fsdp_modules(models))
         self.models, self.optimizers, self.options = models, optimizers, options
         self._unreported = UnreportedSteps(optimizers, self._connection.warn)
-        self._rates = StepRates(optimizers)
         self._enlarges_at = _FIRST_STEPS * len(optimizers)
 
     def take_settings(self) -> None:
@@ -100,6 +100,7 @@ class Replica:
         self._groups = sum(len(each.param_groups) for each in self.optimizers)
         buffer = SharedBuffer(self.models, step_samples, options.exchange_frozen, group, self.optimizer_weights,
                               options.local_buffers)
+        self._rates = (GpuStepRates if buffer.gpus else StepRates)(self.optimizers)
         self._length = length = StepLength(self.optimizers)
         frozen = [] if options.exchange_frozen else list(slots(self.models, frozen=True))
         self._changes = Changes(frozen, buffer.slots, self._connection.warn)
@@ -112,8 +113,8 @@ class Replica:
         self._freezes = Freezes(trained if len(self.optimizers) == 1 else [], self._connection.warn, left)
         sync = self._sync = WeightSync(
             buffer, options, group,
-            lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}), length.take,
-            lambda: self._around_add() if self._connection.had_peers else contextlib.nullcontext())
+            lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}),
+            self._before_put, lambda: self._around_add() if self._connection.had_peers else contextlib.nullcontext())
         sync.write()
         text = json.dumps({"tensors": buffer.describe(), **data, "every": math.ceil(min(sync.own_every or 0, 2**31))})
         model = Memory.make(len(text), text.encode())  # it may be too long for a message
@@ -122,6 +123,10 @@ class Replica:
         group.wait_for("buffer")
         self.limits.begin(trained)
         self.began, self._first_edit = True, FirstEdit(trained, lambda: buffer.uses)
+
+    def _before_put(self) -> None:
+        self._length.take()
+        self._rates.take()
 
     @contextlib.contextmanager
     def _around_add(self) -> Iterator[None]:
@@ -265,7 +270,7 @@ class Replica:
         """What has happened since the last call."""
         steps, self._reported_steps = self.steps - self._reported_steps, self.steps
         report: Message = {"steps": steps, "step_seconds": self.sync.step_seconds, **self._rates.report(),
-                           "learning_rate": rate_of(self.optimizers[0].param_groups[0])}
+                           "learning_rate": self._rates.first_rate()}
         now = time.monotonic()
         if self._loss is not None and now - self._loss_reported_at >= _LOSS_SECONDS:
             self._loss_reported_at = now
