@@ -8,7 +8,8 @@ import torch
 
 import grapevine
 import pretended_gpu
-from exchanging_sidecar import ExchangeTest
+from exchanging_sidecar import ExchangeTest, worker
+from fake_sidecar import batches, end
 from grapevine._optimizers.gpu_rates import GpuStepRates
 from grapevine._optimizers.measures import StepRates
 from grapevine._weights import stage
@@ -118,6 +119,27 @@ class RatesTest(GpuTest):
             rates.note_step(1.0)
         torch.cuda.synchronize()
         self.assertEqual((rates.report()["rate_sum"], rates.first_rate()), (32, 0.5))
+
+
+class GraphTest(GpuTest):
+    def test_a_capture_during_an_extra_batch_has_the_true_rate(self):
+        for rate in (1.0, torch.ones((), device="cuda")):
+            self.optimizer.param_groups[0]["lr"], graph = rate, torch.cuda.CUDAGraph()
+            with self.job(batches(0, 20), end(30)[:2]):
+                loader = grapevine.loader(range(10))
+                grapevine.join(self.model, self.optimizer)
+                for _ in grapevine.epochs(3):
+                    for _ in loader:
+                        before = self.weight()
+                        self.optimizer.step()
+                        if worker().batches.extra:
+                            self.assertEqual(self.weight(), before)
+                            with torch.cuda.graph(graph), mock.patch.object(worker().replica, "rate_factor", 3.0):
+                                self.optimizer.step()
+                    grapevine.turn()
+            before = self.weight()
+            graph.replay()
+            self.assertEqual(self.weight(), before + 3)
 
 
 if __name__ == "__main__":

@@ -82,10 +82,13 @@ class Worker:
         shards.check(models)
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
-        self._hooks = StepHooks(optimizers, self._before_step, self._after_step,
-                                lambda: 0.0 if self.batches.extra else self.replica.rate_factor, self._with_gradients,
-                                self.connection.warn)
+        self._hooks = StepHooks(optimizers, self._before_step, self._after_step, self._rate_factor,
+                                self._with_gradients, self.connection.warn)
         self._hooks.watch_others(models, OtherOptimizers(self.connection, self.batches).note_step)
+
+    def _rate_factor(self) -> float:
+        """A CUDA graph keeps the factor of its capture for all later batches."""
+        return 0.0 if self.batches.extra and not is_capturing() else self.replica.rate_factor
 
     def _with_gradients(self) -> None:
         if not is_capturing():
