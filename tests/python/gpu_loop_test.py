@@ -1,5 +1,6 @@
 """Tests a hand-written loop on a pretended GPU exactly, against a fake sidecar."""
 
+import contextlib
 import gc
 import unittest
 from unittest import mock
@@ -13,6 +14,7 @@ from fake_sidecar import batches, end
 from grapevine._optimizers.gpu_rates import GpuStepRates
 from grapevine._optimizers.measures import StepRates
 from grapevine._weights import stage
+from grapevine._weights.state import read_state
 
 ELEMENTS = 10_000
 
@@ -140,6 +142,77 @@ class GraphTest(GpuTest):
             before = self.weight()
             graph.replay()
             self.assertEqual(self.weight(), before + 3)
+
+
+class StreamsTest(GpuTest):
+    @contextlib.contextmanager
+    def loop(self):
+        """Yields the sidecar, and an iterator from which the first batch has been taken."""
+        with self.exchanging(10, change=100.0) as sidecar:
+            loader = grapevine.loader(range(10))
+            grapevine.join(self.model, self.optimizer)
+            next(epochs := grapevine.epochs(1))
+            next(iterator := iter(loader))
+            yield sidecar, iterator
+            epochs.close()
+
+    def test_weights_that_leave_under_a_prefetchers_stream_have_the_step(self):
+        with self.loop() as (sidecar, iterator):
+            self.optimizer.step()
+            with torch.cuda.stream(copies := torch.cuda.Stream()):
+                next(iterator)
+                self.assertIs(torch.cuda.current_stream(), copies)
+            self.assertEqual(sidecar.sent[0], 1)
+
+    def test_so_have_those_of_a_worker_that_leaves(self):
+        with self.loop() as (sidecar, _):
+            self.optimizer.step()
+            with torch.cuda.stream(torch.cuda.Stream()):
+                worker().leave()
+            self.assertEqual(sidecar.sent[0], 1)
+
+    def test_so_has_a_state_and_the_prefetcher_does_not_wait_for_other_messages(self):
+        with self.loop() as (sidecar, _), mock.patch.object(worker().transfer, "_hand_over") as hand_over:
+            self.optimizer.step()
+            pretended_gpu.compute(1000)
+            with torch.cuda.stream(copies := torch.cuda.Stream()):
+                grapevine.status()
+                copies.synchronize()
+                self.assertLess(copies.time, 1000)
+                sidecar._answers.append({"kind": "state", "whole": True})
+                grapevine.status()
+            self.assertEqual(read_state(hand_over.call_args.args[1][0].map)[1]["0"][0], 1)
+
+    def test_a_change_lies_between_the_uses_of_the_weights_by_the_default_stream(self):
+        default, steps = torch.cuda.current_stream(), torch.cuda.Stream()
+        for caller in (default, torch.cuda.Stream()):
+            self.model[0].data.zero_()
+            with self.loop():
+                steps.wait_stream(default)
+                with torch.cuda.stream(steps):
+                    self.optimizer.step()
+                default.wait_stream(steps)
+                self.model[0].data.mul_(2)
+                with torch.cuda.stream(caller), worker().connection.uninterrupted:
+                    self.assertIs(torch.cuda.current_stream(), steps)
+                    worker().replica.sync.return_buffer()
+                    worker().replica.sync.add_arrived()
+                self.assertEqual(self.weight(), 102)
+
+    def test_the_weights_have_the_steps_of_all_streams(self):
+        with self.loop() as (sidecar, iterator):
+            for stream in (torch.cuda.Stream(), torch.cuda.Stream()):
+                stream.wait_stream(torch.cuda.current_stream())
+                with torch.cuda.stream(stream):
+                    self.model[0].data.add_(1)
+                    worker().replica.note_step()
+            next(iterator)
+            self.assertEqual(sidecar.sent[0], 2)
+
+    def test_a_call_during_a_capture_waits_for_no_stream(self):
+        with self.loop(), torch.cuda.stream(torch.cuda.Stream()), torch.cuda.graph(graph := torch.cuda.CUDAGraph()):
+            grapevine.status()
+        self.assertEqual(graph.work, [])
 
 
 if __name__ == "__main__":

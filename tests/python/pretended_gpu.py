@@ -90,11 +90,17 @@ class Stream:
         return event
 
     def wait_event(self, event):
+        if machine.graph is not None:
+            raise RuntimeError("CUDA error: dependency created on uncaptured work in another stream")
+
         def wait():
             event.reach()
             self.time = max(self.time, event.time)
 
         self.enqueue(wait)
+
+    def wait_stream(self, stream):
+        self.wait_event(stream.record_event())
 
     def synchronize(self):
         if self._work:
@@ -124,7 +130,7 @@ class Machine:
     def __init__(self):
         self.time = 0.0  # of the host
         self.device = 0
-        self.streams = {}  # the current one of each GPU
+        self.default_streams, self.streams = {}, {}  # by GPU; the latter are current in their place
         self.graph = None  # that is being captured
         self.bytes_per_second = 25e9  # between host and GPU
         self.waits = collections.Counter()  # of the host for a GPU: "sleeping" or "spinning"
@@ -170,11 +176,15 @@ def index_of(device):
     return machine.device if index is None else index
 
 
-def current_stream(device=None):
+def default_stream(device=None):
     index = index_of(device)
-    if index not in machine.streams:
-        machine.streams[index] = Stream(index)
-    return machine.streams[index]
+    if index not in machine.default_streams:
+        machine.default_streams[index] = Stream(index)
+    return machine.default_streams[index]
+
+
+def current_stream(device=None):
+    return machine.streams.get(index_of(device)) or default_stream(device)
 
 
 def compute(seconds):
@@ -345,7 +355,7 @@ def install():
         Event=Event, Stream=Stream, CUDAGraph=Graph, graph=capture, stream=on_stream, device=OnDevice,
         current_stream=current_stream, synchronize=lambda device=None: current_stream(device).synchronize(),
         current_device=lambda: machine.device, set_device=lambda device: setattr(machine, "device", index_of(device)),
-        is_current_stream_capturing=lambda: machine.graph is not None,
+        default_stream=default_stream, is_current_stream_capturing=lambda: machine.graph is not None,
         mem_get_info=lambda device=None: (machine.capacity - machine.allocated[index_of(device)], machine.capacity),
         memory_allocated=lambda device=None: machine.allocated[index_of(device)],
         memory_reserved=lambda device=None: machine.allocated[index_of(device)],

@@ -92,7 +92,8 @@ class Ending:
     def leave(self) -> None:
         """Passes the last steps to the sidecar, which exchanges them with another worker before it exits."""
         if self._replica.began and not self._finished:
-            self._replica.sync.flush()
+            with self._connection.uninterrupted:
+                self._replica.sync.flush()
         self._group.send_at_once({"kind": "leave", "done": self._batches.done})
 
     def handle_sigterm(self) -> None:

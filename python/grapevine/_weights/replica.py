@@ -25,6 +25,7 @@ from .limits import Limits
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
 from .tensors import check_local_buffers, slots, some_of
+from .training_streams import OnTrainingStreams
 
 _LOSS_SECONDS = 1.0  # between two reports of the loss
 _FIRST_STEPS = 3  # of each optimiser, after which its state and the activations have been in memory together
@@ -42,6 +43,7 @@ class Replica:
         self.rate_factor = 1.0  # for the workers that train now
         self._job_lr_scale = ""
         self._sync: WeightSync | None = None
+        self._streams: OnTrainingStreams | None = None  # only for a model on a GPU
         self._unreported = UnreportedSteps([], connection.warn)
         self._changes = Changes([], [], connection.warn)
         self.limits = Limits()
@@ -100,6 +102,8 @@ class Replica:
         self._groups = sum(len(each.param_groups) for each in self.optimizers)
         buffer = SharedBuffer(self.models, step_samples, options.exchange_frozen, group, self.optimizer_weights,
                               options.local_buffers)
+        if buffer.gpus:
+            self._connection.uninterrupted = self._streams = OnTrainingStreams(buffer.gpus, lambda: buffer.uses)
         self._rates = (GpuStepRates if buffer.gpus else StepRates)(self.optimizers)
         self._length = length = StepLength(self.optimizers)
         frozen = [] if options.exchange_frozen else list(slots(self.models, frozen=True))
@@ -170,7 +174,8 @@ class Replica:
         """The script gets a batch."""
         self._unreported.note_batch(self.sync.buffer.uses)
         if self._first_edit is not None:
-            self._first_edit.note_batch()
+            with self._connection.uninterrupted:
+                self._first_edit.note_batch()
 
     def note_gradients(self, job_has_trained: Callable[[], bool]) -> None:
         """The weights are as an optimiser is about to use them."""
@@ -204,6 +209,8 @@ class Replica:
             raise Unsupported("a parameter group was added after the first epoch began, so workers that join later "
                               "would not have it; create all groups before training, freeze them until needed, and "
                               "use --set script.exchangeFrozen=true")
+        if self._streams is not None:
+            self._streams.note_step()
         self._unreported.note_step()
         self._rates.note_step(self.rate_factor)
         if (outer := self.sync.outer) is not None and outer.is_next:
@@ -231,11 +238,11 @@ class Replica:
         """The script comes for its next batch. It has applied any constraint to the weights."""
         if self.steps != self._ended_at:
             self._ended_at = self.steps
-            self._constraints.compare()
-            self.limits.end_iteration()
             with self._connection.uninterrupted:
+                self._constraints.compare()
+                self.limits.end_iteration()
                 self.sync.exchange(may_add=False)
-            self._constraints.sample(at_batch=True)
+                self._constraints.sample(at_batch=True)
         self._stepped.clear()
         self.loads.forget()
 
