@@ -12,6 +12,7 @@ import unittest
 import unittest.mock
 
 import torch
+from torch.distributed.fsdp._fully_shard._fsdp_state import FSDPStateContext
 
 import buffer_test
 import pretended_gpu
@@ -215,6 +216,22 @@ class Test(unittest.TestCase):
         buffer.put()
         buffer.shrink()
         self.assertEqual(weights(buffer), ELEMENTS * [2])
+
+    def test_the_all_gather_of_fsdp_waits_for_a_change_after_the_scripts_event(self):
+        model, context = network("cuda"), FSDPStateContext()
+        model.reshard, model._get_fsdp_state = lambda: None, lambda: unittest.mock.Mock(_state_ctx=context)
+        buffer = buffer_of(model)
+        buffer._flat.fill_(5)
+        for change, expected in ((buffer.add, 6), (buffer.take, 5)):
+            context.post_optim_event = self.training.record_event()
+            buffer.load()
+            change()
+            with torch.cuda.stream(all_gather := torch.cuda.Stream()):
+                all_gather.wait_event(context.post_optim_event)
+                self.assertEqual(flat(model), ELEMENTS * [expected])
+        context.post_optim_event = None
+        buffer.take()
+        self.assertIsNone(context.post_optim_event, "FSDP then waits for the whole stream")
 
     def test_a_model_on_two_gpus_and_the_cpu(self):
         model = network("cuda:1", "cpu", "cuda:0", "cuda:1")

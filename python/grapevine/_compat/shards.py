@@ -19,6 +19,9 @@ def check(models: list[torch.nn.Module]) -> None:
     kinds = {kind for model in models for each in model.modules() for kind in type(each).mro()}
     for kind in (each for each in kinds if each.__name__ == "FSDPModule"):  # its module differs between versions
         TORCH.check([f"{kind.__module__.removeprefix('torch.')}:FSDPModule._get_fsdp_state"])
+    states = {kind for each in fsdp_modules(models) for kind in type(each._get_fsdp_state()).mro()}
+    for module in (each.__module__.removeprefix("torch.") for each in states if each.__name__ == "FSDPState"):
+        TORCH.check([f"{module}:FSDPState._state_ctx", f"{module}:FSDPStateContext.post_optim_event"])
 
 
 def is_sharded(tensor: torch.Tensor) -> bool:
@@ -98,6 +101,14 @@ def reshard(modules: Iterable[Any]) -> None:
     """After a forward pass FSDP may hold full copies in place of the parameters. Needs no other rank."""
     for module in modules:
         module.reshard()
+
+
+def delay_all_gather(modules: Iterable[Any], stream: torch.cuda.Stream) -> None:
+    """After a change of the shards in this stream. With `set_post_optim_event`, FSDP would wait for the step only."""
+    for context in {module._get_fsdp_state()._state_ctx for module in modules}:
+        if context.post_optim_event is not None:
+            stream.wait_event(context.post_optim_event)
+            context.post_optim_event = stream.record_event()
 
 
 def check_data_parallel(models: list[torch.nn.Module]) -> None:

@@ -118,6 +118,8 @@ class SharedBuffer:
             for stage in self._stages:
                 stage.load()
                 stage.apply("copy_", tensors)
+        if self._fsdp and self.gpus:
+            shards.delay_all_gather(self._fsdp, torch.cuda.current_stream(self.gpus[0]))
 
     @torch.no_grad()
     def add(self, also: Sequence[torch.Tensor] = ()) -> None:
@@ -129,6 +131,8 @@ class SharedBuffer:
             with self.optimizer_weights.writing():
                 for stage in self._stages:
                     stage.apply("add_", tensors, also, *scaled)
+        if self._fsdp and self.gpus:
+            shards.delay_all_gather(self._fsdp, torch.cuda.current_stream(self.gpus[0]))
 
     def ready(self) -> bool:
         """Whether `put` has finished writing on all ranks, so that the buffer can be handed over."""
