@@ -1,6 +1,7 @@
 #include "cli/run/failed_start.h"
 
 #include <set>
+#include <tuple>
 
 #include "fmt/format.h"
 
@@ -11,14 +12,18 @@ using training_job::WorkerPod;
 std::optional<api::Condition> FailedStart(const std::vector<WorkerPod>& pods, int replicas) {
   std::set<training_job::GroupSlot> slots;
   std::set<training_job::GroupSlot> failed;
+  bool failed_again = false;
   const WorkerPod* last = nullptr;
   for (const WorkerPod& pod : pods) {
     slots.insert(pod.group_slot());
     if (pod.state != WorkerPod::State::kFailed || pod.disrupted) continue;
-    failed.insert(pod.group_slot());
-    if (last == nullptr || pod.finished > last->finished) last = &pod;
+    if (!failed.insert(pod.group_slot()).second) failed_again = true;
+    if (last == nullptr ||
+        std::tie(pod.finished, pod.version) > std::tie(last->finished, last->version)) {
+      last = &pod;
+    }
   }
-  if (last == nullptr || failed != slots || std::ssize(slots) < replicas) return std::nullopt;
+  if (!failed_again || failed != slots || std::ssize(slots) < replicas) return std::nullopt;
   return api::Condition{
       .type = api::kFailed,
       .status = "True",

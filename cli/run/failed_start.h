@@ -8,8 +8,9 @@
 
 namespace grapevine::cli {
 
-// The condition Failed, if a pod has failed in each slot and the job has at least `replicas` slots.
-// `grapevine run` then ends without waiting for replacements, which would fail in the same way.
+// The condition Failed, if the job has at least `replicas` slots, a pod has failed in each, and a
+// second one in any of them. A single failure may be temporary, such as that of a download.
+// `grapevine run` then ends without waiting for the other replacements.
 // REQUIRES: no worker has been ready yet. Pure.
 std::optional<api::Condition> FailedStart(const std::vector<training_job::WorkerPod>& pods,
                                           int replicas);

@@ -98,6 +98,12 @@ TEST_F(RunOutput, IfAllScriptsFailAtTheStartTheErrorIsShownOnceAndTheRunEnds) {
   EXPECT_THAT(File("out"), ContainsRegex("\nall scripts failed before any .*: KeyError\n"));
 }
 
+TEST_F(RunOutput, AScriptThatFailsOnceAtTheStartGetsASecondTry) {
+  folder_.Write("flaky", "mkdir tried && exec sh fail; sleep 1; exec $1");
+  Shell("$grapevine run -- sh flaky $script >out 2>err", 0);
+  EXPECT_EQ(Count(File("err"), "in look_up"), 1) << File("err");
+}
+
 TEST_F(RunOutput, AJobThatSetsMaxRestartsRestartsItsScripts) {
   Shell("$grapevine run --set failurePolicy.maxRestarts=1 -- sh fail >out 2>err", 1);
   EXPECT_THAT(File("out"), HasSubstr("2 pods failed, maxRestarts is 1"));
