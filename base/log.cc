@@ -1,5 +1,6 @@
 #include "base/log.h"
 
+#include <atomic>
 #include <chrono>
 #include <ctime>
 #include <string_view>
@@ -7,6 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "base/printable.h"
+#include "base/standard_error.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
 #include "spdlog/formatter.h"
@@ -106,6 +108,8 @@ class LineFormatter final : public spdlog::formatter {
 // lock that ThreadSanitizer does not see.
 [[maybe_unused]] const spdlog::logger* const kFirstLogger = spdlog::default_logger_raw();
 
+std::atomic<LogFormat> log_format = LogFormat::kText;
+
 }  // namespace
 
 std::unique_ptr<spdlog::formatter> MakeLogFormatter(const LogOptions& options) {
@@ -126,11 +130,19 @@ absl::Status ChangeLog(const LogOptions& options) {
   if (!level.ok()) return level.status();
   spdlog::default_logger()->set_formatter(MakeLogFormatter(options));
   spdlog::default_logger()->set_level(*level);
+  log_format = options.format;
   return absl::OkStatus();
 }
 
 void Log(LogLevel level, std::string_view message) {
   spdlog::default_logger_raw()->log(SpdlogLevel(level), message);
+}
+
+std::string StandardErrorLine(LogLevel level, std::string_view text) {
+  if (log_format == LogFormat::kText) return std::string(text) + "\n";
+  spdlog::memory_buf_t line;
+  LineFormatter({.format = LogFormat::kJson}).format({"", SpdlogLevel(level), text}, line);
+  return {line.data(), line.size()};
 }
 
 }  // namespace grapevine

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "base/standard_error.h"
 
 namespace grapevine {
 
@@ -13,7 +14,7 @@ inline constexpr int kStopped = 130;
 
 // Prints the error, and returns `exit_status`.
 inline int Fail(absl::string_view why, int exit_status) {
-  std::fprintf(stderr, "grapevine: %s\n", std::string(why).c_str());
+  std::fputs(StandardErrorLine(LogLevel::kError, "grapevine: " + std::string(why)).c_str(), stderr);
   return exit_status;
 }
 

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "base/standard_error.h"
 #include "base/text.h"
 #include "fmt/format.h"
 
@@ -87,7 +88,9 @@ void Printer::PrintMessage(const std::string& line) {
 void Printer::PrintScriptLines(const std::vector<std::string>& lines) {
   if (lines.empty()) return;
   unfinished_since_.reset();
-  for (const std::string& line : lines) unwritten_.append(line).append("\n");
+  for (const std::string& line : lines) {
+    unwritten_ += has_status_ ? line + "\n" : StandardErrorLine(LogLevel::kInfo, line);
+  }
   if (!has_status_) WriteAll(STDERR_FILENO, std::exchange(unwritten_, ""));
 }
 

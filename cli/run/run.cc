@@ -14,6 +14,7 @@
 #include "api/training_job.h"
 #include "base/clock.h"
 #include "base/program_exit.h"
+#include "base/standard_error.h"
 #include "cli/console/display.h"
 #include "cli/console/run_session.h"
 #include "cli/console/stop_notice.h"
@@ -359,7 +360,8 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   }
   std::fflush(stdout);  // Slurm may kill this process while it waits
   nodes::WaitForRequeue(nodes::OwnSlurmTask(), stop_signals, [](const output::Message& message) {
-    std::fprintf(stderr, "%s\n", message.Line(output::StyleOfStdout()).c_str());
+    const auto level = message.kind == output::Kind::kWarning ? LogLevel::kWarn : LogLevel::kInfo;
+    std::fputs(StandardErrorLine(level, message.Line(output::StyleOfStdout())).c_str(), stderr);
   });
   return session.ExitStatus();
 }

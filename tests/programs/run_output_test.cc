@@ -5,11 +5,14 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <sstream>
 #include <string>
+#include <vector>
 
 #include "fmt/format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "nlohmann/json.hpp"
 #include "tests/read_file.h"
 #include "tests/temporary_folder.h"
 
@@ -74,6 +77,25 @@ TEST_F(RunOutput, TheOptionChoosesAllWorkersOrNone) {
   EXPECT_THAT(File("err"), HasSubstr("[sh-1-0] HELLO\n"));
   Shell("$grapevine run --workers 2 --output none -- sh fail >out 2>err", 1);
   EXPECT_THAT(File("err"), Not(HasSubstr("HELLO")));
+}
+
+TEST_F(RunOutput, WithAJsonLogStandardErrorHasOnlyJson) {
+  folder_.Write("odd", R"(printf '"a" \377\n'; exec sh fail)");
+  Shell("$grapevine run --log-format json -- sh odd >out 2>err", 1);
+  Shell("$grapevine run --log-format json missing.yaml >out 2>>err", 2);
+  Shell("$grapevine join --log-format json >out 2>>err", 1);
+  std::vector<std::string> records;
+  std::istringstream lines(File("err"));
+  for (std::string line; std::getline(lines, line);) {
+    ASSERT_TRUE(nlohmann::json::accept(line)) << line;
+    const auto record = nlohmann::json::parse(line);
+    EXPECT_TRUE(record.contains("time")) << line;
+    records.push_back(record.value("level", "") + " " + record.value("message", ""));
+  }
+  for (const char* expected :
+       {"^info \"a\" ", "^info KeyError$", "^error .*missing.yaml", "^error .*found no head"}) {
+    EXPECT_THAT(records, testing::Contains(ContainsRegex(expected)));
+  }
 }
 
 TEST_F(RunOutput, OnATerminalTheScriptHasOneTooAndTheStatusIsBelowItsOutput) {

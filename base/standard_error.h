@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/log.h"
+
+namespace grapevine {
+
+// What to write to standard error for a line that is not part of the log: `text` and a line break,
+// or a record with `text` as its message if the log is JSON. Thread-safe.
+std::string StandardErrorLine(LogLevel level, std::string_view text);
+
+}  // namespace grapevine
