@@ -3,10 +3,12 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <charconv>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <utility>
 
@@ -18,9 +20,9 @@ namespace {
 
 constexpr std::string_view kHeaderStart =
     "grapevine: this log reached its size limit, so its first ";
-constexpr std::string_view kHeaderEnd = " bytes were dropped\n";
-constexpr size_t kLongestHeader = 128;
-constexpr size_t kLongestCutLine = 4096;  // of which the rest is dropped too
+constexpr size_t kLongestHeader = 512;    // it has a file name
+constexpr size_t kLongestCutLine = 4096;  // of which the rest is moved too
+constexpr size_t kCopiedAtOnce = 1 << 20;
 constexpr int kOpenFlags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC;
 
 // Returns how many bytes could not be written; errno then says why.
@@ -33,19 +35,45 @@ size_t Write(int fd, std::string_view text) {
   return text.size();
 }
 
+// Appends the next `bytes` of `from` to the file, unless that has reached `limit` or they cannot
+// all be written. Returns the file's size.
+uintmax_t AppendToFile(const std::string& path, uintmax_t limit, std::istream& from,
+                       uintmax_t bytes) {
+  const int fd = open(path.c_str(), kOpenFlags, 0644);
+  if (fd < 0) return 0;
+  const auto before = static_cast<uintmax_t>(std::max<off_t>(lseek(fd, 0, SEEK_END), 0));
+  bool copied = before < limit;
+  std::string piece;
+  for (uintmax_t left = bytes; copied && left > 0; left -= piece.size()) {
+    piece.resize(std::min<uintmax_t>(left, kCopiedAtOnce));
+    copied = from.read(piece.data(), std::ssize(piece)) && Write(fd, piece) == 0;
+  }
+  if (close(fd) == 0 && copied) return before + bytes;
+  std::error_code ignored;  // a part of them then stays
+  std::filesystem::resize_file(path, before, ignored);
+  return before;
+}
+
+// The file `name` has `kept` of the `removed` bytes.
+std::string HeaderLine(uintmax_t removed, uintmax_t kept, const std::string& name) {
+  const std::string start = fmt::format("{}{} bytes", kHeaderStart, removed);
+  if (kept == 0) return start + " were dropped\n";
+  if (kept >= removed) return fmt::format("{} are in {}\n", start, name);
+  return fmt::format("{} were dropped, except for {} in {}\n", start, kept, name);
+}
+
 }  // namespace
 
 LogHeader ReadLogHeader(std::istream& log) {
   std::string text(kLongestHeader, '\0');
   log.seekg(0).read(text.data(), std::ssize(text));
   log.clear();
-  if (!text.starts_with(kHeaderStart)) return {};
-  LogHeader header;
-  const char* const end =
-      std::from_chars(text.data() + kHeaderStart.size(), text.data() + text.size(), header.dropped)
-          .ptr;
-  header.size = static_cast<size_t>(end - text.data()) + kHeaderEnd.size();
-  return std::string_view(end).starts_with(kHeaderEnd) ? header : LogHeader();
+  const size_t end = text.find('\n');
+  if (!text.starts_with(kHeaderStart) || end == std::string::npos) return {};
+  LogHeader header{.size = end + 1};
+  const auto number =
+      std::from_chars(text.data() + kHeaderStart.size(), text.data() + end, header.removed);
+  return std::string_view(number.ptr).starts_with(" bytes ") ? header : LogHeader();
 }
 
 absl::StatusOr<std::unique_ptr<LogFile>> LogFile::Open(const std::string& path, uintmax_t limit) {
@@ -83,8 +111,11 @@ void LogFile::Shorten(uintmax_t size) {
   old.seekg(static_cast<std::streamoff>(size - text.size())).read(text.data(), std::ssize(text));
   text.resize(static_cast<size_t>(old.gcount()));
   if (const size_t end = text.find('\n'); end < kLongestCutLine) text.erase(0, end + 1);
-  const uintmax_t dropped = header.dropped + size - header.size - text.size();
-  text.insert(0, fmt::format("{}{}{}", kHeaderStart, dropped, kHeaderEnd));
+  const uintmax_t older = size - header.size - text.size();
+  const std::filesystem::path older_file = path_ + ".1";
+  old.seekg(static_cast<std::streamoff>(header.size));
+  const uintmax_t kept = AppendToFile(older_file, kOlderFactor * limit_, old, older);
+  text.insert(0, HeaderLine(header.removed + older, kept, older_file.filename()));
   // By way of a new file, so that a reader sees either the old or the new one.
   const std::string draft = path_ + ".new";
   int fd = open(draft.c_str(), kOpenFlags | O_TRUNC, 0644);

@@ -17,7 +17,7 @@ constexpr uintmax_t kMostBehind = 4 << 20;
 // How a line of base/log.h begins; 0 stands for any digit.
 constexpr std::string_view kTime = "0000-00-00T00:00:00.000Z ";
 
-// Positions count all output of the worker, also what LogFile has dropped.
+// Positions count all output of the worker, also what LogFile has removed from the file.
 struct OpenLog {
   explicit OpenLog(const std::string& path) {
     std::error_code ignored;
@@ -25,12 +25,12 @@ struct OpenLog {
     file.open(path, std::ios::binary);
     header = ReadLogHeader(file);
     const std::streamoff size = file.seekg(0, std::ios::end).tellg();
-    if (size > 0) end = header.dropped + static_cast<uintmax_t>(size) - header.size;
+    if (size > 0) end = header.removed + static_cast<uintmax_t>(size) - header.size;
   }
 
   std::string Read(uintmax_t position, uintmax_t bytes) {
     std::string text(std::min(bytes, end - position), '\0');
-    file.seekg(static_cast<std::streamoff>(position - header.dropped + header.size));
+    file.seekg(static_cast<std::streamoff>(position - header.removed + header.size));
     file.read(text.data(), std::ssize(text));
     text.resize(static_cast<size_t>(file.gcount()));
     return text;
@@ -94,12 +94,12 @@ std::string LogReader::ReadAtMost(uintmax_t bytes) {
   if (log.end == offset_) return std::exchange(held_, "");
   std::string note;
   const uintmax_t next =
-      std::max(log.header.dropped, log.end - offset_ > kMostBehind ? log.end - kMostRead : offset_);
+      std::max(log.header.removed, log.end - offset_ > kMostBehind ? log.end - kMostRead : offset_);
   if (next > offset_) {
     note =
         fmt::format("{}\ngrapevine: skipped {} bytes of output, which {} {}\n",
                     std::exchange(held_, ""), next - offset_,
-                    offset_ < log.header.dropped ? "exceeded the size limit of" : "are in", path_);
+                    offset_ < log.header.removed ? "exceeded the size limit of" : "are in", path_);
     offset_ = next;
   }
   const std::string text = log.Read(offset_, bytes);

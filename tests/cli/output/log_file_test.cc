@@ -37,7 +37,7 @@ class LogFileTest : public ::testing::Test {
   int lines_ = 0;
 };
 
-TEST_F(LogFileTest, KeepsTheNewestLinesAndCountsTheOthersAlsoAfterAResume) {
+TEST_F(LogFileTest, KeepsTheNewestLinesAndMovesTheOthersAlsoAfterAResume) {
   std::string all = AppendLines(300);
   log_ = Open();
   all += AppendLines(300);
@@ -47,9 +47,37 @@ TEST_F(LogFileTest, KeepsTheNewestLinesAndCountsTheOthersAlsoAfterAResume) {
   EXPECT_THAT(all, testing::EndsWith(kept));
   EXPECT_GT(kept.size(), kLimit / 2 - 10);
   EXPECT_THAT(text, testing::StartsWith(fmt::format(
-                        "grapevine: this log reached its size limit, so its first {} bytes were "
-                        "dropped\n",
+                        "grapevine: this log reached its size limit, so its first {} bytes are in "
+                        "worker.log.1\n",
                         all.size() - kept.size())));
+  EXPECT_EQ(ReadFile(path_ + ".1") + kept, all);
+}
+
+TEST_F(LogFileTest, TheFileWithOlderLinesHasALimitToo) {
+  const std::string all = AppendLines(4000);
+  const std::string older = ReadFile(path_ + ".1");
+  EXPECT_THAT(all, testing::StartsWith(older));
+  EXPECT_EQ(older.size() / kLimit, LogFile::kOlderFactor);
+  EXPECT_THAT(ReadFile(path_),
+              testing::HasSubstr(fmt::format(" bytes were dropped, except for {} in worker.log.1\n",
+                                             older.size())));
+}
+
+TEST_F(LogFileTest, OlderLinesThatCannotBeMovedAreDropped) {
+  std::filesystem::create_directory(path_ + ".1");
+  const std::string all = AppendLines(300);
+  const std::string text = ReadFile(path_);
+  const size_t kept = text.size() - text.find('\n') - 1;
+  EXPECT_THAT(text,
+              testing::HasSubstr(fmt::format(" first {} bytes were dropped\n", all.size() - kept)));
+}
+
+TEST_F(LogFileTest, NothingIsLostOfALogThatWasWrittenWithoutALimit) {
+  std::string all(3 << 20, 'x');
+  folder_.Write("worker.log", all);
+  all += AppendLines(1);
+  const std::string text = ReadFile(path_);
+  EXPECT_TRUE(ReadFile(path_ + ".1") + text.substr(text.find('\n') + 1) == all);
 }
 
 TEST_F(LogFileTest, AReaderThatKeepsUpGetsEachLineOnce) {
