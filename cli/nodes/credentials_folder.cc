@@ -57,12 +57,19 @@ absl::StatusOr<std::string> CredentialsFolder::Publish(const PublishedHead& head
   return file;
 }
 
+absl::Status CredentialsFolder::PublishAsNewest(const PublishedHead& head,
+                                                std::string_view key) const {
+  return WritePrivately(fmt::format("{}/{}", path(), HashText(key, kKeyHashLength)),
+                        ToArguments(head.credentials) + "\n");
+}
+
 void CredentialsFolder::Withdraw(const PublishedHead& head) const {
   std::error_code ignored;
   for (const Entry& entry : List()) {
-    // A copy of the job's folder may have been resumed elsewhere, with the same UID.
-    if (entry.uid == head.uid && ReadCredentials(entry.file) == head.credentials) {
-      std::filesystem::remove(entry.file, ignored);
+    if (entry.uid != head.uid) continue;
+    for (const auto& file : {entry.file, entry.file.parent_path() / entry.key_hash}) {
+      // A copy of the job's folder may have been resumed elsewhere, with the same UID.
+      if (ReadCredentials(file) == head.credentials) std::filesystem::remove(file, ignored);
     }
   }
 }

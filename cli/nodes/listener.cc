@@ -242,14 +242,18 @@ std::string Listener::WriteCredentials() {
   for (const std::string& id : SlurmJobs()) keys.push_back(KeyOfSlurmJob(id));
   if (const auto slurm = OwnSlurmTask(); slurm && slurm->tasks > 1) keys.push_back(slurm->step);
   const CredentialsFolder folder = CredentialsFolder::OfThisUser();
+  const PublishedHead head{options_.file.job.metadata.uid, credentials_};
   std::string first;
   for (const std::string& key : keys) {
-    const auto file = folder.Publish({options_.file.job.metadata.uid, credentials_}, key);
+    const auto file = folder.Publish(head, key);
     if (!file.ok()) {
       messages_.Put(output::Warning(std::string(file.status().message())));
-      break;
+      return first;
     }
     if (first.empty()) first = *file;
+  }
+  if (const absl::Status status = folder.PublishAsNewest(head, keys.front()); !status.ok()) {
+    messages_.Put(output::Warning(std::string(status.message())));
   }
   return first;
 }
