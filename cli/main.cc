@@ -21,6 +21,7 @@
 #include "cli/nodes/join.h"
 #include "cli/run/demo.h"
 #include "cli/run/run.h"
+#include "cli/slurm/task.h"
 #include "cli/wait.h"
 #include "operator/assembly/operate.h"
 
@@ -393,6 +394,7 @@ int main(int argc, char** argv) {
   if (run->parsed() || join->parsed() || demo->parsed()) {
     for (const int number : {SIGPIPE, SIGXFSZ}) signal(number, SIG_IGN);
   }
+  run_options.task = join_options.task = slurm::OwnTask();
   if (join->parsed()) return nodes::Join(join_options, signals);
   TakeJobFromListen(run_options);
   if (wait->parsed()) return cli::Wait(wait_options, signals);

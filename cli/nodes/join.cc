@@ -17,6 +17,7 @@
 #include "cli/nodes/worker_files.h"
 #include "cli/output/messages.h"
 #include "cli/output/printer.h"
+#include "cli/slurm/scontrol.h"
 #include "fmt/format.h"
 
 namespace grapevine::nodes {
@@ -200,16 +201,16 @@ void NodeAgent::PrintJoined(const JoinedRun& run) {
 
 int NodeAgent::Run() {
   const int status = RunSessions();
-  const auto slurm = OwnSlurmTask();
-  if (slurm && !options_.key.empty() && status == kFailure && !job_ended_)
-    RequeueIfSrunIsLost(*slurm);
-  WaitForRequeue(slurm, signals_, [this](const output::Message& message) { Print(message); });
+  if (!options_.key.empty() && status == kFailure && !job_ended_)
+    slurm::RequeueIfSrunIsLost(options_.task);
+  slurm::WaitForRequeue(options_.task, signals_,
+                        [this](const output::Message& message) { Print(message); });
   return status;
 }
 
 int NodeAgent::RunSessions() {
   int status = kRejoin;
-  const Duration start_timeout = OwnSlurmTask() ? kStartTimeout : 0s;
+  const Duration start_timeout = options_.task.in_job() ? kStartTimeout : 0s;
   for (Duration timeout = options_.wait ? Duration::max() : start_timeout; status == kRejoin;
        timeout = kOutageTimeout) {
     absl::StatusOr<JoinedRun> run = JoinWithin(timeout);

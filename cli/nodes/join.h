@@ -7,6 +7,7 @@
 
 #include "cli/nodes/join_credentials.h"
 #include "cli/output/script_output.h"
+#include "cli/slurm/task.h"
 
 namespace grapevine::nodes {
 
@@ -24,6 +25,7 @@ struct JoinOptions {
   std::string ports;
   bool wait = false;
   output::OutputMode output = output::OutputMode::kChief;
+  slurm::Task task;  // from the environment
 };
 
 // Adds this node's workers to a job, until it is over. Returns the exit status. REQUIRES: `signals`

@@ -111,7 +111,8 @@ absl::Status SetUpNode(const machine::v1::Description& run, const JoinOptions& o
   PodSetup& pods = joined.pods = {.worker = *worker,
                                   .other_worker = run.worker(),
                                   .scripted = job->spec.scripted,
-                                  .gpus = OwnGpus(job->spec.scripted),
+                                  .task = options.task,
+                                  .gpus = OwnGpus(options.task, job->spec.scripted),
                                   .gpu_limit = options.gpus_per_worker};
   nlohmann::json pod_template = job->spec.workers.pod_template;
   if (pods.gpu_limit) {
@@ -146,9 +147,9 @@ absl::Status MakeOffer(const machine::v1::Description& run, const std::string& a
     return absl::InvalidArgumentError(fmt::format("--ports: cannot listen on {}: {}", peers,
                                                   std::string(probe.status().message())));
   }
-  const auto slurm = OwnSlurmTask();
+  const std::string& node = joined.pods.task.node;
   machine::v1::Offer offer;
-  offer.set_name(slurm && !slurm->node.empty() ? slurm->node : local::HostName());
+  offer.set_name(node.empty() ? local::HostName() : node);
   offer.set_saves(joined.saves);
   offer.set_places(joined.pods.workers);
   offer.set_probe_port((*probe)->port());

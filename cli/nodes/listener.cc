@@ -1,7 +1,6 @@
 #include "cli/nodes/listener.h"
 
 #include <chrono>
-#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <thread>
@@ -230,17 +229,14 @@ void Listener::Announce() {
 // Includes those before --resume, since nodes that were submitted then still name them.
 std::set<std::string> Listener::SlurmJobs() const {
   std::set<std::string> ids = previous_ ? previous_->slurm_jobs : std::set<std::string>();
-  if (const auto slurm = OwnSlurmTask()) ids.insert(slurm->job);
-  if (const char* id = std::getenv("SLURM_JOB_ID"); id != nullptr && *id != '\0') {
-    ids.insert(id);  // a job of an array has two ids
-  }
+  if (options_.task.in_job()) ids.insert({options_.task.job, options_.task.job_id});
   return ids;
 }
 
 std::string Listener::WriteCredentials() {
   std::vector<std::string> keys = {WorkingFolder()};
   for (const std::string& id : SlurmJobs()) keys.push_back(KeyOfSlurmJob(id));
-  if (const auto slurm = OwnSlurmTask(); slurm && slurm->tasks > 1) keys.push_back(slurm->step);
+  if (options_.task.tasks > 1) keys.push_back(options_.task.step);
   const CredentialsFolder folder = CredentialsFolder::OfThisUser();
   const PublishedHead head{options_.file.job.metadata.uid, credentials_};
   std::string first;

@@ -19,6 +19,7 @@
 #include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_setup.h"
 #include "cli/output/message_format.h"
+#include "cli/slurm/task.h"
 #include "operator/assembly/job_engine.h"
 
 namespace grapevine::nodes {
@@ -30,6 +31,7 @@ struct ListenerOptions {
   files::RunFolder folder;
   std::string worker;       // the path of grapevine-worker
   bool own_workers = true;  // false: --workers 0
+  slurm::Task task;
 };
 
 // The head's side of `grapevine join`. Connects a NodeRegistry to the job's engine and its gRPC

@@ -1,8 +1,5 @@
 #include "cli/nodes/pod_setup.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
@@ -29,30 +26,20 @@ void SetDefault(const std::string& name, const std::string& value, Command& comm
   if (!set) command.environment.push_back(name + "=" + value);
 }
 
-// True for a command that was typed into the shell of `srun --pty`. That shell gives it a process
-// group of its own. The tasks of a further `srun` inherit the variable, but have no terminal.
-bool IsInShellOfSrun() {
-  if (std::getenv("SLURM_PTY_PORT") == nullptr || getpgrp() == getsid(0)) return false;
-  const int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-  if (terminal >= 0) close(terminal);
-  return terminal >= 0;
-}
-
-size_t OwnProcessors() {
-  const auto slurm = OwnSlurmTask();
-  return slurm ? ProcessorsOfTask(*slurm, local::Processors()) : local::Processors();
+size_t OwnProcessors(const PodSetup& setup) {
+  return slurm::ProcessorsOfTask(setup.task, local::Processors());
 }
 
 // A script with several GPUs and no known launcher probably starts a process for each by itself.
 size_t RanksOf(const PodSetup& setup, const nlohmann::json& pod) {
   const size_t gpus = setup.gpus.ids.size();
-  return std::max(local::ProcessesOf(pod, gpus, OwnProcessors()),
+  return std::max(local::ProcessesOf(pod, gpus, OwnProcessors(setup)),
                   local::GpusOf(pod, setup.scripted, gpus));
 }
 
 // Slurm sets a variable for the GPUs that it allocates.
 bool SlurmGivesNoGpu(const PodSetup& setup) {
-  return OwnSlurmTask() && setup.gpus.selection.empty();
+  return setup.task.in_job() && setup.gpus.selection.empty();
 }
 
 // Why a worker cannot have `count` GPUs here; empty if it can.
@@ -78,20 +65,10 @@ void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& co
   local::NameAssignedGpus(setup.gpus, setup.groups, pod, command);
   if (local::SharesGpus(setup.gpus, setup.groups, setup.workers, pod))
     SetDefault("GRAPEVINE_SMALL_STAGING", "1", command);
-  const size_t threads = OwnProcessors() / std::max(1, setup.workers) / RanksOf(setup, pod);
+  const size_t threads = OwnProcessors(setup) / std::max(1, setup.workers) / RanksOf(setup, pod);
   SetDefault("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
   SetDefault("PYTHONUNBUFFERED", "1", command);  // so that what it prints is in its log at once
-  const auto slurm = OwnSlurmTask();
-  if (!slurm) return;
-  // Otherwise Lightning takes Slurm's tasks for its own process group.
-  Unset("SLURM_JOB_NAME", command);
-  SetDefault("SLURM_JOB_NAME", "interactive", command);
-  if (slurm->tasks == 1) return;
-  // So do accelerate and MPI, by these variables. Those with PMIX_MCA_ are only settings.
-  std::erase_if(command.environment, [](const std::string& each) {
-    return each.starts_with("PMI_") ||
-           (each.starts_with("PMIX_") && !each.starts_with("PMIX_MCA_"));
-  });
+  slurm::HideOtherTasks(setup.task, command.environment);
 }
 
 }  // namespace
@@ -136,11 +113,10 @@ absl::Status CheckProgramOf(const nlohmann::json& pod_template) {
       fmt::format("cannot run the script's command: {}", std::string(status.message())));
 }
 
-local::VisibleGpus OwnGpus(bool scripted) {
+local::VisibleGpus OwnGpus(const slurm::Task& task, bool scripted) {
   local::VisibleGpus gpus = local::FindGpus([](const char* name) { return std::getenv(name); });
   if (gpus.amd && !scripted) gpus.ids.clear();  // built-in models need CUDA
-  const auto slurm = OwnSlurmTask();
-  return slurm ? GpusOfTask(*slurm, gpus) : gpus;
+  return slurm::GpusOfTask(task, gpus);
 }
 
 absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,
@@ -155,13 +131,6 @@ absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,
 int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template) {
   if (SlurmGivesNoGpu(setup)) return 0;
   return static_cast<int>(setup.gpus.ids.size() / RanksOf(setup, pod_template));
-}
-
-std::optional<SlurmTask> OwnSlurmTask() {
-  auto task = ReadSlurmTask([](const char* name) { return std::getenv(name); });
-  // The shells of the other tasks have no input, and have exited.
-  if (task && task->rank == 0 && IsInShellOfSrun()) task->local_tasks = 1;
-  return task;
 }
 
 std::string WorkingFolder() {

@@ -9,7 +9,7 @@
 #include "api/worker_group.h"
 #include "base/child_process.h"
 #include "cli/local/visible_gpus.h"
-#include "cli/nodes/slurm.h"
+#include "cli/slurm/task.h"
 #include "nlohmann/json.hpp"
 
 namespace grapevine::nodes {
@@ -19,6 +19,7 @@ struct PodSetup {
   std::string worker;        // the program grapevine-worker
   std::string other_worker;  // that of another node, which pods may name; empty: none
   bool scripted = false;
+  slurm::Task task;
   local::VisibleGpus gpus;
   std::optional<int> gpu_limit;          // replaces that of each pod
   int workers = 1;                       // that share this node's processors
@@ -39,7 +40,7 @@ absl::Status CheckProgramOf(const nlohmann::json& pod_template);
 
 // The GPUs of this process that a job's workers can train on; under Slurm, those of its task.
 // May take seconds.
-local::VisibleGpus OwnGpus(bool scripted);
+local::VisibleGpus OwnGpus(const slurm::Task& task, bool scripted);
 
 // Checks the option --gpus-per-worker against the job and, if this node `has_workers`, against
 // its GPUs. InvalidArgument names the option and the cause.
@@ -50,7 +51,6 @@ absl::Status CheckGpusPerWorker(int count, const PodSetup& setup,
 int WorkersForGpus(const PodSetup& setup, const nlohmann::json& pod_template);
 
 // Of this process.
-std::optional<SlurmTask> OwnSlurmTask();
 std::string WorkingFolder();
 
 }  // namespace grapevine::nodes

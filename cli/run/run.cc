@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/str_join.h"
 #include "api/object_fields.h"
 #include "api/training_job.h"
 #include "base/clock.h"
@@ -30,7 +29,8 @@
 #include "cli/output/messages.h"
 #include "cli/run/failed_start.h"
 #include "cli/run/local_operator.h"
-#include "cli/run/requeued_run.h"
+#include "cli/slurm/requeued_run.h"
+#include "cli/slurm/scontrol.h"
 #include "fmt/format.h"
 #include "operator/kube/https.h"
 
@@ -84,20 +84,18 @@ absl::StatusOr<files::JobFile> LoadJob(const RunOptions& options, nodes::PodSetu
   auto file = LoadWithGpuLimit(job, pods.worker, options.gpus_per_worker);
   if (!file.ok()) return file;
   pods.scripted = file->job.spec.scripted;
-  pods.gpus = nodes::OwnGpus(pods.scripted);
-  const auto slurm = nodes::OwnSlurmTask();
-  if (job.workers || !options.listen || !slurm) return file;
+  pods.gpus = nodes::OwnGpus(options.task, pods.scripted);
+  if (job.workers || !options.listen || !options.task.in_job()) return file;
   const int for_gpus = nodes::WorkersForGpus(pods, file->job.spec.workers.pod_template);
-  if (for_gpus == 0 && slurm->tasks == 1) return file;
+  if (for_gpus == 0 && options.task.tasks == 1) return file;
   job.workers = std::max(1, for_gpus);
   return LoadWithGpuLimit(job, pods.worker, options.gpus_per_worker);
 }
 
 // nullopt if this run is not to be resumed when Slurm requeues its job.
-std::optional<SlurmRun> OwnSlurmRun(const RunOptions& options, const files::JobFile& file) {
+std::optional<slurm::SlurmRun> OwnSlurmRun(const RunOptions& options, const files::JobFile& file) {
   const std::string& checkpoints = file.job.spec.checkpoint.path;
-  const auto slurm = nodes::OwnSlurmTask();
-  if (!slurm || slurm->node.empty() || !options.resume.empty() || checkpoints.empty())
+  if (options.task.node.empty() || !options.resume.empty() || checkpoints.empty())
     return std::nullopt;
   // Like variables, these tell runs of one command apart, but may also change with a restart. The
   // spec has the content of the job file and the number of workers.
@@ -107,35 +105,20 @@ std::optional<SlurmRun> OwnSlurmRun(const RunOptions& options, const files::JobF
                       spec.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
   variables.push_back("--events=" + options.events);
   variables.push_back("--report=" + options.report);
-  SlurmRun run = DescribeSlurmRun(options.job, slurm->rank, variables);
-  run.job = fmt::format("{}-{}", slurm->cluster, slurm->job);
-  run.restarts = slurm->restarts;
-  run.job_start = nodes::StartTimeOf(*slurm);
+  slurm::SlurmRun run = slurm::DescribeSlurmRun(options.job, options.task.rank, variables);
+  run.job = fmt::format("{}-{}", options.task.cluster, options.task.job);
+  run.restarts = options.task.restarts;
+  run.job_start = slurm::StartTimeOf(options.task);
   return run;
-}
-
-output::Message RequeueMessage(const EarlierRun& earlier) {
-  if (!earlier.uid.empty()) {
-    const std::string resuming = "Slurm has requeued this job; resuming " + earlier.uid;
-    if (earlier.changed.empty()) return output::Info(resuming);
-    return output::Warning(fmt::format("{}, which was started with other values of {}", resuming,
-                                       absl::StrJoin(earlier.changed, ", ")));
-  }
-  const std::string text =
-      "Slurm has requeued this job; no earlier run matches this command, so training starts from "
-      "the beginning";
-  if (earlier.others.empty()) return output::Info(text);
-  return output::Warning(fmt::format("{}; runs with other arguments or variables: {}", text,
-                                     absl::StrJoin(earlier.others, ", ")));
 }
 
 // Chooses the job's UID, and creates and locks its folder.
 absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
   const std::string& checkpoints = plan.file.job.spec.checkpoint.path;
-  const auto slurm = OwnSlurmRun(options, plan.file);
-  const auto earlier = slurm ? ClaimEarlierRun(*slurm, checkpoints) : EarlierRun();
+  const auto run = OwnSlurmRun(options, plan.file);
+  const auto earlier = run ? slurm::ClaimEarlierRun(*run, checkpoints) : slurm::EarlierRun();
   if (!earlier.ok()) return earlier.status();
-  if (slurm && slurm->restarts > 0) plan.messages.push_back(RequeueMessage(*earlier));
+  if (run && run->restarts > 0) plan.messages.push_back(slurm::RequeueMessage(*earlier));
   const bool requeued = !earlier->uid.empty();
   const auto uid = requeued ? earlier->uid : files::ChooseUid(options.resume, checkpoints);
   if (!uid.ok()) return uid.status();
@@ -152,8 +135,8 @@ absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
         output::Warning(fmt::format("{}; make sure that the job is not running twice",
                                     std::string(plan.lock->status().message()))));
   }
-  if (!slurm || requeued) return absl::OkStatus();
-  if (const absl::Status status = RecordSlurmRun(*slurm, plan.folder); !status.ok()) {
+  if (!run || requeued) return absl::OkStatus();
+  if (const absl::Status status = slurm::RecordSlurmRun(*run, plan.folder); !status.ok()) {
     plan.messages.push_back(output::Warning(
         fmt::format("{}; if Slurm requeues this job, training starts from the beginning",
                     std::string(status.message()))));
@@ -162,7 +145,7 @@ absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
 }
 
 absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
-  Plan plan{.own_workers = options.job.workers != 0};
+  Plan plan{.pods = {.task = options.task}, .own_workers = options.job.workers != 0};
   if (!plan.own_workers && !options.listen) {
     return absl::InvalidArgumentError("--workers must be at least 1 without --listen, got 0");
   }
@@ -283,7 +266,7 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
 // Empty if the buttons need no token. Nodes of a cluster are often shared with other users.
 // `grapevine submit` leaves out files named *.key.
 std::string WebTokenFile(const RunOptions& options, const files::RunFolder& folder) {
-  return options.listen || nodes::OwnSlurmTask() ? folder.path() + "/web-ui.key" : "";
+  return options.listen || options.task.in_job() ? folder.path() + "/web-ui.key" : "";
 }
 
 void PrintScriptFilesNode(const coordinator::JobStats& stats) {
@@ -301,7 +284,8 @@ absl::StatusOr<std::unique_ptr<nodes::Listener>> OpenListener(const RunOptions& 
                                          .file = plan.file,
                                          .folder = plan.folder,
                                          .worker = plan.pods.worker,
-                                         .own_workers = plan.own_workers});
+                                         .own_workers = plan.own_workers,
+                                         .task = options.task});
   if (listener.ok()) (*listener)->Configure(plan.pods);
   return listener;
 }
@@ -309,13 +293,14 @@ absl::StatusOr<std::unique_ptr<nodes::Listener>> OpenListener(const RunOptions& 
 }  // namespace
 
 int Run(const RunOptions& options, const sigset_t& signals) {
-  if (const auto slurm = nodes::OwnSlurmTask(); options.listen && slurm && slurm->rank > 0) {
-    return nodes::Join({.key = slurm->step,
+  if (options.listen && options.task.rank > 0) {
+    return nodes::Join({.key = options.task.step,
                         .workers = options.job.workers == 0 ? std::nullopt : options.job.workers,
                         .gpus_per_worker = options.gpus_per_worker,
                         .dataset_path = options.job.dataset_path,
                         .ports = options.ports,
-                        .output = options.output},
+                        .output = options.output,
+                        .task = options.task},
                        signals);
   }
   auto plan = MakePlan(options);
@@ -359,7 +344,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     if (!status.ok()) return Fail(status);
   }
   std::fflush(stdout);  // Slurm may kill this process while it waits
-  nodes::WaitForRequeue(nodes::OwnSlurmTask(), stop_signals, [](const output::Message& message) {
+  slurm::WaitForRequeue(options.task, stop_signals, [](const output::Message& message) {
     const auto level = message.kind == output::Kind::kWarning ? LogLevel::kWarn : LogLevel::kInfo;
     std::fputs(StandardErrorLine(level, message.Line(output::StyleOfStdout())).c_str(), stderr);
   });

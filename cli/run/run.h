@@ -7,6 +7,7 @@
 
 #include "cli/files/job_file.h"
 #include "cli/output/script_output.h"
+#include "cli/slurm/task.h"
 
 namespace grapevine::cli {
 
@@ -22,6 +23,7 @@ struct RunOptions {
   std::optional<std::string> listen;
   std::string ports;
   output::OutputMode output = output::OutputMode::kChief;
+  slurm::Task task;  // from the environment
 };
 
 // Trains the job with processes as workers, and shows it until it is over. Returns the exit status.

@@ -1,4 +1,4 @@
-#include "cli/run/requeued_run.h"
+#include "cli/slurm/requeued_run.h"
 
 #include <filesystem>
 #include <fstream>
@@ -7,7 +7,7 @@
 #include "gtest/gtest.h"
 #include "tests/temporary_folder.h"
 
-namespace grapevine::cli {
+namespace grapevine::slurm {
 namespace {
 
 class RequeuedRunTest : public testing::Test {
@@ -131,4 +131,4 @@ TEST_F(RequeuedRunTest, ARecordThatCannotBeReadIsAnError) {
 }
 
 }  // namespace
-}  // namespace grapevine::cli
+}  // namespace grapevine::slurm

@@ -8,11 +8,12 @@
 #include "absl/status/statusor.h"
 #include "cli/files/job_file.h"
 #include "cli/files/run_folder.h"
+#include "cli/output/message_format.h"
 
 // Slurm starts a requeued job's batch script from its beginning. Each `grapevine run` leaves a
 // record in its folder, by which it finds that folder again. Step ids do not identify a run,
 // because a script may skip steps or start them in parallel.
-namespace grapevine::cli {
+namespace grapevine::slurm {
 
 // One `grapevine run` in a Slurm job.
 struct SlurmRun {
@@ -43,4 +44,6 @@ struct EarlierRun {
 // Unavailable if a record cannot be read or written.
 absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::string& checkpoints);
 
-}  // namespace grapevine::cli
+output::Message RequeueMessage(const EarlierRun& earlier);
+
+}  // namespace grapevine::slurm

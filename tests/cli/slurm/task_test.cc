@@ -1,30 +1,30 @@
-#include "cli/nodes/slurm.h"
+#include "cli/slurm/task.h"
 
 #include <map>
 
 #include "gtest/gtest.h"
 
-namespace grapevine::nodes {
+namespace grapevine::slurm {
 namespace {
 
-std::optional<SlurmTask> TaskIn(const std::map<std::string, const char*>& variables) {
-  return ReadSlurmTask(
+Task TaskIn(const std::map<std::string, const char*>& variables) {
+  return ReadTask(
       [&](const char* name) { return variables.contains(name) ? variables.at(name) : nullptr; });
 }
 
-TEST(Slurm, ThereIsNoTaskOutsideOfAJob) { EXPECT_FALSE(TaskIn({{"SLURM_PROCID", "1"}})); }
+TEST(Slurm, ThereIsNoTaskOutsideOfAJob) { EXPECT_FALSE(TaskIn({{"SLURM_PROCID", "1"}}).in_job()); }
 
 TEST(Slurm, ABatchScriptIsOneTask) {
   const auto task = TaskIn({{"SLURM_JOB_ID", "7"}, {"SLURM_NTASKS", "4"}, {"SLURM_PROCID", "x"}});
-  EXPECT_EQ(task->tasks, 1);
-  EXPECT_EQ(task->rank, 0);
+  EXPECT_EQ(task.tasks, 1);
+  EXPECT_EQ(task.rank, 0);
 }
 
 TEST(Slurm, AJobOfAnArrayIsNamedByItsIndex) {
-  EXPECT_EQ(TaskIn({{"SLURM_JOB_ID", "7"}})->job, "7");
+  EXPECT_EQ(TaskIn({{"SLURM_JOB_ID", "7"}}).job, "7");
   EXPECT_EQ(
       TaskIn({{"SLURM_JOB_ID", "7"}, {"SLURM_ARRAY_JOB_ID", "7"}, {"SLURM_ARRAY_TASK_ID", "4"}})
-          ->job,
+          .job,
       "7_4");
 }
 
@@ -33,14 +33,14 @@ TEST(Slurm, TheTasksOfOneSrunShareAStep) {
                                                   {"SLURM_STEP_ID", "0"},
                                                   {"SLURM_STEP_NUM_TASKS", "4"},
                                                   {"SLURM_PROCID", "0"}};
-  const std::string step = TaskIn(variables)->step;
+  const std::string step = TaskIn(variables).step;
   variables["SLURM_PROCID"] = "3";
-  EXPECT_EQ(TaskIn(variables)->rank, 3);
-  EXPECT_EQ(TaskIn(variables)->step, step);
+  EXPECT_EQ(TaskIn(variables).rank, 3);
+  EXPECT_EQ(TaskIn(variables).step, step);
   for (const char* other : {"SLURM_JOB_ID", "SLURM_STEP_ID", "SLURM_RESTART_COUNT"}) {
     auto changed = variables;
     changed[other] = "1";
-    EXPECT_NE(TaskIn(changed)->step, step) << other;
+    EXPECT_NE(TaskIn(changed).step, step) << other;
   }
 }
 
@@ -49,7 +49,7 @@ TEST(Slurm, EachNodeHasItsOwnNumberOfTasks) {
     return TaskIn({{"SLURM_JOB_ID", "7"},
                    {"SLURM_NODEID", node},
                    {"SLURM_STEP_TASKS_PER_NODE", counts}})
-        ->local_tasks;
+        .local_tasks;
   };
   EXPECT_EQ(on("0", "4(x2),3,2(x10)"), 4);
   EXPECT_EQ(on("1", "4(x2),3,2(x10)"), 4);
@@ -60,7 +60,7 @@ TEST(Slurm, EachNodeHasItsOwnNumberOfTasks) {
 }
 
 // The GPUs of each task, if all see `ids`.
-std::string Divided(SlurmTask task, const std::vector<std::string>& ids) {
+std::string Divided(Task task, const std::vector<std::string>& ids) {
   std::string all;
   for (; task.local_rank < task.local_tasks; ++task.local_rank) {
     if (task.local_rank > 0) all += " ";
@@ -102,18 +102,15 @@ TEST(Slurm, TasksDivideTheProcessorsOfTheirNode) {
   EXPECT_EQ(ProcessorsOfTask({.local_tasks = 4, .node_processors = 2}, 2), 1);
 }
 
-TEST(Slurm, OnlyAPreemptedJobOfAnOlderSlurmWaits) {
-  const char* preempted = "Requeue=1\n   PreemptEligibleTime=1700000000 PreemptTime=1700000100\n";
-  EXPECT_TRUE(MustWaitForRequeue(preempted, "slurm-wlm 22.05.8\n"));
-  EXPECT_TRUE(MustWaitForRequeue(preempted, "slurm 23.11.10\n"));
-  EXPECT_TRUE(MustWaitForRequeue(preempted, ""));
-  EXPECT_FALSE(MustWaitForRequeue(preempted, "slurm 24.05.0\n"));
-  EXPECT_FALSE(MustWaitForRequeue(preempted, "slurm 25.05.1\n"));
-  for (const char* other : {"PreemptEligibleTime=1700000000 PreemptTime=None", "Requeue=1", "",
-                            "Requeue=0 PreemptTime=1700000100"}) {
-    EXPECT_FALSE(MustWaitForRequeue(other, "slurm 23.11.10\n")) << other;
-  }
+TEST(Slurm, AScriptDoesNotSeeTheOtherTasks) {
+  using Variables = std::vector<std::string>;
+  const Variables given = {"PMI_SIZE=2", "PMIX_RANK=1", "PMIX_MCA_a=b", "SLURM_JOB_NAME=train"};
+  Variables variables = given;
+  HideOtherTasks({}, variables);
+  EXPECT_EQ(variables, given);
+  HideOtherTasks({.tasks = 2, .job = "7"}, variables);
+  EXPECT_EQ(variables, (Variables{"PMIX_MCA_a=b", "SLURM_JOB_NAME=interactive"}));
 }
 
 }  // namespace
-}  // namespace grapevine::nodes
+}  // namespace grapevine::slurm

@@ -1,4 +1,4 @@
-#include "cli/run/requeued_run.h"
+#include "cli/slurm/requeued_run.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -13,12 +13,13 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "api/object_fields.h"
 #include "base/secret.h"
 #include "base/volume_read.h"
 #include "fmt/format.h"
 
-namespace grapevine::cli {
+namespace grapevine::slurm {
 namespace {
 
 using nlohmann::json;
@@ -190,4 +191,19 @@ absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::strin
   return none;
 }
 
-}  // namespace grapevine::cli
+output::Message RequeueMessage(const EarlierRun& earlier) {
+  if (!earlier.uid.empty()) {
+    const std::string resuming = "Slurm has requeued this job; resuming " + earlier.uid;
+    if (earlier.changed.empty()) return output::Info(resuming);
+    return output::Warning(fmt::format("{}, which was started with other values of {}", resuming,
+                                       absl::StrJoin(earlier.changed, ", ")));
+  }
+  const std::string text =
+      "Slurm has requeued this job; no earlier run matches this command, so training starts from "
+      "the beginning";
+  if (earlier.others.empty()) return output::Info(text);
+  return output::Warning(fmt::format("{}; runs with other arguments or variables: {}", text,
+                                     absl::StrJoin(earlier.others, ", ")));
+}
+
+}  // namespace grapevine::slurm
