@@ -90,6 +90,9 @@ void AddOutput(CLI::App& command, output::OutputMode& mode) {
       ->check(CLI::IsMember({"chief", "all", "none"}));
 }
 
+// An unset shell variable must not select the option's default.
+std::string NotEmpty(const std::string& value) { return value.empty() ? "must not be empty" : ""; }
+
 CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
   CLI::App* run =
       app.add_subcommand("run",
@@ -129,6 +132,10 @@ CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
                   "The UID of an earlier job, to continue from its checkpoint. It is the name of "
                   "the job's folder in ./checkpoints or spec.checkpoint.path. Repeat that job's "
                   "other options. Default: start a new job.");
+  run->add_option("--requeue-name", options.requeue_name,
+                  "Any text that tells this run from others with the same command in one Slurm "
+                  "job, so that each is resumed if the job is requeued. Default: none.")
+      ->check(NotEmpty);
   run->add_option("--metrics", options.metrics,
                   "HOST:PORT on which to serve the web UI and the Prometheus metrics. Default: a "
                   "free port on 127.0.0.1.");
@@ -157,9 +164,6 @@ void TakeJobFromListen(cli::RunOptions& options) {
   options.job.file = address;
   options.listen = "";
 }
-
-// An unset shell variable must not select the option's default.
-std::string NotEmpty(const std::string& value) { return value.empty() ? "must not be empty" : ""; }
 
 CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
   CLI::App* join = app.add_subcommand(

@@ -32,7 +32,6 @@
 #include "cli/slurm/requeued_run.h"
 #include "cli/slurm/scontrol.h"
 #include "fmt/format.h"
-#include "operator/kube/https.h"
 
 namespace grapevine::cli {
 namespace {
@@ -97,17 +96,12 @@ std::optional<slurm::SlurmRun> OwnSlurmRun(const RunOptions& options, const file
   const std::string& checkpoints = file.job.spec.checkpoint.path;
   if (options.task.node.empty() || !options.resume.empty() || checkpoints.empty())
     return std::nullopt;
-  // Like variables, these tell runs of one command apart, but may also change with a restart. The
-  // spec has the content of the job file and the number of workers.
-  std::vector<std::string> variables = kube::InheritedEnvironment();
-  const nlohmann::json& spec = api::Child(file.object, "spec");
-  variables.push_back("spec=" +
-                      spec.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
-  variables.push_back("--events=" + options.events);
-  variables.push_back("--report=" + options.report);
-  slurm::SlurmRun run = slurm::DescribeSlurmRun(options.job, options.task.rank, variables);
-  run.job = fmt::format("{}-{}", options.task.cluster, options.task.job);
-  run.restarts = options.task.restarts;
+  // The spec has the content of the job file and the number of workers.
+  const std::string spec = api::Child(file.object, "spec")
+                               .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  slurm::SlurmRun run = slurm::DescribeSlurmRun(
+      options.task, options.job, options.requeue_name,
+      {{"spec", spec}, {"--events", options.events}, {"--report", options.report}});
   run.job_start = slurm::StartTimeOf(options.task);
   return run;
 }
@@ -118,7 +112,7 @@ absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
   const auto run = OwnSlurmRun(options, plan.file);
   const auto earlier = run ? slurm::ClaimEarlierRun(*run, checkpoints) : slurm::EarlierRun();
   if (!earlier.ok()) return earlier.status();
-  if (run && run->restarts > 0) plan.messages.push_back(slurm::RequeueMessage(*earlier));
+  if (earlier->message) plan.messages.push_back(*earlier->message);
   const bool requeued = !earlier->uid.empty();
   const auto uid = requeued ? earlier->uid : files::ChooseUid(options.resume, checkpoints);
   if (!uid.ok()) return uid.status();

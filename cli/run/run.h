@@ -18,6 +18,7 @@ struct RunOptions {
   std::string events;
   std::string report;  // empty: none
   std::string resume;  // uid; empty: a new job
+  std::string requeue_name;
   std::string metrics = "127.0.0.1:0";
   std::string profile;  // folder; empty: none
   std::optional<std::string> listen;

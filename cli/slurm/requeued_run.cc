@@ -6,12 +6,14 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <functional>
+#include <iterator>
 #include <set>
-#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_join.h"
 #include "api/object_fields.h"
@@ -24,18 +26,17 @@ namespace {
 
 using nlohmann::json;
 
+constexpr char kAskForNames[] = "give each run its own --requeue-name";
+
 struct RunRecord {
   SlurmRun run;
   std::string uid;
-  int64_t written = 0;  // nanoseconds since 1970
+  int64_t written = 0;           // nanoseconds since 1970
+  bool has_environment = false;  // 0.4.0 wrote it
 };
 
-bool IsSetForStep(std::string_view name) {
-  constexpr std::string_view kPrefixes[] = {"SLURM", "SRUN_", "PMI", "OMPI_", "PALS_"};
-  constexpr std::string_view kNames[] = {
-      "GPU_DEVICE_ORDINAL", "ZE_AFFINITY_MASK", "HOSTNAME", "TMPDIR", "OLDPWD", "SHLVL", "_"};
-  return name.ends_with("_VISIBLE_DEVICES") || std::ranges::count(kNames, name) > 0 ||
-         std::ranges::any_of(kPrefixes, [&](auto prefix) { return name.starts_with(prefix); });
+std::string HashOfSetting(const std::string& name, const std::string& value) {
+  return HashText(name + "=" + value, 8);
 }
 
 std::string TextOf(const json& value) {
@@ -58,12 +59,13 @@ absl::Status ReadRecord(const std::filesystem::path& folder, const std::string& 
   RunRecord record{.run = {.job = job,
                            .restarts = restarts,
                            .job_start = api::Text(saved, "jobStart"),
-                           .command = api::Text(saved, "command")},
+                           .command = api::Text(saved, "command"),
+                           .name = api::Text(saved, "name")},
                    .uid = folder.filename(),
-                   .written = saved["written"].get<int64_t>()};
+                   .written = saved["written"].get<int64_t>(),
+                   .has_environment = !saved.contains("name")};
   for (const auto& each : api::Child(saved, "variables").items()) {
-    if (each.value().is_string())
-      record.run.variables[each.key()] = each.value().get<std::string>();
+    if (each.value().is_string()) record.run.settings[each.key()] = each.value().get<std::string>();
   }
   records.push_back(std::move(record));
   return absl::OkStatus();
@@ -100,47 +102,120 @@ absl::StatusOr<std::vector<RunRecord>> RecordsOfJob(const SlurmRun& run,
   return own;
 }
 
-std::string VariableOf(const SlurmRun& run, const std::string& name) {
-  const auto found = run.variables.find(name);
-  return found == run.variables.end() ? "" : found->second;
+bool HaveSameCommandAndName(const SlurmRun& first, const SlurmRun& second) {
+  return first.command == second.command && first.name == second.name;
 }
 
-std::set<std::string> DifferingVariables(const SlurmRun& first, const SlurmRun& second) {
-  std::set<std::string> names;
-  for (const SlurmRun* each : {&first, &second}) {
-    for (const auto& [name, value] : each->variables) {
-      if (VariableOf(first, name) != VariableOf(second, name)) names.insert(name);
-    }
-  }
-  return names;
+std::string SettingOf(const SlurmRun& run, const std::string& name) {
+  const auto found = run.settings.find(name);
+  return found == run.settings.end() ? "" : found->second;
 }
 
-// The variables in which runs with this command differed within one restart. Others, such as a
-// node's address, may change with each restart.
-std::set<std::string> DistinguishingVariables(const std::vector<RunRecord>& records,
-                                              const std::string& command) {
-  std::set<std::string> names;
+// A name that is no setting of `run` is that of a variable in a record of 0.4.0.
+bool HasChanged(const std::string& name, const RunRecord& record, const SlurmRun& run) {
+  const char* variable = run.settings.contains(name) ? nullptr : std::getenv(name.c_str());
+  return SettingOf(record.run, name) !=
+         (variable != nullptr ? HashOfSetting(name, variable) : SettingOf(run, name));
+}
+
+// The settings in which runs with this command and name differed within one restart.
+std::set<std::string> DistinguishingSettings(const std::vector<RunRecord>& records,
+                                             const SlurmRun& run) {
+  std::map<std::string, std::string> differing;
   const SlurmRun* previous = nullptr;
   for (const RunRecord& record : records) {
-    if (record.run.command != command) continue;
+    if (!HaveSameCommandAndName(record.run, run)) continue;
     if (previous != nullptr && previous->restarts == record.run.restarts) {
-      names.merge(DifferingVariables(*previous, record.run));
+      std::ranges::set_symmetric_difference(previous->settings, record.run.settings,
+                                            std::inserter(differing, differing.end()));
     }
     previous = &record.run;
   }
+  std::set<std::string> names;
+  for (const auto& [name, hash] : differing) names.insert(name);
   return names;
+}
+
+// The first records of the runs that have not been started since the last restart.
+struct OpenRuns {
+  std::vector<RunRecord> matching;
+  std::vector<RunRecord> others;
+};
+
+OpenRuns FindOpenRuns(const std::vector<RunRecord>& records, const SlurmRun& run) {
+  const std::set<std::string> names = DistinguishingSettings(records, run);
+  std::set<std::string> seen;
+  for (const RunRecord& record : records) {
+    if (record.run.restarts == run.restarts) seen.insert(record.uid);
+  }
+  OpenRuns runs;
+  for (const RunRecord& record : records) {
+    if (!seen.insert(record.uid).second) continue;
+    const auto changed = [&](const std::string& name) { return HasChanged(name, record, run); };
+    const bool matches =
+        HaveSameCommandAndName(record.run, run) && std::ranges::none_of(names, changed);
+    (matches ? runs.matching : runs.others).push_back(record);
+  }
+  return runs;
+}
+
+std::string UidsOf(const std::vector<RunRecord>& records) {
+  return absl::StrJoin(records, ", ",
+                       [](std::string* text, const RunRecord& record) { *text += record.uid; });
+}
+
+// The batch script of a requeued job cannot be changed, so its user must learn of this early.
+std::optional<output::Message> EqualRunMessage(const std::vector<RunRecord>& records,
+                                               const SlurmRun& run) {
+  for (const RunRecord& record : records) {
+    if (!HaveSameCommandAndName(record.run, run) || record.run.settings != run.settings) continue;
+    return output::Info(fmt::format(
+        "this Slurm job has run the same command as {}; to have both resumed after a requeue, {}",
+        record.uid, kAskForNames));
+  }
+  return std::nullopt;
+}
+
+output::Message ResumingMessage(const RunRecord& record, const SlurmRun& run) {
+  std::vector<std::string> changed;
+  for (const auto& [name, hash] : record.run.settings) {
+    if (HasChanged(name, record, run)) changed.push_back(name);
+  }
+  const std::string text = "Slurm has requeued this job; resuming " + record.uid;
+  if (changed.empty()) return output::Info(text);
+  return output::Warning(fmt::format("{}, which was started with other values of {}", text,
+                                     absl::StrJoin(changed, ", ")));
+}
+
+output::Message NoMatchMessage(const std::vector<RunRecord>& others) {
+  const std::string text =
+      "Slurm has requeued this job; no earlier run matches this command, so training starts from "
+      "the beginning";
+  if (others.empty()) return output::Info(text);
+  return output::Warning(
+      fmt::format("{}; runs with other arguments or variables: {}", text, UidsOf(others)));
+}
+
+output::Message SeveralMatchMessage(const std::vector<RunRecord>& matching) {
+  return output::Warning(
+      fmt::format("Slurm has requeued this job; several earlier runs match this command, so "
+                  "training starts from the beginning; {}, or pass --resume with one of {}",
+                  kAskForNames, UidsOf(matching)));
 }
 
 }  // namespace
 
-SlurmRun DescribeSlurmRun(const files::JobFileOptions& options, int task,
-                          const std::vector<std::string>& environment) {
-  const json command = {options.file, options.command, options.dataset_path, options.set, task};
-  SlurmRun run{.command = HashText(TextOf(command), 16)};
-  for (const std::string& each : environment) {
-    const std::string name = each.substr(0, each.find('='));
-    if (!IsSetForStep(name)) run.variables[name] = HashText(each, 8);
-  }
+SlurmRun DescribeSlurmRun(const Task& task, const files::JobFileOptions& options,
+                          const std::string& name,
+                          const std::map<std::string, std::string>& settings) {
+  // The tasks of a step may each train their own job.
+  const json command = {options.file, options.command, options.dataset_path, options.set,
+                        task.rank};
+  SlurmRun run{.job = fmt::format("{}-{}", task.cluster, task.job),
+               .restarts = task.restarts,
+               .command = HashText(TextOf(command), 16),
+               .name = name.empty() ? "" : HashText(name, 16)};
+  for (const auto& [key, value] : settings) run.settings[key] = HashOfSetting(key, value);
   return run;
 }
 
@@ -149,7 +224,8 @@ absl::Status RecordSlurmRun(const SlurmRun& run, const files::RunFolder& folder)
   const std::string text = TextOf({{"written", now.count()},
                                    {"jobStart", run.job_start},
                                    {"command", run.command},
-                                   {"variables", run.variables}});
+                                   {"name", run.name},
+                                   {"variables", run.settings}});
   const std::string path = RecordFile(folder.path(), run.job, run.restarts);
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd >= 0) errno = ENOSPC;  // a short write sets none
@@ -163,47 +239,22 @@ absl::Status RecordSlurmRun(const SlurmRun& run, const files::RunFolder& folder)
 }
 
 absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::string& checkpoints) {
-  if (run.restarts == 0) return EarlierRun();
   const auto records = RecordsOfJob(run, checkpoints);
-  if (!records.ok()) return records.status();
-  const std::set<std::string> names = DistinguishingVariables(*records, run.command);
-  std::set<std::string> seen;
-  for (const RunRecord& record : *records) {
-    if (record.run.restarts == run.restarts) seen.insert(record.uid);
+  if (run.restarts == 0) {
+    return EarlierRun{.message = records.ok() ? EqualRunMessage(*records, run) : std::nullopt};
   }
-  EarlierRun none;
-  for (const RunRecord& record : *records) {
-    if (!seen.insert(record.uid).second) continue;
-    const auto matches = [&](const std::string& name) {
-      return VariableOf(record.run, name) == VariableOf(run, name);
-    };
-    if (record.run.command != run.command || !std::ranges::all_of(names, matches)) {
-      none.others.push_back(record.uid);
-      continue;
-    }
+  if (!records.ok()) return records.status();
+  const auto [matching, others] = FindOpenRuns(*records, run);
+  if (matching.size() > 1 && !std::ranges::all_of(matching, &RunRecord::has_environment)) {
+    return EarlierRun{.message = SeveralMatchMessage(matching)};
+  }
+  for (const RunRecord& record : matching) {
     const absl::Status status =
         RecordSlurmRun(run, files::RunFolder(std::filesystem::path(checkpoints) / record.uid));
-    if (status.ok()) {
-      return EarlierRun{.uid = record.uid, .changed = DifferingVariables(record.run, run)};
-    }
+    if (status.ok()) return EarlierRun{.uid = record.uid, .message = ResumingMessage(record, run)};
     if (!absl::IsAlreadyExists(status)) return status;  // otherwise a parallel step was faster
   }
-  return none;
-}
-
-output::Message RequeueMessage(const EarlierRun& earlier) {
-  if (!earlier.uid.empty()) {
-    const std::string resuming = "Slurm has requeued this job; resuming " + earlier.uid;
-    if (earlier.changed.empty()) return output::Info(resuming);
-    return output::Warning(fmt::format("{}, which was started with other values of {}", resuming,
-                                       absl::StrJoin(earlier.changed, ", ")));
-  }
-  const std::string text =
-      "Slurm has requeued this job; no earlier run matches this command, so training starts from "
-      "the beginning";
-  if (earlier.others.empty()) return output::Info(text);
-  return output::Warning(fmt::format("{}; runs with other arguments or variables: {}", text,
-                                     absl::StrJoin(earlier.others, ", ")));
+  return EarlierRun{.message = NoMatchMessage(others)};
 }
 
 }  // namespace grapevine::slurm

@@ -1,5 +1,6 @@
 #include "cli/slurm/requeued_run.h"
 
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 
@@ -10,6 +11,18 @@
 namespace grapevine::slurm {
 namespace {
 
+using ::testing::ContainsRegex;
+
+// SEED=1 and SEED=2 in records of 0.4.0.
+constexpr char kSeed1[] = "fqqmz032";
+constexpr char kSeed2[] = "grjqb3wm";
+
+struct StepOptions {
+  std::string name;
+  std::string report;
+  int task = 0;
+};
+
 class RequeuedRunTest : public testing::Test {
  protected:
   // Slurm starts the batch script.
@@ -19,22 +32,36 @@ class RequeuedRunTest : public testing::Test {
     ++starts_;
   }
 
-  SlurmRun Describe(const std::string& script, std::vector<std::string> environment = {},
-                    int task = 0) {
-    environment.push_back("MASTER_ADDR=node" + std::to_string(starts_));
-    environment.push_back("SLURM_STEP_ID=" + std::to_string(++steps_));
-    SlurmRun run = DescribeSlurmRun({.command = {"python", script}}, task, environment);
-    run.job = job_;
-    run.restarts = restarts_;
+  SlurmRun Describe(const std::string& script, const StepOptions& options = {}) const {
+    SlurmRun run = DescribeSlurmRun(
+        {.rank = options.task, .job = job_, .cluster = "lab", .restarts = restarts_},
+        {.command = {"python", script}}, options.name, {{"--report", options.report}});
     run.job_start = std::to_string(starts_);
     return run;
   }
 
+  // The record that 0.4.0 wrote for `python train.py`, with fewer variables.
+  void StepOfEarlierRelease(const std::string& hash_of_seed) {
+    const auto folder = files::RunFolder::Create(checkpoints_, std::string(1, next_uid_++));
+    std::ofstream(folder->path() + "/slurm-lab-7-0.json")
+        << nlohmann::json{{"written", ++steps_},
+                          {"jobStart", "0"},
+                          {"command", "tvaxpdergk7j3dw1"},
+                          {"variables", {{"--report", "w8at7aar"}, {"SEED", hash_of_seed}}}};
+  }
+
+  std::string StepWithSeed(const char* seed) {
+    setenv("SEED", seed, 1);
+    std::string uid = Step("train.py");
+    unsetenv("SEED");
+    return uid;
+  }
+
   // Returns the run's UID. New runs get a, b, c and so on.
-  std::string Step(const std::string& script, const std::vector<std::string>& environment = {},
-                   int task = 0) {
-    const SlurmRun run = Describe(script, environment, task);
+  std::string Step(const std::string& script, const StepOptions& options = {}) {
+    const SlurmRun run = Describe(script, options);
     const EarlierRun earlier = ClaimEarlierRun(run, checkpoints_).value();
+    message_ = earlier.message ? earlier.message->Line(output::Style::kPlain) : "";
     if (!earlier.uid.empty()) return earlier.uid;
     std::string uid(1, next_uid_++);
     EXPECT_TRUE(RecordSlurmRun(run, files::RunFolder::Create(checkpoints_, uid).value()).ok());
@@ -44,6 +71,7 @@ class RequeuedRunTest : public testing::Test {
   const TemporaryFolder folder_;
   const std::string checkpoints_ = folder_.path() + "/checkpoints";
   std::string job_ = "7";
+  std::string message_;  // of the last step
   int restarts_ = 0;
   int starts_ = 0;
   int steps_ = 0;
@@ -62,37 +90,80 @@ TEST_F(RequeuedRunTest, EachStepResumesItsOwnRunAlsoIfOthersAreSkipped) {
   EXPECT_EQ(Step("distill.py"), "c");
 }
 
-TEST_F(RequeuedRunTest, IdenticalStepsResumeInTheirOrder) {
-  for (const char* uid : {"a", "b"}) EXPECT_EQ(Step("train.py"), uid);
-  for (const int restarts : {1, 2}) {
-    StartJob(restarts);
-    for (const char* uid : {"a", "b", "c"}) EXPECT_EQ(Step("train.py"), uid);
+TEST_F(RequeuedRunTest, NamesTellEqualCommandsApart) {
+  EXPECT_EQ(Step("train.py", {.name = "seed 1"}), "a");
+  EXPECT_EQ(Step("train.py", {.name = "../\xff"}), "b");
+  EXPECT_EQ(Step("train.py"), "c");
+  EXPECT_EQ(message_, "");
+  StartJob(1);
+  EXPECT_EQ(Step("train.py", {.name = "seed 3"}), "d");
+  EXPECT_EQ(Step("tune.py", {.name = "seed 1"}), "e");
+  EXPECT_EQ(Step("train.py"), "c");
+  EXPECT_EQ(Step("train.py", {.name = "../\xff"}), "b");
+  EXPECT_EQ(Step("train.py", {.name = "seed 1"}), "a");
+}
+
+TEST_F(RequeuedRunTest, NoneOfSeveralEqualRunsIsResumed) {
+  EXPECT_EQ(StepWithSeed("1"), "a");
+  EXPECT_EQ(StepWithSeed("2"), "b");
+  EXPECT_THAT(message_, ContainsRegex("the same command as a; .* --requeue-name"));
+  StartJob(1);
+  for (const char* uid : {"c", "d"}) {
+    EXPECT_EQ(StepWithSeed("2"), uid);
+    EXPECT_THAT(message_, ContainsRegex("^warning: .* --requeue-name, .* one of a, b$"));
   }
 }
 
-TEST_F(RequeuedRunTest, VariablesThatDifferedBetweenStepsMustMatch) {
-  EXPECT_EQ(Step("train.py", {"SEED=1", "CUDA_VISIBLE_DEVICES=0"}), "a");
-  EXPECT_EQ(Step("train.py", {"SEED=2", "CUDA_VISIBLE_DEVICES=1"}), "b");
+TEST_F(RequeuedRunTest, ARunIsResumedOnceInEachRestartWhateverTheEnvironment) {
+  EXPECT_EQ(StepWithSeed("1"), "a");
   StartJob(1);
-  EXPECT_EQ(Step("train.py", {"SEED=2", "CUDA_VISIBLE_DEVICES=5"}), "b");
-  EXPECT_THAT(ClaimEarlierRun(Describe("train.py", {"SEED=3"}), checkpoints_)->others,
-              testing::ElementsAre("a"));
-  EXPECT_EQ(Step("train.py", {"SEED=1"}), "a");
+  EXPECT_EQ(StepWithSeed("2"), "a");
+  EXPECT_EQ(message_, "Slurm has requeued this job; resuming a");
+  EXPECT_EQ(StepWithSeed("1"), "b");
 }
 
-TEST_F(RequeuedRunTest, NamesTheVariablesThatChangedSinceTheFirstStart) {
-  EXPECT_EQ(Step("train.py", {"SEED=1", "SAME=1", "OLD=1"}), "a");
+TEST_F(RequeuedRunTest, SettingsThatDifferedBetweenStepsMustMatch) {
+  EXPECT_EQ(Step("train.py", {.report = "1"}), "a");
+  EXPECT_EQ(Step("train.py", {.report = "2"}), "b");
+  EXPECT_EQ(message_, "");
   StartJob(1);
-  const SlurmRun run = Describe("train.py", {"SEED=2", "SAME=1", "NEW=1"});
-  EXPECT_THAT(ClaimEarlierRun(run, checkpoints_).value().changed,
-              testing::ElementsAre("MASTER_ADDR", "NEW", "OLD", "SEED"));
+  EXPECT_EQ(Step("train.py", {.report = "2"}), "b");
+  EXPECT_EQ(Step("train.py", {.report = "3"}), "c");
+  EXPECT_THAT(message_, ContainsRegex("^warning: .* no earlier run matches .*: a$"));
+  EXPECT_EQ(Step("train.py", {.report = "1"}), "a");
+}
+
+TEST_F(RequeuedRunTest, NamesTheSettingsThatChangedSinceTheFirstStart) {
+  EXPECT_EQ(Step("train.py", {.report = "1"}), "a");
+  StartJob(1);
+  EXPECT_EQ(Step("train.py", {.report = "2"}), "a");
+  EXPECT_THAT(message_, ContainsRegex("^warning: .* other values of --report$"));
+}
+
+TEST_F(RequeuedRunTest, RunsOfAnEarlierReleaseResumeByTheirEnvironmentAndOrder) {
+  for (const char* seed : {kSeed1, kSeed2, kSeed2}) StepOfEarlierRelease(seed);
+  for (const int restarts : {1, 2}) {
+    StartJob(restarts);
+    for (const char* uid : {"b", "c"}) EXPECT_EQ(StepWithSeed("2"), uid);
+    EXPECT_EQ(StepWithSeed("1"), "a");
+    EXPECT_EQ(message_, "Slurm has requeued this job; resuming a");
+  }
+}
+
+TEST_F(RequeuedRunTest, ARunOfAnEarlierReleaseIsNotTakenForALaterOne) {
+  StepOfEarlierRelease(kSeed1);
+  StartJob(1);
+  EXPECT_EQ(StepWithSeed("1"), "a");
+  EXPECT_EQ(StepWithSeed("2"), "b");
+  StartJob(2);
+  EXPECT_EQ(StepWithSeed("2"), "c");
 }
 
 TEST_F(RequeuedRunTest, TasksThatTrainSeparateJobsKeepThem) {
-  EXPECT_EQ(Step("train.py", {}, 0), "a");
-  EXPECT_EQ(Step("train.py", {}, 1), "b");
+  EXPECT_EQ(Step("train.py", {.task = 0}), "a");
+  EXPECT_EQ(Step("train.py", {.task = 1}), "b");
   StartJob(1);
-  EXPECT_EQ(Step("train.py", {}, 1), "b");
+  EXPECT_EQ(Step("train.py", {.task = 1}), "b");
 }
 
 TEST_F(RequeuedRunTest, RunsOfOtherJobsAreNotResumedEvenWithTheSameId) {
@@ -116,16 +187,16 @@ TEST_F(RequeuedRunTest, RunsOfOtherJobsAreNotResumedEvenWithTheSameId) {
 }
 
 TEST_F(RequeuedRunTest, ARunThatAParallelStepIsClaimingIsLeftToIt) {
-  for (const char* uid : {"a", "b"}) EXPECT_EQ(Step("train.py"), uid);
+  EXPECT_EQ(Step("train.py"), "a");
   StartJob(1);
-  std::ofstream(checkpoints_ + "/a/slurm-7-1.json") << "{";
+  std::ofstream(checkpoints_ + "/a/slurm-lab-7-1.json") << "{";
   EXPECT_EQ(Step("train.py"), "b");
 }
 
 TEST_F(RequeuedRunTest, ARecordThatCannotBeReadIsAnError) {
   StartJob(1);
   EXPECT_EQ(Step("train.py"), "a");
-  std::filesystem::create_directory(checkpoints_ + "/a/slurm-7-0.json");
+  std::filesystem::create_directory(checkpoints_ + "/a/slurm-lab-7-0.json");
   StartJob(2);
   EXPECT_TRUE(absl::IsUnavailable(ClaimEarlierRun(Describe("train.py"), checkpoints_).status()));
 }
