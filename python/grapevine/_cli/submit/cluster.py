@@ -38,7 +38,7 @@ def _error_of(code: int, text: str) -> ApiError:
     return ApiError(code, at(status, "message") or f"HTTP status {code}: {text.strip()[:200]}", at(status, "details"))
 
 
-def _seconds_to_wait(method: str, response: urllib3.BaseHTTPResponse) -> float | None:
+def _seconds_to_wait(method: str, response: "urllib3.BaseHTTPResponse") -> float | None:
     """None if the request must not be repeated. After a status of 500 or more, a write may have taken effect."""
     if response.status != 429 and (response.status < 500 or method != "GET"):
         return None
@@ -121,7 +121,7 @@ class Cluster:
         return result
 
     def _open(self, method: str, path: str, query: dict[str, str], body: Object | None,
-              seconds: int) -> urllib3.BaseHTTPResponse:
+              seconds: int) -> "urllib3.BaseHTTPResponse":
         """Repeats the request once with new credentials if these are rejected, and while the server is busy."""
         target = f"{path}?{urllib.parse.urlencode(query)}"
         content = None if body is None else json.dumps(body).encode()

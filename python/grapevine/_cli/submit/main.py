@@ -1,6 +1,5 @@
 """The entry point of `grapevine submit`: checks its dependencies, handles signals and returns the exit status."""
 
-import importlib.metadata
 import importlib.util
 import io
 import os
@@ -21,9 +20,8 @@ def main(arguments: Sequence[str]) -> int:
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")  # logs may have characters that the terminal's encoding lacks
     try:
-        if (not all(map(importlib.util.find_spec, ("certifi", "urllib3", "yaml")))
-                or importlib.metadata.version("urllib3").startswith("1.")):
-            raise Problem(f"submit needs these packages: {sys.executable} -m pip install certifi PyYAML 'urllib3>=2'")
+        if not all(map(importlib.util.find_spec, ("certifi", "urllib3", "yaml"))):
+            raise Problem(f"submit needs these packages: {sys.executable} -m pip install certifi PyYAML urllib3")
         from .submit import submit  # it imports these packages
 
         status = submit(options)

@@ -33,9 +33,25 @@ class Server:
     proxy_url: str = ""  # empty: as the environment says
 
 
-def _tls_context(authority: Pem | None, with_machine: bool) -> ssl.SSLContext:
+class _TlsContext(ssl.SSLContext):
+    """Checks certificates for `host`. urllib3 1.x passes no `server_hostname` if it is an IP address."""
+
+    host: str | None = None
+
+    def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
+        return super().wrap_socket(*arguments, **self._with_host(options))
+
+    def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
+        return super().wrap_bio(*arguments, **self._with_host(options))
+
+    def _with_host(self, options: dict[str, Any]) -> dict[str, Any]:
+        return {**options, "server_hostname": options.get("server_hostname") or self.host}
+
+
+def _tls_context(host: str | None, authority: Pem | None, with_machine: bool) -> ssl.SSLContext:
     # The default context of Python 3.13 refuses authorities without key usage or key identifiers, which Go accepts.
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = _TlsContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.host = host
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # as in Go, an intermediate authority needs no root
     if with_machine:
         context.load_default_certs()
@@ -75,9 +91,11 @@ def _pool_manager(server: Server, proxy_url: str, **options: Any) -> urllib3.Poo
         # As with kubectl, the proxy resolves the server's name.
         return SOCKSProxyManager(f"socks5h://{address}", user or None, password or None, **options)
     login = base64.b64encode(f"{user}:{password}".encode()).decode()
+    if url.scheme == "https":
+        options["proxy_ssl_context"] = _tls_context(url.hostname, server.authority, True)
     return urllib3.ProxyManager(
         f"{url.scheme}://{address}", proxy_headers={"Proxy-Authorization": f"Basic {login}"} if user else None,
-        proxy_ssl_context=_tls_context(server.authority, True) if url.scheme == "https" else None, **options)
+        **options)
 
 
 class Transport:
@@ -87,7 +105,8 @@ class Transport:
         url = urllib.parse.urlsplit(server.url)
         options: dict[str, Any] = {}
         if url.scheme == "https":
-            context = _tls_context(server.authority, not server.authority and not server.insecure)
+            context = _tls_context(server.tls_name or url.hostname, server.authority,
+                                   not server.authority and not server.insecure)
             if certificate:
                 _load_certificate(context, *certificate)
             options = {"ssl_context": context, "server_hostname": server.tls_name or None}
@@ -106,9 +125,10 @@ class Transport:
         self._prefix = server.url if is_forwarded else url.path + (f"?{url.query}" if url.query else "")
 
     def send(self, method: str, path: str, headers: Iterable[tuple[str, str]], body: bytes | None,
-             seconds: float) -> urllib3.BaseHTTPResponse:
+             seconds: float) -> "urllib3.BaseHTTPResponse":
         """Returns once the headers of the response have arrived. Raises one of NETWORK_ERRORS."""
-        lines = urllib3.HTTPHeaderDict({"User-Agent": "grapevine-submit"})
+        # An HTTPHeaderDict, which can repeat a name. urllib3 1.x does not export that class.
+        lines = urllib3.HTTPResponse(headers={"User-Agent": "grapevine-submit"}).headers
         for name, value in headers:
             lines.add(name, value.encode().decode("latin-1"))  # this sends UTF-8
         target = self._prefix.rstrip("/") + path if path else self._prefix or "/"
