@@ -49,7 +49,7 @@ class SmallWheelTest(Installed):
         [wheel] = WHEELS.glob("small/*.whl")
         self.assertRegex(wheel.name, r"^grapevine_train-[\d.]+-py3-none-any\.whl$")
         self.assertLess(wheel.stat().st_size, 300e3)
-        self.assertIn("\nRequires: certifi, pysocks, pyyaml, urllib3\n",
+        self.assertIn("\nRequires: certifi, kubernetes, pysocks, pyyaml, urllib3\n",
                       self.run_there("python", "-m", "pip", "show", "grapevine-train"))
 
     def test_its_description_has_no_relative_link(self):
