@@ -168,6 +168,25 @@ class ConnectionTest(unittest.TestCase):
         self.server.rejected.add("Bearer 1")
         self.assertEqual(cluster.get(PATH), JOB)
 
+    def remove_users(self):
+        self.file.write_text(json.dumps({**yaml.safe_load(self.file.read_text()), "users": []}))
+
+    def test_a_user_that_is_not_defined_has_no_credentials(self):
+        self.write(ann={"token": "ann"})
+        self.remove_users()
+        self.assertEqual(Cluster(str(self.file), None, None).get(PATH), JOB)
+        self.assertEqual(self.server.seen, [{"namespace": "team"}])
+        self.assertRegex(self.said.getvalue(), 'warning: .*no user "ann"; available: none; connecting without')
+        with self.assertRaisesRegex(Problem, "cannot be read"):  # that file may define the user
+            Cluster(f"{self.file}:{self.home}", None, None)
+
+    def test_a_plugin_runs_again_when_its_user_is_gone(self):
+        cluster = self.connect(plugin("token={run}"))
+        self.remove_users()
+        self.server.rejected.add("Bearer 1")
+        cluster.get(PATH)
+        self.assertEqual(self.tokens(), ["1", "2"])
+
     def test_a_pods_token_is_read_again(self):
         shutil.copy(self.authority, self.home)
         (self.home / "namespace").write_text("team")

@@ -5,7 +5,7 @@ import dataclasses
 import threading
 import time
 
-from ..terminal import Problem
+from ..terminal import Problem, say
 from . import kubeconfig
 from .login import Login, LoginError
 from .oidc import Oidc
@@ -29,6 +29,8 @@ class Credentials:
     def __init__(self, files: str | None, context: str | None) -> None:
         """Raises a Problem if the kubeconfig is not valid."""
         self._files, self._access = files, kubeconfig.load(files, context)
+        if self._access.missing_user:
+            say(f"warning: {self._access.missing_user}; connecting without credentials")
         self.server, self.namespace = self._access.server.url, self._access.namespace
         self._transport = Transport(self._access.server, self._access.user.certificate)
         self._lock = threading.Lock()
@@ -58,7 +60,7 @@ class Credentials:
         """Keeps to the same context and server, even if the user has switched to another in the meantime."""
         with contextlib.suppress(Problem):  # a file may be gone or half written, and the plugin still work
             access = kubeconfig.load(self._files, self._access.context)
-            if (access.context, access.server.url) == (self._access.context, self.server):
+            if (access.context, access.server.url) == (self._access.context, self.server) and not access.missing_user:
                 self._transport, self._access = Transport(access.server, access.user.certificate), access
 
     def _log_in(self, rejected_token: str) -> Session:

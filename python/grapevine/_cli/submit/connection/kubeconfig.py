@@ -36,6 +36,7 @@ class Access:
     namespace: str
     server: Server
     user: User
+    missing_user: str = ""  # a warning, if the context names a user that no file defines
 
 
 def load(kubeconfig: str | None, context: str | None) -> Access:
@@ -64,7 +65,8 @@ def _read_files(names: list[str], context: str | None) -> Access:
             files.append(Fields(name, "", read_file(name)))
         except Problem:  # it could override the files after it, but not those before it
             with contextlib.suppress(Problem):
-                return _read_context(files, context)
+                if not (access := _read_context(files, context)).missing_user:
+                    return access
             raise
     return _read_context(files, context)
 
@@ -102,15 +104,21 @@ def _read_context(files: list[Fields], name: str | None) -> Access:
                       f"pass --context with one of its contexts: {listed(list(merged['context'])) or '(none)'}")
     context = merged["context"][name]
 
-    def entry(kind: str) -> Fields:
-        if context.text(kind) not in merged[kind]:
-            raise Problem(f'{context.source(kind)}: no {kind} "{context.text(kind)}"; '
-                          f"available: {listed(list(merged[kind])) or 'none'}")
-        return merged[kind][context.text(kind)]
+    def missing_entry(kind: str) -> str:
+        if context.text(kind) in merged[kind]:
+            return ""
+        return (f'{context.source(kind)}: no {kind} "{context.text(kind)}"; '
+                f"available: {listed(list(merged[kind])) or 'none'}")
 
-    cluster, user = entry("cluster"), entry("user") if context.text("user") else Fields(context.file, "", {})
+    if problem := missing_entry("cluster"):
+        raise Problem(problem)
+    cluster = merged["cluster"][context.text("cluster")]
+    # As with kubectl, the user need not be defined: a proxy may add the credentials.
+    user_name, anonymous = context.text("user"), Fields(context.file, "", {})
+    user = merged["user"].get(user_name, anonymous) if user_name else anonymous
     server = _read_server(cluster, user)
-    return Access(name, context.text("namespace") or "default", server, _read_user(user, cluster, server))
+    return Access(name, context.text("namespace") or "default", server, _read_user(user, cluster, server),
+                  missing_entry("user") if user_name else "")
 
 
 def _read_server(cluster: Fields, user: Fields) -> Server:
