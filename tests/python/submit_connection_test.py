@@ -187,6 +187,17 @@ class ConnectionTest(unittest.TestCase):
         cluster.get(PATH)
         self.assertEqual(self.tokens(), ["1", "2"])
 
+    def test_a_plugin_finds_its_file_in_the_current_folder_or_else_beside_the_kubeconfig(self):
+        current = self.home / "current"
+        current.mkdir()
+        self.enterContext(contextlib.chdir(current))
+        for folder, token, runs in ((self.home, "beside", 2), (current, "current", 3)):
+            (folder / "saved").write_text(token)
+            self.connect(plugin("token=@saved")).get(PATH)
+            self.assertEqual((self.tokens()[-1], self.runs()), (token, runs))
+        self.assert_fails(401, "exit status 3", self.connect(plugin("token=@saved", "exit=3")).get, PATH)
+        self.assertEqual(self.runs(), 4)
+
     def test_a_pods_token_is_read_again(self):
         shutil.copy(self.authority, self.home)
         (self.home / "namespace").write_text("team")

@@ -43,6 +43,7 @@ class ExecPlugin:
     install_hint: str
     may_read_terminal: bool
     cluster: Object | None  # for a plugin with provideClusterInfo
+    folder: str  # of the kubeconfig that has the cluster
 
     @staticmethod
     def read(fields: Fields, cluster: Fields, server: Server) -> "ExecPlugin":
@@ -56,23 +57,35 @@ class ExecPlugin:
         program = fields.path("command") if "/" in fields.text("command") else fields.text("command")
         return ExecPlugin([program, *fields.texts("args")], dict(variables), fields.text("apiVersion"),
                           fields.text("installHint"), fields.values.get("interactiveMode") != "Never",
-                          _cluster_info(cluster, server) if fields.flag("provideClusterInfo") else None)
+                          _cluster_info(cluster, server) if fields.flag("provideClusterInfo") else None,
+                          os.path.dirname(cluster.file))
 
     def log_in(self) -> Login:
         """The plugin has this process's standard error, and no time limit: it may be waiting for the user."""
         try:
-            return self._parse(self._run())
+            try:
+                return self._parse(self._run(None))
+            except LoginError:
+                if not self._names_file_beside_kubeconfig():
+                    raise
+                return self._parse(self._run(self.folder))
         except LoginError as error:
             raise LoginError(f"the credential plugin {self.command[0]} failed: {error}") from None
 
-    def _run(self) -> bytes:
+    def _names_file_beside_kubeconfig(self) -> bool:
+        """kubectl runs a plugin in the current folder, and the official Python client in that of the kubeconfig."""
+        texts = [*self.command[1:], *self.environment.values()]
+        words = [*texts, *re.findall(r"[\w./-]+", " ".join(texts))]
+        return any(os.path.isfile(os.path.join(self.folder, word)) and not os.path.exists(word) for word in words)
+
+    def _run(self, folder: str | None) -> bytes:
         interactive = self.may_read_terminal and os.isatty(0)
         info = {"apiVersion": self.api_version, "kind": "ExecCredential",
                 "spec": {"interactive": interactive, **({"cluster": self.cluster} if self.cluster else {})}}
         try:
             with tempfile.TemporaryFile() as output:  # a pipe would stay open if the plugin starts an agent
                 status = subprocess.run(
-                    self.command, stdin=None if interactive else subprocess.DEVNULL, stdout=output,
+                    self.command, stdin=None if interactive else subprocess.DEVNULL, stdout=output, cwd=folder,
                     env={**os.environ, **self.environment, "KUBERNETES_EXEC_INFO": json.dumps(info)}).returncode
                 output.seek(0)
                 printed = output.read()
