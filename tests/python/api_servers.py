@@ -112,7 +112,7 @@ class _ApiHandler(_Handler):
             code, retry_after = server.refusals.pop(0)
             self.answer(code, {"kind": "Status", "message": "busy"}, retry_after)
         elif "watch=true" in self.path:
-            self.answer(200, {"type": "MODIFIED", "object": JOB})
+            self.answer(200, {"type": "MODIFIED", "object": JOB} if "/trainingjobs" in rest else {"type": "ERROR"})
         elif body or rest.endswith("/job"):
             self.answer(200, JOB)
         else:

@@ -76,7 +76,7 @@ class ConnectionTest(unittest.TestCase):
 
     def test_calls_logs_and_watches_log_in_again(self):
         cluster = self.connect(plugin("token={run}"))
-        watch = cluster.watch("pods", {})
+        watch = cluster.watch("trainingjobs", {})
         next(watch)  # the list
         self.reject()
         self.assertIn(repr(JOB), repr(next(watch)))
