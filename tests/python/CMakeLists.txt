@@ -5,7 +5,7 @@ set(known_labels slow each_change frameworks two_cores also_oldest also_earlier)
 # python_test(NAME FILE ENVIRONMENT LABEL...): skipped unless `./dev tools` has made that environment.
 function(python_test name file environment)
   set(package pytest)
-  if(frameworks IN_LIST ARGN)
+  if(frameworks IN_LIST ARGN OR environment MATCHES "-earlier$")
     set(package transformers)
   endif()
   set(processors 1)

@@ -1,4 +1,4 @@
-# labels: slow
+# labels: slow also_earlier
 """Tests how `grapevine submit` logs in again, waits for a busy server, and chooses a proxy."""
 
 import concurrent.futures

@@ -8,7 +8,8 @@ python_packages=("${pytorch_packages[@]}" ruff==0.17.8 mypy==2.5.0
   transformers==5.27.1 accelerate==1.16.0 peft==0.22.0 lightning==2.6.6 trl==1.20.0 datasets==5.2.0 schedulefree==1.4.1
   playwright==1.66.1)
 # The frameworks of a year before, for some of their tests, with the PyTorch of the environment above.
-earlier_packages=(transformers==4.57.3 accelerate==1.12.0 kernels==0.9.0 lightning==2.6.0 datasets==4.7.0)
+earlier_packages=(transformers==4.57.3 accelerate==1.12.0 kernels==0.9.0 lightning==2.6.0 datasets==4.7.0
+  urllib3==1.26.20)
 # The oldest PyTorch that the package takes, for some of its tests.
 oldest_packages=(torch==2.4.1 numpy==1.26.4 setuptools==75.8.0 pytest==9.2.0)
 packaging=$HOME/.cache/grapevine/packaging
