@@ -87,6 +87,8 @@ std::string Deliberation::PodsReason(const Registrant& registrant) const {
       return fmt::format("its pod {} is being evicted", registrant.pod);
     case PodState::kFinished:
       return fmt::format("its pod {} has finished", registrant.pod);
+    case PodState::kReplaced:
+      return fmt::format("its pod {} is replaced", registrant.pod);
   }
   return "";
 }

@@ -64,7 +64,7 @@ struct Registrant {
 };
 
 // Terminating: has a deletionTimestamp. Disrupted: has a DisruptionTarget condition.
-enum class PodState : uint8_t { kRunning, kTerminating, kDisrupted, kFinished };
+enum class PodState : uint8_t { kRunning, kTerminating, kDisrupted, kFinished, kReplaced };
 
 struct Pod {
   std::string name;

@@ -98,6 +98,14 @@ class Creation {
   bool failed_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
+absl::Status SetDeadline(controller::ApiClient& client, const std::string& name_space,
+                         const std::string& pod, const json& metadata) {
+  const json patch = {{"metadata", metadata},
+                      {"spec", {{"activeDeadlineSeconds", kEndPodSeconds}}}};
+  const absl::Status status = client.Patch(kPods, name_space, pod, patch).status();
+  return absl::IsNotFound(status) ? absl::OkStatus() : status;
+}
+
 }  // namespace
 
 const controller::Resource kTrainingJobs = {api::kGroup, api::kVersion, api::kTrainingJobPlural};
@@ -146,10 +154,14 @@ absl::Status DeletePod(controller::ApiClient& client, const std::string& name_sp
 
 absl::Status EndPod(controller::ApiClient& client, const std::string& name_space,
                     const PodToDelete& pod) {
-  const json patch = {{"metadata", {{"uid", pod.uid}}},
-                      {"spec", {{"activeDeadlineSeconds", kEndPodSeconds}}}};
-  const absl::Status status = client.Patch(kPods, name_space, pod.name, patch).status();
-  return absl::IsNotFound(status) ? absl::OkStatus() : status;
+  return SetDeadline(client, name_space, pod.name, {{"uid", pod.uid}});
+}
+
+absl::Status EndReplacedPod(controller::ApiClient& client, const std::string& name_space,
+                            const PodToDelete& pod, api::WallTime now) {
+  const json annotations = {{kReplacedAtAnnotation, api::FormatWallTime(now)}};
+  return SetDeadline(client, name_space, pod.name,
+                     {{"uid", pod.uid}, {"annotations", annotations}});
 }
 
 absl::Status WriteStatus(controller::ApiClient& client, const controller::Object& job,

@@ -38,6 +38,9 @@ absl::Status DeletePod(controller::ApiClient& client, const std::string& name_sp
 // Ends all containers of a pod by a deadline in the past, but keeps the pod and its logs.
 absl::Status EndPod(controller::ApiClient& client, const std::string& name_space,
                     const PodToDelete& pod);
+// The same for a pod whose worker still runs. It then counts as deleted, however it exits.
+absl::Status EndReplacedPod(controller::ApiClient& client, const std::string& name_space,
+                            const PodToDelete& pod, api::WallTime now);
 
 // Writes the status of `job`. Aborted if `job` is not the newest version.
 absl::Status WriteStatus(controller::ApiClient& client, const controller::Object& job,

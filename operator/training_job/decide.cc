@@ -47,6 +47,9 @@ std::string PodKey(const std::string& name, const std::string& uid,
 }
 
 membership::PodState StateOf(const WorkerPod& pod) {
+  if (pod.ending_since || pod.state == WorkerPod::State::kReplaced) {
+    return membership::PodState::kReplaced;
+  }
   if (pod.state == WorkerPod::State::kTerminating) return membership::PodState::kTerminating;
   if (pod.disrupted) return membership::PodState::kDisrupted;
   return pod.finished_by_itself() ? membership::PodState::kFinished
@@ -101,6 +104,7 @@ std::vector<MemberId> LostOnes(const Observed& observed,
     auto pod = pods.find(view.rules.pod);
     const bool deleted =
         pod == pods.end() || pod->second->state == WorkerPod::State::kTerminating ||
+        pod->second->state == WorkerPod::State::kReplaced ||
         pod->second->state == WorkerPod::State::kSucceeded || pod->second->disrupted;
     const bool done = view.rules.dials_only && ScriptRunsOn(observed);  // goes with the finalizer
     const bool killed = view.rules.leaving == api::kScriptKilled;
@@ -224,7 +228,7 @@ void DecideLostPods(const Observed& observed, Decision& decision) {
 
 void DecideUnhealthyPods(const Observed& observed, Decision& decision) {
   for (PodToDelete& pod : PodsToReplace(observed)) decision.remove.push_back(std::move(pod));
-  if (!NewReplacements(observed).empty()) LookAgain(decision, kWritten);
+  LookAgain(decision, DeleteOverduePods(observed, decision.remove));
 }
 
 // If the worker has ended, other containers that still run would keep the pod's resources.
@@ -346,7 +350,7 @@ Decision CleanUp(const Observed& observed) {
   CountPods(observed, decision.status);
   DecideLostPods(observed, decision);
   DecideLingeringPods(observed, decision);
-  for (PodToDelete& pod : PodsToReplace(observed)) decision.remove.push_back(std::move(pod));
+  DecideUnhealthyPods(observed, decision);
   if (!observed.coordinator.stopped) {
     decision.directives.stop = api::IsTrue(observed.job.status.conditions, api::kSucceeded)
                                    ? "the job has succeeded"
@@ -355,7 +359,9 @@ Decision CleanUp(const Observed& observed) {
   const auto completed = api::ParseWallTime(observed.job.status.completion_time);
   const Duration since = completed ? Duration(observed.wall - *completed) : Duration(kStopGrace);
   for (const WorkerPod& pod : observed.pods) {
-    if (!pod.active()) continue;
+    if (!pod.active() || std::ranges::count(decision.remove, pod.name, &PodToDelete::name) > 0) {
+      continue;
+    }
     // A worker that was told to stop gets time to end by itself, so that its logs are kept.
     if (since >= kStopGrace || pod.state == WorkerPod::State::kPending) {
       decision.remove.push_back({pod.name, pod.uid, "the job is over"});
@@ -412,6 +418,7 @@ Decision Decide(const Observed& observed) {
   DecideLingeringPods(observed, decision);
   DecideRefusedPods(observed, decision);
   DecideUnhealthyPods(observed, decision);
+  if (!NewReplacements(observed).empty()) LookAgain(decision, kWritten);
   DecidePods(observed, standing, decision);
   if (spec.active_deadline_seconds || standing.members > 0) LookAgain(decision, kRefresh);
   LookAgain(decision, CheckUnconnectedScripts(observed).due_in);

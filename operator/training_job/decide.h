@@ -29,6 +29,7 @@ struct PodToDelete {
   bool at_once = false;      // without a grace period, since its node is gone
   bool no_event = false;     // without an event
   bool short_grace = false;  // its worker may ignore SIGTERM, and has nothing to save
+  bool keep_log = false;     // if its log would go with it, only end it: see EndReplacedPod
 };
 
 struct JobEvent {

@@ -43,7 +43,8 @@ struct WorkerPod {
   enum class State : uint8_t {
     kPending,  // created, or not started yet
     kRunning,
-    kTerminating,  // has a deletionTimestamp, or the operator has just deleted it
+    kTerminating,  // is being deleted, or is replaced and has not ended yet
+    kReplaced,     // has ended after its replacement, and is only kept for its log
     kSucceeded,
     kFailed,
   };
@@ -80,6 +81,8 @@ struct WorkerPod {
   NodeTimeouts node_timeouts;
   Loss loss = Loss::kNone;
   std::optional<Duration> lost_in;  // time until it is lost, unless its node comes back
+  // When the operator told the kubelet to end it; only until it has ended or is being deleted.
+  std::optional<api::WallTime> ending_since;
 
   GroupSlot group_slot() const { return {group, slot}; }
   // Neither finished nor being deleted, nor lost.

@@ -242,7 +242,7 @@ absl::Status TrainingJobReconciler::ChangePods(const Observed& observed, Decisio
   std::vector<PodToDelete> gone;
   for (const PodToDelete& pod : decision.remove) {
     // A pod of ours that the cache does not show yet has no uid; a later decision deletes it.
-    if (pod.uid.empty()) continue;
+    if (pod.uid.empty() || (pod.keep_log && EndInstead(observed, pod, memory))) continue;
     LogInfo("pod {} is deleted: {}", pod.name, pod.reason);
     const absl::Status deleted = DeletePod(*parts_.client, job.name_space, pod);
     if (deleted.ok()) gone.push_back(pod);
@@ -254,7 +254,7 @@ absl::Status TrainingJobReconciler::ChangePods(const Observed& observed, Decisio
   }
   {
     MutexLock lock(memory.mutex);
-    for (const PodToDelete& pod : gone) memory.deleted.insert(pod.uid);
+    for (const PodToDelete& pod : gone) memory.deleted[pod.uid] = std::nullopt;
     memory.events.NoteDeleted(gone);
   }
   if (absl::Status joined = JoinPodGroup(observed, decision, memory); !joined.ok()) return joined;
@@ -262,6 +262,21 @@ absl::Status TrainingJobReconciler::ChangePods(const Observed& observed, Decisio
     status.Update(CreateGroup(observed, group.name, decision, memory));
   }
   return status;
+}
+
+bool TrainingJobReconciler::EndInstead(const Observed& observed, const PodToDelete& pod,
+                                       JobMemory& memory) {
+  if (!launch_.pod_network) return false;  // outside a cluster, logs are files that stay
+  const absl::Status status =
+      EndReplacedPod(*parts_.client, observed.job.metadata.name_space, pod, observed.wall);
+  if (!status.ok()) {  // a webhook or a quota may forbid the deadline
+    LogWarn("pod {} cannot be kept for its log: {}", pod.name, status.ToString());
+    return false;
+  }
+  LogInfo("pod {} is ended: {}", pod.name, pod.reason);
+  MutexLock lock(memory.mutex);
+  memory.deleted[pod.uid] = observed.wall;
+  return true;
 }
 
 absl::Status TrainingJobReconciler::JoinPodGroup(const Observed& observed, Decision& decision,

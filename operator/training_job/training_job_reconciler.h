@@ -58,6 +58,8 @@ class TrainingJobReconciler final : public controller::Reconciler {
   absl::StatusOr<coordinator::JobRecord> TakeOver(const api::TrainingJob& job, JobMemory& memory);
   absl::StatusOr<controller::Result> Carry(ViewReconciler::Decided decided, JobMemory& memory);
   absl::Status ChangePods(const Observed& observed, Decision& decision, JobMemory& memory);
+  // Ends a pod and keeps its log. False if the pod has to be deleted after all.
+  bool EndInstead(const Observed& observed, const PodToDelete& pod, JobMemory& memory);
   // Puts the decision's new pods into the job's PodGroup, if it can have one.
   absl::Status JoinPodGroup(const Observed& observed, Decision& decision, JobMemory& memory);
   // Creates the decision's pods of one group. A quota may refuse them and allow those of another.

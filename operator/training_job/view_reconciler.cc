@@ -1,7 +1,6 @@
 #include "operator/training_job/view_reconciler.h"
 
 #include <algorithm>
-#include <set>
 #include <tuple>
 #include <utility>
 
@@ -149,11 +148,12 @@ std::vector<WorkerPod> ViewReconciler::ReadPods(JobMemory& memory) const {
     return std::ranges::find(pods, orphan.uid, &WorkerPod::uid) != pods.end();
   });
   pods.insert(pods.end(), memory.orphans.ours.begin(), memory.orphans.ours.end());
-  std::set<std::string> deleted;
+  decltype(memory.deleted) deleted;
   for (WorkerPod& pod : pods) {
     memory.created.erase(pod.name);
     if (!memory.deleted.contains(pod.uid)) continue;
-    deleted.insert(pod.uid);
+    const std::optional<api::WallTime> ended_at = deleted[pod.uid] = memory.deleted[pod.uid];
+    if (pod.unended() || !ended_at) pod.ending_since = ended_at;
     if (pod.unended() || pod.refused()) pod.state = WorkerPod::State::kTerminating;
   }
   memory.deleted = std::move(deleted);

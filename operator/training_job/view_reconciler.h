@@ -5,7 +5,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -48,8 +47,9 @@ struct JobMemory {
   Mutex mutex;
 
   // Read for each decision.
-  std::map<std::string, Created> created ABSL_GUARDED_BY(mutex);   // pods of this process, by name
-  std::set<std::string> deleted ABSL_GUARDED_BY(mutex);            // the same, by uid
+  std::map<std::string, Created> created ABSL_GUARDED_BY(mutex);  // pods of this process, by name
+  // The same, by uid. A pod that was only ended has the time of that.
+  std::map<std::string, std::optional<api::WallTime>> deleted ABSL_GUARDED_BY(mutex);
   std::map<GroupSlot, int32_t> first_free ABSL_GUARDED_BY(mutex);  // as in Observed
   Orphans orphans ABSL_GUARDED_BY(mutex);
   NamedTemplates templates ABSL_GUARDED_BY(mutex);

@@ -53,8 +53,9 @@ void StreamedWorker::Run(const std::stop_token& stop) {
 }
 
 void StreamedWorker::Session(const CoordinatorPlace& place, const std::stop_token& stop) {
-  const auto stub =
-      Topology::NewStub(::grpc::CreateChannel(place.address, ::grpc::InsecureChannelCredentials()));
+  const auto stub = Topology::NewStub(
+      place.channel ? place.channel
+                    : ::grpc::CreateChannel(place.address, ::grpc::InsecureChannelCredentials()));
   ::grpc::ClientContext call;
   call.set_deadline(std::chrono::system_clock::now() + kLongest);
   const auto stream = stub->Session(&call);
@@ -83,7 +84,11 @@ void StreamedWorker::Session(const CoordinatorPlace& place, const std::stop_toke
       break;
     }
     if (may_train_()) worker_.Train(1);
-    if (const auto report = worker_.Report()) stream->Write(*report);
+    auto report = worker_.Report();
+    if (!report) continue;
+    if (spoiled_)
+      report->mutable_report()->mutable_updates()->set_not_finite(worker_.batches_done());
+    stream->Write(*report);
   }
   if (!left) call.TryCancel();
   reader.join();

@@ -1,7 +1,10 @@
 #pragma once
 
+#include <grpcpp/channel.h>
+
 #include <atomic>
 #include <functional>
+#include <memory>
 #include <string>
 #include <thread>
 #include <vector>
@@ -17,6 +20,7 @@ namespace grapevine::programs {
 struct CoordinatorPlace {
   std::string address;
   int life = 0;
+  std::shared_ptr<::grpc::Channel> channel;  // to the address; null: one without TLS
 };
 
 // An imitated worker on a gRPC stream to the coordinator, which it opens again for as long as it
@@ -35,6 +39,8 @@ class StreamedWorker {
   bool finalized() const;
   // Its script exits normally. Returns once the coordinator knows that.
   void EndScript();
+  // From now on it reports that all its updates have NaN.
+  void SpoilUpdates() { spoiled_ = true; }
 
  private:
   void Run(const std::stop_token& stop);
@@ -43,6 +49,7 @@ class StreamedWorker {
   const std::function<CoordinatorPlace()> place_;
   const std::function<bool()> may_train_;
   std::atomic<bool> script_ends_ = false;
+  std::atomic<bool> spoiled_ = false;
   mutable Mutex mutex_;
   simulation::ImitatedWorker worker_ ABSL_GUARDED_BY(mutex_);
   std::jthread thread_;

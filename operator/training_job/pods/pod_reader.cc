@@ -111,10 +111,20 @@ std::string ReasonOf(const json& pod) {
   return EndedByOperator(pod) ? "" : api::Text(api::Child(pod, "status"), "reason");
 }
 
+std::optional<api::WallTime> ReplacedAt(const json& pod) {
+  if (!EndedByOperator(pod)) return std::nullopt;
+  const json& annotations = api::Child(api::Child(pod, "metadata"), "annotations");
+  return api::ParseWallTime(api::Text(annotations, kReplacedAtAnnotation));
+}
+
 WorkerPod::State StateOf(const api::ObjectMeta& metadata, const json& pod) {
   // However it ended: a failure stays counted when the pod is deleted.
   if (!metadata.deletion_timestamp.empty()) return WorkerPod::State::kTerminating;
   const std::string phase = api::Text(api::Child(pod, "status"), "phase");
+  if (ReplacedAt(pod)) {  // its exit code only tells how it has reacted to SIGTERM
+    return phase == "Failed" || phase == "Succeeded" ? WorkerPod::State::kReplaced
+                                                     : WorkerPod::State::kTerminating;
+  }
   if (phase == "Failed" && !ReasonOf(pod).empty()) return WorkerPod::State::kFailed;
   if (const json& end = EndOfContainer(WorkerContainer(pod)); end.is_object()) {
     return api::Child(end, "exitCode") == 0 ? WorkerPod::State::kSucceeded
@@ -331,6 +341,9 @@ std::optional<WorkerPod> ReadWorkerPod(const json& object, const std::string& jo
   const json& running = api::Child(api::Child(WorkerContainer(object), "state"), "running");
   pod.running_since = api::ParseWallTime(api::Text(running, "startedAt"));
   if (pod.finished_by_itself()) pod.finished = EndOf(object);
+  if (pod.state == WorkerPod::State::kTerminating && metadata.deletion_timestamp.empty()) {
+    pod.ending_since = ReplacedAt(object);
+  }
   const std::string version = api::Text(api::Child(object, "metadata"), "resourceVersion");
   pod.version = std::strtoull(version.c_str(), nullptr, 10);
   if (pod.state == WorkerPod::State::kPending) pod.problem = ReadPodProblem(status);
@@ -353,7 +366,7 @@ void TrimWorkerPod(json& pod) {
     }
     if (json* annotations = api::Inner(*metadata, "annotations")) {
       api::Keep(*annotations, {api::kPodDeletionCostAnnotation, api::kTemplateHashAnnotation,
-                               kWorkerContainerAnnotation});
+                               kWorkerContainerAnnotation, kReplacedAtAnnotation});
     }
     if (json* owners = api::Inner(*metadata, "ownerReferences")) {
       for (json& owner : *owners) api::Keep(owner, {"uid", "controller"});

@@ -12,6 +12,8 @@ namespace grapevine::training_job {
 // it is: others may be put in front of it when the pod is created, and the kubelet sorts them by
 // name.
 inline constexpr char kWorkerContainerAnnotation[] = "grapevine.dev/worker-container";
+// When the operator ended the pod of an unhealthy worker (RFC 3339).
+inline constexpr char kReplacedAtAnnotation[] = "grapevine.dev/replaced-at";
 
 // The activeDeadlineSeconds that the operator sets to end a pod but keep its object: see EndPod.
 inline constexpr int kEndPodSeconds = 1;

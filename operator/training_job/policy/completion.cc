@@ -99,6 +99,13 @@ std::vector<MemberId> Candidates(const coordinator::Snapshot& coordinator,
   return connected;
 }
 
+// It may only have been slow, and could still write the files that the next chief writes.
+bool ReplacedScriptRuns(const Observed& observed) {
+  return observed.job.spec.scripted && std::ranges::any_of(observed.pods, [](const WorkerPod& pod) {
+           return pod.ending_since.has_value();
+         });
+}
+
 }  // namespace
 
 std::optional<api::ResultStatus> FinalResult(const Observed& observed) {
@@ -230,7 +237,7 @@ std::optional<Duration> WindUp(const Observed& observed, coordinator::Directives
     directives.settled = met;
     directives.idle = true;
   }
-  if (has_result) return std::nullopt;
+  if (has_result || ReplacedScriptRuns(observed)) return std::nullopt;
   directives.finalize = {.member = NextFinalizer(observed, connected), .path = path};
   return std::nullopt;
 }

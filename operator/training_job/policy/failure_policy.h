@@ -27,7 +27,7 @@ struct Failures {
 // Counts pods that ended by themselves while the job needed them. Pods that the operator deleted,
 // that the cluster took, or that ended after `finish` do not count. Finished pods stay until the
 // job ends, for their logs and for this count. If the cluster removes them, the count does not
-// fall. The pod of an unhealthy worker counts although the operator deletes it, also after
+// fall. The pod of an unhealthy worker counts although the operator ends it, also after
 // `finish`.
 //
 // A script that ends without an error has not failed. Either it called leave(), or it never called

@@ -59,7 +59,7 @@ void RecordReplacements(const Observed& observed, api::TrainingJobStatus& status
       const auto oldest = std::ranges::find_if(recorded, [&](const UnhealthyWorker& each) {
         return each.state != api::kReplaced || ActivePod(observed, each.pod) == nullptr;
       });
-      if (oldest == recorded.end()) return;  // until one of these pods is deleted
+      if (oldest == recorded.end()) return;  // until one of these pods is ended
       recorded.erase(oldest);
     }
     recorded.push_back(worker);
@@ -74,9 +74,29 @@ std::vector<PodToDelete> PodsToReplace(const Observed& observed) {
     pods.push_back({.name = pod->name,
                     .uid = pod->uid,
                     .reason = CauseOfReplacement(worker),
-                    .short_grace = true});
+                    .short_grace = true,
+                    .keep_log = true});
   }
   return pods;
+}
+
+std::optional<Duration> DeleteOverduePods(const Observed& observed,
+                                          std::vector<PodToDelete>& remove) {
+  std::optional<Duration> next;
+  for (const WorkerPod& pod : observed.pods) {
+    if (!pod.ending_since) continue;
+    const Duration left = kEndLimit - (observed.wall - *pod.ending_since);
+    if (left > 0s) {
+      next = std::min(next.value_or(left), left);
+      continue;
+    }
+    remove.push_back({.name = pod.name,
+                      .uid = pod.uid,
+                      .reason = fmt::format("it has not ended {:.0f} s after its replacement",
+                                            ToSeconds(kEndLimit)),
+                      .short_grace = true});
+  }
+  return next;
 }
 
 std::set<std::string> NodesToAvoid(const Observed& observed) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -8,8 +9,11 @@
 
 // Replaces the pods of unhealthy workers when the coordinator asks for it. A replacement is first
 // written to the job's status, together with its count in `restarts`, and only then is the pod
-// deleted. So a new leader neither forgets it nor counts it again. All functions are pure.
+// ended. So a new leader neither forgets it nor counts it again. All functions are pure.
 namespace grapevine::training_job {
+
+// For a replaced pod to end: twice the default grace period.
+inline constexpr Duration kEndLimit = 60s;
 
 // One entry for each pod that is replaced or was, from the status and the coordinator; oldest
 // first. No new pod may get the name of one of these.
@@ -23,6 +27,11 @@ void RecordReplacements(const Observed& observed, api::TrainingJobStatus& status
 
 // The active pods whose replacement the job's status has.
 std::vector<PodToDelete> PodsToReplace(const Observed& observed);
+
+// Adds the replaced pods that have not ended within kEndLimit, since only a deletion can shorten
+// their grace period. Returns when to look again.
+std::optional<Duration> DeleteOverduePods(const Observed& observed,
+                                          std::vector<PodToDelete>& remove);
 
 // The nodes on which workers were replaced.
 std::set<std::string> NodesToAvoid(const Observed& observed);

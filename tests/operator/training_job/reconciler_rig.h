@@ -31,9 +31,15 @@ class FailingClient final : public controller::ForwardingClient {
     if (absl::Status status = Call(resource); !status.ok()) return status;
     return ForwardingClient::Create(resource, object);
   }
+  Answer Patch(const controller::Resource& resource, std::string_view name_space,
+               std::string_view name, const nlohmann::json& patch) override {
+    if (!patches.ok()) return patches;
+    return ForwardingClient::Patch(resource, name_space, name, patch);
+  }
 
   std::map<std::string, absl::Status> failures;  // by plural
   std::map<std::string, int> calls;              // the same
+  absl::Status patches;
 
  private:
   absl::Status Call(const controller::Resource& resource) {
@@ -51,7 +57,7 @@ class ReconcilerRig : public ::testing::Test {
 
   ReconcilerRig() { Restart(); }
 
-  void Restart() {
+  void Restart(bool pod_network = true) {
     coordinator_ =
         std::make_unique<coordinator::Coordinator>(clock_, [](const coordinator::JobKey&) {});
     reconciler_ = std::make_unique<TrainingJobReconciler>(
@@ -63,12 +69,13 @@ class ReconcilerRig : public ::testing::Test {
                         .auxiliary_resources = true,
                         .template_name_space = "system",
                         .clock = &clock_,
-                        .wall = [] { return api::WallTime(std::chrono::seconds(1'700'000'000)); },
+                        .wall = [this] { return wall_; },
                         .on_event =
                             [this](const auto&, const JobEvent& event) {
                               events_[event.reason].push_back(event.note);
                             }},
-        WorkerLaunch{.coordinator_address = "hub:1", .image = "chart:1", .pod_network = true});
+        WorkerLaunch{
+            .coordinator_address = "hub:1", .image = "chart:1", .pod_network = pod_network});
   }
 
   // Makes the job, or patches its spec. `spec` is YAML.
@@ -122,6 +129,7 @@ class ReconcilerRig : public ::testing::Test {
   }
 
   ManualClock clock_;
+  api::WallTime wall_{std::chrono::seconds(1'700'000'000)};
   local::ApiServer server_;
   FailingClient client_{server_};
   std::map<std::string, std::vector<std::string>> events_;  // notes by reason

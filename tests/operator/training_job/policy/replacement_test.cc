@@ -3,6 +3,9 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/training_job/apply.h"
+#include "operator/training_job/pods/pod_reader.h"
+#include "operator/training_job/policy/completion.h"
+#include "operator/training_job/policy/gang_admission.h"
 #include "tests/operator/training_job/job_rig.h"
 #include "tests/operator/training_job/observed_job.h"
 #include "tests/operator/training_job/reconciler_rig.h"
@@ -144,9 +147,66 @@ TEST(Replacement, BeyondMaxRestartsFailsTheJobWithItsCause) {
   EXPECT_THAT(rig.pods, IsEmpty());
 }
 
-using ReplacementInACluster = ReconcilerRig;
+// From the cache. Its worker has exited, and other containers may still run.
+WorkerPod EndedPod(const char* phase, int exit_code, api::WallTime at) {
+  const json worker = {{"name", "w"}, {"state", {{"terminated", {{"exitCode", exit_code}}}}}};
+  json pod = PodObject({{"phase", phase}, {"containerStatuses", json::array({worker})}});
+  pod["metadata"]["annotations"] = {{kWorkerContainerAnnotation, "w"},
+                                    {kReplacedAtAnnotation, api::FormatWallTime(at)}};
+  pod["spec"] = {{"nodeName", "a"}, {"activeDeadlineSeconds", kEndPodSeconds}};
+  TrimWorkerPod(pod);
+  return ReadWorkerPod(pod, "u").value();
+}
 
-TEST_F(ReplacementInACluster, DeletesThePodSoonAndPrefersAnotherNode) {
+TEST(Replacement, KeepsAnEndedPodAndIgnoresItsExitCode) {
+  for (const auto& [phase, exit_code] :
+       {std::pair("Failed", 137), {"Failed", 0}, {"Succeeded", 0}}) {
+    Observed observed = JobOf(1);
+    observed.job.spec.scripted = true;
+    observed.job.status.result = api::ResultStatus{.pod = "job-0-0"};
+    observed.pods = {EndedPod(phase, exit_code, observed.wall - 3600s)};
+    const Decision decision = Decide(observed);
+    EXPECT_FALSE(decision.status.result.has_value());
+    EXPECT_EQ(decision.status.workers.restarts, 0);
+    EXPECT_THAT(decision.remove, IsEmpty());
+    ASSERT_THAT(decision.create, SizeIs(1));
+    EXPECT_EQ(decision.create[0].incarnation, 1);
+    EXPECT_EQ(GangDemandOf(observed)->leaving, 0);
+  }
+}
+
+TEST(Replacement, DelaysTheFinalEvaluationUntilTheOldScriptHasEnded) {
+  for (const bool ended : {false, true}) {
+    Observed observed = Training({3});
+    observed.job.spec.scripted = true;
+    observed.coordinator.chief = 3;
+    observed.coordinator.ending = {.finish_since = observed.now, .idle = true};
+    observed.pods = {EndedPod(ended ? "Failed" : "Running", 0, observed.wall)};
+    coordinator::Directives directives;
+    WindUp(observed, directives);
+    EXPECT_EQ(directives.finalize.has_value(), ended);
+  }
+}
+
+TEST(Replacement, ThatFailsTheJobKeepsTheLogToo) {
+  Observed observed = JobOf(1);
+  observed.job.spec.failure_policy.max_restarts = 0;
+  observed.pods = {Pod(0, 0)};
+  observed.coordinator.unhealthy = {Stalled("job-0-0")};
+  ASSERT_TRUE(api::IsTrue(Step(observed).status.conditions, api::kFailed));
+  observed.wall += 3600s;
+  const Decision decision = Step(observed);
+  ASSERT_THAT(decision.remove, SizeIs(1));
+  EXPECT_TRUE(decision.remove[0].keep_log);
+}
+
+// The job's status says that the worker of job-0-0 is to be replaced.
+class ReplacementInACluster : public ReconcilerRig {
+ protected:
+  void SetUp() override;
+};
+
+void ReplacementInACluster::SetUp() {
   Submit("job", R"(
 workers:
   replicas: 1
@@ -166,13 +226,44 @@ workers:
   job["status"] = api::ToJson(status);
   ASSERT_TRUE(server_.UpdateStatus(kTrainingJobs, job).ok());
   Restart();
+}
+
+TEST_F(ReplacementInACluster, EndsThePodAndPrefersAnotherNode) {
   Settle();
-  EXPECT_EQ(PodNamed("job-0-0")["metadata"]["deletionGracePeriodSeconds"], 1);
+  EXPECT_EQ(PodNamed("job-0-0")["spec"]["activeDeadlineSeconds"], 1);
+  EXPECT_FALSE(PodNamed("job-0-0")["metadata"].contains("deletionTimestamp"));
+  EXPECT_THAT(events_["PodsDeleted"], IsEmpty());
   EXPECT_EQ(PodNamed("job-0-1")["spec"]["affinity"]["nodeAffinity"], json::parse(R"(
     {"preferredDuringSchedulingIgnoredDuringExecution": [
       {"weight": 5, "preference": {}},
       {"weight": 100, "preference": {"matchFields": [
         {"key": "metadata.name", "operator": "NotIn", "values": ["a"]}]}}]})"));
+}
+
+TEST_F(ReplacementInACluster, DeletesAPodThatDoesNotEndAlsoUnderANewLeader) {
+  Settle();
+  Restart();
+  wall_ += 59s;
+  Settle();
+  EXPECT_FALSE(PodNamed("job-0-0")["metadata"].contains("deletionTimestamp"));
+  EXPECT_EQ(again_, 1s);
+  wall_ += 1s;
+  Settle();
+  EXPECT_EQ(PodNamed("job-0-0")["metadata"]["deletionGracePeriodSeconds"], 1);
+  EXPECT_THAT(events_["PodsDeleted"],
+              ElementsAre("job-0-0 deleted: it has not ended 60 s after its replacement"));
+}
+
+TEST_F(ReplacementInACluster, DeletesAPodThatMayNotGetADeadline) {
+  client_.patches = absl::PermissionDeniedError("denied by a webhook");
+  Settle();
+  EXPECT_EQ(PodNamed("job-0-0")["metadata"]["deletionGracePeriodSeconds"], 1);
+}
+
+TEST_F(ReplacementInACluster, DeletesAPodWhoseLogIsAFile) {
+  Restart(/*pod_network=*/false);
+  Settle();
+  EXPECT_EQ(PodNamed("job-0-0")["metadata"]["deletionGracePeriodSeconds"], 1);
 }
 
 }  // namespace
