@@ -8,10 +8,12 @@
 
 #include "absl/base/thread_annotations.h"
 #include "api/labels.h"
+#include "api/object_fields.h"
 #include "base/mutex.h"
 #include "fmt/format.h"
 #include "operator/training_job/pods/make_pod.h"
 #include "operator/training_job/pods/pod_reader.h"
+#include "operator/training_job/status/dropped_fields.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -164,11 +166,14 @@ absl::Status EndReplacedPod(controller::ApiClient& client, const std::string& na
                      {{"uid", pod.uid}, {"annotations", annotations}});
 }
 
-absl::Status WriteStatus(controller::ApiClient& client, const controller::Object& job,
-                         const api::TrainingJobStatus& status) {
+absl::StatusOr<std::vector<std::string>> WriteStatus(controller::ApiClient& client,
+                                                     const controller::Object& job,
+                                                     const api::TrainingJobStatus& status) {
   json object = *job;
   object["status"] = api::ToJson(status);
-  return client.UpdateStatus(kTrainingJobs, object).status();
+  const auto stored = client.UpdateStatus(kTrainingJobs, object);
+  if (!stored.ok()) return stored.status();
+  return DroppedFields(object["status"], api::Child(*stored, "status"), "status");
 }
 
 absl::Status WriteGraph(controller::ApiClient& client, const api::TrainingJob& job,

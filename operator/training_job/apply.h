@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "api/communication_graph.h"
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
@@ -42,9 +43,11 @@ absl::Status EndPod(controller::ApiClient& client, const std::string& name_space
 absl::Status EndReplacedPod(controller::ApiClient& client, const std::string& name_space,
                             const PodToDelete& pod, api::WallTime now);
 
-// Writes the status of `job`. Aborted if `job` is not the newest version.
-absl::Status WriteStatus(controller::ApiClient& client, const controller::Object& job,
-                         const api::TrainingJobStatus& status);
+// Writes the status of `job`, and returns its DroppedFields. Aborted if `job` is not the newest
+// version.
+absl::StatusOr<std::vector<std::string>> WriteStatus(controller::ApiClient& client,
+                                                     const controller::Object& job,
+                                                     const api::TrainingJobStatus& status);
 
 // Makes the job's CommunicationGraph, or updates its status; `seen` is the cached one, or null.
 absl::Status WriteGraph(controller::ApiClient& client, const api::TrainingJob& job,

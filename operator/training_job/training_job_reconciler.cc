@@ -9,6 +9,7 @@
 #include "api/validation.h"
 #include "base/log.h"
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "operator/training_job/apply.h"
 #include "operator/training_job/pods/adoption.h"
 #include "operator/training_job/pods/pod_group.h"
@@ -46,6 +47,20 @@ bool RecordIsDue(const coordinator::Snapshot& coordinator, const JobMemory& memo
   const auto members = static_cast<int64_t>(coordinator.graph->size());
   return coordinator.samples != memory.recorded_samples &&
          now - memory.recorded_at >= std::max<Duration>(kRecords, kRecordsPerMember * members);
+}
+
+// Of the fields that earlier CRDs lack, decisions read only the unhealthy workers.
+void NoteOutdatedCrd(const std::vector<std::string>& dropped, const api::TrainingJobStatus& written,
+                     JobMemory& memory) {
+  MutexLock lock(memory.mutex);
+  memory.unhealthy_workers = written.unhealthy_workers;
+  if (std::exchange(memory.dropped_fields, dropped) == dropped) return;
+  const std::string note = fmt::format(
+      "the CRD of TrainingJob is older than the operator and lacks {}; the job continues, but an "
+      "administrator should apply the CRDs of the operator's release",
+      fmt::join(dropped, ", "));
+  LogWarn("job {}: {}", memory.request.name, note);
+  memory.events.Add({true, "CrdOutdated", note});
 }
 
 }  // namespace
@@ -119,7 +134,7 @@ absl::StatusOr<controller::Result> TrainingJobReconciler::Refuse(const controlle
   if (IsOver(next)) return controller::Result{};
   const JobEvent event = FailAsInvalid(std::string(why.message()),
                                        api::MetadataOf(*object).generation, parts_.wall(), next);
-  status = WriteStatus(*parts_.client, object, next);
+  status = WriteStatus(*parts_.client, object, next).status();
   if (!status.ok()) return status;
   LogWarn("job {} is invalid: {}", request.name, event.note);
   if (parts_.on_event) parts_.on_event(request, event);
@@ -427,15 +442,16 @@ absl::Status TrainingJobReconciler::WriteStatusIfNew(const ViewReconciler::Decid
       DiffersByProgressAlone(next, last)) {
     return absl::OkStatus();
   }
-  absl::Status status = WriteStatus(*parts_.client, decided.object, next);
-  if (status.ok()) {
+  const auto dropped = WriteStatus(*parts_.client, decided.object, next);
+  if (dropped.ok()) {
+    if (!dropped->empty()) NoteOutdatedCrd(*dropped, next, memory);
     memory.status = next;
     memory.status_at = now;
   } else {
     // Someone else wrote the job, or the cache is out of date: next time, compare with the cache.
     memory.status.reset();
   }
-  return status;
+  return dropped.status();
 }
 
 }  // namespace grapevine::training_job

@@ -185,6 +185,7 @@ void ViewReconciler::JudgeNodesOf(std::vector<WorkerPod>& pods, JobMemory& memor
 
 Observed ViewReconciler::Observe(api::TrainingJob job, JobMemory& memory) {
   if (parts_.mutate_spec) parts_.mutate_spec(job.spec);
+  if (job.status.unhealthy_workers.empty()) job.status.unhealthy_workers = memory.unhealthy_workers;
   Observed observed{.job = std::move(job), .pods = ReadPods(memory)};
   JudgeNodesOf(observed.pods, memory);
   observed.disrupted =

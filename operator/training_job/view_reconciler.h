@@ -56,6 +56,8 @@ struct JobMemory {
   GroupLimits claims ABSL_GUARDED_BY(mutex);
   std::map<std::string, CreationPause> pauses ABSL_GUARDED_BY(mutex);  // by group
   DisruptionTally disruptions ABSL_GUARDED_BY(mutex);
+  // Those of the last status written, if the CRD is too old to store them.
+  std::vector<api::UnhealthyWorker> unhealthy_workers ABSL_GUARDED_BY(mutex);
   // The API server's answers about nodes that have pods but are not in the cache; nullopt: not
   // asked yet.
   std::map<std::string, std::optional<absl::StatusOr<nlohmann::json>>> uncached_nodes
@@ -77,6 +79,7 @@ struct JobMemory {
   std::string auxiliary_refused;           // the reason as reported
   std::optional<api::TrainingJobStatus> status;
   Time status_at{};
+  std::vector<std::string> dropped_fields;  // of the status, as reported
   int64_t recorded_samples = 0;
   Time recorded_at{};
 };

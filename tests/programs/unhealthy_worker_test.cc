@@ -8,6 +8,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/training_job/apply.h"
+#include "tests/control_plane/places.h"
 #include "tests/control_plane/test_kubelet.h"
 #include "tests/eventually.h"
 #include "tests/programs/cluster_fixture.h"
@@ -96,6 +97,49 @@ TEST_F(UnhealthyWorkerTest, ItsPodIsEndedAndStaysForItsLog) {
   ASSERT_TRUE(Await([&] { return JobStatus().workers.members == 1; }));
   EXPECT_EQ(JobStatus().workers.restarts, 1);
   EXPECT_EQ(PodNamed("job-1-0")["status"]["phase"], "Succeeded");
+  EXPECT_THAT(operator_->Log(), testing::Not(testing::HasSubstr("CRD")));
+}
+
+class OutdatedCrdTest : public UnhealthyWorkerTest {
+ protected:
+  void TearDown() override { InstallCrd(/*outdated=*/false); }
+
+  // Returns once the server uses it.
+  void InstallCrd(bool outdated) {
+    const std::string folder =
+        cluster::SourceRoot() + (outdated ? "/tests/promises/0.3.0" : "/crds");
+    const auto applied =
+        plane_.Kubectl({"apply", "--server-side", "-f", folder + "/trainingjobs.yaml"});
+    ASSERT_TRUE(applied.ok()) << applied.status();
+    json job = Example("digits.yaml");
+    job["spec"]["failurePolicy"]["stallSeconds"] = 60;
+    const auto is_used = [&] {
+      const auto stored =
+          Kubectl({"create", "--dry-run=server", "--validate=false", "-o", "json"}, job.dump());
+      return stored.ok() && (stored->find("stallSeconds") == std::string::npos) == outdated;
+    };
+    ASSERT_TRUE(Eventually(is_used, 200s, 100ms));
+  }
+};
+
+TEST_F(OutdatedCrdTest, AReplacementCountsOnceAndTheCrdIsReported) {
+  ASSERT_NO_FATAL_FAILURE(InstallCrd(/*outdated=*/true));
+  ASSERT_NO_FATAL_FAILURE(ReplaceAWorker());
+  EXPECT_EQ(JobStatus().workers.restarts, 1);
+  EXPECT_THAT(JobStatus().unhealthy_workers, testing::IsEmpty());
+  std::string note;
+  ASSERT_TRUE(Await([&] {
+    note = Kubectl({"get", "events", "--field-selector=reason=CrdOutdated", "-o",
+                    "jsonpath={.items[*].message}"})
+               .value_or("");
+    return !note.empty();
+  }));
+  EXPECT_THAT(note, testing::HasSubstr("lacks status.unhealthyWorkers; the job continues"));
+
+  ASSERT_NO_FATAL_FAILURE(InstallCrd(/*outdated=*/false));
+  ASSERT_TRUE(Await([&] { return !JobStatus().unhealthy_workers.empty(); }));
+  EXPECT_EQ(JobStatus().unhealthy_workers.at(0).node, name_space_);
+  EXPECT_EQ(JobStatus().workers.restarts, 1);
 }
 
 }  // namespace

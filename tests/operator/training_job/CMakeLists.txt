@@ -7,6 +7,6 @@ grapevine_test(operator_training_job_test
     policy/replacement_test.cc policy/stalls_test.cc
     script_job_test.cc status/convergence_test.cc status/graph_record_test.cc status/job_events_test.cc
     status/job_status_test.cc status/learning_test.cc status/pod_problems_test.cc training_job_reconciler_test.cc
-    status/unhealthy_workers_test.cc
+    status/dropped_fields_test.cc status/unhealthy_workers_test.cc
     status/unconnected_scripts_test.cc worker_groups_test.cc
   DEPS operator_training_job cli_local simulation_imitated_worker)
