@@ -18,6 +18,7 @@
 #include "operator/training_job/policy/elasticity.h"
 #include "operator/training_job/policy/failure_policy.h"
 #include "operator/training_job/policy/gang_admission.h"
+#include "operator/training_job/policy/node_preference.h"
 #include "operator/training_job/policy/periodic_tasks.h"
 #include "operator/training_job/policy/replacement.h"
 #include "operator/training_job/status/job_status.h"
@@ -282,7 +283,7 @@ void DecideGroup(const Observed& observed, const Standing& standing, const std::
   if (!claims.missing.empty()) return LookAgain(decision, ClaimReader::kClaimsWait);
   for (PodToCreate& pod : changes.create) {
     pod.one_node_claim = claims.one_node;
-    pod.avoided_nodes = NodesToAvoid(observed);
+    pod.avoided_nodes = NodesToAvoid(observed, {group, pod.slot});
     const auto wait = standing.failures.waits.find({group, pod.slot});
     if (wait == standing.failures.waits.end()) {
       decision.create.push_back(pod);
@@ -341,6 +342,7 @@ void DecidePods(const Observed& observed, const Standing& standing, Decision& de
   if (!decision.create.empty() || !decision.remove.empty()) return;
   decision.remove = StrandedPods(observed);
   if (decision.remove.empty()) decision.remove = NextToRenew(observed);
+  if (decision.remove.empty()) LookAgain(decision, DropNodePreferences(observed, decision.remove));
 }
 
 // After the end of a job: tells its workers to stop, deletes pods that do not end by themselves,

@@ -63,8 +63,10 @@ struct WorkerPod {
   State state = State::kPending;  // of the worker: other containers may still run, or fail
   bool assigned = false;          // to a node
   bool ready = false;
-  bool lingers = false;    // the worker has ended, another container has not
-  bool disrupted = false;  // the cluster took or refused it, or its node is lost
+  bool lingers = false;       // the worker has ended, another container has not
+  bool disrupted = false;     // the cluster took or refused it, or its node is lost
+  bool avoids_nodes = false;  // see node_preference.h
+  bool queued = false;        // Kueue admits it
   int64_t deletion_cost = 0;
   std::string created;                         // RFC 3339
   std::optional<api::WallTime> running_since;  // of the worker's container, while it runs
@@ -117,6 +119,9 @@ struct Observed {
   // By slot, the lowest incarnation that may be created: someone else's pods have the names below
   // it.
   std::map<GroupSlot, int32_t> first_free;
+  // When a pod that avoids nodes was first seen to be unschedulable; until a pod of its slot has a
+  // node.
+  std::map<GroupSlot, Time> unschedulable_since;
   Orphans orphans;
   coordinator::Snapshot coordinator;
   Time now{};

@@ -16,6 +16,7 @@
 #include "operator/training_job/pods/pod_reader.h"
 #include "operator/training_job/policy/failure_policy.h"
 #include "operator/training_job/policy/gang_admission.h"
+#include "operator/training_job/policy/node_preference.h"
 #include "operator/training_job/status/learning.h"
 
 namespace grapevine::training_job {
@@ -203,6 +204,8 @@ Observed ViewReconciler::Observe(api::TrainingJob job, JobMemory& memory) {
   observed.template_problems = JudgeTemplates(observed.job.spec, memory.templates.lacking);
   observed.claims = memory.claims;
   observed.first_free = memory.first_free;
+  NoteUnschedulable(observed.pods, observed.now, memory.unschedulable_since);
+  observed.unschedulable_since = memory.unschedulable_since;
   observed.orphans = memory.orphans;
   const std::optional<GangDemand> need = GangDemandOf(observed);
   MutexLock lock(mutex_);

@@ -50,7 +50,8 @@ struct JobMemory {
   std::map<std::string, Created> created ABSL_GUARDED_BY(mutex);  // pods of this process, by name
   // The same, by uid. A pod that was only ended has the time of that.
   std::map<std::string, std::optional<api::WallTime>> deleted ABSL_GUARDED_BY(mutex);
-  std::map<GroupSlot, int32_t> first_free ABSL_GUARDED_BY(mutex);  // as in Observed
+  std::map<GroupSlot, int32_t> first_free ABSL_GUARDED_BY(mutex);        // as in Observed
+  std::map<GroupSlot, Time> unschedulable_since ABSL_GUARDED_BY(mutex);  // the same
   Orphans orphans ABSL_GUARDED_BY(mutex);
   NamedTemplates templates ABSL_GUARDED_BY(mutex);
   GroupLimits claims ABSL_GUARDED_BY(mutex);

@@ -350,7 +350,11 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
     // The node's own DNS does not know the coordinator's name.
     if (IsOnHostNetwork(spec)) spec.emplace("dnsPolicy", "ClusterFirstWithHostNet");
     if (!pod.one_node_claim.empty()) KeepBeside(PodsWithClaim(job, pod.one_node_claim), spec);
-    if (!pod.avoided_nodes.empty()) AvoidNodes(pod.avoided_nodes, spec);
+    metadata["annotations"].erase(kAvoidsNodesAnnotation);  // the template may be a copy of a pod
+    if (!pod.avoided_nodes.empty()) {
+      AvoidNodes(pod.avoided_nodes, spec);
+      metadata["annotations"][kAvoidsNodesAnnotation] = "true";
+    }
     if (job.spec.scripted) {
       AddSharedMemory(spec, containers[0]);
       json& variables = List(containers[0], "env");  // to the front: the template may say otherwise

@@ -331,6 +331,8 @@ std::optional<WorkerPod> ReadWorkerPod(const json& object, const std::string& jo
       .ready = HasCondition(status, "Ready"),
       .lingers = Lingers(object),
       .disrupted = IsDisrupted(status),
+      .avoids_nodes = metadata.annotations.contains(kAvoidsNodesAnnotation),
+      .queued = metadata.labels.contains(api::kQueueNameLabel),
       .deletion_cost = ToInt(metadata.annotations, api::kPodDeletionCostAnnotation).value_or(0),
       .created = metadata.creation_timestamp,
       .pod_group = api::Text(api::Child(spec, "schedulingGroup"), "podGroupName"),
@@ -362,11 +364,12 @@ void TrimWorkerPod(json& pod) {
                           "deletionTimestamp", "labels", "annotations", "ownerReferences"});
     if (json* labels = api::Inner(*metadata, "labels")) {
       api::Keep(*labels, {api::kJobNameLabel, api::kJobUidLabel, api::kWorkerGroupLabel,
-                          api::kSlotLabel, api::kIncarnationLabel});
+                          api::kSlotLabel, api::kIncarnationLabel, api::kQueueNameLabel});
     }
     if (json* annotations = api::Inner(*metadata, "annotations")) {
-      api::Keep(*annotations, {api::kPodDeletionCostAnnotation, api::kTemplateHashAnnotation,
-                               kWorkerContainerAnnotation, kReplacedAtAnnotation});
+      api::Keep(*annotations,
+                {api::kPodDeletionCostAnnotation, api::kTemplateHashAnnotation,
+                 kWorkerContainerAnnotation, kReplacedAtAnnotation, kAvoidsNodesAnnotation});
     }
     if (json* owners = api::Inner(*metadata, "ownerReferences")) {
       for (json& owner : *owners) api::Keep(owner, {"uid", "controller"});

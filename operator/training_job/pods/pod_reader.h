@@ -14,6 +14,8 @@ namespace grapevine::training_job {
 inline constexpr char kWorkerContainerAnnotation[] = "grapevine.dev/worker-container";
 // When the operator ended the pod of an unhealthy worker (RFC 3339).
 inline constexpr char kReplacedAtAnnotation[] = "grapevine.dev/replaced-at";
+// "true" if the operator has given the pod a preference against some nodes.
+inline constexpr char kAvoidsNodesAnnotation[] = "grapevine.dev/avoids-nodes";
 
 // The activeDeadlineSeconds that the operator sets to end a pod but keep its object: see EndPod.
 inline constexpr int kEndPodSeconds = 1;

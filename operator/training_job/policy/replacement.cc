@@ -99,14 +99,6 @@ std::optional<Duration> DeleteOverduePods(const Observed& observed,
   return next;
 }
 
-std::set<std::string> NodesToAvoid(const Observed& observed) {
-  std::set<std::string> nodes;
-  for (const UnhealthyWorker& worker : Replacements(observed)) {
-    if (!worker.node.empty()) nodes.insert(worker.node);
-  }
-  return nodes;
-}
-
 std::string CauseOfReplacement(const UnhealthyWorker& worker) {
   return fmt::format("unhealthy ({}): {}", worker.reason, worker.message);
 }

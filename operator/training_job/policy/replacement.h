@@ -1,7 +1,6 @@
 #pragma once
 
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -32,9 +31,6 @@ std::vector<PodToDelete> PodsToReplace(const Observed& observed);
 // their grace period. Returns when to look again.
 std::optional<Duration> DeleteOverduePods(const Observed& observed,
                                           std::vector<PodToDelete>& remove);
-
-// The nodes on which workers were replaced.
-std::set<std::string> NodesToAvoid(const Observed& observed);
 
 // "unhealthy (Stalled): no progress for 60 s"
 std::string CauseOfReplacement(const api::UnhealthyWorker& worker);
