@@ -27,6 +27,8 @@ inline constexpr char kLeaderLabel[] = "grapevine.dev/leader";
 
 // On a TrainingJob: "true" asks for a graceful stop, with the final average and a last checkpoint.
 inline constexpr char kStopRequestedAnnotation[] = "grapevine.dev/stop-requested";
+// On a TrainingJob of `grapevine run`: the user has not set checkpoint.path.
+inline constexpr char kDefaultCheckpointPathAnnotation[] = "grapevine.dev/default-checkpoint-path";
 // On a pod: the hash of the template that it was made from.
 inline constexpr char kTemplateHashAnnotation[] = "grapevine.dev/template-hash";
 

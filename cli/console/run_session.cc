@@ -32,7 +32,7 @@ bool IsBadInput(std::string_view reason) {
 
 bool IsWarning(const api::Condition& condition) {
   return condition.reason == api::kNotLearning || condition.reason == api::kModelsApart ||
-         condition.reason == api::kDiverged;
+         condition.reason == api::kDiverged || condition.reason == api::kNotSaved;
 }
 
 // Leaves out unhealthy workers, which get their own lines. `condition` may be null.

@@ -259,6 +259,19 @@ void FillIn(const JobFileOptions& options, json& object) {
   }
 }
 
+// `object` is the job as it was read.
+bool SetsCheckpointPath(const JobFileOptions& options, json object) {
+  for (const std::string& assignment : options.set) {
+    api::ApplyOverride(object, assignment).IgnoreError();  // LoadJobFile reports it
+  }
+  return !Lacks(api::Child(api::Child(object, "spec"), "checkpoint"), "path");
+}
+
+void MarkDefaultCheckpointPath(JobFile& file) {
+  file.job.metadata.annotations[api::kDefaultCheckpointPathAnnotation] = "true";
+  file.object["metadata"]["annotations"] = file.job.metadata.annotations;
+}
+
 // As in a cluster, a job without maxReplicas may be scaled to any number.
 void OpenMaximum(json& object) {
   json* spec = Section(object, "spec");
@@ -355,6 +368,7 @@ absl::StatusOr<JobFile> LoadJobFile(const JobFileOptions& options, const std::st
   if (!object.ok()) return object.status();
   std::vector<std::string> warnings;
   FindFractions(api::Child(api::Child(*object, "spec"), "training"), "spec.training", warnings);
+  const bool sets_checkpoint_path = SetsCheckpointPath(options, *object);
   FillIn(options, *object);
   for (const std::string& assignment : options.set) {
     const absl::Status status = api::ApplyOverride(*object, assignment);
@@ -379,6 +393,7 @@ absl::StatusOr<JobFile> LoadJobFile(const JobFileOptions& options, const std::st
   if (!parsed.violations.empty()) return refuse(parsed.violations);
   JobFile file{*std::move(object), std::move(parsed.job), std::move(warnings)};
   LeaveOutTimeToLive(file);
+  if (file.job.spec.scripted && !sets_checkpoint_path) MarkDefaultCheckpointPath(file);
   return file;
 }
 

@@ -49,6 +49,12 @@ int32_t FailedScripts(const Observed& observed) {
   }));
 }
 
+// A script usually saves its model itself, so it needs a checkpoint only if the user asks for one.
+bool NeedsFinalCheckpoint(const api::TrainingJob& job) {
+  return !job.spec.scripted ||
+         !job.metadata.annotations.contains(api::kDefaultCheckpointPathAnnotation);
+}
+
 // Text to append to a job's last message if the final model is not saved; else empty.
 std::string Unsaved(const Observed& observed, const api::ResultStatus& result) {
   if (!result.checkpoint.empty() || observed.job.spec.checkpoint.path.empty()) return "";
@@ -149,12 +155,16 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
   if (const auto result = FinalResult(observed); result && !script_runs_on) {
     const std::string unsaved = Unsaved(observed, *result);
     const bool complete = AllIsTrained(observed);
-    const std::string message = complete ? "training is complete" : "stopped by the user";
-    if (!unsaved.empty()) return Ending{false, api::kNotSaved, message + unsaved};
-    if (complete && FindDivergence(observed, /*over=*/true) == kFinalLossNotFinite) {
+    const std::string message =
+        (complete ? "training is complete" : "stopped by the user") + unsaved;
+    if (!unsaved.empty() && NeedsFinalCheckpoint(observed.job)) {
+      return Ending{false, api::kNotSaved, message};
+    }
+    if (!complete) return Ending{false, "Stopped", message};
+    if (FindDivergence(observed, /*over=*/true) == kFinalLossNotFinite) {
       return Ending{false, api::kDiverged, message};
     }
-    return Ending{complete, complete ? "Completed" : "Stopped", message};
+    return Ending{true, unsaved.empty() ? "Completed" : api::kNotSaved, message};
   }
   if (coordinator.ending.finalize_errors >= kMostFinalizeErrors) {
     return Ending{false, "FinalizeFailed", coordinator.ending.final_result->error};

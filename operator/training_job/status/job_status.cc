@@ -192,7 +192,7 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   const std::string doubtful = doubt ? "; " + *doubt : "";
   const std::optional<ConvergenceWarning> apart = CheckConvergence(observed);
   std::string reason = over ? standing.ending->reason : "NotOver";
-  if (succeeded && apart) reason = api::kModelsApart;
+  if (succeeded && apart && reason != api::kNotSaved) reason = api::kModelsApart;
   if (succeeded && doubt) reason = doubt_reason;
   const std::string message =
       over ? standing.ending->message + (apart ? "; " + apart->message : "") + doubtful : "";

@@ -180,6 +180,14 @@ TEST_F(RunSessionTest, AnEventThatNeverFiredMakesASucceededJobExitWithOne) {
   EXPECT_FALSE(session.MakeOutcome(kStart + 1s).events.at(0).at.has_value());
 }
 
+TEST_F(RunSessionTest, WarnsOfASuccessWithoutTheFinalCheckpoint) {
+  RunSession session = Session("");
+  api::TrainingJobStatus status = With(api::kSucceeded, api::kNotSaved);
+  status.conditions[0].message = "training is complete; the final model is not saved";
+  session.Tick(kStart, Training(4, 1), status);
+  EXPECT_EQ(session.MakeOutcome(kStart).warning, "the final model is not saved");
+}
+
 TEST_F(RunSessionTest, TellsOfAJobThatDoesNotLearn) {
   RunSession session = Session("");
   const auto news = [&session] {

@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "api/labels.h"
 #include "api/validation.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -195,6 +196,20 @@ TEST_F(JobFileTest, RunsTheWorkerWhereTheTemplateNamesNoCommand) {
     EXPECT_EQ(command(open), worker) << open;
   }
   EXPECT_EQ(command("{spec: {containers: [{command: [mine]}]}}"), nlohmann::json::array({"mine"}));
+}
+
+TEST_F(JobFileTest, MarksAScriptWhoseUserHasNotSetTheCheckpointPath) {
+  const auto marked = [this](const std::string& spec, const std::vector<std::string>& set) {
+    const auto file =
+        Load("apiVersion: grapevine.dev/v1alpha1\nkind: TrainingJob\nmetadata: {name: a}\n" + spec,
+             {.command = {"python"}, .set = set});
+    return api::MetadataOf(file.value().object)
+        .annotations.contains(api::kDefaultCheckpointPathAnnotation);
+  };
+  EXPECT_TRUE(marked("", {}));
+  EXPECT_TRUE(marked("spec: {checkpoint: {path: }}", {"checkpoint.keep=2"}));
+  EXPECT_FALSE(marked("spec: {checkpoint: {path: checkpoints}}", {}));
+  EXPECT_FALSE(marked("", {"checkpoint.path=checkpoints"}));
 }
 
 TEST_F(JobFileTest, AScriptNeedsNoFile) {

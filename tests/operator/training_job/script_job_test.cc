@@ -288,5 +288,56 @@ TEST(ScriptJob, ANewLeaderKnowsTheResult) {
   EXPECT_THAT(goes_on.create, SizeIs(1));
 }
 
+class ScriptWithFullDisk : public testing::Test {
+ protected:
+  // The first `full` workers cannot write checkpoints.
+  void Start(int workers, int full, bool default_path) {
+    rig_ = std::make_unique<JobRig>(workers, 50, /*scripted=*/true);
+    rig_->job.spec.checkpoint.path = "/c";
+    if (default_path)
+      rig_->job.metadata.annotations[api::kDefaultCheckpointPathAnnotation] = "true";
+    for (int i = 0; i < full; ++i) rig_->workers[i]->disk = absl::ResourceExhaustedError("no room");
+    ASSERT_TRUE(rig_->RunUntil(5s, [&] { return std::ssize(rig_->Members()) == workers; }));
+  }
+  void EndNextFinalizer() {
+    ASSERT_TRUE(rig_->RunUntil(60s, [&] { return Finalizer(*rig_) != nullptr; }));
+    const size_t finalizes = Finalizes(*rig_);
+    rig_->Run(5s);
+    EXPECT_EQ(Finalizes(*rig_), finalizes) << "two scripts never save at once";
+    rig_->End(*Finalizer(*rig_));
+    rig_->Run(1s);
+  }
+  // "Failed NotSaved"
+  std::string State() const {
+    const auto& conditions = rig_->job.status.conditions;
+    const auto first = std::ranges::find(conditions, "True", &api::Condition::status);
+    return first->type + " " + first->reason;
+  }
+
+  std::unique_ptr<JobRig> rig_;
+};
+
+TEST_F(ScriptWithFullDisk, SucceedsWithAWarningIfNobodyAskedForCheckpoints) {
+  Start(2, 1, /*default_path=*/true);
+  EndNextFinalizer();
+  EXPECT_EQ(State(), "Succeeded NotSaved");
+  EXPECT_THAT(api::FindCondition(rig_->job.status.conditions, api::kSucceeded)->message,
+              testing::HasSubstr("the final model is not saved: pod digits-0-0 could not write"));
+  EXPECT_EQ(Finalizes(*rig_), 1u);
+}
+
+TEST_F(ScriptWithFullDisk, IsStoppedAsUsualIfNobodyAskedForCheckpoints) {
+  Start(1, 1, /*default_path=*/true);
+  rig_->job.metadata.annotations[api::kStopRequestedAnnotation] = "true";
+  EndNextFinalizer();
+  EXPECT_EQ(State(), "Failed Stopped");
+}
+
+TEST_F(ScriptWithFullDisk, FailsIfTheUserHasSetThePath) {
+  Start(1, 1, /*default_path=*/false);
+  EndNextFinalizer();
+  EXPECT_EQ(State(), "Failed NotSaved");
+}
+
 }  // namespace
 }  // namespace grapevine::training_job

@@ -81,7 +81,8 @@ TEST_F(ConvergenceTest, EndsWhenTheJobTrainsAgain) {
 
 TEST_F(ConvergenceTest, DoesNotReplaceAnotherReason) {
   observed_.coordinator.ending.meeting = api::Meeting{.apart = {"job-1-0"}};
-  for (const Ending& ending : {Ending{false, api::kNotSaved, "a"}, Ending{false, "Stopped", "b"}}) {
+  for (const Ending& ending : {Ending{true, api::kNotSaved, "a"},
+                               Ending{false, api::kNotSaved, "a"}, Ending{false, "Stopped", "b"}}) {
     const api::Condition over = End(ending);
     EXPECT_EQ(over.reason, ending.reason);
     EXPECT_THAT(over.message, HasSubstr("had not completed"));
