@@ -56,6 +56,7 @@ Snapshot Job::Observe() const {
                     .warnings = warnings_,
                     .unhealthy = health_.entries(),
                     .diverged = update_monitor_.diverged(),
+                    .summary = summary_,
                     .used_up_recorded = used_up_recorded_,
                     .samples_per_second = samples_rate_.PerSecond().value_or(0),
                     .guessing_for = loss_monitor_.guessing_for(),

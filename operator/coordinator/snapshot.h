@@ -144,6 +144,7 @@ struct Snapshot {
   std::map<std::string, Warning> warnings;      // by reason
   std::vector<api::UnhealthyWorker> unhealthy;  // see HealthLog
   std::string diverged;  // why all workers together have diverged; empty if they have not
+  std::vector<std::string> summary;  // see JobStats
 
   int64_t samples = 0;
   int64_t samples_total = 0;     // 0 until a worker has reported the size of the training set

@@ -77,7 +77,7 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
         carry: Other objects with `state_dict` and `load_state_dict`, such as a scheduler. Workers that join later and
             checkpoints get their state.
         every: Optimizer steps between two exchanges. By default as few as possible, while exchanges take at most 15 %
-            of the time. The job's spec can override it.
+            of the time. The job's spec can override it with a value above 1.
         lr_scale: How the learning rate grows with the number of workers. The job's spec can override it.
         exchange_frozen: Whether to average frozen parameters too. Set it if you change or unfreeze them later. The
             job's spec can override it.

@@ -17,6 +17,7 @@ class Test(RunTest):
         self.assertAlmostEqual(report["metrics"]["mean"], STEPS, delta=1.01)
         self.assertGreater(report["exchanges"]["completed"], STEPS / 20)
         self.assertEqual(report["warning"], "")
+        self.assertRegex(report["summary"][-1], "^exchanges: every 2 steps; .*every=100000 .*everySteps=2,")
 
 
 if __name__ == "__main__":

@@ -91,6 +91,11 @@ std::string Bottleneck(const ExchangeCosts& costs) {
 
 }  // namespace
 
+ExchangeSettings CombineSettings(ExchangeSettings job, int64_t script_every) {
+  if (script_every > 0 && job.every.value_or(1) == 1) job.every = script_every;
+  return job;
+}
+
 ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& settings,
                            uint32_t members) {
   ExchangePlan plan{.step = costs.step * static_cast<double>(settings.every.value_or(1))};

@@ -27,6 +27,10 @@ struct ExchangeSettings {
   std::optional<int32_t> per_step;  // exchanges of an active member for each hand-over
 };
 
+// The job's settings together with the script's own `every`, which is 0 if it has none. The job's
+// value counts, except for 1: job files for release 0.3 have that to mean "as the script says".
+ExchangeSettings CombineSettings(ExchangeSettings job, int64_t script_every);
+
 struct ExchangePlan {
   int64_t every = 1;             // steps from one hand-over to the next
   int64_t fetches = 0;           // how often the script may fetch the changes of peers in between

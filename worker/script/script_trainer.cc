@@ -200,10 +200,8 @@ void ScriptTrainer::NoteWaiting() {
 }
 
 void ScriptTrainer::SetOverrides(const ScriptOverrides& overrides) {
-  ExchangeSettings settings = overrides.exchanges;
-  if (!settings.every && model_->every > 0) settings.every = model_->every;
   MutexLock lock(mutex_);
-  planner_.Set(settings);
+  planner_.Set(CombineSettings(overrides.exchanges, model_->every));
   lr_scale_ = overrides.lr_scale;
 }
 

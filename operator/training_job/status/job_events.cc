@@ -167,6 +167,10 @@ void JobEvents::NoteClaims(const Observed& observed) {
 }
 
 void JobEvents::NoteWarnings(const Observed& observed) {
+  if (const auto& lines = observed.coordinator.summary; !lines.empty() && !summarized_) {
+    summarized_ = true;
+    Add({false, "ScriptSummary", fmt::format("{}", fmt::join(lines, ". "))});
+  }
   for (const auto& [reason, warning] : observed.coordinator.warnings) {
     if (warned_.insert(reason).second) Add({true, reason, warning.message});
   }

@@ -60,7 +60,8 @@ class JobEvents {
   api::BaseTemplates templates_;             // as last seen
   GroupLimits claims_;                       // already reported
   std::set<std::string> warned_;             // workers' reasons: already reported
-  std::set<std::string> transfers_;          // their messages: already reported
+  bool summarized_ = false;
+  std::set<std::string> transfers_;  // their messages: already reported
   size_t unreadable_ = 0;  // checkpoints in coordinator.saving.unreadable: already reported
 };
 

@@ -55,5 +55,15 @@ def _rate(replica: Replica, workers: int) -> str:
             f"({rate_factor(replica.lr_scale, workers):.3g} with {_counted(workers, 'worker')})")
 
 
-def summary(replica: Replica, batches: Batches, workers: int) -> list[str]:
-    return [_averaged(replica), _local(replica), _data(batches), _rate(replica, workers)]
+def _exchanges(replica: Replica, job_every: int | None) -> list[str]:
+    """Which value counts, if the script and the job have different ones."""
+    own = replica.sync.own_every
+    if not own or job_every in (None, own):
+        return []
+    return [f"exchanges: every {_counted(replica.sync.every, 'step')}; the script has every={own:g} and the job "
+            f"exchange.everySteps={job_every}, which counts if it is above 1"]
+
+
+def summary(replica: Replica, batches: Batches, workers: int, job_every: int | None) -> list[str]:
+    return [_averaged(replica), _local(replica), _data(batches), _rate(replica, workers),
+            *_exchanges(replica, job_every)]

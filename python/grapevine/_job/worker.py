@@ -186,7 +186,8 @@ class Worker:
             self.batches.on_batch = self._statistics.note_batch
         settings.check()
         torch_compat.around_saves(self._saves.around_save)
-        connection.summarize(summary(replica, self.batches, max(connection.replicas, connection.workers)))
+        connection.summarize(summary(replica, self.batches, max(connection.replicas, connection.workers),
+                                     connection.settings.get("every_steps")))
         if connection.group.ranks.size > 1:
             connection.group.ask({"kind": "status"})
 

@@ -67,6 +67,11 @@ class WeightSync:
         times = self._step_times
         return (sum(times) - max(times)) / (len(times) - 1) if len(times) > 1 else sum(times)
 
+    @property
+    def every(self) -> int:
+        """The steps between hand-overs, as planned now."""
+        return self._plan.every
+
     def follow(self, plan: ExchangePlan) -> None:
         self._plan = plan
         if self.outer is not None:

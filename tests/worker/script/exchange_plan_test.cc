@@ -119,5 +119,15 @@ TEST(ExchangePlanTest, NamesTheBottleneckOfRareExchanges) {
   EXPECT_THAT(ExplainRareExchanges(costs, 7), HasSubstr("the copy:"));
 }
 
+TEST(CombineSettings, TheJobsStepsReplaceTheScriptsUnlessTheyAreOne) {
+  EXPECT_EQ(CombineSettings({}, 0).every, std::nullopt);
+  EXPECT_EQ(CombineSettings({}, 50).every, 50);
+  EXPECT_EQ(CombineSettings({.every = 1}, 0).every, 1);
+  EXPECT_EQ(CombineSettings({.every = 1}, 50).every, 50);
+  EXPECT_EQ(CombineSettings({.every = 2}, 50).every, 2);
+  EXPECT_EQ(CombineSettings({.every = 2}, 1).every, 2);
+  EXPECT_EQ(CombineSettings({.per_step = 0}, 50).per_step, 0);
+}
+
 }  // namespace
 }  // namespace grapevine::script

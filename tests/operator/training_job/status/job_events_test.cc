@@ -205,5 +205,15 @@ TEST(JobEvents, WhatCannotBeSaidIsBounded) {
   EXPECT_THAT(events.Take(), SizeIs(JobEvents::kMaxPending));
 }
 
+TEST(JobEvents, TheSummaryOfAScriptIsToldOnce) {
+  JobEvents events;
+  Observed observed = ObservedJob();
+  events.Note(observed, {});
+  observed.coordinator.summary = {"data: divided", "exchanges: every 2 steps"};
+  events.Note(observed, {});
+  events.Note(observed, {});
+  EXPECT_THAT(Told(events), ElementsAre("ScriptSummary: data: divided. exchanges: every 2 steps"));
+}
+
 }  // namespace
 }  // namespace grapevine::training_job
