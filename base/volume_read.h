@@ -13,18 +13,28 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/cord.h"
 #include "base/clock.h"
 
 namespace grapevine {
 
 // Reading from a volume that may fail for a moment, such as NFS or a mounted bucket.
 
+inline constexpr char kReadDeniedPayload[] = "grapevine.dev/read-denied";
+
 // NotFound if the volume says that there is no such file. Every other errno becomes Unavailable: it
 // tells nothing about the file.
 inline absl::Status VolumeReadError(int error, const std::string& what) {
   const std::string message = what + ": " + std::generic_category().message(error);
-  return error == ENOENT || error == ENOTDIR ? absl::NotFoundError(message)
-                                             : absl::UnavailableError(message);
+  if (error == ENOENT || error == ENOTDIR) return absl::NotFoundError(message);
+  absl::Status status = absl::UnavailableError(message);
+  if (error == EACCES || error == EPERM) status.SetPayload(kReadDeniedPayload, absl::Cord());
+  return status;
+}
+
+// Whether it is a VolumeReadError for lack of permission, as in a folder that may only be written.
+inline bool IsReadDenied(const absl::Status& status) {
+  return status.GetPayload(kReadDeniedPayload).has_value();
 }
 
 // All entries of the folder or a VolumeReadError, never only some of them.

@@ -72,14 +72,15 @@ absl::StatusOr<RunFolder> RunFolder::Create(const std::string& checkpoints,
         "TMPDIR must be a folder, for the logs of a job without checkpoints: {}", error.message()));
   }
   RunFolder folder(parent / uid);
+  const bool existed = std::filesystem::exists(parent / uid, error) || error;
   std::filesystem::create_directories(folder.logs(), error);
   if (error) {
     return absl::InvalidArgumentError(
         fmt::format("spec.checkpoint.path: cannot create {}: {}", folder.logs(), error.message()));
   }
   const auto resumes = RetryWhileUnavailable([&] { return folder.HasCheckpoint(); });
-  if (!resumes.ok()) return resumes.status();
-  folder.resumes_ = *resumes;
+  if (!resumes.ok() && !IsReadDenied(resumes.status())) return resumes.status();
+  folder.resumes_ = resumes.value_or(existed);
   return folder;
 }
 

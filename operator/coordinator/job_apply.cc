@@ -212,6 +212,7 @@ void Job::Assign(const membership::Assignment& assignment) {
   HubMessage message;
   topology::v1::Start& start = *message.mutable_start();
   start.set_from(FromOf(assignment.role));
+  start.set_never_trained(epoch_ == 0 && !record_is_old_);
   if (config_.scripted && dispatcher_) {
     *start.mutable_batching() = ToProto(dispatcher_->ledger().options().batching());
   }

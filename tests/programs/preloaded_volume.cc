@@ -4,6 +4,8 @@
 //   list-once, list   listing fails the first time, or always
 //   list-missing      the folder seems not to exist, as in a container that does not mount it
 //   rename            renames succeed and lose the data
+//   read-denied       files may only be written
+//   write-only        the same, and folders may not be listed; also in `grapevine run`
 
 #include <atomic>
 #include <cerrno>
@@ -18,10 +20,15 @@ __attribute__((constructor)) void InjectFaults() {
   const char* folder = std::getenv("FAILING_VOLUME");
   const char* name = std::getenv("FAILING_VOLUME_FAULT");
   if (folder == nullptr || name == nullptr) return;
-  if (std::string_view(program_invocation_short_name) != "grapevine-worker") return;
+  const bool is_worker = std::string_view(program_invocation_short_name) == "grapevine-worker";
+  if (!is_worker && std::string_view(name) != "write-only") return;
   SetVolumeFaults(folder, [fault = std::string(name)](std::string_view call, const std::string&) {
     static std::atomic<int> listings = 0;
     if (fault == "rename") return VolumeFault{.loses_data = call == "rename"};
+    if (fault == "read-denied" || fault == "write-only") {
+      const bool denied = call == "open" || (call == "list" && fault == "write-only");
+      return VolumeFault{.error = denied ? EACCES : 0, .spares_writers = true};
+    }
     if (call != "list" || (fault == "list-once" && ++listings > 1)) return VolumeFault();
     return VolumeFault{fault == "list-missing" ? ENOENT : EIO};
   });

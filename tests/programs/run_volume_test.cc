@@ -83,5 +83,18 @@ TEST_F(RunVolume, ARenameThatLosesTheDataLosesNoCheckpoint) {
   ExpectToResume("rename");
 }
 
+TEST_F(RunVolume, AFolderThatMayOnlyBeWrittenWorksWithAWarning) {
+  for (const char* fault : {"read-denied", "write-only"}) {
+    uid_.clear();
+    const auto run = Start(fault, 1);
+    ASSERT_EQ(run->Wait(), 0) << run->Output();
+    EXPECT_THAT(run->Report()["warnings"].dump(), HasSubstr("CheckpointsWriteOnly")) << fault;
+    uid_ = run->Report()["uid"].get<std::string>();
+    checkpoint_ = run->Report()["final_checkpoint"].get<std::string>();
+  }
+  ExpectToFail("read-denied", 1, "Permission denied");
+  ExpectToResume(nullptr);
+}
+
 }  // namespace
 }  // namespace grapevine::programs

@@ -155,6 +155,13 @@ std::vector<dataset::Warning> JobParts::Warnings() const {
   std::vector<dataset::Warning> warnings;
   if (dataset != nullptr) warnings = dataset->Warnings();
   if (!gpu_unused.empty()) warnings.push_back({.reason = "GpuUnused", .message = gpu_unused});
+  if (write_only) {
+    warnings.push_back(
+        {.reason = "CheckpointsWriteOnly",
+         .message = fmt::format("a worker has no permission to list or read {}, so "
+                                "it cannot verify checkpoints, delete old ones or resume from one",
+                                spec.checkpoint.path)});
+  }
   if (rejected_donor) {
     warnings.push_back({.reason = api::kNotFinite,
                         .message = "a new worker rejected a state that was not finite and asked "

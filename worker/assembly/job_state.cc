@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/volume_read.h"
 #include "fmt/format.h"
 #include "worker/checkpoint/checkpoint.h"
 #include "worker/checkpoint/finite_check.h"
@@ -83,6 +84,14 @@ absl::Status CheckOnce(JobParts& job, const std::string& file) {
   return status;
 }
 
+// Whether this worker may not read the checkpoint or its frozen tensors.
+bool IsWriteOnly(const std::string& file) {
+  const auto manifest = checkpoint::ReadManifest(file);
+  if (!manifest.ok() || manifest->frozen.empty()) return IsReadDenied(manifest.status());
+  const std::string frozen = checkpoint::FrozenPath(checkpoint::FolderOf(file), manifest->frozen);
+  return IsReadDenied(checkpoint::FrozenFile(frozen).contents().status());
+}
+
 absl::Status LoadBuiltIn(const proto::Start& start, JobParts& job) {
   switch (start.from()) {
     case proto::Start::FROM_SEED: {
@@ -151,6 +160,7 @@ absl::Status WriteCheckpoint(JobParts& job, const std::string& path,
   if (status.ok()) {
     LogInfo("checkpoint {}", path);
     job.finite_checkpoints.insert(path);
+    if (IsWriteOnly(path)) job.write_only = true;
   } else {
     LogError("checkpoint {}: {}", path, std::string(status.message()));
   }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "base/volume_read.h"
 #include "fmt/format.h"
 #include "worker/assembly/job_state.h"
 #include "worker/assembly/spec_options.h"
@@ -183,7 +184,9 @@ void Worker::Begin(const proto::Start& start) {
   if (start.from() == proto::Start::FROM_SEED && !options_.lacks_checkpoints) {
     // The coordinator knows only the checkpoints that workers have reported.
     const absl::Status status = checkpoint::CheckNoneExists(job_->spec.checkpoint.path, job_->uid);
-    if (!status.ok()) {
+    if (IsReadDenied(status) && start.never_trained()) {
+      job_->write_only = true;
+    } else if (!status.ok()) {
       return FailToStart("the job may have a checkpoint, so it does not start from the seed",
                          status);
     }
@@ -357,6 +360,7 @@ void Worker::QueueCheckpoint(const std::shared_ptr<JobParts>& job,
       written.set_error(std::string(status.message()));
       written.set_code(status.raw_code());
     }
+    if (job->write_only) client_->Post([](control::Session& session) { session.OnNews(); });
     client_->Post([written](control::Session& session) { session.OnCheckpointWritten(written); });
     if (is_final) job->script_trainer->NoteSaved();
   });

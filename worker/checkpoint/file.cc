@@ -64,9 +64,11 @@ absl::Status CreateFolderOf(const std::string& path) {
 }
 
 // Makes the names in it permanent. Some file systems, such as VirtualBox's shared folders, can only
-// flush files and return EINVAL for a folder: there is nothing to wait for.
+// flush files and return EINVAL for a folder: there is nothing to wait for. A folder that may only
+// be written cannot be flushed.
 absl::Status FlushFolder(const std::string& path) {
   const File folder(path, O_RDONLY | O_DIRECTORY);
+  if (!folder.is_open() && (errno == EACCES || errno == EPERM)) return absl::OkStatus();
   if (!folder.is_open()) return StatusOf(errno, "cannot open its directory");
   if (fsync(folder.fd()) == 0 || errno == EINVAL || errno == EOPNOTSUPP) return absl::OkStatus();
   return StatusOf(errno, "cannot sync its directory");
@@ -82,13 +84,25 @@ absl::Status CheckComplete(const std::string& path) {
   return file.Read(contents->tensors_at + contents->tensor_bytes - 1, {&last, 1});
 }
 
+// For a file that may not be read. Succeeds if it may not be examined either.
+absl::Status CheckNotEmpty(const std::string& path) {
+  struct stat status = {};
+  if (stat(path.c_str(), &status) != 0) {
+    const absl::Status error = ReadError(path, "examining");
+    return IsReadDenied(error) ? absl::OkStatus() : error;
+  }
+  if (status.st_size > 0) return absl::OkStatus();
+  return absl::InvalidArgumentError("0 bytes, too short for a checkpoint");
+}
+
 // Also retries if the file is missing: a bucket may show a new one only after a moment.
 absl::Status ReadBack(const std::string& path) {
-  return RetryWhileUnavailable([&]() -> absl::Status {
+  const absl::Status read = RetryWhileUnavailable([&]() -> absl::Status {
     absl::Status status = CheckComplete(path);
     if (absl::IsNotFound(status)) return absl::UnavailableError(status.message());
     return status;
   });
+  return IsReadDenied(read) ? CheckNotEmpty(path) : read;
 }
 
 // Without the file's name, like all errors of writing.
@@ -288,9 +302,9 @@ absl::Status WriteWhole(const std::string& path, const Writer& write) {
   if (absl::Status made = CreateFolderOf(path); !made.ok()) return made;
   const std::string mark = folder / kCannotRename;
   const absl::StatusOr<bool> marked = RetryWhileUnavailable([&] { return CannotRename(folder); });
-  if (!marked.ok()) return marked.status();
+  if (!marked.ok() && !absl::IsPermissionDenied(marked.status())) return marked.status();
   const absl::Status status =
-      *marked ? WriteInPlace(path, write) : WriteAndRename(path, mark, write);
+      marked.value_or(false) ? WriteInPlace(path, write) : WriteAndRename(path, mark, write);
   return status.ok() ? FlushFolder(folder.string()) : status;
 }
 

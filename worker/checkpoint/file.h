@@ -59,6 +59,7 @@ std::string TemporaryName(const std::string& path);
 absl::StatusOr<bool> CannotRename(const std::string& folder);
 
 // These write a safetensors file, create its folder, and succeed only once they have read it back.
+// A file that they may not read counts as written, unless they can see that it is empty.
 using Writer = std::function<absl::Status(const File&)>;
 absl::Status WriteWhole(const std::string& path, const Writer& write);
 absl::Status WriteTensors(const std::string& path, const FileHeader& header,

@@ -33,6 +33,7 @@ std::string ChecksumText(uint32_t crc) { return fmt::format("{:08x}", crc); }
 
 absl::Status CheckStillComplete(const std::string& path) {
   absl::Status status = RetryWhileUnavailable([&] { return FrozenFile(path).contents().status(); });
+  if (IsReadDenied(status)) return absl::OkStatus();
   if (status.ok() || absl::IsUnavailable(status)) return status;
   return absl::UnavailableError(
       fmt::format("its frozen tensors were deleted or damaged: {}", std::string(status.message())));
@@ -131,9 +132,12 @@ absl::Status FrozenFiles::Store(const std::string& path, std::span<const std::by
   if (!contents.ok()) return contents.status();
   // Earlier checkpoints may need a file of this name, so only a damaged one is replaced.
   absl::Status status = RetryWhileUnavailable([&] { return CheckUndamaged(path); });
-  if (status.ok() || absl::IsUnavailable(status)) return status;
+  if (status.ok() || (absl::IsUnavailable(status) && !IsReadDenied(status))) return status;
   const std::span<const std::byte> values = tensors.subspan(contents->tensors_at);
   contents->header.metadata = {{kChecksum, ChecksumText(Checksum(values, 0))}};
+  std::error_code ignored;
+  const uint64_t bytes = EncodeFileHeader(contents->header).size() + values.size();
+  if (IsReadDenied(status) && fs::file_size(path, ignored) == bytes) return absl::OkStatus();
   status = WriteTensors(path, contents->header, values);
   if (status.ok()) verified_.insert(path);
   return status;

@@ -23,7 +23,8 @@ struct Found {
 absl::StatusOr<Found> FindNewest(const std::string& path, const std::string& job_uid,
                                  const std::set<std::string>& unreadable = {});
 
-// An error, with the cause, unless it is certain that the job has no checkpoint.
+// An error, with the cause, unless it is certain that the job has no checkpoint. It is
+// IsReadDenied only if the folder may not be listed, and not if it has a file that may not be read.
 absl::Status CheckNoneExists(const std::string& path, const std::string& job_uid);
 
 // Keeps `keep` (at least 1) complete checkpoints of the job and deletes the others. Keeps

@@ -417,6 +417,7 @@ void Session::OnEvaluated(uint64_t id, const absl::Status& status, const proto::
 }
 
 void Session::OnCheckpointWritten(const proto::CheckpointWritten& result) {
+  if (registered_ && news_) SendReport();  // first, since the final checkpoint ends the job
   proto::WorkerMessage message;
   *message.mutable_checkpoint_written() = result;
   Answer(result.id(), message);

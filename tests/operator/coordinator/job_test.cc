@@ -125,6 +125,23 @@ TEST_F(JobTest, ANewCoordinatorTellsAScriptWithOtherBatchesThoseOfTheRecord) {
   EXPECT_EQ(after.batching, (api::Batching{100, 10}));
 }
 
+TEST_F(JobTest, TellsAStartingWorkerWhetherTheJobHasNeverTrained) {
+  const auto never_trained = [this](const std::string& pod) {
+    const Worker worker = Build(pod);
+    Apply({.assign = {{.id = worker.id, .role = membership::Role::kSeed}}});
+    return worker.Last(HubMessage::kStart).start().never_trained();
+  };
+  EXPECT_TRUE(never_trained("first"));
+  Admit(1);
+  EXPECT_FALSE(never_trained("second"));
+  Make(Config(), {.last_epoch = 1000});
+  EXPECT_TRUE(never_trained("first"));
+  Make(Config(), {.epoch = 2, .last_epoch = 1000});
+  EXPECT_FALSE(never_trained("first"));
+  Make(Config(), {.last_epoch = 1000, .incomplete = true});
+  EXPECT_FALSE(never_trained("first"));
+}
+
 TEST_F(JobTest, RefusesAScriptWhereABuiltInModelTrains) {
   const Worker worker = Register("a");
   WorkerMessage message = BuiltMessage();

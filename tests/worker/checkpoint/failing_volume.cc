@@ -86,7 +86,9 @@ int open(const char* path, int flags, ...) {
   va_start(arguments, flags);
   const mode_t mode = grapevine::ModeArgument(flags, arguments);
   va_end(arguments);
-  return Fails("open", path) ? -1 : REAL(open)(path, flags, mode);
+  const auto fault = FaultOf("open", path);
+  const bool spared = fault.spares_writers && (flags & O_ACCMODE) == O_WRONLY;
+  return fault.error != 0 && !spared ? -1 : REAL(open)(path, flags, mode);
 }
 
 // std::filesystem opens a folder with one of these two.

@@ -13,6 +13,7 @@ struct VolumeFault {
   // A read or write transfers half of its bytes. A rename creates an empty file and keeps the old
   // one. A fsync or close that fails cuts a file that was being written.
   bool loses_data = false;
+  bool spares_writers = false;  // an open for writing succeeds
 };
 
 // `call`: open, list, readdir, stat, read, write, fsync, close, rename, unlink or mkdir. `path` of

@@ -11,6 +11,7 @@
 #include <random>
 
 #include "api/checkpoint_file.h"
+#include "base/volume_read.h"
 #include "tests/worker/checkpoint/checkpoint_fixture.h"
 #include "tests/worker/checkpoint/failing_volume.h"
 #include "worker/checkpoint/finite_check.h"
@@ -284,6 +285,48 @@ TEST_F(VolumeFaultsTest, ANewFileMayAppearLate) {
 TEST_F(VolumeFaultsTest, AWriteErrorThatIsReportedAtCloseCounts) {
   Fail("close", ".tmp", 1, {EDQUOT});
   EXPECT_EQ(Save(1), absl::ResourceExhaustedError("closing: Disk quota exceeded"));
+}
+
+// `examines`: whether stat works for files.
+VolumeFaults WriteOnly(int error, bool examines, VolumeFault rename) {
+  return [=](std::string_view call, const std::string& path) {
+    if (call == "rename") return rename;
+    const bool is_file = path.ends_with(".safetensors") || path.ends_with(".cannot-rename");
+    const bool denied =
+        call == "open" || call == "list" || (call == "stat" && is_file && !examines);
+    return VolumeFault{.error = denied ? error : 0, .spares_writers = true};
+  };
+}
+
+TEST_F(VolumeFaultsTest, AFolderThatMayOnlyBeWrittenGetsCheckpointsAndKeepsAll) {
+  for (format_ = 1; format_ <= 3; ++format_) {
+    for (const VolumeFaults& faults :
+         {WriteOnly(EACCES, true, {}), WriteOnly(EPERM, false, {}),
+          WriteOnly(EACCES, false, {ENOSYS}), WriteOnly(EACCES, true, {.loses_data = true})}) {
+      fs::remove_all(folder_ / kUid);
+      Inject(faults);
+      for (const int64_t samples : {1, 2}) EXPECT_EQ(Save(samples), absl::OkStatus()) << format_;
+      Inject(nullptr);
+      EXPECT_EQ(Resume().value_or(-1), 2) << format_;
+      fs::remove(At(2));
+      EXPECT_EQ(Resume().value_or(-1), 1) << format_;
+    }
+  }
+}
+
+TEST_F(VolumeFaultsTest, AnyOtherErrorOfReadingBackCounts) {
+  Fail("open", At(1), kAlways, {.error = EIO, .spares_writers = true});
+  EXPECT_EQ(Save(1), absl::UnavailableError("reading it back: opening: Input/output error"));
+}
+
+TEST_F(VolumeFaultsTest, OnlyADeniedListingLetsANewJobStart) {
+  ASSERT_EQ(Save(1), absl::OkStatus());
+  Fail("list", "", kAlways, {EACCES});
+  EXPECT_TRUE(IsReadDenied(CheckNoneExists(folder_, kUid)));
+  Fail("list", "", kAlways, {EIO});
+  EXPECT_FALSE(IsReadDenied(CheckNoneExists(folder_, kUid)));
+  Fail("open", At(1), kAlways, {EACCES});
+  EXPECT_FALSE(IsReadDenied(CheckNoneExists(folder_, kUid)));
 }
 
 }  // namespace
