@@ -329,6 +329,7 @@ json ToJson(const TrainingJobSpec& spec) {
         group.template_from));
   }
   if (!spec.checkpoint.path.empty()) result["checkpoint"]["path"] = spec.checkpoint.path;
+  if (spec.checkpoint.self_contained) result["checkpoint"]["selfContained"] = true;
   if (spec.active_deadline_seconds) {
     result["activeDeadlineSeconds"] = *spec.active_deadline_seconds;
   }

@@ -112,6 +112,7 @@ struct CheckpointSpec {
   std::string path;  // empty: no checkpoints
   int32_t every_seconds = 300;
   int32_t keep = 3;
+  bool self_contained = false;  // each has a script's frozen tensors itself
 
   bool operator==(const CheckpointSpec&) const = default;
 };

@@ -279,6 +279,7 @@ void ReadCheckpoint(FieldReader reader, CheckpointSpec& checkpoint) {
   reader.String("path", checkpoint.path, kMaxPath);
   reader.Integer("everySeconds", checkpoint.every_seconds, 1, kMaxSeconds);
   reader.Integer("keep", checkpoint.keep, 1, 1000);
+  reader.Boolean("selfContained", checkpoint.self_contained);
   reader.Finish();
 }
 

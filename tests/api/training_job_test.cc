@@ -85,6 +85,13 @@ TEST(TrainingJobTest, WritesOnlyThoseOptionsOfExchangesThatAreSet) {
   }
 }
 
+TEST(TrainingJobTest, WritesSelfContainedOnlyIfItIsSetSinceOlderWorkersRefuseIt) {
+  TrainingJob job = FullJob();
+  EXPECT_FALSE(ToJson(job.spec)["checkpoint"].contains("selfContained"));
+  job.spec.checkpoint.self_contained = true;
+  EXPECT_EQ(ParseTrainingJob(ToJson(job)).job, job);
+}
+
 TEST(TrainingJobTest, WritesNumbersWithAFractionAsStrings) {
   const json job = ToJson(FullJob());
   EXPECT_EQ(job["spec"]["training"]["learningRate"], "0.0375");

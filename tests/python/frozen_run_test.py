@@ -36,6 +36,15 @@ class FrozenRunTest(RunTest):
         resumed = self.run_script("frozen_base.py", *options, arguments=["2", "5"])
         self.assertEqual(resumed["metrics"]["base"], first["metrics"]["base"])
 
+    def test_a_job_can_ask_for_checkpoints_that_have_all_tensors(self):
+        report = self.run_script("frozen_base.py", "--workers", "1", "--set", "checkpoint.everySeconds=1",
+                                 "--set", "checkpoint.selfContained=true", arguments=["1", "4"])
+        folder = self.folder / "checkpoints" / report["uid"]
+        *regular, _ = sorted(folder.glob("*.safetensors"))
+        self.assertEqual({(header(each)["__metadata__"]["format"], "base.weight" in header(each)) for each in regular},
+                         {("grapevine checkpoint 2", True)})
+        self.assertFalse((folder / "frozen").exists())
+
 
 if __name__ == "__main__":
     unittest.main()

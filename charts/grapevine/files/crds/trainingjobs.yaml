@@ -696,6 +696,11 @@ spec:
                       description: >-
                         Number of recent checkpoints to keep. The volume needs space for one more, because the oldest is
                         deleted only after the new one is complete.
+                    selfContained:
+                      type: boolean
+                      description: >-
+                        Whether every checkpoint of a script contains its frozen tensors. Otherwise, if these have at
+                        least 16 MiB, only the final one does, and the others refer to a shared file. Unset means false.
                 failurePolicy:
                   type: object
                   default: {}
