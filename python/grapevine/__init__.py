@@ -18,6 +18,7 @@ from ._job import current as _here
 
 TYPE_CHECKING = False  # as in typing, whose import takes longer than everything else here
 if TYPE_CHECKING:
+    import os
     from collections.abc import Callable, Iterable, Iterator, Sequence
     from typing import Any, Literal
 
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from ._types import Error, Nesterov, Refused, Status, Unsupported
 
 __all__ = ["Error", "Nesterov", "Refused", "Status", "Unsupported", "advance", "due", "epochs", "finish", "join",
-           "leave", "loader", "log", "share", "status", "stepped", "steps", "turn"]
+           "leave", "load_checkpoint", "loader", "log", "share", "status", "stepped", "steps", "turn"]
 __version__ = "0.5.0"
 
 _not_shown: set[str] = set()  # names that log() has warned of
@@ -225,3 +226,21 @@ def finish(evaluate: Callable[[], Any] | None = None) -> None:
     if evaluate is not None and not callable(evaluate):
         raise TypeError(f"finish(): evaluate must be a function, got {evaluate!r}")
     _here().finish(evaluate)
+
+
+def load_checkpoint(model: torch.nn.Module | Sequence[torch.nn.Module], path: str | os.PathLike[str]) -> None:
+    """Loads the weights and buffers of a job's checkpoint, also frozen ones that are in a second file. It needs no job.
+
+    Raises `Error` if that second file is missing, or if the tensors are not exactly those of the model, which may then
+    be partly loaded. A checkpoint has no sparse buffers, and no entries of `state_dict` that are not tensors.
+
+    Args:
+        model: The model, or the list of models, as in `join`. It may be compiled or wrapped in DistributedDataParallel.
+        path: A file `UID/SAMPLES.safetensors` that a script's job has written.
+    """
+    import pathlib
+
+    from ._compat.wrappers import unwrap
+    from ._weights.checkpoint import load
+
+    load([unwrap(each) for each in _list(model)], pathlib.Path(path))

@@ -4,6 +4,9 @@
 import json
 import unittest
 
+import torch
+
+import grapevine
 from runs import RunTest
 
 
@@ -25,6 +28,11 @@ class FrozenRunTest(RunTest):
                          {("grapevine checkpoint 3", False, True)})
         self.assertEqual(header(final)["__metadata__"]["format"], "grapevine checkpoint 2")
         self.assertIn("base.weight", header(final))
+        for path in (regular[-1], final):
+            model = torch.nn.ModuleDict({"base": torch.nn.Embedding(4096, 1024), "head": torch.nn.Linear(1024, 2),
+                                         "average": torch.nn.Linear(1024, 2)})
+            grapevine.load_checkpoint(model, path)
+            self.assertAlmostEqual(model.base.weight[7, 7].item(), first["metrics"]["base"], places=4)
 
         final.unlink()
         options = "--workers", "1", "--resume", first["uid"]

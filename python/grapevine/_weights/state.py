@@ -129,15 +129,28 @@ def _tensors_in(data: mmap.mmap, first: int, header: dict[str, Any]) -> Iterator
         yield name, torch.frombuffer(data, dtype=dtype, offset=offset, count=count).view(shape)
 
 
+def read_file(data: mmap.mmap) -> tuple[dict[str, str], dict[str, torch.Tensor]]:
+    """The metadata and the tensors of a safetensors file. The tensors lie in `data`."""
+    first, header = _header(data)
+    return header["__metadata__"], dict(_tensors_in(data, first, header))
+
+
 def read_state(data: mmap.mmap) -> tuple[dict[str, Any], dict[str, torch.Tensor]]:
     """The objects that `write_state` was given, and all tensors by name, which lie in `data`."""
     try:
-        first, header = _header(data)
-        tensors = dict(_tensors_in(data, first, header))
-        tree = json.loads(header["__metadata__"][_TREE])
+        metadata, tensors = read_file(data)
+        tree = json.loads(metadata[_TREE])
         return {name: decode(value, tensors) for name, value in tree.items()}, tensors
     except (KeyError, TypeError, ValueError, RuntimeError) as error:
         raise Error(f"the state of another worker or a checkpoint cannot be read: {error!r}") from error
+
+
+def tensors_of_objects(metadata: dict[str, str]) -> set[str]:
+    """The names of those tensors of a file that are not the models'."""
+    names: set[str] = set()
+    json.loads(metadata[_TREE], object_hook=lambda each: names.update(each[key] for key in ("tensor", "array")
+                                                                      if key in each))
+    return names
 
 
 def load_models(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor]) -> None:
@@ -145,7 +158,7 @@ def load_models(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor])
     for prefix, module in modules(models):
         _take_changes(module, prefix, tensors)
     for name, own in model_tensors(models):
-        if name in tensors and (tensors[name].shape == own.shape or _is_registered(own, models)):
+        if name in tensors and (tensors[name].shape == own.shape or is_registered(own, models)):
             shards.copy_into(own, tensors[name])
 
 
@@ -170,7 +183,7 @@ def _take_changes(module: torch.nn.Module, prefix: str, tensors: dict[str, torch
             setattr(module, key, own.new_empty(saved.shape))
 
 
-def _is_registered(tensor: torch.Tensor, models: list[torch.nn.Module]) -> bool:
+def is_registered(tensor: torch.Tensor, models: list[torch.nn.Module]) -> bool:
     """False for a tensor that `state_dict` has made, so that writing to it changes nothing.
 
     bitsandbytes makes one of a text with numbers in it, whose length may differ between kinds of GPUs.

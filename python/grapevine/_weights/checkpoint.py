@@ -1,0 +1,62 @@
+"""Loads a job's checkpoint into a model, outside of that job. worker/checkpoint/checkpoint.h describes the files."""
+
+import mmap
+import pathlib
+import re
+
+import torch
+
+from .._compat import shards
+from .._types import Error
+from .state import is_registered, load_models, read_file, tensors_of_objects
+from .tensors import model_tensors, some_of
+
+_WHOLE, _REFERRING = "grapevine checkpoint 2", "grapevine checkpoint 3"
+
+
+def _read(path: pathlib.Path) -> tuple[dict[str, str], dict[str, torch.Tensor]]:
+    with open(path, "rb") as file:
+        try:
+            return read_file(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY))
+        except (KeyError, TypeError, ValueError, RuntimeError) as error:
+            raise Error(f"{path} is damaged or not a checkpoint: {type(error).__name__}: {error}") from error
+
+
+def _read_frozen(checkpoint: pathlib.Path, name: str) -> dict[str, torch.Tensor]:
+    if not re.fullmatch("[0-9a-f]{16}", name):
+        raise Error(f"{checkpoint}: the name of its frozen tensors is malformed")
+    paths = [each.parent / "frozen" / f"{name}.safetensors" for each in (checkpoint, checkpoint.resolve())]
+    for path in paths:
+        if path.exists():
+            return _read(path)[1]
+    raise Error(f"{checkpoint} needs its frozen tensors in {paths[0]}; copy that file from the job's folder, or let "
+                "the job write whole files with --set checkpoint.selfContained=true")
+
+
+def load(models: list[torch.nn.Module], path: pathlib.Path) -> None:
+    metadata, tensors = _read(path)
+    if (found := metadata.get("format")) not in (_WHOLE, _REFERRING):
+        raise Error(f"{path} must be a script's checkpoint of this or an earlier release, got the format {found!r}")
+    others = tensors_of_objects(metadata)
+    tensors = {name: each for name, each in tensors.items() if name not in others}
+    if found == _REFERRING:
+        tensors |= _read_frozen(path, metadata.get("frozen", ""))
+    shards.reshard(shards.fsdp_modules(models))
+    try:
+        load_models(models, tensors)  # before the comparison, since it prunes the models and resizes their buffers
+    except RuntimeError:
+        _check_fit(models, tensors, path)
+        raise
+    _check_fit(models, tensors, path)
+
+
+def _check_fit(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor], path: pathlib.Path) -> None:
+    own = dict(model_tensors(models))
+    problems = {"the file lacks": [name for name in own if name not in tensors],
+                "the model lacks": [name for name in tensors if name not in own],
+                "the shapes differ for": [name for name, each in own.items()
+                                          if tensors.get(name, each).shape != each.shape
+                                          and is_registered(each, models)],
+                "the meta device cannot hold": [name for name, each in own.items() if each.is_meta]}
+    if found := [f"{problem} {some_of(names)}" for problem, names in problems.items() if names]:
+        raise Error(f"{path} does not fit the model: {'; '.join(found)}")
