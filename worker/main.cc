@@ -30,7 +30,10 @@ int main(int argc, char** argv) {
   app.add_option(
       "--guest", options.script_socket,
       "Run as the sidecar of the script on this socket descriptor (set by the Python package)");
+  app.add_option("--package-release", options.package_release,
+                 "Release of that Python package, which must be the same as this program's");
   CLI11_PARSE(app, argc, argv);
+  options.release = GRAPEVINE_VERSION;
   RaiseOpenFilesLimit();
   if (format == "json") options.log_format = LogFormat::kJson;
   return worker::Work(options, signals);

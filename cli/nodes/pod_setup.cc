@@ -61,7 +61,8 @@ std::string LackOfGpus(int count, const PodSetup& setup) {
 }
 
 void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& command) {
-  SetDefault("GRAPEVINE_WORKER", setup.worker, command);
+  // Not GRAPEVINE_WORKER: a package of another release must start its own program.
+  SetDefault("GRAPEVINE_NODE_WORKER", setup.worker, command);
   local::NameAssignedGpus(setup.gpus, setup.groups, pod, command);
   if (local::SharesGpus(setup.gpus, setup.groups, setup.workers, pod))
     SetDefault("GRAPEVINE_SMALL_STAGING", "1", command);

@@ -27,7 +27,8 @@ VARIABLES = {
     "GRAPEVINE_THREADS": (SetBy.USER, "Threads with which a built-in model trains, from 1 to 1024. Default: the pod's "
                           "[CPU limit](scaling.md#threads-per-worker), or else 1."),
     "GRAPEVINE_WORKER": (SetBy.USER, "Path of the `grapevine-worker` program that a script starts as its sidecar. "
-                         "Default: the one beside `grapevine run`, else the one in the wheel, else the one on `PATH`."),
+                         "It must be of the Python package's release. Default: the one in the package's wheel, else "
+                         "the one beside `grapevine run`, else the one on `PATH`."),
     "GRAPEVINE_PROFILE": (SetBy.USER, "File to which the worker writes a trace for ui.perfetto.dev. "
                           "`grapevine run --profile` sets it for each worker."),
     "GRAPEVINE_LISTEN": (SetBy.USER, "`HOST:PORT` at which the worker listens for other workers. Default in a pod: "
@@ -63,6 +64,8 @@ VARIABLES = {
                                 "it sees others."),
     "GRAPEVINE_STOP_FILE": (SetBy.GRAPEVINE, "Path of a file that is not empty while `grapevine run` stops the job "
                             "after a SIGTERM. Workers then ignore that signal, to write the final checkpoint."),
+    "GRAPEVINE_NODE_WORKER": (SetBy.GRAPEVINE, "Path of the `grapevine-worker` beside `grapevine run` or "
+                              "`grapevine join`, for a Python package that has none of its own."),
     "GRAPEVINE_MACHINE": (SetBy.GRAPEVINE, "Name of a node that was added with `grapevine join`."),
     "GRAPEVINE_DATASET": (SetBy.GRAPEVINE, "Folder of a built-in model's dataset on such a node."),
     "GRAPEVINE_CHECKPOINTS": (SetBy.GRAPEVINE, "`none` if such a node cannot access the head's checkpoint folder."),

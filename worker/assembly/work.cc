@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/last_message.h"
+#include "fmt/format.h"
 #include "worker/assembly/environment.h"
 #include "worker/assembly/member_credentials.h"
 #include "worker/assembly/worker.h"
@@ -47,6 +48,17 @@ std::shared_ptr<script::MappedFile> ShareLastMessage() {
 // Tells the script that there will be no more answers. `how`: "over", "refused" or "failed".
 void Dismiss(script::ScriptLink& script, const char* how, const std::string& reason) {
   script.Send({{"kind", "stopped"}, {"how", how}, {"reason", reason}});
+}
+
+// The messages between a script and its sidecar differ between releases.
+absl::Status CheckRelease(const WorkOptions& options) {
+  if (options.script_socket < 0 || options.package_release == options.release)
+    return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("grapevine-worker is of release {}, but the Python package of {}; install the "
+                  "same release for both, or set GRAPEVINE_WORKER to the package's own program",
+                  options.release,
+                  options.package_release.empty() ? "0.4 or earlier" : options.package_release));
 }
 
 // The signals that end this process. If it has a script, those that a terminal or a kubelet sends
@@ -163,7 +175,8 @@ sigset_t BlockSignals() {
 }
 
 int Work(const WorkOptions& options, const sigset_t& signals) {
-  const auto environment = ReadEnvironment();
+  const absl::Status release = CheckRelease(options);
+  const absl::StatusOr<Environment> environment = release.ok() ? ReadEnvironment() : release;
   LogOptions log{.format = options.log_format};
   if (environment.ok()) log.job = environment->name_space + "/" + environment->job;
   StartLog(log).IgnoreError();

@@ -14,8 +14,10 @@ sigset_t BlockSignals();
 // The command line of `grapevine-worker`.
 struct WorkOptions {
   LogFormat log_format = LogFormat::kText;
-  std::string profile;     // a file; empty: none
-  int script_socket = -1;  // to the script that started this process; -1: none did
+  std::string profile;          // a file; empty: none
+  int script_socket = -1;       // to the script that started this process; -1: none did
+  std::string package_release;  // of that script's package; releases up to 0.4 name none
+  std::string release;          // of this program
 };
 
 // Works for the job named in the environment until SIGTERM, SIGINT or the end of the session. With

@@ -16,7 +16,8 @@
 namespace grapevine::script {
 
 // A message between a script and its sidecar: JSON text with a "kind", and shared memory with it.
-// Both ends are always of the same release. "Buffer" is the shared buffer.
+// A sidecar refuses a package of another release with "stopped", so that message and "log" must
+// never change. "Buffer" is the shared buffer.
 //
 // clang-format off
 //   kind             from     fields                                        answer

@@ -14,6 +14,7 @@ import time
 import traceback
 from collections.abc import Sequence
 
+from .. import __version__
 from .._compat import before_os_exit
 from .._types import Error
 from . import protocol
@@ -21,6 +22,7 @@ from .protocol import Message
 
 _EXIT_SECONDS = 30.0  # more than the limits in worker/assembly/work.cc
 _MOST_ERROR = 200  # characters
+_OWN_PROGRAM = pathlib.Path(__file__).parents[1] / "bin" / "grapevine-worker"
 
 
 def last_error() -> str:
@@ -48,11 +50,22 @@ def record_error_for_torchrun() -> None:
 
 
 def _program() -> str:
-    own = pathlib.Path(__file__).parents[1] / "bin" / "grapevine-worker"
-    found = os.environ.get("GRAPEVINE_WORKER") or (str(own) if own.exists() else shutil.which("grapevine-worker"))
+    """The package's own comes before the node's, which may be of another release, as with an older image."""
+    found = (os.environ.get("GRAPEVINE_WORKER") or (str(_OWN_PROGRAM) if _OWN_PROGRAM.exists() else "")
+             or os.environ.get("GRAPEVINE_NODE_WORKER") or shutil.which("grapevine-worker"))
     if not found:
         raise Error("cannot find grapevine-worker; install the package from its wheel, or set GRAPEVINE_WORKER")
     return found
+
+
+def _release_of(program: str) -> str:
+    """Empty if it does not say."""
+    with contextlib.suppress(OSError, subprocess.SubprocessError):
+        text = subprocess.run([program, "--version"], stdin=subprocess.DEVNULL, capture_output=True, errors="replace",
+                              timeout=_EXIT_SECONDS).stdout
+        if text.startswith("grapevine-worker "):
+            return text.partition(" ")[2].strip()
+    return ""
 
 
 class Sidecar:
@@ -60,9 +73,10 @@ class Sidecar:
 
     def __init__(self) -> None:
         self._log: mmap.mmap | None = None  # the last message of the sidecar's log, ended by a zero
+        self._program = _program()
         self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with theirs:
-            command = [_program(), "--guest", str(theirs.fileno())]
+            command = [self._program, "--guest", str(theirs.fileno()), "--package-release", __version__]
             try:
                 self._process = subprocess.Popen(command, pass_fds=[theirs.fileno()], stdin=subprocess.DEVNULL)
             except OSError as error:
@@ -111,6 +125,10 @@ class Sidecar:
             status = self._process.wait(_EXIT_SECONDS)
         except subprocess.TimeoutExpired:
             return Error("grapevine-worker has closed its socket but does not exit")
+        # Releases up to 0.4 exit since they do not know --package-release. Later ones compare it themselves.
+        if self._log is None and (release := _release_of(self._program)) not in ("", __version__):
+            return Error(f"grapevine-worker is of release {release}, but the Python package of {__version__}; install "
+                         "the same release for both, or set GRAPEVINE_WORKER to the package's own program")
         how = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
         last = self._log[:].split(b"\0")[0].decode(errors="replace") if self._log else ""
         return Error(f"grapevine-worker {how}; " + (f"the last line of its log: {last}" if last else "see its log"))
