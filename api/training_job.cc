@@ -319,6 +319,7 @@ json ToJson(const TrainingJobSpec& spec) {
     result["script"]["learningRateScaling"] = ToString(*scaling);
   }
   const ScriptSpec& script = spec.script;
+  if (script.learning_rate_ramp) result["script"]["learningRateRamp"] = *script.learning_rate_ramp;
   if (script.exchange_frozen) result["script"]["exchangeFrozen"] = *script.exchange_frozen;
   if (!script.local_buffers.empty()) result["script"]["localBuffers"] = script.local_buffers;
   if (script.own_shards) result["script"]["ownShards"] = *script.own_shards;

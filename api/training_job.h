@@ -120,6 +120,7 @@ struct CheckpointSpec {
 // Overrides of the options that a training script passes to `grapevine.join`.
 struct ScriptSpec {
   std::optional<LearningRateScaling> learning_rate_scaling;
+  std::optional<bool> learning_rate_ramp;
   std::optional<bool> exchange_frozen;
   std::vector<std::string> local_buffers;  // patterns of names, besides the script's own
   std::optional<bool> own_shards;

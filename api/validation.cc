@@ -394,6 +394,9 @@ void ReadScript(FieldReader& spec, TrainingJobSpec& result, Violations* violatio
   if (LearningRateScaling scaling{}; script.Enum("learningRateScaling", scaling, kScalings)) {
     result.script.learning_rate_scaling = scaling;
   }
+  if (bool on = false; script.Boolean("learningRateRamp", on)) {
+    result.script.learning_rate_ramp = on;
+  }
   if (bool on = false; script.Boolean("exchangeFrozen", on)) result.script.exchange_frozen = on;
   script.List("localBuffers", kMostPatterns, [&](const json& value, const std::string& path) {
     const std::string pattern = value.is_string() ? value.get<std::string>() : "";

@@ -80,6 +80,7 @@ nlohmann::json ScriptSettingsOf(const api::TrainingJobSpec& spec) {
   const api::ScriptSpec& script = spec.script;
   nlohmann::json settings{{"local_buffers", script.local_buffers}};
   if (spec.exchange.every_steps) settings["every_steps"] = *spec.exchange.every_steps;
+  if (script.learning_rate_ramp) settings["lr_ramp"] = *script.learning_rate_ramp;
   if (script.exchange_frozen) settings["exchange_frozen"] = *script.exchange_frozen;
   if (script.own_shards) settings["own_shards"] = *script.own_shards;
   if (script.wait_for_turns) settings["wait_for_turns"] = *script.wait_for_turns;

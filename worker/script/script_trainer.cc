@@ -550,7 +550,8 @@ void ScriptTrainer::NoteMerged() {
   } else {
     options_.on_failure(absl::InternalError(
         "training diverged: the model's weights are no longer finite, even after repeated resets "
-        "to the last finite weights; try a lower learning rate or gradient clipping"));
+        "to the last finite weights; try a lower learning rate or gradient clipping, or "
+        "script.learningRateRamp if several workers diverge in their first steps"));
   }
 }
 

@@ -14,6 +14,8 @@ constexpr double kMostByGuessing = 1.5;  // times as many right answers as by ch
 constexpr char kRemedies[] =
     "training has diverged or makes no progress; a lower learningRate, a number for "
     "maxGradientNorm, learningRateScaling Sqrt or a longer warm-up may help";
+constexpr double kEarlyShare = 0.25;  // of the job's samples
+constexpr char kRampRemedy[] = "; if the script has no warm-up, set script.learningRateRamp=true";
 
 bool PatienceIsOver(const Observed& observed) {
   const coordinator::Snapshot& coordinator = observed.coordinator;
@@ -29,6 +31,16 @@ bool IsFromEarlierLeader(const Observed& observed, const api::Condition& conditi
   const std::optional<Time>& taken_over_at = observed.coordinator.taken_over_at;
   const auto since = api::ParseWallTime(condition.last_transition_time);
   return taken_over_at && since && observed.wall - *since >= observed.now - *taken_over_at;
+}
+
+bool RampMayHelp(const Observed& observed) {
+  const api::TrainingJobSpec& spec = observed.job.spec;
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  return spec.scripted && !spec.script.learning_rate_ramp.value_or(false) &&
+         spec.script.learning_rate_scaling != api::LearningRateScaling::kNone &&
+         coordinator.graph->size() > 1 &&
+         static_cast<double>(coordinator.samples) <=
+             kEarlyShare * static_cast<double>(coordinator.samples_total);
 }
 
 // Whether the training itself has shown signs of divergence.
@@ -85,7 +97,9 @@ std::optional<std::string> FindDivergence(const Observed& observed, bool over) {
     return was->message;
   }
   if (cause.empty()) return std::nullopt;
-  return "training has diverged: " + cause;
+  const bool names_ramp =
+      was != nullptr ? was->message.ends_with(kRampRemedy) : RampMayHelp(observed);
+  return "training has diverged: " + cause + (names_ramp ? kRampRemedy : "");
 }
 
 }  // namespace grapevine::training_job

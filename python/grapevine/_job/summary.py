@@ -52,7 +52,8 @@ def _rate(replica: Replica, workers: int) -> str:
     if replica.lr_scale not in _FACTORS:
         return f"learning rate: {some_of(rates)}, without a factor"
     return (f"learning rate: {some_of(rates)}, times {_FACTORS[replica.lr_scale]} "
-            f"({rate_factor(replica.lr_scale, workers):.3g} with {_counted(workers, 'worker')})")
+            f"({rate_factor(replica.lr_scale, workers):.3g} with {_counted(workers, 'worker')})"
+            + ", after a ramp" * (replica.ramp is not None))
 
 
 def _exchanges(replica: Replica, job_every: int | None) -> list[str]:

@@ -14,10 +14,16 @@ from .._types import Unsupported
 from .probe import inner_optimizers, parameters
 
 _POWERS = {"none": 0.0, "sqrt": 0.5, "linear": 1.0}
+_STEPS_TO_DOUBLE = 50  # as in worker/builtin/optimizer/schedule.h
 
 
-def rate_factor(lr_scale: str, workers: int) -> float:
+def rate_factor(lr_scale: str, workers: float) -> float:
     return float(workers ** _POWERS[lr_scale])
+
+
+def ramped(counted: float, workers: int) -> float:
+    """With a ramp: the workers that the factor counts one step later."""
+    return min(counted * float(2 ** (1 / _STEPS_TO_DOUBLE)), workers)
 
 
 def is_capturing() -> bool:

@@ -11,7 +11,7 @@ import torch
 
 from .._compat import shards
 from .._optimizers.gpu_rates import GpuStepRates
-from .._optimizers.hooks import rate_factor
+from .._optimizers.hooks import ramped, rate_factor
 from .._optimizers.measures import StepLength, StepRates
 from .._optimizers.optimizer_weights import OptimizerWeights
 from .._optimizers.probe import parameters
@@ -42,6 +42,7 @@ class Replica:
         self.optimizer_weights = OptimizerWeights()
         self.rate_factor = 1.0  # for the workers that train now
         self._job_lr_scale = ""
+        self.ramp: float | None = None  # the most workers that the factor counts now; None: all
         self._sync: WeightSync | None = None
         self._streams: OnTrainingStreams | None = None  # only for a model on a GPU
         self._unreported = UnreportedSteps([], connection.warn)
@@ -91,6 +92,7 @@ class Replica:
         settings, own = self._connection.settings, self.options
         self.options = own._replace(exchange_frozen=settings.get("exchange_frozen", own.exchange_frozen),
                                     local_buffers=(*own.local_buffers, *settings.get("local_buffers", ())))
+        self.ramp = 1.0 if settings.get("lr_ramp") else None
         check_local_buffers(self.models, self.options.local_buffers)
 
     def begin(self, step_samples: int, data: Message, left: Callable[[], int]) -> None:
@@ -151,8 +153,11 @@ class Replica:
     def _follow_plan(self, message: Message) -> None:
         plan = message["plan"]
         self._job_lr_scale = plan["lr_scale"]
-        self.rate_factor = rate_factor(self.lr_scale, self._connection.workers)
+        self._update_factor()
         self.sync.follow(ExchangePlan(plan["every"], plan["fetches"], plan["wait"]))
+
+    def _update_factor(self) -> None:
+        self.rate_factor = rate_factor(self.lr_scale, min(self.ramp or math.inf, self._connection.workers))
 
     def reset_optimizers(self, discarded: bool = False) -> None:
         """`discarded`: the sidecar's weights are about to replace the model's."""
@@ -222,6 +227,9 @@ class Replica:
             self._next_check += min(self.steps, _MOST_BETWEEN_CHECKS)
             self.check()
         is_first = len(self._stepped) <= 1
+        if is_first and self.ramp is not None:
+            self.ramp = ramped(self.ramp, max(self._connection.workers, 1))
+            self._update_factor()
         if is_first and self._connection.had_peers:
             self._constraints.begin_iteration()
         with self._connection.uninterrupted:

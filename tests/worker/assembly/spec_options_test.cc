@@ -118,5 +118,10 @@ TEST(SpecOptions, WithApsgdAllExchangeWithOneMember) {
   EXPECT_EQ(TrainerOptionsOf(spec).schedule.scaling, optimizer::Scaling::kSqrtInStar);
 }
 
+TEST(ScriptSettings, HaveTheRampOnlyIfTheJobSetsIt) {
+  EXPECT_FALSE(ScriptSettingsOf({}).contains("lr_ramp"));
+  EXPECT_EQ(ScriptSettingsOf({.script = {.learning_rate_ramp = true}})["lr_ramp"], true);
+}
+
 }  // namespace
 }  // namespace grapevine::worker

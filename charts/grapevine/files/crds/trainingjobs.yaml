@@ -395,6 +395,12 @@ spec:
                       description: >-
                         How the learning rate grows with the number of ready workers: linearly, with the square root, or
                         not at all. Overrides the script's `lr_scale` option, which defaults to the square root.
+                    learningRateRamp:
+                      type: boolean
+                      description: >-
+                        Whether the factor of the learning rate rises gradually. Each worker then begins as if it were
+                        alone, and the number of workers that it counts doubles in 50 of its steps. Set it for a script
+                        that trains from scratch without a warm-up. Unset means false.
                     exchangeFrozen:
                       type: boolean
                       description: >-

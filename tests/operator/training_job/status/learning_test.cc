@@ -161,6 +161,24 @@ std::string ReasonOfSuccess(const Observed& observed) {
   return api::FindCondition(decision.status.conditions, api::kSucceeded)->reason;
 }
 
+TEST(Divergence, EarlyInAScriptsJobNamesTheRamp) {
+  const auto names_ramp = [](Observed observed, void (*change)(Observed&)) {
+    change(observed);
+    return FindDivergence(observed, /*over=*/true).value_or("").ends_with("learningRateRamp=true");
+  };
+  Observed early = TrainingPair(std::nullopt, 1'000);
+  early.job.spec.scripted = true;
+  early.coordinator.diverged = "updates are not finite";
+  const auto go_on = [](Observed& each) { each.coordinator.samples = 50'000; };
+  EXPECT_TRUE(names_ramp(early, [](Observed&) {}));
+  EXPECT_FALSE(names_ramp(early, go_on));
+  EXPECT_FALSE(names_ramp(early, [](Observed& each) { each.job.spec.scripted = false; }));
+  EXPECT_FALSE(
+      names_ramp(early, [](Observed& each) { each.job.spec.script.learning_rate_ramp = true; }));
+  early.job.status = StatusOf(early, {.members = 2}).status;
+  EXPECT_TRUE(names_ramp(early, go_on));
+}
+
 TEST(Divergence, OutlastsARestartOfTheOperator) {
   Observed observed = TrainingPair(std::nullopt, 50'000);
   observed.coordinator.diverged = "updates are not finite";
