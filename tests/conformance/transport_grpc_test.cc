@@ -9,7 +9,7 @@ namespace {
 
 TransportNetwork::MakeEndpoint OpenNetwork() {
   return [] {
-    auto transport = GrpcTransport::Create({});
+    auto transport = GrpcTransport::Create({.greeting_timeout = 60s});
     GRAPEVINE_CHECK(transport.ok());
     return std::unique_ptr<Transport>(*std::move(transport));
   };
@@ -30,7 +30,8 @@ class CertifiedTransport final : public Transport {
   explicit CertifiedTransport(std::shared_ptr<const TestAuthority> authority)
       : authority_(std::move(authority)), shown_(std::make_shared<Shown>()) {
     shown_->identity = authority_->Member(0);
-    auto transport = GrpcTransport::Create({.identity =
+    auto transport = GrpcTransport::Create({.greeting_timeout = 60s,
+                                            .identity =
                                                 [shown = shown_] {
                                                   MutexLock lock(shown->mutex);
                                                   return shown->identity;

@@ -164,6 +164,15 @@ class TakeoverTest : public ClusterTest {
     }
     return figures;
   }
+  // Whether each worker has made a step, and any has completed an exchange.
+  bool HaveTrainedSince(const std::map<std::string, Figures>& before) {
+    double exchanges = 0;
+    for (const auto& [pod, figures] : Measure()) {
+      if (figures.steps <= before.at(pod).steps) return false;
+      exchanges += figures.exchanges - before.at(pod).exchanges;
+    }
+    return exchanges > 0;
+  }
 
   // `from` leads and ends by this signal, `to` waits for it: until it has all members.
   void HandOver(OperatorProcess& from, int signal, OperatorProcess& to) {
@@ -171,13 +180,15 @@ class TakeoverTest : public ClusterTest {
     const auto processes = Processes();
     const auto pods = pods_.running();
     const auto before = Measure();
+    to.Signal(SIGSTOP);  // so that the workers' progress does not depend on it
     const Time begun = clock_.Now();
     from.Signal(signal);
+    EXPECT_TRUE(WaitUntil([&] { return HaveTrainedSince(before); }));
+    to.Signal(SIGCONT);
     const bool served = WaitUntil([&] { return Count(to.Log(), "the coordinator listens") > 0; });
     const Time served_at = clock_.Now();
     ASSERT_TRUE(served) << to.Log();
     from.Wait();
-    const auto now = Measure();
     EXPECT_TRUE(WaitUntil([&] { return Count(to.Log(), " has reconnected") == pods.size(); }))
         << to.Log();
     std::printf(
@@ -185,12 +196,6 @@ class TakeoverTest : public ClusterTest {
         "members after %.2f s\n",
         signal, ToSeconds(holders_.changed_at() - begun), ToSeconds(served_at - begun), pods.size(),
         ToSeconds(clock_.Now() - begun));
-    double exchanges = 0;
-    for (const auto& [pod, figures] : now) {
-      EXPECT_GT(figures.steps, before.at(pod).steps) << pod;
-      exchanges += figures.exchanges - before.at(pod).exchanges;
-    }
-    EXPECT_GT(exchanges, 0);
     EXPECT_EQ(pods_.running(), pods);
     EXPECT_EQ(Processes(), processes);
   }

@@ -32,7 +32,8 @@ class Test(RunTest):
         self.assertEqual(self.trained(4), 4 * SAMPLES * [1])
 
     def test_no_sample_is_lost_with_a_member(self):
-        self.run_script("indices.py", "--workers", "3", "--events", "30%:kill=1,50%:kill=1", EPOCHS="30")
+        events = "30%:kill=1,50%:kill=1"
+        self.run_script("indices.py", "--workers", "3", "--events", events, EVENTS=events, EPOCHS="30")
         self.trained(30)
 
     def test_a_member_that_is_told_to_end_shares_its_last_steps(self):
@@ -46,7 +47,8 @@ class Test(RunTest):
 
     def test_a_job_goes_on_from_its_checkpoint_with_other_members(self):
         first = self.run_script("indices.py", "--workers", "1", "--set", "checkpoint.everySeconds=1", "--events",
-                                "50%:kill=1", "--set", "failurePolicy.maxRestarts=0", status=1, EPOCHS="30")
+                                "50%:kill=1", "--set", "failurePolicy.maxRestarts=0", status=1, EPOCHS="30",
+                                EVENTS="50%:kill=1", CHECKPOINT="5")
         self.run_script("indices.py", "--workers", "2", "--resume", first["uid"], EPOCHS="30")
         self.trained(30)
 

@@ -31,7 +31,7 @@ class Test(RunTest):
 
     def test_all_steps_reach_the_final_model(self):
         metrics = self.run_script("tuning.py", "--workers", "2")["metrics"]
-        self.assertAlmostEqual(metrics["count"], 202 / 2, delta=5)  # the mean of both; the second one joins a bit later
+        self.assertAlmostEqual(metrics["count"], 202 / 2, delta=5)  # the mean of both
         self.assertEqual(metrics["mean"], 0)
         self.assertEqual(metrics["all in order"], 1)
 

@@ -29,7 +29,7 @@ for _ in grapevine.epochs(1):
         optimizer.zero_grad()
         model(batch).square().mean().backward()
         optimizer.step()
-        if step == 20:
+        if step >= 20 and grapevine.status().exchanges > 0:
             pathlib.Path("trained", os.environ["GRAPEVINE_POD"]).touch()
 grapevine.finish()
 """

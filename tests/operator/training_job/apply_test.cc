@@ -7,6 +7,7 @@
 #include "cli/local/api_server.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/eventually.h"
 #include "tests/operator/controller/forwarding_client.h"
 
 namespace grapevine::training_job {
@@ -26,6 +27,7 @@ class QuotaClient final : public controller::ForwardingClient {
     for (int most = most_at_once; most < at_once;) {
       if (most_at_once.compare_exchange_weak(most, at_once)) break;
     }
+    if (second_waits_for_third && tries == 1) Eventually([this] { return most_at_once > 1; });
     std::this_thread::sleep_for(1ms);
     const bool room = tries++ < quota;
     --under_way_;
@@ -34,6 +36,7 @@ class QuotaClient final : public controller::ForwardingClient {
   }
 
   int quota = 1000;
+  bool second_waits_for_third = false;
   absl::Status refusal = absl::ResourceExhaustedError("exceeded quota");
   std::atomic<int> tries = 0;
   std::atomic<int> most_at_once = 0;
@@ -64,6 +67,7 @@ class CreatePodsTest : public ::testing::Test {
 };
 
 TEST_F(CreatePodsTest, MakesEachOnceAndNeverTooManyAtOnce) {
+  client_.second_waits_for_third = true;
   EXPECT_TRUE(Create(100).ok());
   EXPECT_THAT(created_, SizeIs(100));
   EXPECT_EQ(client_.tries, 100);

@@ -35,6 +35,18 @@ def wait_for_members():
         time.sleep(0.5)
 
 
+def wait_for_run(epoch):
+    """Steps are slow until the run has done what is due, so that the job does not end before that.
+
+    That is a kill in EVENTS, a checkpoint by the epoch CHECKPOINT, or the stop after Ctrl-C.
+    """
+    kills = sum(grapevine.status().progress >= int(percent) / 100 for percent in KILLS)
+    kill_is_due = kills > 0 and pathlib.Path("output").read_text().count(" lost: ") < kills
+    checkpoint_is_due = epoch >= CHECKPOINT and not any(pathlib.Path("checkpoints").glob("*/*.safetensors"))
+    if kill_is_due or checkpoint_is_due or interrupted:
+        time.sleep(0.1)
+
+
 @contextlib.contextmanager
 def undivided():
     """SIGTERM waits until the block has ended. Blocking the signal would not do: another thread would take it."""
@@ -73,6 +85,8 @@ def write_down(epoch):
 
 SAVED = pathlib.Path(os.environ["SAVED"])
 SCALES = re.findall(r"(\d+)%:scale=(\d+)", os.environ.get("EVENTS", ""))
+KILLS = re.findall(r"(\d+)%:kill=1", os.environ.get("EVENTS", ""))
+CHECKPOINT = float(os.environ.get("CHECKPOINT", "inf"))
 EPOCHS = int(os.environ["EPOCHS"])
 torch.manual_seed(1)
 loader = grapevine.loader(Numbered(), batch_size=16, shuffle=True, num_workers=int(os.environ.get("LOADERS", "0")))
@@ -82,7 +96,7 @@ optimizer = torch.optim.AdamW(model.parameters(), lr=1e-4)
 scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 1e-4, total_steps=EPOCHS)  # raises after so many steps
 grapevine.join(model, optimizer, scheduler)
 data_epochs = note_data_epochs(grapevine._here().batches)
-begun = False
+begun = interrupted = False
 with open(pathlib.Path(os.environ["TRAINED"]) / str(os.getpid()), "w", buffering=1) as trained:
     for epoch in grapevine.epochs(EPOCHS):
         if not begun:
@@ -92,6 +106,7 @@ with open(pathlib.Path(os.environ["TRAINED"]) / str(os.getpid()), "w", buffering
             if step == 20 and epoch == int(os.environ.get("INTERRUPT", "-1")):
                 keeper = pathlib.Path(f"/proc/{os.getppid()}/stat").read_text().rpartition(")")[2].split()
                 os.kill(int(keeper[1]), signal.SIGINT)  # as Ctrl-C: to the keeper's parent, grapevine run
+                interrupted = True
             optimizer.zero_grad()
             (model(x) / 2000).square().mean().backward()
             with undivided():
@@ -99,5 +114,6 @@ with open(pathlib.Path(os.environ["TRAINED"]) / str(os.getpid()), "w", buffering
                 if data_epochs[-1] is not None:
                     trained.write("".join(f"{data_epochs[-1]} {number}\n" for number in numbers.tolist()))
             wait_for_members()
+            wait_for_run(epoch)
         scheduler.step()
 grapevine.finish()

@@ -35,7 +35,14 @@ def shape_link():
         subprocess.run(["tc", "qdisc", "add", "dev", "lo", "root", "tbf", *tbf.split()], check=True)
 
 
-def die():
+def bytes_on_link():
+    return int(pathlib.Path("/proc/net/dev").read_text().partition("lo:")[2].split()[0])
+
+
+def die_during_average(bytes_before):
+    """Once the link has carried one model, of the four that the average sends."""
+    while bytes_on_link() - bytes_before < model.ballast.nbytes:
+        time.sleep(0.02)
     grapevine._here().connection.group._sidecar._process.kill()
     os.kill(os.getpid(), signal.SIGKILL)
 
@@ -72,5 +79,5 @@ if member == 2:
         time.sleep(2)
         step()
     if HOW == "killed":
-        threading.Timer(1, die).start()
+        threading.Thread(target=die_during_average, args=[bytes_on_link()], daemon=True).start()
 grapevine.finish(lambda: {"mean": model.weight.item()})

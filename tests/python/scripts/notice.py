@@ -33,7 +33,8 @@ for _ in grapevine.epochs(1):
         (-model.weight[0, 0] - notice * model.weight[0, 1]).backward()
         optimizer.step()
         steps += 1
-        time.sleep(0.01)
+        time.sleep(0.01 if notice or pathlib.Path("told").exists() else 0.2)  # leaves batches for the 50 steps
         if notice and steps == 50:
+            pathlib.Path("told").touch()
             os.kill(os.getpid(), signal.SIGTERM)
 grapevine.finish(lambda: {"learned": model.weight[0, 1].item()})

@@ -66,6 +66,12 @@ def write_down(file, *lines):
             opened.write("".join(f"{line}\n" for line in lines))
 
 
+def both_have_taken_part():
+    """Whether two members have each trained on more than 200 samples, and have exchanged more than 10 times."""
+    return (grapevine.status().exchanges > 10
+            and sum(file.read_text().count("\n") > 200 for file in TRAINED.iterdir()) >= 2)
+
+
 def fail():
     try:
         pathlib.Path("failed").touch(exist_ok=False)
@@ -113,6 +119,8 @@ for epoch in grapevine.epochs(EPOCHS):
         if rank == 0 and assigned and len(pathlib.Path("began").read_text().splitlines()) < members:
             time.sleep(0.2)  # however slowly the others start
             assert grapevine.status().member > 0  # on one rank only
+        elif rank == 0 and assigned and members == 2 and not both_have_taken_part():
+            time.sleep(0.05)  # however much slower the other one is
     if grapevine.turn():
         assert len(set(of_all_ranks((epoch, grapevine.status())))) == 1
         evaluate()  # after which FSDP holds whole parameters

@@ -28,6 +28,8 @@ folder = pathlib.Path(os.environ["SAVED"]).parent
 while len(list(folder.glob("here.*"))) < 2:
     time.sleep(0.01)
 for _ in grapevine.epochs(1):
+    while grapevine.status().members < 2:
+        time.sleep(0.01)
     model["norm"].eval()
     for at, (_, x) in enumerate(loader, 1):
         time.sleep(0.01)

@@ -19,7 +19,8 @@ turns = 0
 for _ in grapevine.epochs(1):
     for (x,) in loader:
         others.wait_for(3)
-        time.sleep(0.02)
+        vacant = lost.exists() and len(set(pathlib.Path(os.environ["SAVED"]).read_text().split())) < 2
+        time.sleep(0.2 if vacant else 0.02)  # batches must be left for the next one that has the turn
         optimizer.zero_grad()
         model(x).square().mean().backward()
         optimizer.step()

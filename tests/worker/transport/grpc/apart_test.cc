@@ -57,6 +57,7 @@ struct Host {
   static std::unique_ptr<GrpcTransport> Make(GrpcOptions options,
                                              const std::shared_ptr<const TlsIdentity>& identity) {
     options.name_space = "ns";
+    options.greeting_timeout = 60s;
     if (identity != nullptr) options.identity = [identity] { return identity; };
     auto transport = GrpcTransport::Create(options);
     GRAPEVINE_CHECK(transport.ok());

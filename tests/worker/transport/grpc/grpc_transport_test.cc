@@ -169,14 +169,14 @@ TEST(GrpcTransport, OtherMethodsAreNotServed) {
 }
 
 TEST(GrpcTransport, AStreamWithoutAHelloIsGivenUp) {
-  const auto transport = MakeMember(2);
+  const auto transport = MakeMember(2, {}, GrpcOptions().greeting_timeout);
   RawClient client(transport->address(), {});
   EXPECT_THAT(Await(*transport, Event::Kind::kRejected).reason, HasSubstr("no Hello was received"));
   EXPECT_FALSE(client.Status().ok());
 }
 
 TEST(GrpcTransport, AStreamWithoutAHelloIsGivenUpHoweverBusyThisEndIs) {
-  const auto transport = MakeMember(2);
+  const auto transport = MakeMember(2, {}, GrpcOptions().greeting_timeout);
   RawClient client(transport->address(), {});
   std::vector<Event> events;
   const Time deadline = Now() + kPatience;
@@ -198,7 +198,7 @@ TEST(GrpcTransport, APeerThatNeverAnswersIsLost) {
   ASSERT_EQ(bind(silent, reinterpret_cast<sockaddr*>(&address), length), 0);
   ASSERT_EQ(listen(silent, 1), 0);
   ASSERT_EQ(getsockname(silent, reinterpret_cast<sockaddr*>(&address), &length), 0);
-  const auto transport = MakeMember(1);
+  const auto transport = MakeMember(1, {}, GrpcOptions().greeting_timeout);
   transport->SetAddress(2, "127.0.0.1:" + std::to_string(ntohs(address.sin_port)));
   transport->Send(2, Control(Kind::kOffer));
   EXPECT_EQ(Await(*transport, Event::Kind::kPeerLost).peer, 2u);
@@ -206,7 +206,7 @@ TEST(GrpcTransport, APeerThatNeverAnswersIsLost) {
 }
 
 TEST(GrpcTransport, AnAddressThatMeansNothingIsLost) {
-  const auto transport = MakeMember(1);
+  const auto transport = MakeMember(1, {}, GrpcOptions().greeting_timeout);
   for (const char* address : {"no such host.invalid:1", "::::", "127.0.0.1:99999", "127.0.0.1"}) {
     transport->SetAddress(2, address);
     transport->Send(2, Control(Kind::kOffer));
@@ -240,8 +240,7 @@ TEST(GrpcTransport, APeerThatReadsNothingIsLostBeforeTheQueueGrowsWithoutBound) 
 }
 
 TEST(GrpcTransport, StrangersAreBounded) {
-  // None is given up before the last has come, however slow that is.
-  auto transport = MakeMember(2, {.greeting_timeout = 10 * kPatience});
+  auto transport = MakeMember(2);
   std::vector<std::unique_ptr<RawClient>> silent;
   silent.reserve(kMaxStrangers + 3);
   for (int i = 0; i < kMaxStrangers + 3; ++i) {

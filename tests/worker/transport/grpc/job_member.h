@@ -17,7 +17,10 @@ inline Time Now() { return std::chrono::steady_clock::now(); }
 // A member of the one job that there is.
 inline Identity Member(MemberId id) { return {.job_uid = "job", .member = id, .layout_hash = 7}; }
 
-inline std::unique_ptr<GrpcTransport> MakeMember(MemberId id, const GrpcOptions& options = {}) {
+// By default it waits longer for a Hello than a test waits for anything.
+inline std::unique_ptr<GrpcTransport> MakeMember(MemberId id, GrpcOptions options = {},
+                                                 Duration greeting_timeout = 10 * kPatience) {
+  options.greeting_timeout = greeting_timeout;
   auto transport = GrpcTransport::Create(options);
   GRAPEVINE_CHECK(transport.ok());
   (*transport)->SetIdentity(Member(id));

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "base/mutex.h"
+#include "tests/eventually.h"
 #include "tests/loopback.h"
 #include "tests/worker/transport/grpc/blocking_stream.h"
 #include "tests/worker/transport/grpc/job_member.h"
@@ -203,7 +204,7 @@ struct Gossiper {
       : shown(authority.Member(id)),
         transport(MakeEncrypted(id, shown)),
         store(1 << 20, wire::kChunkElements),
-        driver({}, *transport, store, link_maker, clock) {
+        driver({.least_timeout = 60s}, *transport, store, link_maker, clock) {
     driver.SetIdentity(Member(id));
   }
   ~Gossiper() { driver.Stop(Now()); }
@@ -227,23 +228,18 @@ TEST(TlsRotationTest, ExchangesGoOnWhileCertificatesOfASecondAreRenewed) {
   Gossiper one(authority, 1), two(authority, 2);
   one.Meet(2, two.transport->address(), api::Side::kActive);
   two.Meet(1, one.transport->address(), api::Side::kPassive);
+  const auto completes_another = [&] {
+    const int64_t completed = one.driver.counts().begun.completed;
+    return Eventually([&] { return one.driver.counts().begun.completed > completed; });
+  };
+  ASSERT_TRUE(completes_another());
   const Time end = Now() + 3s;
-  int renewals = 0;
-  int64_t completed = 0;
-  while (Now() < end) {
+  for (int renewals = 0; renewals <= 10 || Now() < end; ++renewals) {
     std::this_thread::sleep_for(50ms);
     one.shown.Set(authority.Member(1, "job", std::chrono::seconds(1)));
     two.shown.Set(authority.Member(2, "job", std::chrono::seconds(1)));
-    ++renewals;
+    ASSERT_TRUE(completes_another()) << renewals;
   }
-  completed = one.driver.counts().begun.completed;
-  EXPECT_GT(renewals, 10);
-  EXPECT_GT(completed, renewals);
-  const Time later = Now() + kPatience;
-  while (one.driver.counts().begun.completed == completed && Now() < later) {
-    std::this_thread::sleep_for(10ms);
-  }
-  EXPECT_GT(one.driver.counts().begun.completed, completed);
   for (const Gossiper* each : {&one, &two}) {
     EXPECT_EQ(each->driver.counts().begun.torn, 0);
     EXPECT_EQ(each->driver.counts().begun.timed_out, 0);
