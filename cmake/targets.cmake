@@ -154,8 +154,9 @@ endfunction()
 # SINGLE_THREADED leaves the program out under ThreadSanitizer.
 # The label `tree` marks tests that read the working tree, so stray files can make them fail.
 # Plain `./dev test` builds the target quick_tests, and leaves out tests with the label `slow`.
+# SLOW_CASES: patterns of cases that get this label, because a very busy machine can make them fail.
 function(grapevine_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 ARG "SINGLE_THREADED" "TIMEOUT" "SOURCES;DEPS;LABELS")
+  cmake_parse_arguments(PARSE_ARGV 1 ARG "SINGLE_THREADED" "TIMEOUT" "SOURCES;DEPS;LABELS;SLOW_CASES")
   if(ARG_SINGLE_THREADED AND GRAPEVINE_SANITIZE MATCHES "thread")
     return()
   endif()
@@ -166,7 +167,12 @@ function(grapevine_test name)
   if(NOT slow IN_LIST ARG_LABELS)
     add_dependencies(quick_tests ${name})
   endif()
-  gtest_discover_tests(${name} DISCOVERY_TIMEOUT 60
+  list(JOIN ARG_SLOW_CASES : slow_cases)
+  if(slow_cases)
+    gtest_discover_tests(${name} DISCOVERY_TIMEOUT 60 TEST_FILTER ${slow_cases}
+      PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS slow)
+  endif()
+  gtest_discover_tests(${name} DISCOVERY_TIMEOUT 60 TEST_FILTER *-${slow_cases}
     PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "${ARG_LABELS}")
 endfunction()
 

@@ -55,8 +55,6 @@ TEST(Run, TrainsToSuccessAndReportsIt) {
   EXPECT_EQ(report["members"]["joined"], 2);
   EXPECT_EQ(report["members"]["lost"], 0);
   EXPECT_GT(report["exchanges"]["completed"], 0);
-  // A machine that stands still for a second tears the exchange under way.
-  EXPECT_LT(20 * report["exchanges"]["torn"].get<int>(), report["exchanges"]["completed"]);
   EXPECT_EQ(report["per_member"].size(), 2u);
   EXPECT_TRUE(std::filesystem::exists(report["final_checkpoint"].get<std::string>()));
 }
@@ -72,6 +70,12 @@ nlohmann::json TrainDigitsBy(const std::string& algorithm, int workers, int epoc
   EXPECT_GT(report["accuracy"], ShortTests() ? 0.5 : 0.9);
   EXPECT_EQ(report["samples"], 1437 * epochs - epochs * (1437 % 16 == 1 ? 1 : 0));
   return report;
+}
+
+TEST(Run, FewExchangesAreTorn) {
+  const auto report = TrainDigitsBy("ADPSGD", 2, ShortTests() ? 4 : 20);
+  // A machine that stands still for a second tears the exchange under way.
+  EXPECT_LT(20 * report["exchanges"]["torn"].get<int>(), report["exchanges"]["completed"]);
 }
 
 TEST(Run, WithApsgdOneWorkerServesTheOthers) {

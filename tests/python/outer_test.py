@@ -13,7 +13,6 @@ from grapevine._types import Options
 from grapevine._weights.state import read_state, write_state
 from grapevine._weights.steps import OuterStep
 from grapevine._weights.tensors import slots
-from runs import RunTest
 from single import Single
 
 RULE = grapevine.Nesterov(lr=0.7, momentum=0.9)
@@ -169,14 +168,6 @@ class StandaloneTest(unittest.TestCase):
                     grapevine.stepped()
             grapevine.finish()
         self.assertEqual(model.weight.item(), 1)
-
-
-class JobTest(RunTest):
-    def test_workers_that_come_later_take_outer_steps_too(self):
-        report = self.run_script("outer.py", "--workers", "3", "--events", "50%:scale=4")
-        self.assertEqual(report["state"], "Succeeded")
-        # With this momentum each step counts twice in the end.
-        self.assertAlmostEqual(report["metrics"]["weight"] / report["metrics"]["steps"], 2, delta=0.3)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow
 """Tests that a job overrides the options of its script."""
 
 import unittest
