@@ -10,8 +10,11 @@ from torch import nn
 from torch.nn.utils import prune
 
 import grapevine
+from grapevine._compat import undo_patches
+from grapevine._compat.torch import before_loads
+from grapevine._weights.changes import Loads
 from grapevine._weights.state import write_state
-from grapevine._weights.tensors import model_tensors
+from grapevine._weights.tensors import model_tensors, slots
 from single import Single
 
 FROZEN = "0123456789abcdef"
@@ -64,6 +67,29 @@ class LoadCheckpointTest(unittest.TestCase):
         write(self.path, dict(model_tensors(saved)), format="grapevine checkpoint 2")
         grapevine.load_checkpoint(models, self.path)
         torch.testing.assert_close(dict(model_tensors(models)), dict(model_tensors(saved)), rtol=0, atol=0)
+
+    def test_loads_the_extra_state_of_a_module(self):
+        class Scaled(nn.Linear):
+            scale = 1.0
+
+            def get_extra_state(self):
+                return torch.tensor(self.scale)
+
+            def set_extra_state(self, state):
+                self.scale = state.item()
+
+        saved = Scaled(2, 2)
+        saved.scale = 3.0
+        write(self.path, saved.state_dict(), format="grapevine checkpoint 2")
+        grapevine.load_checkpoint(model := Scaled(2, 2), self.path)
+        self.assertEqual(model.scale, 3.0)
+
+    def test_a_job_notices_that_its_script_has_loaded_other_weights(self):
+        loads = Loads(list(slots([model := network()])))
+        self.addCleanup(undo_patches)
+        before_loads(loads.before_load)
+        grapevine.load_checkpoint(model, self.path)
+        self.assertTrue(loads.are_in_model())
 
     def test_loads_the_checkpoints_of_releases(self):
         for release in ("0.2.0", "0.3.0", "0.4.0"):

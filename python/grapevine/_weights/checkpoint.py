@@ -7,6 +7,7 @@ import re
 import torch
 
 from .._compat import shards
+from .._compat.torch import plain_name
 from .._types import Error
 from .state import is_registered, load_models, read_file, tensors_of_objects
 from .tensors import model_tensors, some_of
@@ -43,11 +44,25 @@ def load(models: list[torch.nn.Module], path: pathlib.Path) -> None:
         tensors |= _read_frozen(path, metadata.get("frozen", ""))
     shards.reshard(shards.fsdp_modules(models))
     try:
+        for number, model in enumerate(models):
+            _load_derived(model, f"{number}." if len(models) > 1 else "", tensors)
         load_models(models, tensors)  # before the comparison, since it prunes the models and resizes their buffers
     except RuntimeError:
         _check_fit(models, tensors, path)
         raise
     _check_fit(models, tensors, path)
+
+
+def _load_derived(model: torch.nn.Module, prefix: str, tensors: dict[str, torch.Tensor]) -> None:
+    """Those entries that `state_dict` makes anew, such as a module's extra state.
+
+    From this call of `load_state_dict`, a running job also learns that the script is about to load other weights.
+    """
+    state = model.state_dict()
+    for name, own in state.items():
+        if (key := prefix + plain_name(name)) in tensors and not is_registered(own, [model]):
+            state[name] = tensors[key].clone()
+    model.load_state_dict(state, strict=False)
 
 
 def _check_fit(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor], path: pathlib.Path) -> None:
