@@ -59,7 +59,7 @@ class StagingTest(GpuTest):
             for epoch in grapevine.epochs(2):
                 for _ in loader:
                     self.optimizer.step()
-                    grapevine.due(1)
+                    grapevine.due(2)
                     before = self.is_large()
                     if grapevine.due(14):
                         seen.append(("due", before, self.is_large()))

@@ -41,6 +41,8 @@ from .summary import summary
 from .transfer import StateTransfer
 from .variables import variable_digests
 
+_RARE_STEPS = 5  # of the chief; freeing GPU memory for a more frequent `due` would keep copies from overlapping steps
+
 
 class Worker:
     """Each rank has one. Its parts own the state, and only they change it."""
@@ -230,7 +232,7 @@ class Worker:
         checks.check_due(self._loop is not None and self._loop.running)
         assert self._loop is not None
         self._step_is_used = True
-        if (due := self._loop.chief.interval_due(every)) and every > 1:  # otherwise it is a part of each step
+        if (due := self._loop.chief.interval_due(every)) and every >= _RARE_STEPS * self.connection.workers:
             self.replica.before_evaluation()
         return due
 
