@@ -157,7 +157,8 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
     const bool complete = AllIsTrained(observed);
     const std::string message =
         (complete ? "training is complete" : "stopped by the user") + unsaved;
-    if (!unsaved.empty() && NeedsFinalCheckpoint(observed.job)) {
+    const bool cannot_resume = !complete && coordinator.saving.unwritten.has_value();
+    if (!unsaved.empty() && (cannot_resume || NeedsFinalCheckpoint(observed.job))) {
       return Ending{false, api::kNotSaved, message};
     }
     if (!complete) return Ending{false, "Stopped", message};

@@ -326,11 +326,11 @@ TEST_F(ScriptWithFullDisk, SucceedsWithAWarningIfNobodyAskedForCheckpoints) {
   EXPECT_EQ(Finalizes(*rig_), 1u);
 }
 
-TEST_F(ScriptWithFullDisk, IsStoppedAsUsualIfNobodyAskedForCheckpoints) {
+TEST_F(ScriptWithFullDisk, SaysThatAStopHasLostItsProgress) {
   Start(1, 1, /*default_path=*/true);
   rig_->job.metadata.annotations[api::kStopRequestedAnnotation] = "true";
   EndNextFinalizer();
-  EXPECT_EQ(State(), "Failed Stopped");
+  EXPECT_EQ(State(), "Failed NotSaved");
 }
 
 TEST_F(ScriptWithFullDisk, FailsIfTheUserHasSetThePath) {
