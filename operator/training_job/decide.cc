@@ -57,13 +57,24 @@ membership::PodState StateOf(const WorkerPod& pod) {
                                   : membership::PodState::kRunning;
 }
 
+// A stalled chief may only be slow. It stays a member until its pod has ended, since its successor
+// would write the same files.
+bool IsEndingChief(const Observed& observed, const WorkerPod& pod) {
+  return pod.ending_since &&
+         std::ranges::any_of(observed.coordinator.registrants, [&](const auto& view) {
+           return view.stalled && view.rules.id == observed.coordinator.chief &&
+                  view.rules.pod == pod.name;
+         });
+}
+
 membership::Decision DecideRoster(const Observed& observed) {
   membership::Observation observation;
   std::map<std::string, std::string> uids;
   for (const WorkerPod& pod : observed.pods) {
-    observation.pods.push_back({.name = pod.name,
-                                .state = StateOf(pod),
-                                .pending = pod.state == WorkerPod::State::kPending});
+    observation.pods.push_back(
+        {.name = pod.name,
+         .state = IsEndingChief(observed, pod) ? membership::PodState::kRunning : StateOf(pod),
+         .pending = pod.state == WorkerPod::State::kPending});
     uids[pod.name] = pod.uid;
   }
   for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {

@@ -188,6 +188,25 @@ TEST(Replacement, DelaysTheFinalEvaluationUntilTheOldScriptHasEnded) {
   }
 }
 
+TEST(Replacement, RemovesAStalledChiefOnlyOnceItsPodHasEnded) {
+  const auto is_removed = [](const char* phase, MemberId chief) {
+    JobRig rig(2, 50, /*scripted=*/true);
+    EXPECT_TRUE(rig.RunUntil(5s, [&] { return rig.Members().size() == 2; }));
+    Observed observed = rig.Observe();
+    coordinator::RegistrantView& first = observed.coordinator.registrants[0];
+    first.stalled = true;
+    observed.coordinator.chief = chief;
+    WorkerPod& pod = *std::ranges::find(observed.pods, first.rules.pod, &WorkerPod::name);
+    const WorkerPod ended = EndedPod(phase, 137, observed.wall);
+    pod.state = ended.state;
+    pod.ending_since = ended.ending_since;
+    return Decide(observed).directives.publish.has_value();
+  };
+  EXPECT_FALSE(is_removed("Running", /*chief=*/1));
+  EXPECT_TRUE(is_removed("Failed", /*chief=*/1));
+  EXPECT_TRUE(is_removed("Running", /*chief=*/2));
+}
+
 TEST(Replacement, ThatFailsTheJobKeepsTheLogToo) {
   Observed observed = JobOf(1);
   observed.job.spec.failure_policy.max_restarts = 0;
