@@ -13,6 +13,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 
 import surface
@@ -41,13 +42,25 @@ def run(build, folder):
         shutil.rmtree(logs)
 
 
+def run_frozen(build, package, folder):
+    """Packs a regular checkpoint of frozen.py, which has format 3, with the file of frozen tensors."""
+    with tempfile.TemporaryDirectory() as scratch:
+        subprocess.run([build / "grapevine", "run", "--workers", "1", "--set", "checkpoint.everySeconds=1", "--",
+                        sys.executable, folder / "frozen.py", "7"], cwd=scratch, check=True,
+                       env={**os.environ, "PYTHONPATH": str(package)})
+        (frozen,) = pathlib.Path(scratch).glob("checkpoints/*/frozen")
+        with tarfile.open(folder / "frozen.tar.xz", "w:xz") as archive:
+            for path in min(frozen.parent.glob("*.safetensors")), frozen:
+                archive.add(path, path.relative_to(scratch))
+
+
 def main():
     build = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ROOT / "build/release").resolve()
     version = re.search(r"project\(grapevine VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
     records = [path.parent for path in HERE.glob("*/surface.json")]
     before = max(records, key=lambda record: [int(part) for part in record.name.split(".")])
     record = HERE / version
-    shutil.copytree(before, record, ignore=shutil.ignore_patterns("checkpoints"))  # fails where there is one
+    shutil.copytree(before, record, ignore=shutil.ignore_patterns("checkpoints", "*.toml"))  # fails if it exists
     for file in "crds/trainingjobs.yaml", "crds/communicationgraphs.yaml", "charts/grapevine/values.schema.json":
         shutil.copy(ROOT / file, record)
     shutil.copy(ROOT / "charts/grapevine/values.yaml", record / "values/all.yaml")
@@ -57,6 +70,7 @@ def main():
     (record / "authority.json").write_text(
         told(build, "operator/authority/operator_authority_test", "OpensWhatEachReleaseHasWritten", "written"))
     run(build, record / "run")
+    run_frozen(build, ROOT / "python", record / "run")
 
 
 if __name__ == "__main__":

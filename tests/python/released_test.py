@@ -1,3 +1,4 @@
+# labels: slow each_change
 """Tests that a script of an earlier release goes on from the checkpoint that this release wrote."""
 
 import json
@@ -22,6 +23,20 @@ class ReleasedTest(RunTest):
                 self.assertEqual(now["metrics"]["epochs"], epochs + 2)
                 steps = before["metrics"]["steps"]  # which the optimiser counts
                 self.assertEqual(now["metrics"]["steps"], steps / epochs * (epochs + 2))
+
+    def test_a_checkpoint_without_its_frozen_tensors_goes_on(self):
+        archives = [archive for run in RUNS for archive in run.glob("frozen.tar.xz")]
+        self.assertNotEqual(archives, [])
+        for archive in archives:
+            with self.subTest(archive.parents[1].name):
+                self.setUp()
+                shutil.unpack_archive(archive, self.folder)
+                (checkpoint,) = self.folder.glob("checkpoints/*/*.safetensors")
+                self.assertIn(b"grapevine checkpoint 3", checkpoint.read_bytes())
+                now = self.run_script(archive.with_name("frozen.py"), "--resume", checkpoint.parent.name,
+                                      "--workers", "1", arguments=["3"])
+                self.assertEqual(now["metrics"]["base"], 7)
+                self.assertLess(now["per_member"][0]["samples"], now["samples"])
 
 
 if __name__ == "__main__":
