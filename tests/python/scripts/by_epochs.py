@@ -5,6 +5,7 @@ Its scheduler is no LRScheduler. It saves after each epoch and not after the loo
 
 import math
 import os
+import time
 
 import others
 import torch
@@ -27,6 +28,7 @@ for epoch in range(first_epoch, EPOCHS):
         optimizer.zero_grad()
         loss_of(x).backward()
         optimizer.step()
+        time.sleep(0.01)  # or a whole epoch could pass during one exchange on a busy machine
         saver.kill_other(epoch)
         others.wait_for(int(os.environ["MEMBERS"]))
         others.wait_for_chief(5 * epoch, 5 * (last_saved() or first_epoch), 5)
