@@ -20,6 +20,8 @@ import surface
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
+VERSION = re.search(r"project\(grapevine VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
+ENVIRONMENT = {**os.environ, "PYTHONPATH": str(ROOT / "python")}
 
 
 def told(build, program, test, name):
@@ -33,21 +35,19 @@ def told(build, program, test, name):
 
 def run(build, folder):
     """The job and the script in the folder, each to its end; their reports and checkpoints stay there."""
-    environment = {**os.environ, "PYTHONPATH": str(ROOT / "python")}
     for report, job in {"job.json": ["job.yaml"], "script.json": ["--workers", "1", "--", sys.executable, "train.py",
                                                                   "4"]}.items():
-        subprocess.run([build / "grapevine", "run", "--report", report, *job], cwd=folder, env=environment, check=True)
+        subprocess.run([build / "grapevine", "run", "--report", report, *job], cwd=folder, env=ENVIRONMENT, check=True)
         (folder / report).write_text((folder / report).read_text().replace(f"{folder}/", ""))
     for logs in folder.glob("checkpoints/*/logs"):
         shutil.rmtree(logs)
 
 
-def run_frozen(build, package, folder):
+def run_frozen(build, folder):
     """Packs a regular checkpoint of frozen.py, which has format 3, with the file of frozen tensors."""
     with tempfile.TemporaryDirectory() as scratch:
         subprocess.run([build / "grapevine", "run", "--workers", "1", "--set", "checkpoint.everySeconds=1", "--",
-                        sys.executable, folder / "frozen.py", "7"], cwd=scratch, check=True,
-                       env={**os.environ, "PYTHONPATH": str(package)})
+                        sys.executable, folder / "frozen.py", "7"], cwd=scratch, env=ENVIRONMENT, check=True)
         (frozen,) = pathlib.Path(scratch).glob("checkpoints/*/frozen")
         with tarfile.open(folder / "frozen.tar.xz", "w:xz") as archive:
             for path in min(frozen.parent.glob("*.safetensors")), frozen:
@@ -56,10 +56,9 @@ def run_frozen(build, package, folder):
 
 def main():
     build = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ROOT / "build/release").resolve()
-    version = re.search(r"project\(grapevine VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
     records = [path.parent for path in HERE.glob("*/surface.json")]
     before = max(records, key=lambda record: [int(part) for part in record.name.split(".")])
-    record = HERE / version
+    record = HERE / VERSION
     shutil.copytree(before, record, ignore=shutil.ignore_patterns("checkpoints", "*.toml"))  # fails if it exists
     for file in "crds/trainingjobs.yaml", "crds/communicationgraphs.yaml", "charts/grapevine/values.schema.json":
         shutil.copy(ROOT / file, record)
@@ -70,7 +69,7 @@ def main():
     (record / "authority.json").write_text(
         told(build, "operator/authority/operator_authority_test", "OpensWhatEachReleaseHasWritten", "written"))
     run(build, record / "run")
-    run_frozen(build, ROOT / "python", record / "run")
+    run_frozen(build, record / "run")
 
 
 if __name__ == "__main__":

@@ -9,7 +9,6 @@ usage: released.py unpack RELEASE
 
 import io
 import os
-import pathlib
 import re
 import shutil
 import subprocess
@@ -21,9 +20,8 @@ import time
 import tomllib
 
 import outcomes
+from record import HERE, ROOT, VERSION
 
-HERE = pathlib.Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
 PROGRAMS = ROOT / "build/release"
 TREES = ROOT / "build/released"
 PRODUCT = ("python", "pyproject.toml", "charts", "crds", "monitoring", "build/wheel")  # taken from today's tree
@@ -67,9 +65,8 @@ def unpack(release):
 
 
 def use_todays_programs(rules):
-    version = re.search(r"project\(grapevine VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
     text = re.sub(r"\$<TARGET_FILE:(grapevine|grapevine-worker)>", lambda found: str(PROGRAMS / found[1]),
-                  rules.read_text().replace("${PROJECT_VERSION}", version))
+                  rules.read_text().replace("${PROJECT_VERSION}", VERSION))
     text = re.sub(r" grapevine(-worker)?(?=[ )])", "", text)
     rules.write_text(re.sub(r"add_dependencies\(\w+\)", "", text))
 
