@@ -32,6 +32,7 @@ struct JobConfig {
   double guessing_loss = 0;  // from this loss up, members learned nothing; 0 or infinity: unknown
   api::FailurePolicy failure_policy;
   std::string checkpoint_folder;  // of this job, with a final slash; empty if it keeps none
+  bool self_contained = false;    // each checkpoint has a script's frozen tensors itself
 };
 
 }  // namespace grapevine::coordinator

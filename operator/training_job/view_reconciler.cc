@@ -43,7 +43,8 @@ std::string SpecForWorkers(const api::TrainingJobSpec& spec) {
   for (const char* field : {"algorithm", "training", "script", "exchange", "checkpoint"}) {
     if (whole.contains(field)) seen[field] = std::move(whole[field]);
   }
-  seen["checkpoint"].erase("everySeconds");  // the coordinator decides when one is written
+  // The coordinator decides when and how one is written.
+  for (const char* field : {"everySeconds", "selfContained"}) seen["checkpoint"].erase(field);
   const api::Training& training = spec.training;
   if (seen.contains("training") && !training.max_gradient_norm &&
       !training.relative_gradient_limit) {
@@ -61,7 +62,8 @@ coordinator::JobConfig ConfigOf(const api::TrainingJob& job) {
       .averages_at_once = job.spec.algorithm == api::Algorithm::kAllReduce,
       .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,
       .guessing_loss = GuessingLoss(job.spec),
-      .failure_policy = job.spec.failure_policy};
+      .failure_policy = job.spec.failure_policy,
+      .self_contained = job.spec.checkpoint.self_contained};
   if (!job.spec.checkpoint.path.empty()) {
     const std::string file = api::CheckpointFile(job.spec.checkpoint.path, job.metadata.uid, 0);
     config.checkpoint_folder = file.substr(0, file.rfind('/') + 1);

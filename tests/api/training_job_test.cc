@@ -85,7 +85,7 @@ TEST(TrainingJobTest, WritesOnlyThoseOptionsOfExchangesThatAreSet) {
   }
 }
 
-TEST(TrainingJobTest, WritesSelfContainedOnlyIfItIsSetSinceOlderWorkersRefuseIt) {
+TEST(TrainingJobTest, WritesSelfContainedOnlyIfItIsSet) {
   TrainingJob job = FullJob();
   EXPECT_FALSE(ToJson(job.spec)["checkpoint"].contains("selfContained"));
   job.spec.checkpoint.self_contained = true;

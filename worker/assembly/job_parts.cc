@@ -200,7 +200,6 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
   job.spec = *std::move(spec);
   if (!options.dataset.empty()) job.spec.training.dataset.path = options.dataset;
   job.checkpoints_kept = job.spec.checkpoint.keep;
-  job.self_contained = job.spec.checkpoint.self_contained;
   if (job.spec.scripted != (options.link != nullptr)) {
     return Unfit{"InvalidSpec",
                  job.spec.scripted

@@ -38,7 +38,6 @@ struct JobParts {
   std::string uid;
   api::TrainingJobSpec spec;     // as it was assigned
   int32_t checkpoints_kept = 1;  // by the current spec; used only by tasks once all is made
-  std::atomic<bool> self_contained = false;  // checkpoints are, by the current spec
   store::ParameterLayout layout;
   int64_t samples = 0;     // of the training set
   std::string device;      // the GPU that computes; empty for a CPU

@@ -264,7 +264,6 @@ void Worker::SetSpec(const std::string& spec_json) {
           Counted(keep, "checkpoint"));
   job_->driver->SetPolicy(ExchangePolicyOf(*spec));
   if (job_->script_trainer != nullptr) job_->script_trainer->SetOverrides(ScriptOverridesOf(*spec));
-  job_->self_contained = spec->checkpoint.self_contained;
   tasks_.Post([job = job_, keep] { job->checkpoints_kept = keep; });
 }
 
@@ -333,7 +332,7 @@ void Worker::WriteCheckpoint(const proto::WriteCheckpoint& request) {
   const auto queue = [this, job = job_, request, unreadable = unreadable_](auto state) {
     QueueCheckpoint(job, request, std::move(state), unreadable);
   };
-  if (!request.separate_frozen() || job_->self_contained) {
+  if (!request.separate_frozen()) {
     return job_->script_trainer->states().Save(std::nullopt, queue);
   }
   tasks_.Post([job = job_, path = request.path(), queue] {
