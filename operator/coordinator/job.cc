@@ -208,6 +208,7 @@ void Job::SendAssign(Registrant& registrant, const topology::v1::Register& regis
   registrant.knows_deltas = registration.knows_deltas();
   registrant.plans_exchanges = registration.plans_exchanges();
   registrant.reads_frozen_files = registration.reads_frozen_files();
+  registrant.copies_final_state = registration.copies_final_state();
   registrant.rules.lacks_checkpoints = registration.lacks_checkpoints();
   assign.set_spec_json(SpecFor(registrant, config_));
   assign.set_version(*VersionWith(registration));
@@ -290,7 +291,8 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
       return OnEvaluated(*registrant, message.evaluated(), now);
     case WorkerMessage::kCheckpointWritten: {
       const auto path = saving_.OnWritten(id, message.checkpoint_written(), now);
-      if (path) ending_.OnCheckpoint(*registrant, *path, now);
+      if (path)
+        ending_.OnCheckpoint(*registrant, *path, message.checkpoint_written().offered(), now);
       return path.has_value();
     }
     case WorkerMessage::kFinalized:

@@ -288,7 +288,7 @@ void Job::NoteUnanswered(const Pending& request, Time now) {
 
 void Job::AskToFinalize(const Directives::ToMember& asked, Time now) {
   const std::optional<Pending>& before = ending_.state().finalize;
-  if (before && config_.scripted) ending_.OnGone(before->member);  // it has resigned as the chief
+  if (before && config_.scripted) ending_.OnGone(before->member, now);  // the chief has resigned
   if (before && !saving_.state().request) NoteUnanswered(*before, now);
   ending_.AskToFinalize(asked, now);
 }
@@ -297,6 +297,7 @@ void Job::AskToSave(const Directives::ToMember& asked, Time now) {
   const std::optional<Pending>& before = saving_.state().request;
   const Registrant* late = before ? registrants_.Find(before->member) : nullptr;
   if (late != nullptr && late->stalled) saving_.Drop();  // its volume is not the cause
+  ending_.StopCopying();
   saving_.Ask(asked, /*is_final=*/false, now);
 }
 
@@ -311,7 +312,7 @@ void Job::AskToEvaluate(MemberId member, Time now) {
 }
 
 void Job::GiveUpOn(MemberId member, Time now) {
-  ending_.OnGone(member);
+  ending_.OnGone(member, now);
   if (IsAsked(evaluation_.request, member)) {
     evaluation_.request.reset();
     evaluation_.ended_at = now;

@@ -52,6 +52,7 @@ void Ending::Cancel() {
   state_.idle = false;
   state_.meeting.reset();
   received_.clear();
+  offer_.reset();
   ForgetFinalize();
   state_.final_result.reset();
 }
@@ -114,7 +115,8 @@ void Ending::SendPending(MemberId member) {
   if (final_evaluation_) ServeSlices();
 }
 
-void Ending::OnGone(MemberId member) {
+void Ending::OnGone(MemberId member, Time now) {
+  if (offer_ && IsAsked(saving_.state().request, member)) AskForCopy(now);
   if (IsAsked(state_.finalize, member)) {
     ForgetFinalize();
   } else if (final_evaluation_) {
@@ -124,15 +126,42 @@ void Ending::OnGone(MemberId member) {
   }
 }
 
-void Ending::OnCheckpoint(const Registrant& writer, const std::string& path, Time now) {
+void Ending::OnCheckpoint(const Registrant& writer, const std::string& path,
+                          const topology::v1::OfferedState& offered, Time now) {
+  const bool has_result = state_.final_result && state_.final_result->pod == writer.rules.pod;
   if (path.empty()) {
     if (final_evaluation_) ForgetFinalize();  // another member may be able to write
+    if (has_result && offered.bytes() > 0) offer_ = Offer{.source = writer.id, .state = offered};
+    if (offer_) AskForCopy(now);
     return;
   }
   if (final_evaluation_ && final_evaluation_->finished()) EndFinalize(now);
-  if (state_.final_result && state_.final_result->pod == writer.rules.pod) {
+  if (has_result || (offer_ && offer_->asked.back() == writer.id))
     state_.final_result->checkpoint = path;
+  offer_.reset();
+}
+
+void Ending::AskForCopy(Time now) {
+  const Registrant* source = registrants_.Find(offer_->source);
+  if (source == nullptr || !source->sink || source->address.empty() ||
+      offer_->asked.size() == kMostCopies)
+    return offer_.reset();
+  const Registrant* next = nullptr;
+  for (const auto& [id, other] : registrants_.by_id) {
+    const bool can_write = other.standing == Standing::kMember && other.sink && !other.stalled &&
+                           other.copies_final_state && !other.rules.lacks_checkpoints;
+    // The newest one is the least likely to share the source's node.
+    if (can_write && id != source->id && std::ranges::count(offer_->asked, id) == 0) next = &other;
   }
+  if (next == nullptr) return offer_.reset();
+  LogInfo("member {} writes the final checkpoint for member {}", next->id, source->id);
+  offer_->asked.push_back(next->id);
+  saving_.AskForCopy(next->id, *source, offer_->state, now);
+}
+
+bool Ending::AwaitsCheckpoint(Time now) const {
+  const std::optional<Pending>& request = saving_.state().request;
+  return state_.final_result && request && now - request->since < kCopyLimit;
 }
 
 void Ending::AskToFinalize(const Directives::ToMember& asked, Time now) {
@@ -149,6 +178,7 @@ void Ending::AskToFinalize(const Directives::ToMember& asked, Time now) {
     // The result of an earlier script does not count: its pod has failed or is gone.
     if (state_.final_result && state_.final_result->error.empty()) state_.final_result.reset();
     result_.reset();
+    offer_.reset();
     const Registrant* finalizer = registrants_.Find(asked.member);
     if (finalizer != nullptr) state_.script_finalizers.insert(finalizer->rules.pod);
   }

@@ -2,6 +2,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "operator/coordinator/final_evaluation.h"
 #include "operator/coordinator/job_config.h"
@@ -18,6 +19,10 @@ class Ending {
   // models. The tree needs three at most; if it fails, exchanges need many more.
   static constexpr int64_t kLeastMove = 1 << 20;
   static constexpr int kMostModels = 32;
+  // If a script's worker cannot write the final checkpoint, this many others try in turn. The
+  // script waits up to kCopyLimit for an answer.
+  static constexpr size_t kMostCopies = 2;
+  static constexpr Duration kCopyLimit = 600s;
 
   // `data_epochs`: how many are done now.
   Ending(const JobConfig& config, Registrants& registrants, Saving& saving,
@@ -45,8 +50,11 @@ class Ending {
   bool OnSliceEvaluated(const Registrant& registrant, const topology::v1::SliceEvaluated& evaluated,
                         Time now);
   // `path` is empty if the checkpoint could not be written.
-  void OnCheckpoint(const Registrant& writer, const std::string& path, Time now);
-  void OnGone(MemberId member);
+  void OnCheckpoint(const Registrant& writer, const std::string& path,
+                    const topology::v1::OfferedState& offered, Time now);
+  void StopCopying() { offer_.reset(); }  // another request for a checkpoint takes its place
+  bool AwaitsCheckpoint(Time now) const;
+  void OnGone(MemberId member, Time now);
   void SendPending(MemberId member);
   void Forgive(Duration pause);
 
@@ -57,6 +65,15 @@ class Ending {
     double moved = 0;  // when weights last moved
   };
 
+  // A script's final state, while other members try to write it.
+  struct Offer {
+    MemberId source = 0;
+    topology::v1::OfferedState state;
+    std::vector<MemberId> asked;
+  };
+
+  // REQUIRES: offer_, which ends if nobody is left to ask.
+  void AskForCopy(Time now);
   bool TakeScriptResult(const Registrant& registrant, const topology::v1::ScriptResult& result,
                         Time now);
   // REQUIRES: final_evaluation_.
@@ -76,6 +93,7 @@ class Ending {
   std::string path_;                                 // of the final checkpoint; empty for none
   std::optional<FinalEvaluation> final_evaluation_;  // once finalize_ is answered
   std::map<MemberId, HubMessage> slices_;            // unanswered requests of final_evaluation_
+  std::optional<Offer> offer_;
   std::optional<Evaluation> result_;
 };
 

@@ -97,6 +97,7 @@ void Job::BroadcastProgress(Time now) {
   progress.set_speaker(chief_.chief());
   told_chief_evaluates_ = ChiefEvaluates(now);
   progress.set_chief_evaluates(told_chief_evaluates_);
+  progress.set_awaits_checkpoint(ending_.AwaitsCheckpoint(now));
   if (dispatcher_) {
     progress.set_data_epochs(dispatcher_->ledger().ScheduleFraction());
     progress.set_fraction(dispatcher_->ledger().percent() / 100);

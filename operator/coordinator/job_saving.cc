@@ -25,15 +25,29 @@ absl::Status ErrorOf(const topology::v1::CheckpointWritten& written) {
 void Saving::Ask(const Directives::ToMember& asked, bool is_final, Time now) {
   GiveUp();
   topology::v1::WriteCheckpoint& request = *message_.mutable_write_checkpoint();
-  request.set_id(registrants_.next_request++);
+  request.Clear();
   request.set_path(asked.path);
   *request.mutable_progress() = progress_();
   const auto reads = [](const auto& entry) { return entry.second.reads_frozen_files; };
   request.set_separate_frozen(!is_final && !config_.self_contained &&
                               std::ranges::all_of(registrants_.by_id, reads));
+  SendRequest(asked.member, now);
+}
+
+void Saving::AskForCopy(MemberId member, const Registrant& source,
+                        const topology::v1::OfferedState& state, Time now) {
+  topology::v1::WriteCheckpoint& request = *message_.mutable_write_checkpoint();
+  request.mutable_source()->set_member(source.id);
+  request.mutable_source()->set_address(source.address);
+  *request.mutable_state() = state;
+  SendRequest(member, now);
+}
+
+void Saving::SendRequest(MemberId member, Time now) {
+  message_.mutable_write_checkpoint()->set_id(registrants_.next_request++);
   state_.tried_at = now;
-  state_.request = {.member = asked.member, .since = now};
-  SendPending(asked.member);
+  state_.request = {.member = member, .since = now};
+  SendPending(member);
 }
 
 std::optional<std::string> Saving::OnWritten(MemberId member,
@@ -60,8 +74,10 @@ void Saving::NoteUnwritten(MemberId member, absl::Status why) {
   const Registrant* registrant = registrants_.Find(member);
   const std::string pod = registrant == nullptr ? "" : registrant->rules.pod;
   LogError("member {} of pod {} could not write a checkpoint: {}", member, pod, why.ToString());
-  const int32_t tries = state_.unwritten ? state_.unwritten->tries : 0;
-  state_.unwritten = {.member = member, .pod = pod, .why = std::move(why), .tries = tries + 1};
+  int32_t tries = state_.unwritten ? state_.unwritten->tries : 0;
+  // A copy also fails if its source is lost. The next chief must then still have a try.
+  if (!message_.write_checkpoint().has_source()) ++tries;
+  state_.unwritten = {.member = member, .pod = pod, .why = std::move(why), .tries = tries};
 }
 
 void Saving::GiveUp() {

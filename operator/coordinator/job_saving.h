@@ -27,6 +27,9 @@ class Saving {
 
   // `is_final`: the checkpoint is the job's result, so it must have all tensors itself.
   void Ask(const Directives::ToMember& asked, bool is_final, Time now);
+  // Repeats the last request to `member`, which copies the state from `source`.
+  void AskForCopy(MemberId member, const Registrant& source,
+                  const topology::v1::OfferedState& state, Time now);
   // Returns the path of the checkpoint, empty if it failed; nullopt if the answer is not awaited.
   std::optional<std::string> OnWritten(MemberId member,
                                        const topology::v1::CheckpointWritten& written, Time now);
@@ -50,6 +53,7 @@ class Saving {
   void GiveUpUnreadable(std::optional<Snapshot::Unfit>& unfit);
 
  private:
+  void SendRequest(MemberId member, Time now);
   void Add(const topology::v1::Checkpoint& checkpoint);
   void NoteUnwritten(MemberId member, absl::Status why);
 

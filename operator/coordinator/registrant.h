@@ -59,6 +59,7 @@ struct Registrant {
   bool knows_deltas = false;
   bool plans_exchanges = false;
   bool reads_frozen_files = false;
+  bool copies_final_state = false;
   bool settled = false;
   bool settled_by_tree = false;
   bool has_heard = false;  // what the job's speaker said last

@@ -1,10 +1,14 @@
 # labels: slow each_change two_cores
 """Tests how the members of a script's job meet at its end."""
 
+import os
 import subprocess
 import unittest
 from unittest import mock
 
+import torch
+
+import grapevine
 import runs
 
 OWN_NETWORK = ["unshare", "--map-root-user", "--net"]
@@ -51,6 +55,29 @@ class Test(runs.RunTest):
         self.assertEqual((report["state"], report["settled"], report["settled_by"]), ("Succeeded", False, None))
         self.assertIn("had not completed the final average", report["warning"])
         self.assertRegex((self.folder / "output").read_text(), "warning: .* had not completed the final average")
+
+    def run_with_full_disk(self, whose, status):
+        """Returns the report and the weights that the script has saved."""
+        worker = self.folder / "worker"
+        worker.write_text(f"#!/bin/sh\ntrap '' XFSZ\nexec '{os.environ['GRAPEVINE_WORKER']}' \"$@\"\n")
+        worker.chmod(0o755)
+        report = self.run_script("full_disk.py", "--workers", "3", "--set", "checkpoint.path=checkpoints", "--set",
+                                 "exchange.transport=GRPC", status=status, FULL=whose, GRAPEVINE_WORKER=str(worker))
+        saved = torch.load(self.folder / "model.pt")
+        self.assertEqual(saved["weight"].unique().tolist(), [7])
+        return report, saved
+
+    def test_another_worker_writes_the_chiefs_model_if_its_disk_is_full(self):
+        report, saved = self.run_with_full_disk("chief", status=0)
+        self.assertIn("File too large", "".join(log.read_text() for log in self.folder.glob("checkpoints/*/logs/*")))
+        model = torch.nn.Linear(1000, 700)
+        grapevine.load_checkpoint(model, self.folder / report["final_checkpoint"])
+        torch.testing.assert_close(model.state_dict(), saved, rtol=0, atol=0)
+
+    def test_the_script_goes_on_if_all_disks_are_full(self):
+        self.run_with_full_disk("all", status=1)
+        self.assertEqual(list(self.folder.glob("checkpoints/*/*.safetensors")), [])
+        self.assertIn("the final model is not saved", (self.folder / "output").read_text())
 
 
 if __name__ == "__main__":

@@ -249,7 +249,10 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
               if (!status.ok()) job.rejected_donor = true;
               return status;
             },
-        .take = [&job] { job.script_trainer->TakeState(); }};
+        .take =
+            [&job] {
+              if (!job.copies_final_state) job.script_trainer->TakeState();
+            }};
   }
   job.driver = std::make_unique<gossip::Driver>(driver, *options.transport, *job.store,
                                                 *job.link_maker, *options.clock);

@@ -44,10 +44,11 @@ struct JobParts {
   std::string gpu_unused;  // see ComputeChoice
   Partners partners;       // as the gossip thread notes them
   TransferProgress transfer;
-  checkpoint::FrozenFiles frozen_files;      // used only by tasks
-  std::set<std::string> finite_checkpoints;  // written or checked here; used only by tasks
-  std::atomic<bool> rejected_donor = false;  // its script's state was not finite
-  std::atomic<bool> write_only = false;      // reading its checkpoints was denied
+  checkpoint::FrozenFiles frozen_files;          // used only by tasks
+  std::set<std::string> finite_checkpoints;      // written or checked here; used only by tasks
+  std::atomic<bool> rejected_donor = false;      // its script's state was not finite
+  std::atomic<bool> copies_final_state = false;  // the running state transfer is for a checkpoint
+  std::atomic<bool> write_only = false;          // reading its checkpoints was denied
   // Why the trainer of a built-in model makes no steps.
   std::atomic<bool> starved = true;
   std::atomic<bool> rests = false;  // it is paused or evaluates

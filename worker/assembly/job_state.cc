@@ -9,6 +9,7 @@
 #include "fmt/format.h"
 #include "worker/checkpoint/checkpoint.h"
 #include "worker/checkpoint/finite_check.h"
+#include "worker/wire/average.h"
 
 namespace grapevine::worker {
 namespace {
@@ -138,6 +139,33 @@ void LoadStart(const proto::Start& start, JobParts& job, std::function<void(absl
         fmt::format("{}: {}", start.checkpoint_path(), std::string(found.message()))));
   }
   job.script_trainer->Restore(std::move(state), std::move(done));
+}
+
+void CopyFinalState(const std::shared_ptr<JobParts>& job, const proto::WriteCheckpoint& request,
+                    script::ScriptStates::Saved done) {
+  if (job->copies_final_state.exchange(true)) {
+    return done(absl::UnavailableError("an earlier state transfer has not ended"));
+  }
+  const auto copied = [job, offered = request.state(),
+                       done = std::move(done)](const absl::Status& status) {
+    const std::shared_ptr<script::MappedFile> file = job->script_trainer->ReleaseState();
+    job->copies_final_state = false;
+    if (!status.ok()) return done(status);
+    const auto bytes = file->bytes().first(std::min<size_t>(file->bytes().size(), offered.bytes()));
+    if (wire::Crc32c(bytes) != offered.crc32c()) {
+      return done(absl::UnavailableError("the chief no longer has the final state"));
+    }
+    done(script::SavedState{.state = {.bytes = bytes, .owner = file}});
+  };
+  job->driver->CopyScriptState({{request.source().member(), request.source().address()}}, copied);
+}
+
+proto::OfferedState OfferFinalState(JobParts& job, const gossip::SharedBytes& state) {
+  proto::OfferedState offered;
+  offered.set_bytes(state.bytes.size());
+  offered.set_crc32c(wire::Crc32c(state.bytes));
+  job.script_trainer->states().Offer(state);
+  return offered;
 }
 
 absl::Status WriteCheckpoint(JobParts& job, const std::string& path,

@@ -38,4 +38,11 @@ absl::Status WriteCheckpoint(JobParts& job, const std::string& path,
                              const absl::StatusOr<script::SavedState>& script_state,
                              const std::set<std::string>& unreadable);
 
+// Lets other workers copy a script's final state, which this one could not write.
+topology::v1::OfferedState OfferFinalState(JobParts& job, const gossip::SharedBytes& state);
+
+// Copies the state that the request's source offers. `done` may be called on any thread.
+void CopyFinalState(const std::shared_ptr<JobParts>& job,
+                    const topology::v1::WriteCheckpoint& request, script::ScriptStates::Saved done);
+
 }  // namespace grapevine::worker

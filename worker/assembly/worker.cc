@@ -290,6 +290,9 @@ void Worker::SetProgress(const proto::Progress& progress) {
                                   .resign = progress.resign(),
                                   .evaluates = progress.chief_evaluates()});
   job_->script_trainer->SetStalled(progress.stalled());
+  if (!progress.awaits_checkpoint() && job_->script_trainer->states().EndOffer()) {
+    job_->script_trainer->NoteSaved();
+  }
 }
 
 void Worker::Train() {
@@ -332,6 +335,7 @@ void Worker::WriteCheckpoint(const proto::WriteCheckpoint& request) {
   const auto queue = [this, job = job_, request, unreadable = unreadable_](auto state) {
     QueueCheckpoint(job, request, std::move(state), unreadable);
   };
+  if (request.has_source()) return CopyFinalState(job_, request, queue);
   if (!request.separate_frozen()) {
     return job_->script_trainer->states().Save(std::nullopt, queue);
   }
@@ -361,10 +365,12 @@ void Worker::QueueCheckpoint(const std::shared_ptr<JobParts>& job,
     if (!status.ok()) {
       written.set_error(std::string(status.message()));
       written.set_code(status.raw_code());
+      if (is_final && state.ok() && state->frozen_name.empty())
+        *written.mutable_offered() = OfferFinalState(*job, state->state);
     }
     if (job->write_only) client_->Post([](control::Session& session) { session.OnNews(); });
     client_->Post([written](control::Session& session) { session.OnCheckpointWritten(written); });
-    if (is_final) job->script_trainer->NoteSaved();
+    if (is_final && !written.has_offered()) job->script_trainer->NoteSaved();
   });
 }
 

@@ -104,6 +104,7 @@ void Session::OnConnected() {
   registration.set_knows_deltas(true);
   registration.set_plans_exchanges(true);
   registration.set_reads_frozen_files(true);
+  registration.set_copies_final_state(true);
   registration.set_lacks_checkpoints(options_.lacks_checkpoints);
   registration.set_lowest_version(api::kTopologyVersions.lowest);
   registration.set_highest_version(api::kTopologyVersions.highest);

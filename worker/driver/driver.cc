@@ -372,7 +372,14 @@ void Driver::BeginNoMore() {
 void Driver::CopyState(std::vector<Neighbour> donors, store::ParameterStore& into,
                        std::function<void(absl::Status)> done) {
   thread_->Post([this, donors = std::move(donors), &into, done = std::move(done)]() mutable {
-    thread_->state().Copy(thread_->Now(), std::move(donors), into, std::move(done));
+    thread_->state().Copy(thread_->Now(), std::move(donors), &into, std::move(done));
+  });
+}
+
+void Driver::CopyScriptState(std::vector<Neighbour> donors,
+                             std::function<void(absl::Status)> done) {
+  thread_->Post([this, donors = std::move(donors), done = std::move(done)]() mutable {
+    thread_->state().Copy(thread_->Now(), std::move(donors), nullptr, std::move(done));
   });
 }
 

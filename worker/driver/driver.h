@@ -115,6 +115,8 @@ class Driver {
   // stops or gets a new identity. REQUIRES: no other copy is under way.
   void CopyState(std::vector<Neighbour> donors, store::ParameterStore& into,
                  std::function<void(absl::Status)> done);
+  // The same, but it keeps only the script's state.
+  void CopyScriptState(std::vector<Neighbour> donors, std::function<void(absl::Status)> done);
 
   GossipCounts counts() const;
 

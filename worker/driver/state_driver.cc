@@ -36,12 +36,12 @@ void StateDriver::SetIdentity(MemberId member) {
   EndCopy(absl::UnavailableError("this worker got a new member id"));
 }
 
-void StateDriver::Copy(Time now, std::vector<Neighbour> donors, store::ParameterStore& into,
+void StateDriver::Copy(Time now, std::vector<Neighbour> donors, store::ParameterStore* into,
                        std::function<void(absl::Status)> done) {
   GRAPEVINE_CHECK(!joiner_.active());
-  GRAPEVINE_CHECK(into.elements() == store_.elements());
+  GRAPEVINE_CHECK(into == nullptr || into->elements() == store_.elements());
   copy_done_ = std::move(done);
-  copy_into_ = &into;
+  copy_into_ = into;
   donor_.SetOpen(false);
   Effects effects;
   joiner_.Start(now, member_, std::move(donors), effects);
@@ -211,6 +211,7 @@ bool StateDriver::LoadValues(MemberId donor, const Header& header, wire::Pieces 
       wire::Verify(Encoding::kFloat32, values.size(), header.crc32c, pieces);
   if (found == wire::Soundness::kNotFinite) LogRejected(donor, kNotFinite);
   if (found != wire::Soundness::kSound) return false;
+  if (copy_into_ == nullptr) return true;
   wire::Gather(pieces, std::as_writable_bytes(values));
   if (header.chunk < grid_.chunks()) {
     copy_into_->LoadWeights(chunk, values);

@@ -27,8 +27,8 @@ class StateDriver {
               std::function<void(const Effect&)> pass_on);
 
   void SetIdentity(MemberId member);
-  // See Driver::CopyState.
-  void Copy(Time now, std::vector<Neighbour> donors, store::ParameterStore& into,
+  // See Driver::CopyState. If `into` is null, the weights are dropped.
+  void Copy(Time now, std::vector<Neighbour> donors, store::ParameterStore* into,
             std::function<void(absl::Status)> done);
   void EndCopy(absl::Status status);
   // Returns when to call it again if nothing happens before.

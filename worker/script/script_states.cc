@@ -61,6 +61,7 @@ std::optional<gossip::SharedBytes> ScriptStates::ForJoiner(const gossip::Digests
   gossip::Digests common;
   {
     MutexLock lock(mutex_);
+    if (offered_) return offered_;
     common = Common(frozen_, has);
     if (const auto found = recent_.find(common); found != recent_.end()) return found->second.state;
     if (asked_) return std::nullopt;
@@ -68,6 +69,16 @@ std::optional<gossip::SharedBytes> ScriptStates::ForJoiner(const gossip::Digests
   }
   link_.Send({{"kind", "state"}, {"whole", false}}, FileOf(common));
   return std::nullopt;
+}
+
+void ScriptStates::Offer(gossip::SharedBytes state) {
+  MutexLock lock(mutex_);
+  offered_ = std::move(state);
+}
+
+bool ScriptStates::EndOffer() {
+  MutexLock lock(mutex_);
+  return std::exchange(offered_, std::nullopt).has_value();
 }
 
 void ScriptStates::DropOld() {

@@ -39,6 +39,9 @@ class ScriptStates {
   // The state that the script keeps beside the weights, without the frozen tensors that the joiner
   // `has`. nullopt if there is no recent one; the script is then asked for it.
   std::optional<gossip::SharedBytes> ForJoiner(const gossip::Digests& has);
+  // Until EndOffer, ForJoiner returns this whole state, so that another worker can write it.
+  void Offer(gossip::SharedBytes state);
+  bool EndOffer();  // false if there was none
   // Frees the states that are too old for joiners.
   void DropOld();
 
@@ -78,6 +81,7 @@ class ScriptStates {
   // By the tensors that they leave out, so that joiners with the same ones share a state.
   std::map<gossip::Digests, Recent> recent_ ABSL_GUARDED_BY(mutex_);
   std::optional<gossip::Digests> asked_ ABSL_GUARDED_BY(mutex_);
+  std::optional<gossip::SharedBytes> offered_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace grapevine::script

@@ -115,10 +115,12 @@ class ScriptTrainer final : public train::Trainer {
   const ScriptActivity& activity() const { return activity_; }
   const ScriptNotices& notices() const { return notices_; }
   ScriptStates& states() { return states_; }
-  // See gossip::ScriptState. The script gets a donor's state with the next weights. Both from one
+  // See gossip::ScriptState. The script gets a donor's state with the next weights. All from one
   // thread.
   std::span<std::byte> AllocateState(size_t bytes);
   void TakeState();
+  // In place of TakeState, for a state that is not for the script.
+  std::shared_ptr<MappedFile> ReleaseState() { return std::move(donor_buffer_); }
 
   // The script loads a checkpoint's state, and the store gets its weights from the script.
   void Restore(std::shared_ptr<MappedFile> state, std::function<void(absl::Status)> done);

@@ -42,6 +42,91 @@ TEST_F(JobTest, FrozenTensorsAreSeparateOnlyWhileAllWorkersCanReadThat) {
   EXPECT_TRUE(separate());
 }
 
+// The first member has a script's result, and is asked for the final checkpoint. The last is of
+// release 0.4.
+class FinalCheckpointCopyTest : public JobTest {
+ protected:
+  void SetUp() override {
+    JobConfig config = Config();
+    config.scripted = true;
+    Make(config);
+    WorkerMessage built = BuiltMessage();
+    built.mutable_built()->mutable_script()->set_batch_size(10);
+    built.mutable_built()->mutable_script()->set_data_epochs(1);
+    for (const std::string pod : {"a", "b", "c", "d", "older"}) {
+      topology::v1::Register registration = Registration(pod);
+      registration.set_copies_final_state(pod != "older");
+      members_.push_back(Register(registration));
+      ASSERT_TRUE(Tell(members_.back(), built).ok());
+    }
+    Publish(members_);
+    Apply({.finish = true});
+    Apply({.finalize = Directives::ToMember{members_[0].id, "/c/1"}});
+    WorkerMessage finalized;
+    finalized.mutable_finalized()->set_id(members_[0].Last(HubMessage::kFinalize).finalize().id());
+    ASSERT_TRUE(Tell(members_[0], finalized).ok());
+  }
+  topology::v1::WriteCheckpoint RequestTo(size_t member) const {
+    return members_[member].Last(HubMessage::kWriteCheckpoint).write_checkpoint();
+  }
+  void Answer(size_t member, const std::string& error, uint64_t offered_bytes = 0) {
+    WorkerMessage answer;
+    answer.mutable_checkpoint_written()->set_id(RequestTo(member).id());
+    answer.mutable_checkpoint_written()->set_error(error);
+    answer.mutable_checkpoint_written()->mutable_offered()->set_bytes(offered_bytes);
+    EXPECT_TRUE(Tell(members_[member], answer).value());
+  }
+  bool ScriptWaitsAfter(Duration time) {
+    for (; time > 0s; time -= 1s) {
+      clock_.Advance(1s);
+      job_->Tick(clock_.Now());
+    }
+    return members_[0].Last(HubMessage::kProgress).progress().awaits_checkpoint();
+  }
+
+  std::vector<Worker> members_;
+};
+
+TEST_F(FinalCheckpointCopyTest, TheNextMemberWritesItIfOneIsLostMeanwhile) {
+  Answer(0, "full", /*offered_bytes=*/5);
+  EXPECT_EQ(RequestTo(3).source().address(), "a:1");
+  Publish({members_[0], members_[1], members_[2], members_[4]}, {{.id = members_[3].id}});
+  EXPECT_EQ(RequestTo(2).state().bytes(), 5);
+  EXPECT_TRUE(ScriptWaitsAfter(1s));
+  Answer(2, "");
+  EXPECT_FALSE(ScriptWaitsAfter(1s));
+  EXPECT_EQ(job_->Observe().ending.final_result->checkpoint, "/c/1");
+  EXPECT_EQ(job_->Observe().ending.final_result->pod, "a");
+}
+
+TEST_F(FinalCheckpointCopyTest, TheScriptGoesOnAfterTwoOthersHaveFailed) {
+  Answer(0, "full", /*offered_bytes=*/5);
+  Answer(3, "full");
+  Answer(2, "full");
+  EXPECT_FALSE(ScriptWaitsAfter(1s));
+  EXPECT_EQ(job_->Observe().ending.final_result->checkpoint, "");
+  EXPECT_EQ(job_->Observe().saving.unwritten->tries, 1) << "a new chief would still try";
+}
+
+TEST_F(FinalCheckpointCopyTest, ARegularCheckpointMeanwhileIsNotTheFinalOne) {
+  Answer(0, "full", /*offered_bytes=*/5);
+  Apply({.write_checkpoint = Directives::ToMember{members_[3].id, "/c/2"}});
+  EXPECT_FALSE(RequestTo(3).has_source());
+  Answer(3, "");
+  EXPECT_EQ(job_->Observe().ending.final_result->checkpoint, "");
+}
+
+TEST_F(FinalCheckpointCopyTest, TheScriptGoesOnIfTheOtherDiskHangs) {
+  Answer(0, "full", /*offered_bytes=*/5);
+  EXPECT_TRUE(ScriptWaitsAfter(Ending::kCopyLimit - 1s));
+  EXPECT_FALSE(ScriptWaitsAfter(1s));
+}
+
+TEST_F(FinalCheckpointCopyTest, NobodyIsAskedIfTheStateIsNotOffered) {
+  Answer(0, "full");
+  EXPECT_FALSE(job_->Observe().saving.request);
+}
+
 TEST_F(JobTest, TheProgressOfAStateTransferIsShownUntilTheWorkerIsReady) {
   const Worker worker = Build("a");
   WorkerMessage message;
