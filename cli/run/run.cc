@@ -24,6 +24,7 @@
 #include "cli/files/run_lock.h"
 #include "cli/local/gpus.h"
 #include "cli/local/stop_signals.h"
+#include "cli/nodes/credentials_folder.h"
 #include "cli/nodes/join.h"
 #include "cli/nodes/worker_files.h"
 #include "cli/output/messages.h"
@@ -103,6 +104,7 @@ std::optional<slurm::SlurmRun> OwnSlurmRun(const RunOptions& options, const file
       options.task, options.job, options.requeue_name,
       {{"spec", spec}, {"--events", options.events}, {"--report", options.report}});
   run.job_start = slurm::StartTimeOf(options.task);
+  if (run.name.empty()) run.key = nodes::CredentialsFolder::OfThisUser().RequeueKey();
   return run;
 }
 

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <functional>
@@ -31,9 +30,36 @@ constexpr char kAskForNames[] = "give each run its own --requeue-name";
 struct RunRecord {
   SlurmRun run;
   std::string uid;
-  int64_t written = 0;           // nanoseconds since 1970
-  bool has_environment = false;  // 0.4.0 wrote it
+  int64_t written = 0;  // nanoseconds since 1970
+  // Of the hashes of variables among the settings; empty for 0.4.0. nullopt: there are none.
+  std::optional<std::string> key;
+
+  bool IsOfEarlierRelease() const { return key && key->empty(); }
 };
+
+using Hashes = std::map<std::string, std::string>;
+
+bool IsSetForStep(std::string_view name) {
+  constexpr std::string_view kPrefixes[] = {"SLURM", "SRUN_", "PMI", "OMPI_", "PALS_"};
+  constexpr std::string_view kNames[] = {
+      "GPU_DEVICE_ORDINAL", "ZE_AFFINITY_MASK", "HOSTNAME", "TMPDIR", "OLDPWD", "SHLVL", "_"};
+  return name.ends_with("_VISIBLE_DEVICES") || std::ranges::count(kNames, name) > 0 ||
+         std::ranges::any_of(kPrefixes, [&](auto prefix) { return name.starts_with(prefix); });
+}
+
+std::string NameOfVariable(const std::string& assignment) {
+  return assignment.substr(0, assignment.find('='));
+}
+
+Hashes HashesOfVariables(const SlurmRun& run, const std::string& key) {
+  Hashes hashes;
+  for (const std::string& each : run.environment)
+    hashes[NameOfVariable(each)] = HashText(key + each, 8);
+  return hashes;
+}
+
+// The field of a record that has the hashes with this key. Nodes may have separate home folders.
+std::string FieldOfKey(const std::string& key) { return "environment-" + HashText(key, 8); }
 
 std::string HashOfSetting(const std::string& name, const std::string& value) {
   return HashText(name + "=" + value, 8);
@@ -48,24 +74,28 @@ std::string RecordFile(const std::string& folder, const std::string& job, int re
 }
 
 // Adds nothing if there is no such file, if it is another user's, or if it is incomplete.
-absl::Status ReadRecord(const std::filesystem::path& folder, const std::string& job, int restarts,
+absl::Status ReadRecord(const std::filesystem::path& folder, const SlurmRun& run, int restarts,
                         std::vector<RunRecord>& records) {
-  const std::string path = RecordFile(folder, job, restarts);
+  const std::string path = RecordFile(folder, run.job, restarts);
   if (access(path.c_str(), R_OK) != 0 && errno == EACCES) return absl::OkStatus();
   const auto text = RetryWhileUnavailable([&] { return ReadWholeFile(path); });
   if (!text.ok()) return absl::IsNotFound(text.status()) ? absl::OkStatus() : text.status();
   const json saved = json::parse(*text, nullptr, /*allow_exceptions=*/false);
   if (!api::Child(saved, "written").is_number_integer()) return absl::OkStatus();
-  RunRecord record{.run = {.job = job,
+  RunRecord record{.run = {.job = run.job,
                            .restarts = restarts,
                            .job_start = api::Text(saved, "jobStart"),
                            .command = api::Text(saved, "command"),
                            .name = api::Text(saved, "name")},
                    .uid = folder.filename(),
-                   .written = saved["written"].get<int64_t>(),
-                   .has_environment = !saved.contains("name")};
-  for (const auto& each : api::Child(saved, "variables").items()) {
-    if (each.value().is_string()) record.run.settings[each.key()] = each.value().get<std::string>();
+                   .written = saved["written"].get<int64_t>()};
+  if (!saved.contains("name")) record.key = "";
+  if (saved.contains(FieldOfKey(run.key))) record.key = run.key;
+  for (const std::string& field : {std::string("variables"), FieldOfKey(run.key)}) {
+    for (const auto& each : api::Child(saved, field.c_str()).items()) {
+      if (each.value().is_string())
+        record.run.settings[each.key()] = each.value().get<std::string>();
+    }
   }
   records.push_back(std::move(record));
   return absl::OkStatus();
@@ -81,7 +111,7 @@ absl::StatusOr<std::vector<RunRecord>> RecordsOfJob(const SlurmRun& run,
   std::vector<RunRecord> all;
   for (const std::filesystem::path& folder : *folders) {
     for (int restarts = 0; restarts <= run.restarts; ++restarts) {
-      const absl::Status status = ReadRecord(folder, run.job, restarts, all);
+      const absl::Status status = ReadRecord(folder, run, restarts, all);
       if (!status.ok()) return status;
     }
   }
@@ -106,33 +136,32 @@ bool HaveSameCommandAndName(const SlurmRun& first, const SlurmRun& second) {
   return first.command == second.command && first.name == second.name;
 }
 
-std::string SettingOf(const SlurmRun& run, const std::string& name) {
-  const auto found = run.settings.find(name);
-  return found == run.settings.end() ? "" : found->second;
+std::set<std::string> DifferingNames(const Hashes& first, const Hashes& second) {
+  Hashes differing;
+  std::ranges::set_symmetric_difference(first, second, std::inserter(differing, differing.end()));
+  std::set<std::string> names;
+  for (const auto& [name, hash] : differing) names.insert(name);
+  return names;
 }
 
-// A name that is no setting of `run` is that of a variable in a record of 0.4.0.
-bool HasChanged(const std::string& name, const RunRecord& record, const SlurmRun& run) {
-  const char* variable = run.settings.contains(name) ? nullptr : std::getenv(name.c_str());
-  return SettingOf(record.run, name) !=
-         (variable != nullptr ? HashOfSetting(name, variable) : SettingOf(run, name));
+std::set<std::string> ChangedSettings(const RunRecord& record, const SlurmRun& run) {
+  Hashes settings = run.settings;
+  if (record.key) settings.merge(HashesOfVariables(run, *record.key));
+  return DifferingNames(record.run.settings, settings);
 }
 
 // The settings in which runs with this command and name differed within one restart.
 std::set<std::string> DistinguishingSettings(const std::vector<RunRecord>& records,
                                              const SlurmRun& run) {
-  std::map<std::string, std::string> differing;
+  std::set<std::string> names;
   const SlurmRun* previous = nullptr;
   for (const RunRecord& record : records) {
     if (!HaveSameCommandAndName(record.run, run)) continue;
     if (previous != nullptr && previous->restarts == record.run.restarts) {
-      std::ranges::set_symmetric_difference(previous->settings, record.run.settings,
-                                            std::inserter(differing, differing.end()));
+      names.merge(DifferingNames(previous->settings, record.run.settings));
     }
     previous = &record.run;
   }
-  std::set<std::string> names;
-  for (const auto& [name, hash] : differing) names.insert(name);
   return names;
 }
 
@@ -148,12 +177,15 @@ OpenRuns FindOpenRuns(const std::vector<RunRecord>& records, const SlurmRun& run
   for (const RunRecord& record : records) {
     if (record.run.restarts == run.restarts) seen.insert(record.uid);
   }
+  const bool needs_variables = std::ranges::any_of(
+      names, [&](const std::string& name) { return !run.settings.contains(name); });
   OpenRuns runs;
   for (const RunRecord& record : records) {
     if (!seen.insert(record.uid).second) continue;
-    const auto changed = [&](const std::string& name) { return HasChanged(name, record, run); };
-    const bool matches =
-        HaveSameCommandAndName(record.run, run) && std::ranges::none_of(names, changed);
+    const auto distinguishes = [&](const std::string& name) { return names.contains(name); };
+    const bool matches = HaveSameCommandAndName(record.run, run) &&
+                         (record.key || !needs_variables) &&
+                         std::ranges::none_of(ChangedSettings(record, run), distinguishes);
     (matches ? runs.matching : runs.others).push_back(record);
   }
   return runs;
@@ -168,7 +200,7 @@ std::string UidsOf(const std::vector<RunRecord>& records) {
 std::optional<output::Message> EqualRunMessage(const std::vector<RunRecord>& records,
                                                const SlurmRun& run) {
   for (const RunRecord& record : records) {
-    if (!HaveSameCommandAndName(record.run, run) || record.run.settings != run.settings) continue;
+    if (!HaveSameCommandAndName(record.run, run) || !ChangedSettings(record, run).empty()) continue;
     return output::Info(fmt::format(
         "this Slurm job has run the same command as {}; to have both resumed after a requeue, {}",
         record.uid, kAskForNames));
@@ -177,10 +209,7 @@ std::optional<output::Message> EqualRunMessage(const std::vector<RunRecord>& rec
 }
 
 output::Message ResumingMessage(const RunRecord& record, const SlurmRun& run) {
-  std::vector<std::string> changed;
-  for (const auto& [name, hash] : record.run.settings) {
-    if (HasChanged(name, record, run)) changed.push_back(name);
-  }
+  const std::set<std::string> changed = ChangedSettings(record, run);
   const std::string text = "Slurm has requeued this job; resuming " + record.uid;
   if (changed.empty()) return output::Info(text);
   return output::Warning(fmt::format("{}, which was started with other values of {}", text,
@@ -216,16 +245,21 @@ SlurmRun DescribeSlurmRun(const Task& task, const files::JobFileOptions& options
                .command = HashText(TextOf(command), 16),
                .name = name.empty() ? "" : HashText(name, 16)};
   for (const auto& [key, value] : settings) run.settings[key] = HashOfSetting(key, value);
+  for (char** each = environ; *each != nullptr; ++each) {
+    if (!IsSetForStep(NameOfVariable(*each))) run.environment.emplace_back(*each);
+  }
   return run;
 }
 
 absl::Status RecordSlurmRun(const SlurmRun& run, const files::RunFolder& folder) {
   const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
-  const std::string text = TextOf({{"written", now.count()},
-                                   {"jobStart", run.job_start},
-                                   {"command", run.command},
-                                   {"name", run.name},
-                                   {"variables", run.settings}});
+  json record = {{"written", now.count()},
+                 {"jobStart", run.job_start},
+                 {"command", run.command},
+                 {"name", run.name},
+                 {"variables", run.settings}};
+  if (!run.key.empty()) record[FieldOfKey(run.key)] = HashesOfVariables(run, run.key);
+  const std::string text = TextOf(record);
   const std::string path = RecordFile(folder.path(), run.job, run.restarts);
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd >= 0) errno = ENOSPC;  // a short write sets none
@@ -245,7 +279,7 @@ absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::strin
   }
   if (!records.ok()) return records.status();
   const auto [matching, others] = FindOpenRuns(*records, run);
-  if (matching.size() > 1 && !std::ranges::all_of(matching, &RunRecord::has_environment)) {
+  if (matching.size() > 1 && !std::ranges::all_of(matching, &RunRecord::IsOfEarlierRelease)) {
     return EarlierRun{.message = SeveralMatchMessage(matching)};
   }
   for (const RunRecord& record : matching) {

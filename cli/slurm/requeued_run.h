@@ -3,6 +3,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "cli/files/job_file.h"
@@ -23,10 +24,14 @@ struct SlurmRun {
   std::string command;                          // a hash
   std::string name;                             // a hash of --requeue-name; empty: none
   std::map<std::string, std::string> settings;  // hashes of their values, by name
+  // Variables are recorded only as hashes with this secret, since they may hold passwords. Empty:
+  // they are not recorded.
+  std::string key;
+  std::vector<std::string> environment;  // NAME=VALUE, without what is set for each step
 };
 
-// Fills all but `job_start`. `settings` are the parts of the command that may also change with a
-// restart, such as the name of the report.
+// Fills all but `job_start` and `key`. `settings` are the parts of the command that may also change
+// with a restart, such as the name of the report.
 SlurmRun DescribeSlurmRun(const Task& task, const files::JobFileOptions& options,
                           const std::string& name,
                           const std::map<std::string, std::string>& settings);
@@ -41,10 +46,10 @@ struct EarlierRun {
 
 // Finds the run in `checkpoints` that `run` repeats, and records `run` in its folder. That is the
 // only one of this job that has the same command and name, and has not been resumed since the last
-// restart. If such runs differed in a setting, it must match too. If several match, none is
-// resumed.
+// restart. If such runs differed in a setting or a recorded variable, it must match too. If several
+// match, none is resumed.
 //
-// 0.4.0 had no names. It recorded the environment among the settings, and equal runs that it began
+// 0.4.0 had no names. It recorded variables without a key, and equal runs that it began
 // are resumed in their order.
 //
 // Unavailable if the job was requeued, and a record cannot be read or written.

@@ -173,7 +173,7 @@ class SlurmTest(NodesTest):
         crashed.kill()
         again = self.idle_head("--report", "second.json", **self.JOB, SLURM_RESTART_COUNT="1", SEED="2")
         self.assertEqual(again.uid, crashed.uid)
-        again.prints(f"s  Slurm has requeued this job; resuming {crashed.uid}\n")
+        again.prints(f"resuming {crashed.uid}, which was started with other values of SEED\n")
         self.assert_joins(again, self.start("join", "--run", "7"))
 
     def test_a_requeued_run_is_found_by_its_name_and_records_no_environment(self):
@@ -183,6 +183,7 @@ class SlurmTest(NodesTest):
         self.assertEqual(self.idle_head("--requeue-name", "2", **self.JOB, SLURM_RESTART_COUNT="1").uid, second.uid)
         records = [json.loads(file.read_text()) for file in self.folder.glob("checkpoints/*/slurm-*.json")]
         self.assertEqual([set(each["variables"]) for each in records], [{"spec", "--events", "--report"}] * 3)
+        self.assertNotIn("PATH", str(records))
         self.start("run", "--requeue-name", "", "--", "true").exits_with(2)
 
     def test_a_command_in_the_shell_of_srun_has_the_gpus_of_all_tasks(self):

@@ -37,6 +37,9 @@ class RequeuedRunTest : public testing::Test {
         {.rank = options.task, .job = job_, .cluster = "lab", .restarts = restarts_},
         {.command = {"python", script}}, options.name, {{"--report", options.report}});
     run.job_start = std::to_string(starts_);
+    run.key = key_;
+    std::erase_if(run.environment,
+                  [](const std::string& each) { return !each.starts_with("SEED="); });
     return run;
   }
 
@@ -71,6 +74,7 @@ class RequeuedRunTest : public testing::Test {
   const TemporaryFolder folder_;
   const std::string checkpoints_ = folder_.path() + "/checkpoints";
   std::string job_ = "7";
+  std::string key_;
   std::string message_;  // of the last step
   int restarts_ = 0;
   int starts_ = 0;
@@ -120,6 +124,47 @@ TEST_F(RequeuedRunTest, ARunIsResumedOnceInEachRestartWhateverTheEnvironment) {
   EXPECT_EQ(StepWithSeed("2"), "a");
   EXPECT_EQ(message_, "Slurm has requeued this job; resuming a");
   EXPECT_EQ(StepWithSeed("1"), "b");
+}
+
+TEST_F(RequeuedRunTest, WithAKeyVariablesTellEqualCommandsApart) {
+  key_ = "secret";
+  EXPECT_EQ(StepWithSeed("1"), "a");
+  EXPECT_EQ(StepWithSeed("2"), "b");
+  EXPECT_EQ(message_, "");
+  std::string record;
+  std::getline(std::ifstream(checkpoints_ + "/a/slurm-lab-7-0.json"), record);
+  EXPECT_THAT(record, ContainsRegex("SEED"));
+  EXPECT_THAT(record, testing::Not(ContainsRegex(key_ + "|" + kSeed1)));
+  StartJob(1);
+  EXPECT_EQ(StepWithSeed("2"), "b");
+  EXPECT_EQ(message_, "Slurm has requeued this job; resuming b");
+  EXPECT_EQ(StepWithSeed("3"), "c");
+  key_ = "of another home folder";
+  StartJob(2);
+  EXPECT_EQ(StepWithSeed("2"), "d");
+  EXPECT_THAT(message_, ContainsRegex("^warning: .* several earlier runs match"));
+}
+
+TEST_F(RequeuedRunTest, ARunWithAnotherKeyIsNotTakenBecauseTheOthersDiffer) {
+  key_ = "of another home folder";
+  EXPECT_EQ(StepWithSeed("1"), "a");
+  key_ = "secret";
+  EXPECT_EQ(StepWithSeed("2"), "b");
+  StartJob(1);
+  EXPECT_EQ(StepWithSeed("3"), "c");
+  EXPECT_EQ(StepWithSeed("2"), "b");
+}
+
+TEST_F(RequeuedRunTest, TheOnlyRunIsResumedAlsoWithOtherVariablesOrAnotherKey) {
+  key_ = "secret";
+  EXPECT_EQ(StepWithSeed("1"), "a");
+  StartJob(1);
+  EXPECT_EQ(StepWithSeed("2"), "a");
+  EXPECT_THAT(message_, ContainsRegex("^warning: .* other values of SEED$"));
+  key_ = "of another home folder";
+  StartJob(2);
+  EXPECT_EQ(StepWithSeed("1"), "a");
+  EXPECT_EQ(message_, "Slurm has requeued this job; resuming a");
 }
 
 TEST_F(RequeuedRunTest, SettingsThatDifferedBetweenStepsMustMatch) {
