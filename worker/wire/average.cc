@@ -289,9 +289,15 @@ void Encode(Encoding encoding, std::span<const float> values, std::span<std::byt
 }
 
 uint32_t Crc32c(std::span<const std::byte> bytes, uint32_t crc) {
-  // The library takes a pointer to non-const and does not write through it.
-  auto* begin = const_cast<unsigned char*>(reinterpret_cast<const unsigned char*>(bytes.data()));
-  return ~crc32_iscsi(begin, static_cast<int>(bytes.size()), ~crc);
+  constexpr size_t kMostAtOnce = size_t{1} << 30;  // the library's length is an int
+  while (!bytes.empty()) {
+    const size_t length = std::min(bytes.size(), kMostAtOnce);
+    // The library takes a pointer to non-const and does not write through it.
+    auto* begin = const_cast<unsigned char*>(reinterpret_cast<const unsigned char*>(bytes.data()));
+    crc = ~crc32_iscsi(begin, static_cast<int>(length), ~crc);
+    bytes = bytes.subspan(length);
+  }
+  return crc;
 }
 
 uint32_t ChecksumOf(Pieces payload) {
