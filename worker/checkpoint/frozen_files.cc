@@ -21,14 +21,6 @@ constexpr size_t kNameLength = 16;
 constexpr char kChecksum[] = "crc32c";
 constexpr size_t kPieceBytes = 1 << 20;
 
-// In pieces, since wire::Crc32c takes less than 2 GiB.
-uint32_t Checksum(std::span<const std::byte> bytes, uint32_t crc) {
-  for (size_t at = 0; at < bytes.size(); at += kPieceBytes) {
-    crc = wire::Crc32c(bytes.subspan(at, std::min(kPieceBytes, bytes.size() - at)), crc);
-  }
-  return crc;
-}
-
 std::string ChecksumText(uint32_t crc) { return fmt::format("{:08x}", crc); }
 
 absl::Status CheckStillComplete(const std::string& path) {
@@ -82,7 +74,7 @@ absl::Status FrozenFile::Read(std::span<char> memory) const {
     const std::span<char> piece =
         memory.first(std::min<uint64_t>(memory.size(), contents_->tensor_bytes - done));
     if (auto status = file_.Read(contents_->tensors_at + done, piece); !status.ok()) return status;
-    crc = Checksum(std::as_bytes(piece), crc);
+    crc = wire::Crc32c(std::as_bytes(piece), crc);
     done += piece.size();
   }
   const auto& metadata = contents_->header.metadata;
@@ -134,7 +126,7 @@ absl::Status FrozenFiles::Store(const std::string& path, std::span<const std::by
   absl::Status status = RetryWhileUnavailable([&] { return CheckUndamaged(path); });
   if (status.ok() || (absl::IsUnavailable(status) && !IsReadDenied(status))) return status;
   const std::span<const std::byte> values = tensors.subspan(contents->tensors_at);
-  contents->header.metadata = {{kChecksum, ChecksumText(Checksum(values, 0))}};
+  contents->header.metadata = {{kChecksum, ChecksumText(wire::Crc32c(values, 0))}};
   std::error_code ignored;
   const uint64_t bytes = EncodeFileHeader(contents->header).size() + values.size();
   if (IsReadDenied(status) && fs::file_size(path, ignored) == bytes) return absl::OkStatus();
