@@ -33,8 +33,6 @@ struct RunRecord {
   int64_t written = 0;  // nanoseconds since 1970
   // Of the hashes of variables among the settings; empty for 0.4.0. nullopt: there are none.
   std::optional<std::string> key;
-
-  bool IsOfEarlierRelease() const { return key && key->empty(); }
 };
 
 using Hashes = std::map<std::string, std::string>;
@@ -202,18 +200,22 @@ std::optional<output::Message> EqualRunMessage(const std::vector<RunRecord>& rec
   for (const RunRecord& record : records) {
     if (!HaveSameCommandAndName(record.run, run) || !ChangedSettings(record, run).empty()) continue;
     return output::Info(fmt::format(
-        "this Slurm job has run the same command as {}; to have both resumed after a requeue, {}",
+        "this Slurm job has run the same command as {}; to tell them apart after a requeue, {}",
         record.uid, kAskForNames));
   }
   return std::nullopt;
 }
 
-output::Message ResumingMessage(const RunRecord& record, const SlurmRun& run) {
+output::Message ResumingMessage(const RunRecord& record, const SlurmRun& run, bool by_order) {
   const std::set<std::string> changed = ChangedSettings(record, run);
-  const std::string text = "Slurm has requeued this job; resuming " + record.uid;
-  if (changed.empty()) return output::Info(text);
-  return output::Warning(fmt::format("{}, which was started with other values of {}", text,
-                                     absl::StrJoin(changed, ", ")));
+  std::string text = "Slurm has requeued this job; resuming " + record.uid;
+  if (changed.empty() && !by_order) return output::Info(text);
+  if (!changed.empty())
+    text += ", which was started with other values of " + absl::StrJoin(changed, ", ");
+  if (by_order)
+    text += fmt::format("; equal runs resume in their order, so if the batch script skips some, {}",
+                        kAskForNames);
+  return output::Warning(text);
 }
 
 output::Message NoMatchMessage(const std::vector<RunRecord>& others) {
@@ -279,13 +281,16 @@ absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::strin
   }
   if (!records.ok()) return records.status();
   const auto [matching, others] = FindOpenRuns(*records, run);
-  if (matching.size() > 1 && !std::ranges::all_of(matching, &RunRecord::IsOfEarlierRelease)) {
+  const auto has_variables = [](const RunRecord& record) { return record.key.has_value(); };
+  if (matching.size() > 1 && !std::ranges::all_of(matching, has_variables)) {
     return EarlierRun{.message = SeveralMatchMessage(matching)};
   }
   for (const RunRecord& record : matching) {
     const absl::Status status =
         RecordSlurmRun(run, files::RunFolder(std::filesystem::path(checkpoints) / record.uid));
-    if (status.ok()) return EarlierRun{.uid = record.uid, .message = ResumingMessage(record, run)};
+    if (status.ok())
+      return EarlierRun{.uid = record.uid,
+                        .message = ResumingMessage(record, run, matching.size() > 1)};
     if (!absl::IsAlreadyExists(status)) return status;  // otherwise a parallel step was faster
   }
   return EarlierRun{.message = NoMatchMessage(others)};

@@ -45,12 +45,11 @@ struct EarlierRun {
 };
 
 // Finds the run in `checkpoints` that `run` repeats, and records `run` in its folder. That is the
-// only one of this job that has the same command and name, and has not been resumed since the last
+// first one of this job that has the same command and name, and has not been resumed since the last
 // restart. If such runs differed in a setting or a recorded variable, it must match too. If several
-// match, none is resumed.
+// match and their variables cannot be compared, none is resumed.
 //
-// 0.4.0 had no names. It recorded variables without a key, and equal runs that it began
-// are resumed in their order.
+// 0.4.0 had no names, and recorded variables without a key.
 //
 // Unavailable if the job was requeued, and a record cannot be read or written.
 absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::string& checkpoints);

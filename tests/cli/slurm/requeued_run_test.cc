@@ -107,7 +107,7 @@ TEST_F(RequeuedRunTest, NamesTellEqualCommandsApart) {
   EXPECT_EQ(Step("train.py", {.name = "seed 1"}), "a");
 }
 
-TEST_F(RequeuedRunTest, NoneOfSeveralEqualRunsIsResumed) {
+TEST_F(RequeuedRunTest, WithoutAKeyNoneOfSeveralEqualRunsIsResumed) {
   EXPECT_EQ(StepWithSeed("1"), "a");
   EXPECT_EQ(StepWithSeed("2"), "b");
   EXPECT_THAT(message_, ContainsRegex("the same command as a; .* --requeue-name"));
@@ -143,6 +143,17 @@ TEST_F(RequeuedRunTest, WithAKeyVariablesTellEqualCommandsApart) {
   StartJob(2);
   EXPECT_EQ(StepWithSeed("2"), "d");
   EXPECT_THAT(message_, ContainsRegex("^warning: .* several earlier runs match"));
+}
+
+TEST_F(RequeuedRunTest, RunsWithEqualVariablesResumeInTheirOrder) {
+  key_ = "secret";
+  for (const char* uid : {"a", "b"}) EXPECT_EQ(StepWithSeed("1"), uid);
+  for (const int restarts : {1, 2}) {
+    StartJob(restarts);
+    EXPECT_EQ(StepWithSeed("1"), "a");
+    EXPECT_THAT(message_, ContainsRegex("^warning: .* resuming a; .* order, .* --requeue-name$"));
+    for (const char* uid : {"b", "c"}) EXPECT_EQ(StepWithSeed("1"), uid);
+  }
 }
 
 TEST_F(RequeuedRunTest, ARunWithAnotherKeyIsNotTakenBecauseTheOthersDiffer) {
