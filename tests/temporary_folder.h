@@ -12,7 +12,11 @@ namespace grapevine {
 // A new folder, which is removed with the object.
 class TemporaryFolder {
  public:
-  TemporaryFolder() { GRAPEVINE_CHECK(mkdtemp(path_.data()) != nullptr); }
+  TemporaryFolder() : TemporaryFolder(std::filesystem::temp_directory_path()) {}
+  explicit TemporaryFolder(const std::filesystem::path& parent)
+      : path_(parent / "grapevine-XXXXXX") {
+    GRAPEVINE_CHECK(mkdtemp(path_.data()) != nullptr);
+  }
   ~TemporaryFolder() { std::filesystem::remove_all(path_); }
   TemporaryFolder(const TemporaryFolder&) = delete;
   TemporaryFolder& operator=(const TemporaryFolder&) = delete;
@@ -27,7 +31,7 @@ class TemporaryFolder {
   }
 
  private:
-  std::string path_ = std::filesystem::temp_directory_path() / "grapevine-XXXXXX";
+  std::string path_;
 };
 
 }  // namespace grapevine

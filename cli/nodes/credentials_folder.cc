@@ -1,7 +1,6 @@
 #include "cli/nodes/credentials_folder.h"
 
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -12,7 +11,6 @@
 #include <set>
 
 #include "base/secret.h"
-#include "base/volume_read.h"
 #include "fmt/format.h"
 
 namespace grapevine::nodes {
@@ -74,19 +72,6 @@ void CredentialsFolder::Withdraw(const PublishedHead& head) const {
       if (ReadCredentials(file) == head.credentials) std::filesystem::remove(file, ignored);
     }
   }
-}
-
-std::string CredentialsFolder::RequeueKey() const {
-  if (!Create().ok()) return "";
-  const std::string file = path() + "/requeue.key";
-  if (access(file.c_str(), F_OK) != 0) {
-    const std::string draft = file + "." + RandomText(8);
-    std::error_code ignored;  // unlike a rename, a link keeps the key of a step that was faster
-    if (WritePrivately(draft, RandomText(32)).ok())
-      std::filesystem::create_hard_link(draft, file, ignored);
-    std::filesystem::remove(draft, ignored);
-  }
-  return ReadWholeFile(file).value_or("");
 }
 
 std::vector<PublishedHead> CredentialsFolder::FindByKey(std::string_view key) const {

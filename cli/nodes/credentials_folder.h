@@ -39,9 +39,6 @@ class CredentialsFolder {
   // Removes the head's files under all keys.
   void Withdraw(const PublishedHead& head) const;
 
-  // A random text that is made at the first call and then stays. Empty if it cannot be stored.
-  std::string RequeueKey() const;
-
   // These return the latest credentials of each job, the newest first.
   std::vector<PublishedHead> FindByKey(std::string_view key) const;
   // `id`: a job's UID, or the id of a Slurm job in which its head runs or has run.

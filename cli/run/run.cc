@@ -104,7 +104,10 @@ std::optional<slurm::SlurmRun> OwnSlurmRun(const RunOptions& options, const file
       options.task, options.job, options.requeue_name,
       {{"spec", spec}, {"--events", options.events}, {"--report", options.report}});
   run.job_start = slurm::StartTimeOf(options.task);
-  if (run.name.empty()) run.key = nodes::CredentialsFolder::OfThisUser().RequeueKey();
+  if (run.name.empty()) {
+    const std::string home = nodes::CredentialsFolder::OfThisUser().Create().value_or("");
+    run.key = slurm::RequeueKey(home, checkpoints);
+  }
   return run;
 }
 

@@ -1,11 +1,14 @@
 #include "cli/slurm/requeued_run.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <cstdint>
 #include <cstring>
 #include <filesystem>
 #include <functional>
@@ -26,6 +29,7 @@ namespace {
 using nlohmann::json;
 
 constexpr char kAskForNames[] = "give each run its own --requeue-name";
+constexpr size_t kKeyLength = 32;
 
 struct RunRecord {
   SlurmRun run;
@@ -56,7 +60,7 @@ Hashes HashesOfVariables(const SlurmRun& run, const std::string& key) {
   return hashes;
 }
 
-// The field of a record that has the hashes with this key. Nodes may have separate home folders.
+// The field of a record that has the hashes with this key. A key may be deleted and made again.
 std::string FieldOfKey(const std::string& key) { return "environment-" + HashText(key, 8); }
 
 std::string HashOfSetting(const std::string& name, const std::string& value) {
@@ -65,6 +69,48 @@ std::string HashOfSetting(const std::string& name, const std::string& value) {
 
 std::string TextOf(const json& value) {
   return value.dump(-1, ' ', false, json::error_handler_t::replace);
+}
+
+// AlreadyExists if there is such a file, and Unavailable for other errors. It needs no hard link,
+// which mounted buckets lack, so others may see the file before it is complete.
+absl::Status CreatePrivateFile(const std::string& path, const std::string& text) {
+  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (fd >= 0) errno = ENOSPC;  // a short write sets none
+  bool written =
+      fd >= 0 && write(fd, text.data(), text.size()) == std::ssize(text) && fsync(fd) == 0;
+  if (fd >= 0) written = close(fd) == 0 && written;
+  if (written) return absl::OkStatus();
+  const int error = errno;
+  if (fd >= 0) unlink(path.c_str());
+  const std::string why = fmt::format("cannot write {}: {}", path, std::strerror(error));
+  return error == EEXIST ? absl::AlreadyExistsError(why) : absl::UnavailableError(why);
+}
+
+// Returns the file's key, which is `proposal` unless another step was faster. Empty after an error.
+std::string ReadOrCreateKey(const std::string& path, const std::string& proposal) {
+  const absl::Status created = CreatePrivateFile(path, proposal);
+  if (!absl::IsAlreadyExists(created)) return created.ok() ? proposal : "";
+  const auto read = [&]() -> absl::StatusOr<std::string> {
+    const std::string key = ReadWholeFile(path).value_or("");
+    if (key.size() != kKeyLength) return absl::UnavailableError("the key is being written");
+    return key;
+  };
+  return RetryWhileUnavailable(read).value_or("");
+}
+
+// Whether the nodes that see `checkpoints` are known to see `folder` too.
+bool IsSharedToo(const std::string& folder, const std::string& checkpoints) {
+  // NFS, Lustre, GPFS, BeeGFS and CephFS
+  constexpr uint32_t kNetworkTypes[] = {0x6969, 0x0bd00bd0, 0x47504653, 0x19830326, 0x00c36400};
+  struct statfs file_system {};
+  if (statfs(folder.c_str(), &file_system) == 0 &&
+      std::ranges::count(kNetworkTypes, static_cast<uint32_t>(file_system.f_type)) > 0) {
+    return true;
+  }
+  struct stat first {};
+  struct stat second {};
+  return stat(folder.c_str(), &first) == 0 && stat(checkpoints.c_str(), &second) == 0 &&
+         first.st_dev == second.st_dev;
 }
 
 std::string RecordFile(const std::string& folder, const std::string& job, int restarts) {
@@ -253,6 +299,18 @@ SlurmRun DescribeSlurmRun(const Task& task, const files::JobFileOptions& options
   return run;
 }
 
+std::string RequeueKey(const std::string& home, const std::string& checkpoints) {
+  std::error_code ignored;  // creating the run's folder reports it
+  std::filesystem::create_directories(checkpoints, ignored);
+  const std::string proposal = RandomText(kKeyLength);
+  const std::string own = home.empty() ? "" : ReadOrCreateKey(home + "/requeue.key", proposal);
+  const std::string file = fmt::format("{}/.requeue-{}.key", checkpoints, getuid());
+  if (!own.empty() && IsSharedToo(home, checkpoints) && access(file.c_str(), F_OK) != 0) return own;
+  // A copy of the own key: a home folder is local on the node that serves it to the others.
+  const std::string shared = ReadOrCreateKey(file, own.empty() ? proposal : own);
+  return shared.empty() ? own : shared;
+}
+
 absl::Status RecordSlurmRun(const SlurmRun& run, const files::RunFolder& folder) {
   const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
   json record = {{"written", now.count()},
@@ -261,17 +319,7 @@ absl::Status RecordSlurmRun(const SlurmRun& run, const files::RunFolder& folder)
                  {"name", run.name},
                  {"variables", run.settings}};
   if (!run.key.empty()) record[FieldOfKey(run.key)] = HashesOfVariables(run, run.key);
-  const std::string text = TextOf(record);
-  const std::string path = RecordFile(folder.path(), run.job, run.restarts);
-  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd >= 0) errno = ENOSPC;  // a short write sets none
-  bool written =
-      fd >= 0 && write(fd, text.data(), text.size()) == std::ssize(text) && fsync(fd) == 0;
-  if (fd >= 0) written = close(fd) == 0 && written;
-  if (written) return absl::OkStatus();
-  const int error = errno;
-  const std::string why = fmt::format("cannot write {}: {}", path, std::strerror(error));
-  return error == EEXIST ? absl::AlreadyExistsError(why) : absl::UnavailableError(why);
+  return CreatePrivateFile(RecordFile(folder.path(), run.job, run.restarts), TextOf(record));
 }
 
 absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::string& checkpoints) {

@@ -36,6 +36,12 @@ SlurmRun DescribeSlurmRun(const Task& task, const files::JobFileOptions& options
                           const std::string& name,
                           const std::map<std::string, std::string>& settings);
 
+// The secret for SlurmRun::key, which is made at the first call and then stays. It is kept in the
+// user's private folder `home` (empty: there is none), so that it is not shared with the results.
+// If other nodes may not see that folder, it is also kept in `checkpoints`, beside the folders of
+// the runs. Empty if it can be stored in neither.
+std::string RequeueKey(const std::string& home, const std::string& checkpoints);
+
 // AlreadyExists if the folder has a record of this restart, and Unavailable for other errors.
 absl::Status RecordSlurmRun(const SlurmRun& run, const files::RunFolder& folder);
 

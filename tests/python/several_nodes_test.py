@@ -176,6 +176,17 @@ class SlurmTest(NodesTest):
         again.prints(f"resuming {crashed.uid}, which was started with other values of SEED\n")
         self.assert_joins(again, self.start("join", "--run", "7"))
 
+    def test_a_requeued_sweep_resumes_on_nodes_without_a_home_folder(self):
+        def uid_of(seed, **variables):
+            run = self.start("run", "--workers", "1", "--", "sleep", "600", **self.JOB, HOME="/dev/null", SEED=seed,
+                             **variables)
+            uid = run.prints(r"--resume (\S+)")[1]
+            run.kill()
+            return uid
+
+        first, second = uid_of("1"), uid_of("2")
+        self.assertEqual([uid_of(seed, SLURM_RESTART_COUNT="1") for seed in ("2", "1")], [second, first])
+
     def test_a_requeued_run_is_found_by_its_name_and_records_no_environment(self):
         self.idle_head("--requeue-name", "1", **self.JOB).kill()
         second = self.idle_head("--requeue-name", "2", **self.JOB)

@@ -3,6 +3,9 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <future>
+#include <set>
+#include <vector>
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -255,6 +258,65 @@ TEST_F(RequeuedRunTest, ARecordThatCannotBeReadIsAnError) {
   std::filesystem::create_directory(checkpoints_ + "/a/slurm-lab-7-0.json");
   StartJob(2);
   EXPECT_TRUE(absl::IsUnavailable(ClaimEarlierRun(Describe("train.py"), checkpoints_).status()));
+}
+
+// The checkpoints are on another file system than the folders of `homes_`.
+class RequeueKeyTest : public testing::Test {
+ protected:
+  static std::string Home(const TemporaryFolder& parent, const std::string& name) {
+    std::string home = parent.path() + "/" + name;
+    std::filesystem::create_directory(home);
+    return home;
+  }
+
+  const TemporaryFolder homes_{"/dev/shm"};
+  const TemporaryFolder volume_;
+  const std::string checkpoints_ = volume_.path() + "/checkpoints";
+};
+
+TEST_F(RequeueKeyTest, ASharedHomeFolderKeepsItOutOfTheCheckpoints) {
+  const std::string key = RequeueKey(Home(volume_, "home"), checkpoints_);
+  EXPECT_EQ(key.size(), 32u);
+  EXPECT_EQ(RequeueKey(Home(volume_, "home"), checkpoints_), key);
+  EXPECT_TRUE(std::filesystem::is_empty(checkpoints_));
+}
+
+TEST_F(RequeueKeyTest, NodesWithTheirOwnHomeFolderOrWithoutOneHaveTheSameKey) {
+  const std::string key = RequeueKey(Home(homes_, "n1"), checkpoints_);
+  EXPECT_EQ(key.size(), 32u);
+  for (const std::string& home : {Home(homes_, "n2"), Home(volume_, "n3"), std::string()})
+    EXPECT_EQ(RequeueKey(home, checkpoints_), key) << home;
+  const std::filesystem::directory_entry file = *std::filesystem::directory_iterator(checkpoints_);
+  EXPECT_THAT(file.path().filename().string(), testing::MatchesRegex(R"(\.requeue-[0-9]+\.key)"));
+  EXPECT_EQ(file.status().permissions(),
+            std::filesystem::perms::owner_read | std::filesystem::perms::owner_write);
+}
+
+TEST_F(RequeueKeyTest, TheNodeThatServesTheHomeFolderHasTheKeyOfTheOthers) {
+  const std::string key = RequeueKey(Home(volume_, "mounted"), checkpoints_);
+  std::filesystem::copy(Home(volume_, "mounted"), Home(homes_, "local"));
+  EXPECT_EQ(RequeueKey(Home(homes_, "local"), checkpoints_), key);
+}
+
+TEST_F(RequeueKeyTest, StepsThatStartAtOnceHaveTheSameKey) {
+  std::vector<std::future<std::string>> steps(8);
+  for (size_t i = 0; i < steps.size(); ++i)
+    steps[i] = std::async(RequeueKey, Home(homes_, std::to_string(i / 2)), checkpoints_);
+  std::set<std::string> keys;
+  for (auto& step : steps) keys.insert(step.get());
+  EXPECT_THAT(keys, testing::ElementsAre(testing::SizeIs(32)));
+}
+
+TEST_F(RequeueKeyTest, AnIncompleteKeyIsNotUsed) {
+  volume_.Write("home/requeue.key", "abc");
+  const std::string key = RequeueKey(Home(volume_, "home"), checkpoints_);
+  EXPECT_EQ(key.size(), 32u);
+  EXPECT_EQ(RequeueKey("", checkpoints_), key);
+}
+
+TEST_F(RequeueKeyTest, ThereIsNoneIfNoFolderCanBeWritten) {
+  const std::string file = volume_.Write("file", "");
+  EXPECT_EQ(RequeueKey(file, file + "/checkpoints"), "");
 }
 
 }  // namespace
