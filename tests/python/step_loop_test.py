@@ -1,4 +1,4 @@
-# labels: slow each_change two_cores
+# labels: slow two_cores
 """Tests whole jobs of hand-written loops. steps_test.py and epochs_test.py have the exact steps of all other cases."""
 
 import difflib

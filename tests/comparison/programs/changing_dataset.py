@@ -1,4 +1,5 @@
 """A curriculum: the script changes its dataset between epochs, and the loader has processes."""
+# may warn: RareExchanges
 
 import torch
 

@@ -1,4 +1,5 @@
 """Lightning validates on its training loader, four times in each epoch."""
+# may warn: RareExchanges
 
 import pathlib
 

@@ -1,4 +1,5 @@
 """A shuffled stream of Hugging Face's datasets, whose shards have one class each."""
+# may warn: RareExchanges
 
 import datasets
 import torch
