@@ -180,7 +180,7 @@ class SlurmTest(NodesTest):
         def uid_of(seed, **variables):
             run = self.start("run", "--workers", "1", "--", "sleep", "600", **self.JOB, HOME="/dev/null", SEED=seed,
                              **variables)
-            uid = run.prints(r"--resume (\S+)")[1]
+            uid = run.prints(r"checkpoints/(\S+)/logs")[1]
             run.kill()
             return uid
 
