@@ -25,12 +25,20 @@ add_dependencies(programs_worker_test grapevine-worker)
 
 if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take longer than one waits for them
   grapevine_cluster_test(programs_cluster_test SOURCES cluster_fixture.cc cluster_life_test.cc cluster_test.cc operator_process.cc
-      pod_token.cc records.cc streamed_worker.cc takeover_test.cc unhealthy_worker_test.cc
+      pod_token.cc streamed_worker.cc unhealthy_worker_test.cc
     DEPS api api_grpc base_tls_link operator_kube cli_local operator_training_job simulation_imitated_worker fmt::fmt
       gRPC::grpc++)
   target_compile_definitions(programs_cluster_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
     GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
   add_dependencies(programs_cluster_test grapevine grapevine-worker)
+
+  # Not run for every change: how far its jobs train while the leader changes depends on the machine's speed.
+  grapevine_cluster_test(programs_takeover_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc records.cc
+      takeover_test.cc
+    DEPS api operator_kube cli_local operator_training_job absl::strings fmt::fmt)
+  target_compile_definitions(programs_takeover_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
+    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
+  add_dependencies(programs_takeover_test grapevine grapevine-worker)
 
   grapevine_cluster_test(programs_chart_test SOURCES chart_install_test.cc operator_process.cc pod_token.cc
     DEPS tests_chart operator_kube cli_local fmt::fmt)
