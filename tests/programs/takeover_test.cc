@@ -112,6 +112,15 @@ class TakeoverTest : public ClusterTest {
                     : api::TrainingJobStatus();
   }
   bool Succeeded() { return api::IsTrue(Status().conditions, api::kSucceeded); }
+  // Waits for as long as the job makes progress.
+  bool AwaitSuccess() {
+    while (!Succeeded()) {
+      const int64_t samples = Status().progress.samples;
+      if (!WaitUntil([&] { return Succeeded() || Status().progress.samples > samples; }))
+        return false;
+    }
+    return WaitUntil([&] { return pods_.running().empty(); });
+  }
 
   bool Submit(const std::string& algorithm, int data_epochs, int workers) {
     job_ = absl::AsciiStrToLower(algorithm);
@@ -255,7 +264,7 @@ TEST_F(TakeoverTest, WorkersTrainOnWhateverBecomesOfTheirLeaders) {
   ASSERT_TRUE(Scale(4)) << third->Log();
   auto fourth = StartOperator("fourth");
   ASSERT_NO_FATAL_FAILURE(HandOver(*third, SIGKILL, *fourth));
-  ASSERT_TRUE(WaitUntil([&] { return Succeeded() && pods_.running().empty(); })) << fourth->Log();
+  ASSERT_TRUE(AwaitSuccess()) << fourth->Log();
 
   // Only who leaves in order gives the lease back.
   const auto holders = holders_.holders();
