@@ -51,7 +51,7 @@ class Status:
     data_epoch: int
     """The epoch that this worker is in, from 0."""
     progress: float
-    """The fraction of the whole job that is done, from 0 to 1."""
+    """The fraction of the job that is done, from 0 to 1. Outside a job, `epochs` raises it only once an epoch."""
     exchanges: int
     """The number of exchanges that this worker has completed."""
     staleness: float
