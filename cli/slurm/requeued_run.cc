@@ -303,7 +303,7 @@ std::string RequeueKey(const std::string& home, const std::string& checkpoints) 
   std::error_code ignored;  // creating the run's folder reports it
   std::filesystem::create_directories(checkpoints, ignored);
   const std::string proposal = RandomText(kKeyLength);
-  const std::string own = home.empty() ? "" : ReadOrCreateKey(home + "/requeue.key", proposal);
+  std::string own = home.empty() ? "" : ReadOrCreateKey(home + "/requeue.key", proposal);
   const std::string file = fmt::format("{}/.requeue-{}.key", checkpoints, getuid());
   if (!own.empty() && IsSharedToo(home, checkpoints) && access(file.c_str(), F_OK) != 0) return own;
   // A copy of the own key: a home folder is local on the node that serves it to the others.
