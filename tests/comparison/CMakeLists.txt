@@ -1,5 +1,4 @@
 # Two tests for each program: see README.md. Those with the label comparison_quick run for every change.
-# Those with three workers may warn of RareExchanges, which depends on the machine's load.
 set(quick_with_three changing_dataset lightning_same_loader shuffled_stream)
 # The quick ones must fit into 10 minutes on two cores.
 set(never_quick adafactor lightning_binary_network lightning_inner_optimizer lightning_iterable lightning_nan_validation

@@ -126,6 +126,8 @@ def compare_weights(alone, job):
 
 def check_job(program, job, required):
     unexpected = job.warnings() - {*program["warns"], *program["may warn"]}
+    if os.environ.get("COMPARISON_UNDER_LOAD"):
+        unexpected.discard("RareExchanges")
     require(not unexpected, f"unexpected warnings: {sorted(unexpected)}")
     missing = set(required) - {each["reason"] for each in job.report.get("warnings", [])}
     require(not missing, f"the report lacks the warnings {sorted(missing)}")

@@ -1,5 +1,4 @@
 """A curriculum: the script changes its dataset between epochs, and the loader has processes."""
-# may warn: RareExchanges
 
 import torch
 

@@ -1,5 +1,4 @@
 """Lightning validates on its training loader, four times in each epoch."""
-# may warn: RareExchanges
 
 import pathlib
 

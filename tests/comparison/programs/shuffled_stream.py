@@ -1,5 +1,4 @@
 """A shuffled stream of Hugging Face's datasets, whose shards have one class each."""
-# may warn: RareExchanges
 
 import datasets
 import torch
