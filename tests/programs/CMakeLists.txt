@@ -28,37 +28,28 @@ if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take lo
       pod_token.cc streamed_worker.cc unhealthy_worker_test.cc
     DEPS api api_grpc base_tls_link operator_kube cli_local operator_training_job simulation_imitated_worker fmt::fmt
       gRPC::grpc++)
-  target_compile_definitions(programs_cluster_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
-    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
-  add_dependencies(programs_cluster_test grapevine grapevine-worker)
 
   # Not run for every change: how far its jobs train while the leader changes depends on the machine's speed.
   grapevine_cluster_test(programs_takeover_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc records.cc
       takeover_test.cc
     DEPS api operator_kube cli_local operator_training_job absl::strings fmt::fmt)
-  target_compile_definitions(programs_takeover_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
-    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
-  add_dependencies(programs_takeover_test grapevine grapevine-worker)
 
   grapevine_cluster_test(programs_chart_test SOURCES chart_install_test.cc operator_process.cc pod_token.cc
     DEPS tests_chart operator_kube cli_local fmt::fmt)
-  target_compile_definitions(programs_chart_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
-    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
-  add_dependencies(programs_chart_test grapevine grapevine-worker)
 
   grapevine_cluster_test(programs_security_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc security_test.cc
     DEPS api api_grpc base_tls base_tls_link operator_kube cli_local
       worker_transport_grpc absl::strings fmt::fmt gRPC::grpc++)
-  target_compile_definitions(programs_security_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
-    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
-  add_dependencies(programs_security_test grapevine grapevine-worker)
 
   # Alone: a scheduler would give nodes to the pods of others too.
   grapevine_cluster_test(programs_room_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc room_test.cc
     DEPS api operator_kube cli_local fmt::fmt)
-  target_compile_definitions(programs_room_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
-    GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
-  add_dependencies(programs_room_test grapevine grapevine-worker)
+
+  foreach(name cluster takeover chart security room)
+    target_compile_definitions(programs_${name}_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"
+      GRAPEVINE_WORKER_BINARY="$<TARGET_FILE:grapevine-worker>")
+    add_dependencies(programs_${name}_test grapevine grapevine-worker)
+  endforeach()
 
   grapevine_cluster_test(programs_api_faults_test SOURCES api_faults_test.cc job_life.cc records.cc streamed_worker.cc
     DEPS tests_api_proxy simulation_imitated_worker operator_assembly api_grpc operator_kube fmt::fmt gRPC::grpc++)

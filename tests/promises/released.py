@@ -68,7 +68,7 @@ def use_todays_programs(rules):
     text = re.sub(r"\$<TARGET_FILE:(grapevine|grapevine-worker)>", lambda found: str(PROGRAMS / found[1]),
                   rules.read_text().replace("${PROJECT_VERSION}", VERSION))
     text = re.sub(r" grapevine(-worker)?(?=[ )])", "", text)
-    rules.write_text(re.sub(r"add_dependencies\(\w+\)", "", text))
+    rules.write_text(re.sub(r"add_dependencies\(\S+\)", "", text))
 
 
 def build(tree, targets):
