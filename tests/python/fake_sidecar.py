@@ -60,6 +60,7 @@ class FakeSidecar:
         self._activity = None
         self.starts_on_request = False  # a batch that it has drawn starts only when the script asks for that
         self._unstarted = 0
+        self.on_wait = lambda: None  # called before a message is played
 
     def place(self):
         return self._activity[1] % 256
@@ -106,6 +107,7 @@ class FakeSidecar:
             return self._answers.popleft()
         if seconds is not None:
             return None
+        self.on_wait()
         message = self.unplayed.popleft()
         if message["kind"] != "next":
             return message

@@ -65,6 +65,27 @@ class Test(SidecarTest):
         _, saved = rates(batches(0, 1, 4), end(7)[:1])
         self.assertEqual(rates(batches(7, 9, 10), end(20)[:1], donated=saved)[0], [8, 9, 5])
 
+    def test_a_worker_that_waits_for_its_first_batch_passes_on_the_step_that_is_to_be_undone(self):
+        def run(*messages, donated=None):
+            """The rate in each epoch, and the states from the first wait for a batch and from the end."""
+            optimizer, rates, states = torch.optim.SGD(self.model.parameters(), lr=8), {}, []
+            decay = lr_scheduler.StepLR(optimizer, 1, 0.5)
+            with self.job(*messages) as sidecar:
+                sidecar.donated, loader = donated, grapevine.loader(range(10))
+                sidecar.on_wait = lambda: states.append(donate())
+                grapevine.join(self.model, optimizer, decay)
+                for epoch in grapevine.epochs(3):
+                    for _ in loader:
+                        rates[epoch] = optimizer.param_groups[0]["lr"]
+                        optimizer.step()
+                    decay.step()
+                return rates, states[0], donate()
+
+        _, _, state = run(batches(0, 12), end(14)[:1])  # stopped in the second epoch
+        for worker in ("resumed", "its first copy", "a copy of that"):
+            rates, state, _ = run(batches(14, 20), end(30)[:1], donated=state)
+            self.assertEqual(rates, {1: 4, 2: 2}, worker)
+
     def test_a_call_in_a_repeated_epoch_does_not_change_what_is_undone(self):
         optimizer = torch.optim.SGD(self.model.parameters(), lr=10)
         schedules = EpochSchedules([decay := lr_scheduler.StepLR(optimizer, 1, 0.5)], 0)

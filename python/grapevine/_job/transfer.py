@@ -126,7 +126,8 @@ class StateTransfer:
         replica, batches, outer = self._replica, self._batches, self._replica.sync.outer
         objects = {"optimizers": [each.state_dict() for each in replica.optimizers],
                    "carry": [each.state_dict() for each in self.carry], "data_epoch": batches.epoch,
-                   "before": self.epochs.schedulers, "set_rate": self.epochs.set_rate,
+                   "before": self.epochs.schedulers or self.epochs.loaded_schedulers,  # before its first epoch
+                   "set_rate": self.epochs.set_rate,
                    "outer": outer.state_dict() if outer is not None else None,
                    "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
                    "optimizer_weights": replica.optimizer_weights.state_dict(with_weights),
