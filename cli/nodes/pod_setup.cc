@@ -64,8 +64,10 @@ void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& co
   // Not GRAPEVINE_WORKER: a package of another release must start its own program.
   SetDefault("GRAPEVINE_NODE_WORKER", setup.worker, command);
   local::NameAssignedGpus(setup.gpus, setup.groups, pod, command);
-  if (local::SharesGpus(setup.gpus, setup.groups, setup.workers, pod))
+  if (slurm::TasksShareGpus(setup.task) ||
+      local::SharesGpus(setup.gpus, setup.groups, setup.workers, pod)) {
     SetDefault("GRAPEVINE_SMALL_STAGING", "1", command);
+  }
   const size_t threads = OwnProcessors(setup) / std::max(1, setup.workers) / RanksOf(setup, pod);
   SetDefault("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
   SetDefault("PYTHONUNBUFFERED", "1", command);  // so that what it prints is in its log at once

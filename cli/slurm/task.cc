@@ -30,15 +30,17 @@ int TasksOnNode(const std::string& counts, int node) {
   return 1;
 }
 
+bool Binds(const Task& task, const char* kind) {
+  return task.gpu_binding.find(kind) != std::string::npos;
+}
+
 // The number of GPUs decides where it can: with cgroups, every task numbers its own GPUs from 0,
 // and the binding "closest" may leave all GPUs to every task.
 bool SeesAllGpusOfNode(const Task& task, int visible) {
-  const auto binds = [&](const char* kind) {
-    return task.gpu_binding.find(kind) != std::string::npos;
-  };
-  if (binds("per_task:") || binds("single:") || binds("map_gpu:") || binds("mask_gpu:"))
-    return false;
-  return task.node_gpus > 0 ? visible >= task.node_gpus : !binds("closest");
+  for (const char* kind : {"per_task:", "single:", "map_gpu:", "mask_gpu:"}) {
+    if (Binds(task, kind)) return false;
+  }
+  return task.node_gpus > 0 ? visible >= task.node_gpus : !Binds(task, "closest");
 }
 
 // True for a command that was typed into the shell of `srun --pty`. That shell gives it a process
@@ -112,6 +114,10 @@ local::VisibleGpus GpusOfTask(const Task& task, local::VisibleGpus visible) {
   visible.ids = std::vector(visible.ids.begin() + first, visible.ids.begin() + end);
   visible.divided_among = tasks;
   return visible;
+}
+
+bool TasksShareGpus(const Task& task) {
+  return task.node_gpus > 0 && task.local_tasks > task.node_gpus && !Binds(task, "per_task:");
 }
 
 size_t ProcessorsOfTask(const Task& task, size_t allowed) {

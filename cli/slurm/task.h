@@ -41,6 +41,9 @@ Task OwnTask();
 // by local rank; if there are more tasks than GPUs, each gets one.
 local::VisibleGpus GpusOfTask(const Task& task, local::VisibleGpus visible);
 
+// Whether the node is known to have fewer GPUs than tasks.
+bool TasksShareGpus(const Task& task);
+
 // The task's part of the processors that it may run on; at least 1.
 size_t ProcessorsOfTask(const Task& task, size_t allowed);
 
