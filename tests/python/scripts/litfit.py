@@ -1,8 +1,8 @@
 """A user's script with Lightning.
 
 The argument is JSON: options of the Trainer, and three of this script. `lost`: after so many validations of the job,
-the process that makes the next one gets `signal`. `callback`: it compiles its model and passes a GossipCallback;
-otherwise it knows nothing of Grapevine.
+and once all workers train, the process that makes the next one gets `signal`. `callback`: it compiles its model and
+passes a GossipCallback; otherwise it knows nothing of Grapevine.
 """
 
 import json
@@ -22,6 +22,7 @@ lost, number, callback = (options.pop(name, None) for name in ("lost", "signal",
 if options.get("strategy") == "fsdp2":
     options["strategy"] = lightning.pytorch.strategies.ModelParallelStrategy(2, 1, save_distributed_checkpoint=False)
 VALIDATED, LOST = pathlib.Path("validated"), pathlib.Path("lost")
+MEMBERS = int(os.environ.get("MEMBERS", "1"))
 torch.manual_seed(1)
 x = torch.randn(600, 8)
 y = (x.sum(1) > 0).long()
@@ -40,7 +41,7 @@ class Module(lightning.LightningModule):
         return torch.nn.functional.cross_entropy(self.network(batch[0]), batch[1])
 
     def training_step(self, batch, batch_idx):
-        others.wait_for(int(os.environ.get("MEMBERS", "1")))
+        others.wait_for(MEMBERS)
         if lost is not None:
             time.sleep(0.02)  # with faster steps, a worker reports many at once
             last = VALIDATED.read_text().split()[-2:] if VALIDATED.exists() else []
@@ -61,7 +62,8 @@ class Module(lightning.LightningModule):
         if self.trainer.state.fn != "fit" or self.trainer.sanity_checking or self.global_rank > 0:
             return
         VALIDATED.touch()
-        if len(VALIDATED.read_text().splitlines()) == lost and not LOST.exists():
+        due = lost is not None and len(VALIDATED.read_text().splitlines()) >= lost
+        if due and others.have_trained(MEMBERS) and not LOST.exists():
             LOST.touch()
             os.kill(os.getpid(), number)
         with VALIDATED.open("a") as file:

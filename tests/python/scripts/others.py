@@ -7,12 +7,16 @@ import time
 TRAINED = pathlib.Path(os.environ["TRAINED"])
 
 
+def have_trained(members):
+    return len(list(TRAINED.iterdir())) >= members
+
+
 def wait_for(members):
     """To be called in each step: steps are slow until so many members train. They do go on, or nobody could join."""
     if os.environ.get("LOCAL_RANK", "0") != "0":
         return
     (TRAINED / str(os.getpid())).touch()
-    if len(list(TRAINED.iterdir())) < members:
+    if not have_trained(members):
         time.sleep(0.1)
 
 
