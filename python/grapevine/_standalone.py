@@ -112,10 +112,11 @@ class Standalone:
                 force(self._training_set, "__class__", subclass(kind, __iter__=lambda own: self._limit(kind, own)))
             for epoch in range(start, count):
                 if self._is_over():
-                    return
+                    break
                 self._epoch = epoch
                 self._begin_round(epoch / count)
                 yield epoch
+            self._progress = 1.0
 
     def _begin_round(self, progress: float) -> None:
         """Of the script's loop."""
@@ -168,7 +169,7 @@ class Standalone:
             for self._step in range(start, count):
                 self._begin_round(self._step / count)
                 yield self._step
-            self._step = count
+            self._step, self._progress = count, 1.0
         finally:
             self._in_steps = False
 

@@ -213,6 +213,12 @@ class StepTest(LoopTest):
                                  (steps, [each for each in steps if each % 4 == 0], last))
                 self.assertEqual((type(self.loader), len(list(self.loader))), (torch.utils.data.DataLoader, 10))
 
+    def test_outside_a_job_the_progress_is_1_after_a_whole_loop(self):
+        for options in ({}, {"max_steps": 13}):
+            with self.subTest(options), self.alone():
+                self.train(**options)
+                self.assertEqual(grapevine.status().progress, 1)
+
     def test_outside_a_job_batches_that_max_steps_cannot_end_cause_a_warning(self):
         with self.alone(), self.assertWarnsRegex(UserWarning, "add `if grapevine.status"):
             shared = grapevine.share([1, 2, 3])

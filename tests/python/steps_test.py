@@ -45,6 +45,7 @@ class Test(SidecarTest):
             with self.subTest(count=count, start=start), self.alone():
                 steps = list(range(start, count))
                 self.assertEqual(self.train(5, count=count, start=start), (steps, [n for n in steps if n % 5 == 0]))
+                self.assertEqual(grapevine.status().progress, 1)
 
     def test_the_chief_gets_each_multiple_that_the_job_passes(self):
         with self.job(batches(0, 7, 12, 13, 23, 38), end(40)):
