@@ -2,7 +2,6 @@
 
 import contextlib
 import math
-import os
 from unittest import mock
 
 import torch
@@ -19,7 +18,6 @@ class ExchangingSidecar(fake_sidecar.FakeSidecar):
 
     change = 0.0
     replacement = None  # the weights that the script gets next, in place of a change
-    donor = None  # the state that comes with the first weights
     members, lr_scale = 1, "none"
 
     @property
@@ -31,8 +29,6 @@ class ExchangingSidecar(fake_sidecar.FakeSidecar):
         super().send(message, files)
         if message["kind"] in ("model", "weights", "finalized"):
             self.sent = self.weights.clone()
-        if message["kind"] == "model" and self.donor is not None:
-            self._answers[-1]["file"] = os.dup(self.donor.file)
         if message["kind"] in ("model", "weights") and self.replacement is not None:
             self.weights.copy_(self.replacement)
             self.replacement = None

@@ -11,11 +11,13 @@ import tempfile
 import unittest
 from unittest import mock
 
+import torch
 from torch.optim.optimizer import _global_optimizer_post_hooks
 
 from grapevine import _job
 from grapevine._compat import undo_patches
 from grapevine._sidecar.protocol import MOST_DRAWS, Memory
+from grapevine._weights.state import read_state
 
 STOPPED = {"kind": "stopped", "how": "over", "reason": "the job needs no new members"}
 _PLAN = {"members": 3, "plan": {"every": 10**6, "fetches": 0, "wait": 0, "lr_scale": "none"}}
@@ -41,6 +43,24 @@ def donate():
     return _job.current().transfer.save(with_weights=False)
 
 
+def _leaves(tree, path=""):
+    if isinstance(tree, (dict, list, tuple)):
+        for key, value in tree.items() if isinstance(tree, dict) else enumerate(tree):
+            yield from _leaves(value, f"{path}/{key}")
+    else:
+        yield path, tree.tolist() if torch.is_tensor(tree) else tree
+
+
+def _check_passes_on(state):
+    """A worker may be a donor before its first batch. It must then send the objects of the `state` that it has got."""
+    got, sent = (read_state(each.map)[0] for each in (state, donate()))
+    if any(got[name] != sent[name] for name in ("pace", "parameter_names", "parameter_types")):
+        return  # it has converted them
+    for objects in (got, sent):
+        del objects["rates"], objects["extras"]["settings"]  # these describe the sender's script
+    unittest.TestCase().assertDictEqual(dict(_leaves(got)), dict(_leaves(sent)))
+
+
 class FakeSidecar:
     """Plays its next message whenever the script waits for the job. Nobody else changes the weights."""
 
@@ -56,6 +76,7 @@ class FakeSidecar:
         self._job = {"done": 0, "over": False, "is_chief": False}
         self._member, self._buffer = member, None
         self.donated = self.checkpoint = None  # a state from `donate`, with which the worker starts
+        self._first_state = None  # the same, until the worker waits for its first batch
         self.left = None  # its message, if it has left the job
         self._activity = None
         self.starts_on_request = False  # a batch that it has drawn starts only when the script asks for that
@@ -76,6 +97,7 @@ class FakeSidecar:
             memory = Memory.make(4096)
             self._activity = memoryview(memory.map).cast("I")
             self._answers.append({"kind": "activity", "file": memory.file})
+            self._first_state = self.donated or self.checkpoint
             if self.checkpoint is not None:
                 self._answers.append({"kind": "load", "file": os.dup(self.checkpoint.file)})
         if kind in ("model", "weights"):
@@ -108,6 +130,9 @@ class FakeSidecar:
         if seconds is not None:
             return None
         self.on_wait()
+        if self._first_state is not None:
+            state, self._first_state = self._first_state, None
+            _check_passes_on(state)
         message = self.unplayed.popleft()
         if message["kind"] != "next":
             return message

@@ -33,15 +33,27 @@ class Test(ExchangeTest):
         return before, self.weight[0].item()
 
     def of_new_worker(self, value):
-        with self.exchanging(1, change=0.0, members=2) as sidecar:
+        with self.exchanging(1000, change=0.0, members=2) as sidecar:
             sidecar.donated = self.state
             self.join(value)
-            return [self.weight[0].item() for _ in grapevine.steps(1)][0]
+            return next(self.weight[0].item() for _ in grapevine.steps(1000))
 
     def test_a_worker_that_has_waited_or_joined_is_within_the_limit(self):
         for side in (1, -1):
             self.assertEqual(self.around_wait(lambda weight, _: weight.clamp_(-9.5, 9.5), side), 2 * (side * 9.5,))
             self.assertEqual([self.of_new_worker(side * each) for each in (11.0, 3.0)], [side * 9.5, side * 3])
+
+    def test_a_new_worker_passes_on_the_limit_only_until_its_own_script_has_had_a_step(self):
+        for steps, expected in ((0, 9.5), (1, 11)):
+            self.around_wait(lambda weight, _: weight.clamp_(max=9.5))
+            with self.exchanging(1000, members=2, donated=self.state):
+                optimizer = self.join(0.0)
+                for number in grapevine.steps(1000):
+                    if number == steps:
+                        break
+                    optimizer.step()  # this script has no clamp
+                self.state = donate()
+            self.assertEqual(self.of_new_worker(11.0), expected)
 
     def test_the_limit_has_the_precision_of_the_weights(self):
         for dtype in (torch.bfloat16, torch.float64):

@@ -251,7 +251,7 @@ class MasterWeightsTest(ExchangeTest):
         def test(make):
             weights, (_, state) = torch.linspace(0.1, 0.2, 32), self.donor(make)
             optimizer = make(model := network(BF16, seed=1))
-            self.train(model, optimizer, 1, lambda *_: None, donor=state, replacement=weights)
+            self.train(model, optimizer, 1, lambda *_: None, donated=state, replacement=weights)
             self.assertTrue(torch.equal(masters(optimizer), weights))
 
         self.each_kind(test)
@@ -271,7 +271,7 @@ class MasterWeightsTest(ExchangeTest):
     def test_state_keeps_its_own_types_and_otherwise_follows_the_parameters(self):
         def joined(make, donor_type, own_type):
             optimizer = make(model := network(own_type))
-            self.train(model, optimizer, 1, donor=self.donor(make, donor_type)[1])
+            self.train(model, optimizer, 1, donated=self.donor(make, donor_type)[1])
             return optimizer.state[next(model.parameters())]
 
         state = joined(KINDS["in the state"], BF16, BF16)

@@ -100,7 +100,7 @@ class ScheduleFreeTest(ExchangeTest):
             self.addCleanup(state.close)
             optimizer = kind((model := network(seed=1)).parameters())
             set_mode(optimizer, mode)
-            with self.exchanging(1, **{} if whole else {"donor": state, "replacement": first.sent}):
+            with self.exchanging(1, **{} if whole else {"donated": state, "replacement": first.sent}):
                 grapevine.join(model, optimizer)
                 for _ in grapevine.steps(1):
                     if whole:

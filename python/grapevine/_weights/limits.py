@@ -35,7 +35,7 @@ class Limits:
         self._seen: _Limits = {}  # at the last look that found a clamp
         self._known: _Limits = {}
         self._extremes: dict[_Key, torch.Tensor] = {}  # at the end of the last iteration
-        self._loaded: _Limits = {}  # of a donor or a checkpoint
+        self._loaded: _Limits = {}  # of a donor or a checkpoint, until the end of the next iteration
 
     def begin(self, trained: list[Slot]) -> None:
         """They have the job's weights."""
@@ -61,6 +61,7 @@ class Limits:
 
     def end_iteration(self) -> None:
         """A state may be written within the next step, before its clamp. It does not wait for a GPU."""
+        self._loaded = {}
         if self._known:
             self._extremes = {key: self._measure(key) for key in self._known}
 
@@ -83,8 +84,9 @@ class Limits:
             part.clamp_(min=limit) if side == _LOWER else part.clamp_(max=limit)
 
     def state_dict(self) -> dict[str, Any]:
-        """Only limits that the script has kept until now."""
-        return {"known": [[*key, self._known[key]] for key, each in self._extremes.items() if self._holds(key, each)]}
+        """Only limits that the script has kept until now, here or in the worker whose state was just loaded."""
+        kept = {key: self._known[key] for key, each in self._extremes.items() if self._holds(key, each)}
+        return {"known": [[*key, limit] for key, limit in (kept | self._loaded).items()]}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         self._loaded = {(name, side): limit for name, side, limit in state["known"]}
