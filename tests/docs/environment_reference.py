@@ -28,7 +28,8 @@ VARIABLES = {
                           "[CPU limit](scaling.md#threads-per-worker), or else 1."),
     "GRAPEVINE_WORKER": (SetBy.USER, "Path of the `grapevine-worker` program that a script starts as its sidecar. "
                          "It must be of the Python package's release. Default: the one in the package's wheel, else "
-                         "the one beside `grapevine run`, else the one on `PATH`."),
+                         "the one beside `grapevine run`, else the one on `PATH`. If it is unset under `grapevine run` "
+                         "or `grapevine join`, `import grapevine` sets it to that default."),
     "GRAPEVINE_PROFILE": (SetBy.USER, "File to which the worker writes a trace for ui.perfetto.dev. "
                           "`grapevine run --profile` sets it for each worker."),
     "GRAPEVINE_LISTEN": (SetBy.USER, "`HOST:PORT` at which the worker listens for other workers. Default in a pod: "

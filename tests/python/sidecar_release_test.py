@@ -4,13 +4,14 @@ import os
 import pathlib
 import socket
 import subprocess
+import sys
 import tempfile
 import unittest
 from unittest import mock
 
 import grapevine
 from grapevine._compat import undo_patches
-from grapevine._sidecar import process, protocol
+from grapevine._sidecar import process, program, protocol
 
 WORKER = os.environ["GRAPEVINE_WORKER"]
 
@@ -52,13 +53,22 @@ class SidecarReleaseTest(unittest.TestCase):
             self.assertRaisesRegex(grapevine.Error, error, sidecar.read, None)
 
     def test_the_users_program_comes_first_then_the_packages_then_the_nodes(self):
-        with (mock.patch.object(process, "_OWN_PROGRAM", self.program),
+        with (mock.patch.object(program, "_OWN_PROGRAM", str(self.program)),
               mock.patch.dict(os.environ, GRAPEVINE_WORKER="", GRAPEVINE_NODE_WORKER="node")):
             self.assertEqual(process._program(), "node")
             self.program.touch()
             self.assertEqual(process._program(), str(self.program))
             os.environ["GRAPEVINE_WORKER"] = "user"
             self.assertEqual(process._program(), "user")
+
+    def test_a_script_under_run_finds_its_program_in_the_variable(self):
+        script = "import os, grapevine; print(os.environ.get('GRAPEVINE_WORKER'))"
+        others = {name: value for name, value in os.environ.items() if name != "GRAPEVINE_WORKER"}
+        for variables, expected in [({"GRAPEVINE_NODE_WORKER": "node"}, "node"),
+                                    ({"GRAPEVINE_NODE_WORKER": "node", "GRAPEVINE_WORKER": "user"}, "user"),
+                                    ({}, "None")]:
+            found = subprocess.check_output([sys.executable, "-c", script], env=others | variables, text=True)
+            self.assertEqual(found.strip(), expected)
 
 
 if __name__ == "__main__":
