@@ -2,12 +2,18 @@
 // where the coordinator is; everything else comes with the coordinator's answer, so one command
 // line serves every job.
 
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstring>
 #include <string>
 
 #include "CLI/CLI.hpp"
 #include "base/log.h"
 #include "base/open_files.h"
 #include "base/resource_limits.h"
+#include "worker/assembly/package_program.h"
 #include "worker/assembly/work.h"
 
 int main(int argc, char** argv) {
@@ -33,8 +39,19 @@ int main(int argc, char** argv) {
   app.add_option("--package-release", options.package_release,
                  "Release of that Python package, which must be the same as this program's");
   CLI11_PARSE(app, argc, argv);
+  if (format == "json") options.log_format = LogFormat::kJson;
+  if (options.script_socket >= 0 && options.package_release.empty()) {
+    // A package of 0.4 or earlier needs its own program. Without that, Work reports the mismatch.
+    signal(SIGCHLD, SIG_DFL);
+    const std::string program = worker::FindPackageProgram(options.script_socket);
+    if (!program.empty()) {
+      StartLog({.format = options.log_format}).IgnoreError();
+      LogInfo("the Python package is of an earlier release, so its sidecar is {}", program);
+      execv(program.c_str(), argv);
+      LogError("cannot start {}: {}", program, std::strerror(errno));
+    }
+  }
   options.release = GRAPEVINE_VERSION;
   RaiseOpenFilesLimit();
-  if (format == "json") options.log_format = LogFormat::kJson;
   return worker::Work(options, signals);
 }

@@ -20,10 +20,12 @@ bool Unset(const std::string& name, Command& command) {
                        [&](const std::string& each) { return each.starts_with(name + "="); }) > 0;
 }
 
-void SetDefault(const std::string& name, const std::string& value, Command& command) {
+// False if it was already set.
+bool SetDefault(const std::string& name, const std::string& value, Command& command) {
   const bool set = std::ranges::any_of(
       command.environment, [&](const std::string& each) { return each.starts_with(name + "="); });
   if (!set) command.environment.push_back(name + "=" + value);
+  return !set;
 }
 
 size_t OwnProcessors(const PodSetup& setup) {
@@ -61,8 +63,11 @@ std::string LackOfGpus(int count, const PodSetup& setup) {
 }
 
 void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& command) {
-  // Not GRAPEVINE_WORKER: a package of another release must start its own program.
-  SetDefault("GRAPEVINE_NODE_WORKER", setup.worker, command);
+  // The second variable tells the package that the first is not the user's choice.
+  if (SetDefault("GRAPEVINE_WORKER", setup.worker, command)) {
+    Unset("GRAPEVINE_NODE_WORKER", command);
+    SetDefault("GRAPEVINE_NODE_WORKER", setup.worker, command);
+  }
   local::NameAssignedGpus(setup.gpus, setup.groups, pod, command);
   if (slurm::TasksShareGpus(setup.task) ||
       local::SharesGpus(setup.gpus, setup.groups, setup.workers, pod)) {

@@ -15,7 +15,6 @@ from __future__ import annotations
 import sys
 
 from ._job import current as _here
-from ._sidecar.program import export_program as _export_program
 
 TYPE_CHECKING = False  # as in typing, whose import takes longer than everything else here
 if TYPE_CHECKING:
@@ -36,8 +35,6 @@ _not_shown: set[str] = set()  # names that log() has warned of
 
 # Objects that version 0.3 has pickled name these modules.
 sys.modules.update({f"{__name__}.{old}": sys.modules[__name__] for old in ("_errors", "_nesterov", "_status")})
-
-_export_program()
 
 
 def __getattr__(name: str) -> Any:

@@ -9,7 +9,6 @@ import sys
 from typing import Any, NoReturn
 
 from . import _job
-from ._sidecar.program import undo_export
 
 _USAGE = """usage: python -m grapevine SCRIPT [ARGUMENT...]
        python -m grapevine -m MODULE [ARGUMENT...]
@@ -45,7 +44,6 @@ def _program_of(name: str) -> str | None:
 def _run_command(program: str, arguments: list[str]) -> NoReturn:
     for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(ignored_by_python, signal.SIG_DFL)
-    undo_export()
     try:
         if not _job.can_join():
             os.execv(program, arguments)

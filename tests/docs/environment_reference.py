@@ -28,8 +28,8 @@ VARIABLES = {
                           "[CPU limit](scaling.md#threads-per-worker), or else 1."),
     "GRAPEVINE_WORKER": (SetBy.USER, "Path of the `grapevine-worker` program that a script starts as its sidecar. "
                          "It must be of the Python package's release. Default: the one in the package's wheel, else "
-                         "the one beside `grapevine run`, else the one on `PATH`. If it is unset under `grapevine run` "
-                         "or `grapevine join`, `import grapevine` sets it to that default."),
+                         "the one beside `grapevine run`, else the one on `PATH`. If it is unset, `grapevine run` and "
+                         "`grapevine join` set it to the one beside them; a script still prefers its wheel's."),
     "GRAPEVINE_PROFILE": (SetBy.USER, "File to which the worker writes a trace for ui.perfetto.dev. "
                           "`grapevine run --profile` sets it for each worker."),
     "GRAPEVINE_LISTEN": (SetBy.USER, "`HOST:PORT` at which the worker listens for other workers. Default in a pod: "
@@ -65,8 +65,8 @@ VARIABLES = {
                                 "it sees others."),
     "GRAPEVINE_STOP_FILE": (SetBy.GRAPEVINE, "Path of a file that is not empty while `grapevine run` stops the job "
                             "after a SIGTERM. Workers then ignore that signal, to write the final checkpoint."),
-    "GRAPEVINE_NODE_WORKER": (SetBy.GRAPEVINE, "Path of the `grapevine-worker` beside `grapevine run` or "
-                              "`grapevine join`, for a Python package that has none of its own."),
+    "GRAPEVINE_NODE_WORKER": (SetBy.GRAPEVINE, "The value that `grapevine run` or `grapevine join` has given "
+                              "`GRAPEVINE_WORKER`. While both are equal, a script prefers the program in its wheel."),
     "GRAPEVINE_MACHINE": (SetBy.GRAPEVINE, "Name of a node that was added with `grapevine join`."),
     "GRAPEVINE_DATASET": (SetBy.GRAPEVINE, "Folder of a built-in model's dataset on such a node."),
     "GRAPEVINE_CHECKPOINTS": (SetBy.GRAPEVINE, "`none` if such a node cannot access the head's checkpoint folder."),

@@ -19,7 +19,7 @@ std::string Variable(const char* name) {
 
 int main(int argc, char** argv) {
   using namespace std::chrono_literals;
-  std::printf("GRAPEVINE_NODE_WORKER=%s\n", Variable("GRAPEVINE_NODE_WORKER").c_str());
+  std::printf("GRAPEVINE_WORKER=%s\n", Variable("GRAPEVINE_WORKER").c_str());
   std::printf("OMP_NUM_THREADS=%s\n", Variable("OMP_NUM_THREADS").c_str());
   std::printf("GRAPEVINE_PROFILE=%s\n", Variable("GRAPEVINE_PROFILE").c_str());
   std::printf("CUDA_VISIBLE_DEVICES=%s\n", Variable("CUDA_VISIBLE_DEVICES").c_str());

@@ -159,7 +159,7 @@ TEST(Run, TrainsAScriptWithoutAFile) {
   int saved = 0;
   for (const char* pod : {"imitated-script-0-0", "imitated-script-1-0"}) {
     const std::string log = LogOf(run, pod);
-    EXPECT_THAT(log, HasSubstr("GRAPEVINE_NODE_WORKER=/")) << pod;
+    EXPECT_THAT(log, HasSubstr("GRAPEVINE_WORKER=/")) << pod;
     EXPECT_THAT(log, HasSubstr("/grapevine-worker\n")) << pod;
     EXPECT_THAT(log, testing::ContainsRegex("OMP_NUM_THREADS=[1-9]")) << pod;
     EXPECT_THAT(log, HasSubstr((profiles / pod).string() + ".json")) << pod;

@@ -111,13 +111,6 @@ class Test(SidecarTest):
         code = "import sys; print('grapevine' in sys.modules)"
         self.assertEqual(self.run_it("sh", "-c", f'cd other; bin/python -c "{code}"'), "False")
 
-    def test_a_command_gets_the_users_sidecar_program_but_not_that_of_this_package(self):
-        self.inside["GRAPEVINE_NODE_WORKER"] = "node"
-        self.assertEqual(self.run_it("sh", "-c", "echo $GRAPEVINE_WORKER"), "")
-        self.assertEqual(self.run_it("launch", "import os; print(os.environ['GRAPEVINE_WORKER'])"), "node")
-        self.inside["GRAPEVINE_WORKER"] = "user"
-        self.assertEqual(self.run_it("sh", "-c", "echo $GRAPEVINE_WORKER"), "user")
-
     def test_children_of_a_process_that_has_connected_are_outside_the_job(self):
         def child_can_join():
             return subprocess.check_output([sys.executable, "-c", CAN_JOIN], text=True).strip()

@@ -18,11 +18,11 @@ from .. import __version__
 from .._compat import before_os_exit
 from .._types import Error
 from . import protocol
-from .program import chosen_program
 from .protocol import Message
 
 _EXIT_SECONDS = 30.0  # more than the limits in worker/assembly/work.cc
 _MOST_ERROR = 200  # characters
+_OWN_PROGRAM = pathlib.Path(__file__).parents[1] / "bin" / "grapevine-worker"
 
 
 def last_error() -> str:
@@ -50,7 +50,11 @@ def record_error_for_torchrun() -> None:
 
 
 def _program() -> str:
-    found = chosen_program() or shutil.which("grapevine-worker")
+    """The user's, else the package's own, else the node's, which may be of another release."""
+    named = os.environ.get("GRAPEVINE_WORKER", "")
+    if named in ("", os.environ.get("GRAPEVINE_NODE_WORKER")) and _OWN_PROGRAM.exists():
+        return str(_OWN_PROGRAM)
+    found = named or shutil.which("grapevine-worker")
     if not found:
         raise Error("cannot find grapevine-worker; install the package from its wheel, or set GRAPEVINE_WORKER")
     return found
