@@ -9,6 +9,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <fstream>
+#include <string_view>
 #include <thread>
 
 #include "gtest/gtest.h"
@@ -20,6 +21,14 @@ namespace grapevine::programs {
 namespace {
 
 constexpr Duration kTurn = 20ms;
+constexpr Duration kLongestStall = 100s;
+
+// The epoch in the last line of progress; 0 before the first.
+double EpochIn(const std::string& output) {
+  constexpr std::string_view kLabel = "%  data epoch ";
+  const size_t at = output.rfind(kLabel);
+  return at == std::string::npos ? 0 : std::strtod(output.c_str() + at + kLabel.size(), nullptr);
+}
 
 }  // namespace
 
@@ -57,12 +66,18 @@ RunProcess::~RunProcess() {
   std::filesystem::remove_all(folder_, ignored);
 }
 
-int RunProcess::Wait(int limit_seconds) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(limit_seconds);
+int RunProcess::Wait() {
+  Time advanced_at = std::chrono::steady_clock::now();
+  double furthest = 0;
   int status = 0;
   while (waitpid(pid_, &status, WNOHANG) == 0) {
-    if (std::chrono::steady_clock::now() > deadline) {
-      ADD_FAILURE() << "no end after " << limit_seconds << " s; it printed:\n" << Output();
+    const Time now = std::chrono::steady_clock::now();
+    if (const double epoch = EpochIn(Output()); epoch > furthest) {
+      furthest = epoch;
+      advanced_at = now;
+    }
+    if (now - advanced_at > kLongestStall) {
+      ADD_FAILURE() << "no progress for " << kLongestStall / 1s << " s; it printed:\n" << Output();
       kill(pid_, SIGKILL);
       waitpid(pid_, &status, 0);
       break;

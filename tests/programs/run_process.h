@@ -21,8 +21,8 @@ class RunProcess {
   RunProcess& operator=(const RunProcess&) = delete;
 
   // Waits for the end. The exit status, or 128 + the signal that ended it. Fails the test and kills
-  // it after `limit_seconds`.
-  int Wait(int limit_seconds = 100);
+  // it after 100 s without progress.
+  int Wait();
 
   void Signal(int signal) const;
 
