@@ -6,11 +6,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdlib>
 #include <fstream>
 #include <string_view>
-#include <thread>
+#include <utility>
 
 #include "gtest/gtest.h"
 #include "tests/eventually.h"
@@ -21,7 +20,7 @@ namespace grapevine::programs {
 namespace {
 
 constexpr Duration kTurn = 20ms;
-constexpr Duration kLongestStall = 100s;
+constexpr Duration kWaitLimit = 100s;
 
 // The epoch in the last line of progress; 0 before the first.
 double EpochIn(const std::string& output) {
@@ -67,28 +66,24 @@ RunProcess::~RunProcess() {
 }
 
 int RunProcess::Wait() {
-  Time advanced_at = std::chrono::steady_clock::now();
-  double furthest = 0;
   int status = 0;
-  while (waitpid(pid_, &status, WNOHANG) == 0) {
-    const Time now = std::chrono::steady_clock::now();
-    if (const double epoch = EpochIn(Output()); epoch > furthest) {
-      furthest = epoch;
-      advanced_at = now;
-    }
-    if (now - advanced_at > kLongestStall) {
-      ADD_FAILURE() << "no progress for " << kLongestStall / 1s << " s; it printed:\n" << Output();
-      kill(pid_, SIGKILL);
-      waitpid(pid_, &status, 0);
-      break;
-    }
-    std::this_thread::sleep_for(kTurn);
+  const auto has_ended = [&] { return waitpid(pid_, &status, WNOHANG) != 0; };
+  for (double epoch = EpochIn(Output()); !Eventually(has_ended, kWaitLimit, kTurn);) {
+    const double before = std::exchange(epoch, EpochIn(Output()));
+    if (!signalled_ && epoch > before) continue;
+    ADD_FAILURE() << "it did not end within " << kWaitLimit / 1s << " s; it printed:\n" << Output();
+    kill(pid_, SIGKILL);
+    waitpid(pid_, &status, 0);
+    break;
   }
   ended_ = true;
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
-void RunProcess::Signal(int signal) const { kill(pid_, signal); }
+void RunProcess::Signal(int signal) {
+  signalled_ = true;
+  kill(pid_, signal);
+}
 
 std::vector<pid_t> RunProcess::Workers() const {
   std::vector<pid_t> workers;

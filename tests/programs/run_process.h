@@ -21,10 +21,10 @@ class RunProcess {
   RunProcess& operator=(const RunProcess&) = delete;
 
   // Waits for the end. The exit status, or 128 + the signal that ended it. Fails the test and kills
-  // it after 100 s without progress.
+  // it after 100 s without progress, or after 100 s in any case if it has got a Signal.
   int Wait();
 
-  void Signal(int signal) const;
+  void Signal(int signal);
 
   // The first processes of its pods that live now, zombies left out.
   std::vector<pid_t> Workers() const;
@@ -42,6 +42,7 @@ class RunProcess {
  private:
   std::filesystem::path folder_;
   pid_t pid_ = -1;
+  bool signalled_ = false;
   bool ended_ = false;
 };
 
