@@ -213,6 +213,12 @@ void AwaitOrphans() {
 
 }  // namespace
 
+std::vector<std::string> OwnEnvironment() {
+  std::vector<std::string> result;
+  for (char** each = environ; *each != nullptr; ++each) result.emplace_back(*each);
+  return result;
+}
+
 absl::Status CheckProgram(const Command& command) {
   if (command.arguments.empty()) return absl::InvalidArgumentError("the command must not be empty");
   const std::string& name = command.arguments[0];

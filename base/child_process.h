@@ -18,6 +18,9 @@ struct Command {
   bool may_leave_daemons = false;        // processes that leave its group may outlive it
 };
 
+// The environment of this process, as Command has it.
+std::vector<std::string> OwnEnvironment();
+
 // NotFound or PermissionDenied, with the program's name, if it cannot be run.
 absl::Status CheckProgram(const Command& command);
 

@@ -36,12 +36,6 @@ constexpr int kStatusAttempts = 8;
 
 api::WallTime Now() { return std::chrono::system_clock::now(); }
 
-std::vector<std::string> OwnEnvironment() {
-  std::vector<std::string> result;
-  for (char** each = environ; *each != nullptr; ++each) result.emplace_back(*each);
-  return result;
-}
-
 bool IsTerminating(const json& pod) { return pod.at("metadata").contains("deletionTimestamp"); }
 
 std::string PhaseOf(const json& pod) {

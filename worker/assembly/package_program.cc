@@ -54,8 +54,9 @@ std::vector<Path> InterpretersOf(const Path& process, const std::string& program
 }
 
 std::vector<Path> ImportFoldersOf(const Path& interpreter) {
-  Command command{.arguments = {interpreter, "-c", R"(import sys; print(*sys.path, sep="\n"))"}};
-  for (char** each = environ; *each != nullptr; ++each) command.environment.emplace_back(*each);
+  const Command command{
+      .arguments = {interpreter, "-c", R"(import sys; print(*sys.path, sep="\n"))"},
+      .environment = OwnEnvironment()};
   const auto lines = LinesOf(std::istringstream(RunToEnd(command, kInterpreterLimit).output));
   return {lines.begin(), lines.end()};
 }
