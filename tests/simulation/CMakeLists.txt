@@ -4,6 +4,8 @@ add_library(simulation_gossip_world STATIC gossip_world.cc)
 target_link_libraries(simulation_gossip_world PUBLIC worker_driver PRIVATE fmt::fmt)
 grapevine_test(simulation_gossip_test SINGLE_THREADED SOURCES gossip_world_test.cc hand_overs_test.cc thin_links_test.cc
   DEPS simulation_gossip_world)
+grapevine_test(simulation_long_exchanges_test SINGLE_THREADED SOURCES long_exchanges_test.cc
+  DEPS simulation_gossip_world)
 grapevine_test(simulation_mixing_threads_test SOURCES mixing_threads_test.cc DEPS simulation_gossip_world)
 
 add_library(simulation_learning STATIC script_learning.cc student.cc)

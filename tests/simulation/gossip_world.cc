@@ -13,10 +13,18 @@ namespace grapevine::gossip {
 GossipWorld::GossipWorld(const Options& options)
     : options_(options), random_(options.seed), expected_sums_(options.grid.elements) {
   for (MemberId id = 1; id <= options.members; ++id) {
+    const auto version_of = [earlier = options.earlier, id](MemberId peer) {
+      return earlier.contains(id) || earlier.contains(peer) ? 3 : wire::kSlowLinksVersion;
+    };
+    const auto on_exchange = [tell = options.on_exchange, id](const Exchange& each, Time) {
+      tell(id, each);
+    };
     Member member{.engine = Engine({.seed = random_(),
                                     .policy = options.policy,
                                     .grid = options.grid,
-                                    .trained = options.trained}),
+                                    .trained = options.trained,
+                                    .version_of = version_of,
+                                    .on_exchange = on_exchange}),
                   .store = std::make_unique<store::HostStore>(options.grid.elements,
                                                               options.grid.chunk_elements),
                   .mixer = nullptr,
@@ -234,7 +242,8 @@ void GossipWorld::Step(MemberId id, const GossipEvent& event, const Wire* wire) 
         const std::optional<transport::Frame> frame = member.mixer->Snapshot(effect);
         if (!frame) return Fail("no snapshot");
         const uint32_t window = member.engine.exchange()->in_parts() ? 64 : Exchange::kWindow;
-        if (++member.kept > window) Fail("more snapshots than the window");
+        member.kept.push(now_);
+        if (member.kept.size() > window) Fail("more snapshots than the window");
         SendFrame(id, effect.peer, *frame);
         break;
       }
@@ -245,7 +254,7 @@ void GossipWorld::Step(MemberId id, const GossipEvent& event, const Wire* wire) 
         break;
       case Effect::Kind::kLetGo:
         member.mixer->LetGo();
-        member.kept = 0;
+        member.kept = {};
         break;
       default:
         break;
@@ -256,8 +265,10 @@ void GossipWorld::Step(MemberId id, const GossipEvent& event, const Wire* wire) 
 
 void GossipWorld::Mix(MemberId id, const Effect& effect, const Wire& wire) {
   Member& member = members_.at(id);
-  if (effect.kind == Effect::Kind::kMix && member.kept-- == 0) {
-    return Fail("a mix before the own snapshot");
+  if (effect.kind == Effect::Kind::kMix) {
+    if (member.kept.empty()) return Fail("a mix before the own snapshot");
+    longest_delay_ = std::max(longest_delay_, now_ - member.kept.front());
+    member.kept.pop();
   }
   const std::vector<std::span<const std::byte>> pieces{wire.payload};
   const std::optional<MixResult> sums = member.mixer->Mix(effect, pieces);

@@ -2,6 +2,7 @@
 
 #include <cmath>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -35,8 +36,11 @@ class GossipWorld {
     Duration least_delay = 50us;
     Duration most_delay = 2ms;
     size_t trained = SIZE_MAX;
-    float spread = 1;  // of the initial weights
-    int threads = 1;   // of each store
+    float spread = 1;            // of the initial weights
+    int threads = 1;             // of each store
+    std::set<MemberId> earlier;  // members that speak the protocol of release 0.4
+    // Called when an exchange of a member ends.
+    std::function<void(MemberId, const Exchange&)> on_exchange = [](MemberId, const Exchange&) {};
   };
 
   explicit GossipWorld(const Options& options);
@@ -70,6 +74,8 @@ class GossipWorld {
   int64_t Completed() const;  // as the active sides count
   int64_t Torn() const;       // on either side
   int64_t bytes_sent() const { return bytes_sent_; }
+  // The longest time from a chunk's snapshot to its mixing, since the last call.
+  Duration TakeLongestDelay() { return std::exchange(longest_delay_, {}); }
   std::vector<float> Weights(MemberId id) const;
   // The same sums for each element.
   const std::vector<double>& expected_sums() const { return expected_sums_; }
@@ -86,7 +92,7 @@ class GossipWorld {
     Engine engine;
     std::unique_ptr<store::HostStore> store;
     std::unique_ptr<ChunkMixer> mixer;
-    uint32_t kept = 0;                               // snapshots
+    std::queue<Time> kept;                           // when the snapshots were taken
     std::vector<std::pair<MemberId, Wire>> waiting;  // while frozen
     Time wake_at = Time::max();
     uint64_t epoch = 0;
@@ -130,6 +136,7 @@ class GossipWorld {
   std::priority_queue<Delivery, std::vector<Delivery>, std::greater<>> deliveries_;
   std::vector<double> expected_sums_;
   int64_t bytes_sent_ = 0;
+  Duration longest_delay_{};
   // Who has mixed how many chunks of which exchange.
   std::map<std::pair<MemberId, uint64_t>, std::map<MemberId, uint32_t>> mixed_;
   // By exchange and offset: the elements of chunks that only one end has mixed so far.

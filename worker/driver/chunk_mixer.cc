@@ -45,7 +45,7 @@ ChunkMixer::ChunkMixer(store::ParameterStore& store, size_t trained)
 transport::Frame ChunkMixer::FrameOf(const Effect& effect) {
   transport::Frame frame{.header = effect.header, .payload = {}};
   if (effect.header.kind == Kind::kScales) {
-    frame.payload = CopyOf(std::as_bytes(coder_.ScalesOf(effect.part)));
+    frame.payload = CopyOf(std::as_bytes(coder_.ScalesOf(effect.part, effect.range.elements)));
     frame.header.crc32c = wire::ChecksumOf(frame.payload.pieces);
   } else if (effect.header.payload_bytes > 0) {
     frame.payload =
@@ -126,7 +126,7 @@ std::optional<MixResult> ChunkMixer::Mix(const Effect& effect, wire::Pieces arri
   if (wire::ChecksumOf(arrived) != header.crc32c) return std::nullopt;
   MixResult mixed;
   if (effect.kind == Effect::Kind::kTakeScales) {
-    coder_.Agree(effect.part, arrived);
+    coder_.Agree(effect.part, effect.range.elements, arrived);
     return mixed;
   }
   Kept own = std::move(kept_.front());

@@ -22,7 +22,7 @@ struct Effect {
   enum class Kind {
     // Send `header` to `peer`; if it has a payload, that is `part` in an Offer, else `sums`.
     kSend,
-    // Send the scales of `part`.
+    // Send the scales of `part`, whose chunks have range.elements each.
     kSendScales,
     // Verify the payload of the frame that has just arrived, and agree with these scales of `part`;
     // answer ChunkMixed or ChunkSpoilt.

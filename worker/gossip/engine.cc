@@ -47,6 +47,7 @@ Engine::Engine(const EngineOptions& options)
       trainer_waits_(options.trainer_waits),
       has_small_chunks_(options.has_small_chunks && options.grid.chunk_elements % kSmallChunk == 0),
       round_trip_(options.round_trip),
+      version_of_(options.version_of),
       on_exchange_(options.on_exchange),
       sampler_(options.seed),
       fitter_(options.grid, options.least_timeout) {
@@ -248,6 +249,7 @@ Exchange::Terms Engine::TermsOf(const FrameArrived& offer) const {
                         .momentum = (header.chunk & wire::kWithMomentum) != 0,
                         .window_bytes = WindowOf(round_trip_(offer.peer)),
                         .in_parts = (header.chunk & wire::kInParts) != 0,
+                        .period = policy_.Period(sampler_.step_took()),
                         .trained = trained_};
   if (header.kind == Kind::kOfferInPlace) terms.way = Exchange::Way::kInPlace;
   if (header.kind == Kind::kOfferTogether) terms.way = Exchange::Way::kTogether;
@@ -259,7 +261,7 @@ Exchange::Terms Engine::TermsOf(const FrameArrived& offer) const {
 
 void Engine::JudgeOffer(Time now, const FrameArrived& event, Effects& effects) {
   const Header& offer = event.header;
-  const Exchange::Terms terms = TermsOf(event);
+  Exchange::Terms terms = TermsOf(event);
   const bool possible =
       Exchange::Fits(terms, grid_) && (terms.part || offer.payload_bytes == 0) &&
       (!terms.momentum || (round_ && round_->momentum() && offer.kind != Kind::kOfferInPlace));
@@ -281,6 +283,11 @@ void Engine::JudgeOffer(Time now, const FrameArrived& event, Effects& effects) {
   if (exchange_ || (willing && (held_ || !ready)))
     return Send(event.peer, Kind::kBusy, offer, effects);
   if (!willing) return Send(event.peer, Kind::kRefuse, offer, effects);
+  // The peer has not measured the link yet, and may not have known this member's version.
+  if (terms.in_parts && !terms.part && policy_.adapts() &&
+      version_of_(event.peer) >= wire::kSlowLinksVersion) {
+    terms.chunk_elements = Exchange::ProbeSize(grid_);
+  }
   exchange_.emplace(terms, grid_, now, TimeoutFor(event.peer), effects);
 }
 
@@ -437,11 +444,14 @@ void Engine::CountOutcome(Time now, const Exchange& exchange) {
 }
 
 void Engine::NoteParting(const Exchange& exchange) {
-  counts_.parted |= exchange.MixedElements() == grid_.elements;
   if (counts_.parted) return;
-  const auto [first, end] = exchange.mixed();
-  for (uint32_t chunk = first; chunk < end; ++chunk) parting_chunks_.insert(chunk);
-  counts_.parted = parting_chunks_.size() == Exchange::PartGrid(grid_).chunks();
+  const wire::Range mixed = exchange.MixedRange();
+  parting_.emplace(mixed.offset, mixed.offset + mixed.elements);
+  size_t covered = 0;
+  for (const auto& [first, end] : parting_) {
+    if (first <= covered) covered = std::max(covered, end);
+  }
+  counts_.parted = covered == grid_.elements;
 }
 
 void Engine::NoteRound(Time now, const Exchange& exchange, Effects& effects) {
@@ -524,6 +534,7 @@ Time Engine::TryOffer(Time now, Effects& effects) {
                         .way = way,
                         .ahead = by_chunks && sampler_.HasCompletedLast(peer),
                         .momentum = round_ && !whole && round_->SharesMomentum(peer),
+                        .period = policy_.Period(sampler_.step_took()),
                         .trained = trained_};
   const auto answer = takes_small_chunks_.find(peer);
   const bool asked = answer != takes_small_chunks_.end();
@@ -533,7 +544,7 @@ Time Engine::TryOffer(Time now, Effects& effects) {
     terms.chunk_elements = kSmallChunk;
     terms.ahead &= asked;  // what is sent ahead must be what the peer takes
   }
-  if (!whole) fitter_.Fit(policy_, sampler_.step_took(), terms);
+  if (!whole) fitter_.Fit(policy_, sampler_.step_took(), version_of_(peer), terms);
   exchange_.emplace(terms, grid_, now,
                     way == Exchange::Way::kInPlace ? least_timeout_ : TimeoutFor(peer), effects);
   return exchange_->deadline();

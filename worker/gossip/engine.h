@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 #include <variant>
 
 #include "base/clock.h"
@@ -96,6 +97,8 @@ struct EngineOptions {
   std::function<std::optional<Duration>(MemberId)> round_trip = [](MemberId) {
     return std::nullopt;
   };
+  // The version of the protocol with a peer; 0 until it is connected.
+  std::function<uint32_t(MemberId)> version_of = [](MemberId) { return 0; };
   // Called when an exchange ends. Exchanges never overlap.
   std::function<void(const Exchange&, Time ended)> on_exchange = [](const Exchange&, Time) {};
 };
@@ -197,6 +200,7 @@ class Engine {
   const bool trainer_waits_;
   const bool has_small_chunks_;
   const std::function<std::optional<Duration>(MemberId)> round_trip_;
+  const std::function<uint32_t(MemberId)> version_of_;
   const std::function<void(const Exchange&, Time ended)> on_exchange_;
   MemberId member_ = 0;
   bool starved_ = false;
@@ -209,9 +213,9 @@ class Engine {
   std::optional<Time> awaits_until_;  // while the trainer waits for an exchange first
   HandOverExchanges hand_over_;
   std::optional<Time> leaves_since_;
-  std::set<uint32_t> parting_chunks_;        // exchanged in parts since then
-  std::map<MemberId, ExchangeId> accepted_;  // the last exchange with each active neighbour
-  std::set<MemberId> askers_;                // passive neighbours that have asked for an offer
+  std::set<std::pair<size_t, size_t>> parting_;  // first and end of the parts exchanged since then
+  std::map<MemberId, ExchangeId> accepted_;      // the last exchange with each active neighbour
+  std::set<MemberId> askers_;                    // passive neighbours that have asked for an offer
   View view_;
   std::optional<View> next_view_;  // waits for the end of the exchange
   PeerSampler sampler_;

@@ -9,9 +9,11 @@
 namespace grapevine::gossip {
 namespace {
 
-// In parts, the window holds what the link carries in this time and in a round trip.
-constexpr Duration kQueueTime = 200ms;
+// In parts, the window holds what the link carries in a round trip and in a quarter of the
+// period, within these limits.
+constexpr Duration kLeastQueueTime = 20ms, kMostQueueTime = 200ms;
 constexpr uint32_t kMostInPartWindow = 64;  // chunks
+constexpr size_t kMostProbeChunks = 256;
 // A batch holds what the link carries in this time, so it delays no chunk by much more.
 constexpr Duration kBatchTime = 10ms;
 
@@ -33,19 +35,33 @@ wire::ChunkGrid Exchange::PartGrid(const wire::ChunkGrid& grid) {
   return {.elements = grid.elements, .chunk_elements = divides ? kSmallChunk : grid.chunk_elements};
 }
 
-uint32_t Exchange::MostDeltaChunks(const wire::ChunkGrid& grid) {
-  return static_cast<uint32_t>(wire::kMaxPayloadBytes /
-                               wire::DeltaBlocks(PartGrid(grid).chunk_elements));
+bool Exchange::IsPartSize(size_t chunk_elements, const wire::ChunkGrid& grid) {
+  const size_t longest = PartGrid(grid).chunk_elements;
+  return chunk_elements == longest ||
+         (chunk_elements > 0 && chunk_elements % wire::kDeltaBlock == 0 &&
+          longest % chunk_elements == 0);
+}
+
+size_t Exchange::ProbeSize(const wire::ChunkGrid& grid) {
+  const size_t least = std::max(2 * wire::kDeltaBlock, grid.elements / kMostProbeChunks);
+  size_t size = PartGrid(grid).chunk_elements;
+  while (size / 2 >= least && IsPartSize(size / 2, grid)) size /= 2;
+  return size;
+}
+
+uint32_t Exchange::MostDeltaChunks(size_t chunk_elements) {
+  return static_cast<uint32_t>(wire::kMaxPayloadBytes / wire::DeltaBlocks(chunk_elements));
 }
 
 bool Exchange::Fits(const Terms& terms, const wire::ChunkGrid& grid) {
   const bool delta = wire::IsDelta(terms.encoding);
   if (!terms.in_parts) return !terms.part && !delta;
-  const wire::ChunkGrid parts = PartGrid(grid);
-  if (terms.way != Way::kByChunks || terms.chunk_elements != parts.chunk_elements) return false;
+  if (terms.way != Way::kByChunks || !IsPartSize(terms.chunk_elements, grid)) return false;
+  if (terms.momentum && terms.chunk_elements != PartGrid(grid).chunk_elements) return false;
+  const wire::ChunkGrid parts{.elements = grid.elements, .chunk_elements = terms.chunk_elements};
   if (!terms.part) return !delta;
   const auto [first, end] = *terms.part;
-  if (delta && end - first > MostDeltaChunks(grid)) return false;
+  if (delta && end - first > MostDeltaChunks(terms.chunk_elements)) return false;
   return terms.momentum ? first == 0 && end == 2 * parts.chunks()
                         : first < end && end <= parts.chunks();
 }
@@ -87,14 +103,15 @@ Effect Exchange::ScalesEffect(Effect::Kind kind) const {
                      .exchange = terms_.id,
                      .payload_bytes = static_cast<uint32_t>(bytes)},
           .address = {},
+          .range = {.elements = grid_.chunk_elements},
           .part = {first_, end_}};
 }
 
-size_t Exchange::MixedElements() const {
+wire::Range Exchange::MixedRange() const {
   const auto offset = [&](uint32_t chunk) {
     return std::min(grid_.OffsetOf(chunk), grid_.elements);
   };
-  return offset(mixed_) - offset(first_);
+  return {.offset = offset(first_), .elements = offset(mixed_) - offset(first_)};
 }
 
 bool Exchange::CarriesPayload(Kind kind) const {
@@ -190,8 +207,12 @@ bool Exchange::Agree(uint32_t answer) {
   const size_t named = answer & ~wire::kInParts;
   const size_t agreed = named == 0 ? store_grid_.chunk_elements : named;
   if (agreed == grid_.chunk_elements) return true;
-  if (agreed != store_grid_.chunk_elements || sent_ > 0 || in_parts) return false;
-  grid_ = store_grid_;
+  if (in_parts) {
+    if (terms_.part || terms_.momentum || !IsPartSize(agreed, store_grid_)) return false;
+  } else if (agreed != store_grid_.chunk_elements || sent_ > 0) {
+    return false;
+  }
+  grid_.chunk_elements = agreed;
   end_ = Chunks();
   return true;
 }
@@ -218,8 +239,15 @@ uint32_t Exchange::Window() const {
   const int64_t window_bytes = terms_.window_bytes == 0 ? kMostBytes : terms_.window_bytes;
   const auto most = std::max<uint32_t>(2, static_cast<uint32_t>(window_bytes / bytes));
   if (!in_parts_) return most;
-  // The wait for the first chunk stands for a round trip.
-  const int64_t carried = (mixed_ - first_) * (kQueueTime + first_wait_) / (flowed_ + 1ns);
+  const Duration round_trip = std::max(first_wait_, answered_after());
+  const Duration queue = terms_.period == Duration()
+                             ? kMostQueueTime
+                             : std::clamp(terms_.period / 4, kLeastQueueTime, kMostQueueTime);
+  const int64_t arrived = mixed_ - first_;
+  int64_t carried = arrived * (queue + round_trip) / (flowed_ + answered_after() + 1ns);
+  // A thin link may let the first few short chunks through at once.
+  if (grid_.chunk_elements < PartGrid(store_grid_).chunk_elements)
+    carried = std::min(carried, arrived / 2 + 1);
   return std::clamp<int64_t>(carried + 1, 2, std::min(most, kMostInPartWindow));
 }
 

@@ -60,7 +60,8 @@ namespace grapevine::gossip {
 // These chunks are the store's, or smaller ones if Offer and Accept name the same size.
 //
 // An exchange in parts is for a link that may be thin. It may begin and end at any chunk, and its
-// window only holds what the link carries in a moment, so that no long queue delays other traffic.
+// window only holds what the link carries in a fraction of a step. So each chunk is recent when it
+// is mixed, however many steps the exchange takes, and no long queue delays other traffic.
 //
 // Thread-compatible.
 class Exchange {
@@ -99,18 +100,25 @@ class Exchange {
     bool momentum = false;      // averaged after the weights; REQUIRES: not in place
     size_t chunk_elements = 0;  // the proposed size of chunks; 0: the store's
     int64_t window_bytes = 0;   // in flight, but at least two chunks; 0: kWindow chunks
-    // See wire::kInParts. REQUIRES: by chunks, not ahead, and chunk_elements is PartGrid's.
+    // See wire::kInParts. REQUIRES: by chunks, not ahead, and IsPartSize(chunk_elements).
     bool in_parts = false;
     std::optional<wire::Part> part;  // nullopt: all chunks; REQUIRES: in parts, and Fits
     // In parts: it ends early after this time. REQUIRES: begun here, and no momentum.
     Duration longest = Duration::max();
+    Duration period{};          // between two exchanges that are owed, usually a step; 0: not known
     size_t trained = SIZE_MAX;  // see wire::CodedIn
   };
 
-  // The chunks of exchanges in parts, for a store with this grid.
+  // The longest chunks of exchanges in parts, for a store with this grid.
   static wire::ChunkGrid PartGrid(const wire::ChunkGrid& grid);
+  // Whether an exchange in parts can have chunks of this size: that of PartGrid, or whole blocks of
+  // a Delta that divide it. These are short chunks, for which see wire::kSlowLinksVersion.
+  static bool IsPartSize(size_t chunk_elements, const wire::ChunkGrid& grid);
+  // The size of the chunks with which a link is measured first. A few of them are a small share of
+  // the model, and all of them cost a fast link little.
+  static size_t ProbeSize(const wire::ChunkGrid& grid);
   // The most chunks of a part in a Delta, whose scales are one payload.
-  static uint32_t MostDeltaChunks(const wire::ChunkGrid& grid);
+  static uint32_t MostDeltaChunks(size_t chunk_elements);
   // Whether an exchange with these terms is possible.
   static bool Fits(const Terms& terms, const wire::ChunkGrid& grid);
 
@@ -133,10 +141,13 @@ class Exchange {
   bool in_parts() const { return in_parts_; }
   // The chunks that are mixed so far, and the weights in them.
   wire::Part mixed() const { return {first_, mixed_}; }
-  size_t MixedElements() const;
+  wire::Range MixedRange() const;
+  size_t MixedElements() const { return MixedRange().elements; }
   // The bytes of the chunks received, and the time from the Accept to the last of them or to Done.
   int64_t bytes() const { return bytes_; }
   Duration flowed() const { return flowed_; }
+  // From the offer to its Accept; 0 on the passive side. REQUIRES: accepted().
+  Duration answered_after() const { return *flows_since_ - begun_at_; }
 
   // Handles a frame of this exchange from its peer; `sums` are those that a Done carries. False for
   // a protocol error, which ends the exchange.

@@ -11,19 +11,26 @@ namespace {
 // and round trips, which no encoding shortens.
 constexpr Duration kNeverLate = 20ms;
 
+// Shorter chunks would spend too much of the link on headers, or of the processor on frames.
+constexpr size_t kLeastChunkBytes = 768;
+constexpr Duration kLeastChunkTime = 8ms;
+// Short chunks that follow each other sooner were limited by the processor, and not by the link.
+constexpr Duration kFrameTime = 1ms;
+
 bool IsClearlyFaster(Duration delta, Duration floats) { return delta < floats * 3 / 4; }
 
 }  // namespace
 
-void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, Exchange::Terms& terms) {
+void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t version,
+                     Exchange::Terms& terms) {
   reason_ = Reason::kOther;
   const auto found = peers_.find(terms.peer);
   const Peer peer = found == peers_.end() ? Peer() : found->second;
-  const bool adapts = policy.pace == wire::Pace::kFree && !policy.star;
+  const bool adapts = policy.adapts();
   const bool by_chunks = terms.way == Exchange::Way::kByChunks;
   const bool knows_parts = by_chunks && peer.knows_parts.value_or(false);
   const bool thin = adapts && knows_parts && peer.speed.thin();
-  const Duration period = FromSeconds(ToSeconds(step) / std::max(policy.per_step, 1e-3));
+  const Duration period = policy.Period(step);
 
   Encoding encoding = policy.encoding.value_or(Encoding::kFloat32);
   if (thin && !policy.encoding && !peer.measures()) {
@@ -37,16 +44,23 @@ void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, Exchange
       reason_ == Reason::kMeasuresFloats && PartToMeasure(peer).end < grid_.chunks();
   const bool wants_delta = wire::IsDelta(encoding);
   const uint32_t chunks = grid_.chunks() * (terms.momentum ? 2 : 1);
-  const bool fits = adapts || chunks <= Exchange::MostDeltaChunks(store_grid_);
+  const bool fits = adapts || chunks <= Exchange::MostDeltaChunks(grid_.chunk_elements);
   terms.encoding = wants_delta && !(knows_parts && fits) ? Encoding::kBFloat16 : encoding;
   terms.in_parts = by_chunks && peer.knows_parts.value_or(true) &&
                    ((wants_delta && fits) || measures_part || (adapts && !peer.speed.fast()));
   if (!terms.in_parts) return;
 
-  terms.chunk_elements = grid_.chunk_elements;
+  const bool sets_size =
+      adapts && version >= wire::kSlowLinksVersion && !peer.speed.fast() && peer.latest_rate > 0;
+  // Short chunks need more round trips, which could make a fast link seem thin.
+  const bool shortens = sets_size && (thin || !peer.got_all);
+  terms.chunk_elements =
+      shortens ? ChunkElements(peer, terms.encoding, period) : grid_.chunk_elements;
   terms.ahead = false;
-  if (thin || wire::IsDelta(terms.encoding)) {
-    terms.part = adapts ? NextPart(peer.speed, terms.encoding) : wire::Part{0, chunks};
+  if (thin || sets_size || wire::IsDelta(terms.encoding)) {
+    const bool measures_floats = !policy.encoding && peer.measures();
+    terms.part = adapts ? NextPart(peer.speed, terms, measures_floats ? 2 * Moment() : kPartTime)
+                        : wire::Part{0, chunks};
   }
   if (measures_part) terms.part = PartToMeasure(peer);
   if (measures_part || (adapts && !peer.speed.fast())) {
@@ -82,17 +96,35 @@ Encoding LinkFitter::ChooseOnThinLink(const LinkSpeed& speed, Duration period) c
   return Encoding::kDelta3;
 }
 
-wire::Part LinkFitter::NextPart(const LinkSpeed& speed, Encoding encoding) const {
-  double most = wire::IsDelta(encoding) ? Exchange::MostDeltaChunks(store_grid_) : grid_.chunks();
+size_t LinkFitter::ChunkElements(const Peer& peer, Encoding encoding, Duration period) const {
+  const double rate = peer.speed.thin() ? peer.speed.bytes_per_second() : peer.latest_rate;
+  const Duration wanted = period == Duration() ? Moment() : std::min(period / 3, 2 * Moment());
+  const Duration round_trip = peer.round_trip.measured_twice() ? peer.round_trip.get() : Duration();
+  const double most = rate * ToSeconds(std::max({wanted, round_trip, kLeastChunkTime}));
+  size_t elements = grid_.chunk_elements;
+  while (static_cast<double>(wire::PayloadBytes(encoding, elements)) > most &&
+         wire::PayloadBytes(encoding, elements / 2) >= kLeastChunkBytes &&
+         Exchange::IsPartSize(elements / 2, store_grid_)) {
+    elements /= 2;
+  }
+  return elements;
+}
+
+// On a thin link, it takes `time` at most.
+wire::Part LinkFitter::NextPart(const LinkSpeed& speed, const Exchange::Terms& terms,
+                                Duration time) const {
+  const wire::ChunkGrid grid{.elements = grid_.elements, .chunk_elements = terms.chunk_elements};
+  double most = wire::IsDelta(terms.encoding) ? Exchange::MostDeltaChunks(grid.chunk_elements)
+                                              : grid.chunks();
   if (speed.thin()) {
-    const auto chunk = static_cast<double>(wire::PayloadBytes(encoding, grid_.chunk_elements));
-    most =
-        std::clamp(std::floor(speed.bytes_per_second() * ToSeconds(kPartTime) / chunk), 1.0, most);
+    const auto chunk = static_cast<double>(wire::PayloadBytes(terms.encoding, grid.chunk_elements));
+    most = std::clamp(std::floor(speed.bytes_per_second() * ToSeconds(time) / chunk), 1.0, most);
   }
   // A part of a link that is not measured must not be a short rest, which would end too soon.
   const bool measured = speed.thin() || speed.fast();
-  const uint32_t first = measured && grid_.chunks() > most ? next_chunk_ : 0;
-  const double left = grid_.chunks() - first;
+  const auto next = static_cast<uint32_t>(next_element_ / grid.chunk_elements);
+  const uint32_t first = measured && grid.chunks() > most ? next : 0;
+  const double left = grid.chunks() - first;
   return {first, first + static_cast<uint32_t>(std::ceil(left / std::ceil(left / most)))};
 }
 
@@ -100,15 +132,23 @@ void LinkFitter::Measure(const Exchange& exchange, Reason reason, Peer& peer) co
   const Exchange::Terms& terms = exchange.terms();
   const bool completed = exchange.outcome() == Exchange::Outcome::kCompleted;
   const bool soon = exchange.flowed() < Moment();
+  const bool short_chunks = exchange.chunk_elements() < grid_.chunk_elements;
+  const auto [first, end] = exchange.mixed();
+  const bool frames_limit = short_chunks && !soon && exchange.flowed() < (end - first) * kFrameTime;
+  peer.round_trip.Note(exchange.answered_after());
   if (terms.way != Exchange::Way::kByChunks) {
     peer.speed = {};
   } else if (exchange.bytes() > 0 && (completed || !soon) && reason != Reason::kFloatsAreLate) {
-    peer.speed.Note(exchange.bytes(), exchange.flowed(), soon);
+    peer.latest_rate = static_cast<double>(exchange.bytes()) / ToSeconds(exchange.flowed() + 1ns);
+    const bool tells_speed =
+        !frames_limit || peer.speed.thin() || peer.latest_rate >= LinkSpeed::kFastBytesPerSecond;
+    if (tells_speed) peer.speed.Note(exchange.bytes(), exchange.flowed(), soon);
   }
+  peer.got_all = exchange.MixedElements() == grid_.elements;
   peer.got_delta = wire::IsDelta(terms.encoding);
   if (!peer.speed.fast()) {
     peer.floats = peer.deltas = {};
-  } else if (exchange.MixedElements() > 0 && (completed || !soon)) {
+  } else if (exchange.MixedElements() > 0 && (completed || !soon) && !short_chunks) {
     const double share =
         static_cast<double>(exchange.MixedElements()) / static_cast<double>(grid_.elements);
     const Duration whole = FromSeconds(ToSeconds(exchange.flowed()) / share);
@@ -133,9 +173,11 @@ void LinkFitter::OnEnded(const Exchange& exchange) {
   if (!all_fast || peer.encoding != slowest_->encoding) FindSlowest();
 
   const size_t elements = exchange.MixedElements();
-  const auto [first, end] = exchange.mixed();
+  const size_t first = exchange.MixedRange().offset, end = first + elements;
   const bool is_part = exchange.in_parts() && elements < grid_.elements;
-  if (is_part && first <= next_chunk_ && next_chunk_ < end) next_chunk_ = end % grid_.chunks();
+  if (is_part && first <= next_element_ && next_element_ < end) {
+    next_element_ = end % grid_.elements;
+  }
   covered_ = is_part && completed && covered_ + elements < grid_.elements ? covered_ + elements : 0;
 }
 

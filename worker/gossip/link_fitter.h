@@ -27,6 +27,9 @@ namespace grapevine::gossip {
 // On a thin link an encoding is late if the whole model takes more than a quarter of the time
 // between two owed exchanges: a change that arrives late costs more loss than a short code does.
 //
+// The chunks on a thin link take at most a third of a step each, unless their headers or a round
+// trip need longer ones. So each step's share of the model is averaged with recent weights.
+//
 // Now and then a link gets a part in Float32 all the same. Codes cannot show whether it is fast:
 // there are too few of them, or computing them takes longer than sending them. Delta4 is tried
 // again as often where it was no faster.
@@ -44,8 +47,10 @@ class LinkFitter {
       : store_grid_(grid), grid_(Exchange::PartGrid(grid)), stall_(stall) {}
 
   // Sets the encoding of an offer, and its part if it has one. `step`: the time of one; 0 if it is
-  // not known. REQUIRES: not in place.
-  void Fit(const wire::ExchangePolicy& policy, Duration step, Exchange::Terms& terms);
+  // not known. `version`: of the protocol with the peer; 0 if that is not known. REQUIRES: not in
+  // place.
+  void Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t version,
+           Exchange::Terms& terms);
   // An exchange that this member began has ended.
   void OnEnded(const Exchange& exchange);
 
@@ -67,6 +72,9 @@ class LinkFitter {
   struct Peer {
     std::optional<bool> knows_parts;
     LinkSpeed speed;
+    double latest_rate = 0;            // bytes per second, also before the speed is known
+    bool got_all = false;              // the last exchange has covered the whole model
+    ExchangeTime round_trip;           // from an offer to its Accept
     int64_t exchanges = 0;             // that it has accepted
     std::optional<Encoding> encoding;  // of the last completed exchange, unless that only measured
 
@@ -82,7 +90,8 @@ class LinkFitter {
   void Measure(const Exchange& exchange, Reason reason, Peer& peer) const;
   wire::Part PartToMeasure(const Peer& peer) const;
   Encoding ChooseOnThinLink(const LinkSpeed& speed, Duration period) const;
-  wire::Part NextPart(const LinkSpeed& speed, Encoding encoding) const;
+  size_t ChunkElements(const Peer& peer, Encoding encoding, Duration period) const;
+  wire::Part NextPart(const LinkSpeed& speed, const Exchange::Terms& terms, Duration time) const;
   // An exchange that is shorter is as good as immediate.
   Duration Moment() const { return stall_ / 10; }
 
@@ -91,7 +100,7 @@ class LinkFitter {
   std::map<MemberId, Peer> peers_;
   std::optional<LinkChoice> slowest_;
   Reason reason_ = Reason::kOther;  // of the offer under way
-  uint32_t next_chunk_ = 0;
+  size_t next_element_ = 0;
   size_t covered_ = 0;  // elements, for the exchange that is owed
 };
 

@@ -31,7 +31,7 @@ class LinkSpeed {
   double last_slow_ = 0;  // the rate of the last exchange that told one, unless that was fast
 };
 
-// How long an exchange of the whole model with one peer takes in one encoding, with coding and
+// How long an exchange with one peer, or a stage of it, takes with coding and
 // encryption. It is the shorter of the last two measurements, so a single stall has no effect.
 //
 // Thread-compatible.

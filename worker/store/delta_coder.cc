@@ -31,16 +31,16 @@ void DeltaCoder::Allocate() {
   zeros_.resize(grid_.chunk_elements);
 }
 
-std::span<const uint8_t> DeltaCoder::ScalesOf(const wire::Part& part) {
+std::span<const uint8_t> DeltaCoder::ScalesOf(const wire::Part& part, size_t chunk_elements) {
   Allocate();
-  return std::span(scales_).subspan(part.first * chunk_scales_,
-                                    (part.end - part.first) * chunk_scales_);
+  const size_t each = wire::DeltaBlocks(chunk_elements);
+  return std::span(scales_).subspan(part.first * each, (part.end - part.first) * each);
 }
 
-void DeltaCoder::Agree(const wire::Part& part, wire::Pieces peer) {
-  std::vector<std::byte> gathered(ScalesOf(part).size());
+void DeltaCoder::Agree(const wire::Part& part, size_t chunk_elements, wire::Pieces peer) {
+  std::vector<std::byte> gathered(ScalesOf(part, chunk_elements).size());
   wire::Gather(peer, gathered);
-  uint8_t* own = &scales_[part.first * chunk_scales_];
+  uint8_t* own = &scales_[part.first * wire::DeltaBlocks(chunk_elements)];
   for (const std::byte scale : gathered) {
     *own = std::max(*own, std::to_integer<uint8_t>(scale));
     ++own;
@@ -51,7 +51,8 @@ std::span<uint8_t> DeltaCoder::Scales(const wire::Range& range) {
   Allocate();
   const size_t chunk =
       range.offset / grid_.chunk_elements + (range.of_momentum ? grid_.chunks() : 0);
-  return std::span(scales_).subspan(chunk * chunk_scales_,
+  const size_t block = range.offset % grid_.chunk_elements / wire::kDeltaBlock;
+  return std::span(scales_).subspan(chunk * chunk_scales_ + block,
                                     wire::DeltaBlocks(wire::CodedIn(range, trained_)));
 }
 

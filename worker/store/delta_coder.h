@@ -20,14 +20,15 @@ namespace grapevine::store {
 // different chunks. Borrows the store, which must outlive it.
 class DeltaCoder {
  public:
-  // `trained`: see wire::CodedIn. `chunk_elements`: of the exchanges that use it.
+  // `trained`: see wire::CodedIn. `chunk_elements`: the most of the exchanges that use it.
   DeltaCoder(ParameterStore& store, size_t trained, size_t chunk_elements);
 
   // The scales of these chunks, as many for each. Those of the momentum follow those of the
-  // weights. Both ends must have the same before they encode.
-  std::span<const uint8_t> ScalesOf(const wire::Part& part);
-  // Takes the larger of the own and the peer's. REQUIRES: as many as ScalesOf(part).
-  void Agree(const wire::Part& part, wire::Pieces peer);
+  // weights. Both ends must have the same before they encode. REQUIRES: `chunk_elements` is that of
+  // the constructor, or whole blocks that divide it.
+  std::span<const uint8_t> ScalesOf(const wire::Part& part, size_t chunk_elements);
+  // Takes the larger of the own and the peer's. REQUIRES: as many as ScalesOf has.
+  void Agree(const wire::Part& part, size_t chunk_elements, wire::Pieces peer);
 
   // Like ParameterStore::Encode, in the encoding and for the exchange that `header` names. Returns
   // the square of the norm of its weights; nothing may be sent unless that is finite.

@@ -106,6 +106,9 @@ class Transport {
   // of their own: few large frames are then faster than many small ones.
   virtual std::optional<Duration> RoundTrip(MemberId /*peer*/) const { return std::nullopt; }
 
+  // The version of the protocol that is used with `peer`; 0 until a stream to it is open.
+  virtual uint32_t VersionOf(MemberId /*peer*/) const { return 0; }
+
   // Thread-safe.
   virtual Traffic traffic() const = 0;
 };

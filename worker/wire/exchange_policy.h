@@ -1,9 +1,11 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
 #include "api/exchange_spec.h"
+#include "base/clock.h"
 #include "worker/wire/encoding.h"
 
 namespace grapevine::wire {
@@ -24,6 +26,13 @@ struct ExchangePolicy {
   // Unless kGrpc, members average in each other's memory if they can reach it, and over a
   // connection of their own otherwise.
   api::Transport transport = api::Transport::kAuto;
+
+  // Whether each member fits its exchanges to its own links.
+  bool adapts() const { return pace == Pace::kFree && !star; }
+  // The time between two exchanges that are owed.
+  Duration Period(Duration step) const {
+    return FromSeconds(ToSeconds(step) / std::max(per_step, 1e-3));
+  }
 
   bool operator==(const ExchangePolicy&) const = default;
 };

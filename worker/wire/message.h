@@ -70,6 +70,9 @@ inline bool IsForTransport(Kind kind) {
   return kind == Kind::kStreamInvitation || kind == Kind::kStreamBegins;
 }
 
+// From this version of the protocol on, members know short chunks (kInParts).
+inline constexpr uint32_t kSlowLinksVersion = 4;
+
 // Identifies an exchange within a job: the active member and the number of its offer.
 struct ExchangeId {
   MemberId active = 0;
@@ -104,7 +107,8 @@ inline constexpr uint32_t kWithMomentum = 1u << 31;
 // A bit of Header::chunk in an Offer, which an Accept repeats: the exchange may cover only a part
 // of the model, and its sender knows Delta4 and Delta3. Members of 0.2 answer without it. An Offer
 // to a member that has repeated it before may have a Part as its payload, and only then a Delta as
-// its encoding.
+// its encoding. From kSlowLinksVersion on, its chunks may be short (gossip::Exchange::IsPartSize),
+// and the Accept of an Offer without a Part may name shorter ones than the Offer.
 inline constexpr uint32_t kInParts = 1u << 30;
 
 // A bit of Header::chunk in a Chunk of the active side of such an exchange: it ends with this one.

@@ -164,7 +164,7 @@ struct LargeModel {
 
   char RunOne() {
     Exchange::Terms terms{.peer = kPeer, .begun_here = true};
-    fitter.Fit(policy, step, terms);
+    fitter.Fit(policy, step, wire::kSlowLinksVersion, terms);
     Effects effects;
     Time now = kNow;
     Exchange exchange(terms, kGrid, now, 60s, effects);
@@ -180,7 +180,10 @@ struct LargeModel {
     const bool delta = wire::IsDelta(terms.encoding);
     if (delta) arrive(Kind::kScales, 0, effects.list.back().header.payload_bytes);
     const size_t bytes = wire::PayloadBytes(terms.encoding, exchange.chunk_elements());
-    const double coding = delta ? ToSeconds(coding_time) / 320 : 0;
+    const double coding = delta
+                              ? ToSeconds(coding_time) *
+                                    static_cast<double>(exchange.chunk_elements()) / kGrid.elements
+                              : 0;
     while (exchange.state() == Exchange::State::kStreaming) {
       now += FromSeconds(std::max(static_cast<double>(bytes) * 8 / bits_per_second, coding));
       arrive(Kind::kChunk, exchange.mixed().end, bytes);

@@ -25,6 +25,7 @@ class ForwardingTransport : public Transport {
   void Wake() override { real_.Wake(); }
   void AllowConnections(bool allowed) override { real_.AllowConnections(allowed); }
   std::optional<Duration> RoundTrip(MemberId peer) const override { return real_.RoundTrip(peer); }
+  uint32_t VersionOf(MemberId peer) const override { return real_.VersionOf(peer); }
   Traffic traffic() const override { return real_.traffic(); }
 
  private:

@@ -79,6 +79,7 @@ class Link {
 
   State state = State::kStarting;
   MemberId peer = 0;        // 0: an accepted link whose Hello has not come
+  uint32_t version = 0;     // of the protocol, from kOpen on
   Time greeting_deadline;   // from the dial or the acceptance until kOpen
   std::deque<Frame> queue;  // to send once open
   PeerStream stream{[this](Frame frame) {

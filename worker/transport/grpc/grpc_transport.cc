@@ -178,6 +178,13 @@ std::optional<Duration> GrpcTransport::RoundTrip(MemberId peer) const {
   return link == nullptr ? std::nullopt : link->stream.RoundTrip();
 }
 
+uint32_t GrpcTransport::VersionOf(MemberId peer) const {
+  const auto found = peers_.find(peer);
+  if (found == peers_.end()) return 0;
+  const auto version = [](const Link* link) { return link == nullptr ? 0 : link->version; };
+  return std::max(version(found->second.dialled), version(found->second.accepted));
+}
+
 Connection::Options GrpcTransport::ConnectionTo(MemberId member, const std::string& host) {
   return {.host = host,
           .ports = socket_ports_,
@@ -350,6 +357,7 @@ void GrpcTransport::OnHello(Link& link) {
   }
   --greeting_;
   link.state = Link::State::kOpen;
+  link.version = *version;
   link.Read();
   if (!link.dialled && may_connect_) link.stream.Invite(ConnectionTo(link.peer, listen_host_));
   if (!link.writing()) link.WriteNext();

@@ -66,6 +66,7 @@ class GrpcTransport final : public Transport {
   void Wake() override;
   void AllowConnections(bool allowed) override;
   std::optional<Duration> RoundTrip(MemberId peer) const override;
+  uint32_t VersionOf(MemberId peer) const override;
   Traffic traffic() const override;
 
  private:

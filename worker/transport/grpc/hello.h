@@ -12,7 +12,7 @@
 
 namespace grapevine::transport {
 
-inline constexpr api::Versions kPeerVersions{3, 3};
+inline constexpr api::Versions kPeerVersions{3, 4};
 // Metadata of the dialling end's call: the highest version that it speaks. Without it: the one in
 // its Hello.
 inline constexpr char kHighestVersion[] = "grapevine-highest-version";

@@ -57,8 +57,8 @@ TEST(Hello, ALaterVersionIsReadNoFurther) {
   ASSERT_TRUE(decoded.ok());
   EXPECT_EQ(decoded->version, 9u);
   EXPECT_EQ(VersionWith(*decoded, 10).status().message(),
-            "protocol version 9 to 10, this end speaks 3");
-  EXPECT_EQ(*VersionWith(Example(), 4), 3u);
+            "protocol version 9 to 10, this end speaks 3 to 4");
+  EXPECT_EQ(*VersionWith(Example(), 5), 4u);
   EXPECT_EQ(*VersionWith(Example(), 0), 3u);
 }
 

@@ -106,6 +106,7 @@ TEST_P(OtherReleaseTest, AcceptsThisOne) {
   transport->Poll(Now() + kPatience, events);
   ASSERT_EQ(events.size(), 1u);
   EXPECT_EQ(events[0].frame.header.exchange.counter, 5u) << events[0].reason;
+  EXPECT_EQ(transport->VersionOf(2), 3u);
 }
 
 TEST_P(OtherReleaseTest, IsAcceptedInTheHighestCommonVersion) {
@@ -114,16 +115,17 @@ TEST_P(OtherReleaseTest, IsAcceptedInTheHighestCommonVersion) {
   std::jthread other([&] {
     const auto credentials = encrypted() ? TlsClientOfAnybody(*authority_.Member(1))
                                          : grpc::InsecureChannelCredentials();
-    // Release 0.1.0 names no highest version; a later one may also speak 4.
-    for (const char* highest : {"", "4", "nonsense"}) {
+    // Release 0.1.0 names no highest version; a later one may also speak 5.
+    for (const auto& [highest, common] :
+         {std::pair<const char*, char>("", 3), {"4", 4}, {"5", 4}, {"nonsense", 3}}) {
       BlockingStream stream(transport->address(), credentials, kExchangeMethod, highest);
       EXPECT_TRUE(stream.Write(ToByteBuffer(ReleasedHello(3, 1, 2))));
-      EXPECT_EQ(BytesOf(stream.Read().value_or(grpc::ByteBuffer())), ReleasedHello(3, 2, 1))
+      EXPECT_EQ(BytesOf(stream.Read().value_or(grpc::ByteBuffer())), ReleasedHello(common, 2, 1))
           << highest;
     }
-    BlockingStream stream(transport->address(), credentials, kExchangeMethod, "5");
-    EXPECT_TRUE(stream.Write(ToByteBuffer(ReleasedHello(4, 1, 2))));
-    EXPECT_EQ(stream.AwaitEnd().error_message(), "protocol version 4 to 5, this end speaks 3");
+    BlockingStream stream(transport->address(), credentials, kExchangeMethod, "6");
+    EXPECT_TRUE(stream.Write(ToByteBuffer(ReleasedHello(5, 1, 2))));
+    EXPECT_EQ(stream.AwaitEnd().error_message(), "protocol version 5 to 6, this end speaks 3 to 4");
     done = true;
     transport->Wake();
   });

@@ -1,0 +1,127 @@
+// Exchanges that take several steps.
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "gtest/gtest.h"
+#include "tests/simulation/gossip_world.h"
+
+namespace grapevine::gossip {
+namespace {
+
+constexpr wire::ChunkGrid kGrid{.elements = 100'000, .chunk_elements = wire::kChunkElements};
+constexpr Duration kStep = 100ms;
+
+struct Network {
+  size_t members = 4;
+  double steps = 4;  // that the model takes on each link, in Delta3
+  Duration delay = 1ms;
+  std::set<MemberId> earlier;
+};
+
+// The members with odd ids are active. The counts begin once the links are measured.
+struct SlowJob {
+  explicit SlowJob(const Network& network)
+      : world({.seed = 1,
+               .members = network.members,
+               .grid = kGrid,
+               .policy = {.encoding = std::nullopt},
+               .least_delay = network.delay,
+               .most_delay = network.delay + 1ms,
+               .spread = 0.01f,
+               .earlier = network.earlier,
+               .on_exchange = [this](MemberId id, const Exchange& each) { Note(id, each); }}) {
+    const auto bytes = static_cast<double>(wire::PayloadBytes(Encoding::kDelta3, kGrid.elements));
+    for (MemberId id = 1; id <= network.members; ++id)
+      (id % 2 == 1 ? active : passive).push_back(id);
+    for (const MemberId a : active) {
+      for (const MemberId b : passive)
+        world.SetSpeed(a, b, bytes / network.steps / ToSeconds(kStep));
+    }
+    world.SetBipartite(active, passive);
+    Run(200 + 4 * network.steps);
+    turns.clear();
+    models.clear();
+    world.TakeLongestDelay();
+  }
+
+  void Run(double steps) {
+    for (int step = 0; step < steps; ++step) {
+      for (MemberId id = 1; id <= world.size(); ++id) {
+        world.Tell(id, StepsMade{1});
+        world.RunFor(kStep / world.size());
+      }
+    }
+    EXPECT_EQ(world.violation(), "");
+  }
+
+  void Note(MemberId id, const Exchange& exchange) {
+    if (exchange.outcome() != Exchange::Outcome::kCompleted) return;
+    const wire::Range mixed = exchange.MixedRange();
+    turns[id].resize(kGrid.elements / 1000);
+    for (size_t i = (mixed.offset + 999) / 1000; i * 1000 < mixed.offset + mixed.elements; ++i) {
+      ++turns[id][i];
+    }
+    models[{id, exchange.terms().peer}] += static_cast<double>(mixed.elements) / kGrid.elements;
+    if (exchange.chunk_elements() < Exchange::kSmallChunk) got_short_chunks.insert(id);
+  }
+
+  int LeastTurns(MemberId id) const {
+    return turns.contains(id) ? std::ranges::min(turns.at(id)) : 0;
+  }
+
+  double WorstSum() {
+    for (MemberId id = 1; id <= world.size(); ++id) world.Tell(id, StopBegun{});
+    world.RunFor(60s);
+    const std::vector<double> sums = world.Sums();
+    double worst = 0;
+    for (size_t i = 0; i < sums.size(); ++i) {
+      worst = std::max(worst, std::abs(sums[i] - world.expected_sums()[i]));
+    }
+    return worst;
+  }
+
+  std::vector<MemberId> active, passive;
+  std::map<MemberId, std::vector<int>> turns;  // of every thousandth weight
+  std::map<std::pair<MemberId, MemberId>, double> models;
+  std::set<MemberId> got_short_chunks;
+  GossipWorld world;
+};
+
+TEST(LongExchanges, EachWeightIsMixedWithinAStepOfItsSnapshot) {
+  for (const double steps : {2, 4, 12}) {
+    SlowJob job({.members = 2, .steps = steps});
+    job.Run(80 * steps);
+    EXPECT_LT(job.world.TakeLongestDelay() / 1ms, kStep / 1ms) << steps;
+    EXPECT_GE(job.LeastTurns(2), 72) << "the link allows 80; " << steps;
+    EXPECT_EQ(job.world.Torn(), 0);
+    EXPECT_LT(job.WorstSum(), 1e-6);
+  }
+}
+
+TEST(LongExchanges, ALongRoundTripLeavesTheLinkBusy) {
+  SlowJob job({.members = 2, .steps = 16, .delay = 30ms});
+  job.Run(20 * 16);
+  EXPECT_GE(job.LeastTurns(2), 16) << "the link allows 20";
+  EXPECT_LT(job.world.TakeLongestDelay(), 2 * kStep);
+}
+
+TEST(LongExchanges, ALongRoundTripDoesNotMakeAFastLinkThin) {
+  const SlowJob job({.members = 2, .steps = 0.003, .delay = 25ms});
+  EXPECT_EQ(job.world.engine(1).counts().link.value().bytes_per_second, 0);
+}
+
+TEST(LongExchanges, MembersOfTheEarlierProtocolTakePartWithLongChunks) {
+  SlowJob job({.steps = 1, .earlier = {1, 4}});
+  job.Run(100);
+  EXPECT_EQ(job.got_short_chunks, (std::set<MemberId>{2, 3}));
+  for (const MemberId id : {1, 2, 3, 4}) EXPECT_GE(job.LeastTurns(id), 60) << "of 100";
+  EXPECT_LT(job.WorstSum(), 1e-6);
+}
+
+}  // namespace
+}  // namespace grapevine::gossip
