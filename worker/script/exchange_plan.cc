@@ -14,8 +14,6 @@ constexpr double kWaitShare = 0.1;    // a part of kCostShare
 constexpr double kAloneShare = 0.01;  // for hand-overs that no exchange follows
 // Of the time until the next hand-over. The rest allows for steps that are shorter than usual.
 constexpr double kHoldShare = 0.75;
-// More would not make the weights in a long exchange much more recent.
-constexpr double kMostHandOversPerExchange = 4;
 // With fewer steps between exchanges, the next hand-over brings a change as soon as a fetch would.
 constexpr int64_t kLeastToFetch = 4;
 constexpr int kMostExchanges = 8;
@@ -45,12 +43,6 @@ int64_t AffordablePeriod(const ExchangeCosts& costs) {
   // Exchanges that run back to back cost the same, however many hand-overs there are.
   const double left = kCostShare - Contention(costs) * costs.exchange_cpu / costs.exchange;
   return left > 0 ? std::min(steps, StepsFor(hand_over, left, costs.step)) : steps;
-}
-
-int64_t ChosenPeriod(const ExchangeCosts& costs) {
-  const double useful =
-      costs.step > 0 ? costs.exchange / (kMostHandOversPerExchange * costs.step) : 0;
-  return std::max(AffordablePeriod(costs), static_cast<int64_t>(std::min(useful, 1e6)));
 }
 
 // How many exchanges each member may begin or ask for in each step; perhaps none. For each of them,
@@ -104,7 +96,7 @@ ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& s
         settings.every.value_or(StepsFor(costs.copy + costs.merge_cpu, kAloneShare, costs.step));
     return plan;
   }
-  plan.every = settings.every.value_or(ChosenPeriod(costs));
+  plan.every = settings.every.value_or(AffordablePeriod(costs));
   if (settings.every >= kLeastToFetch) {
     // Two neighbours may come in one period, whatever a hand-over costs.
     plan.fetches =

@@ -62,9 +62,9 @@ TEST(ExchangePlanTest, AScriptGoesOnHandingOverDuringALongExchange) {
   costs.exchange = 2.05;
   costs.exchange_cpu = 0.04;
   const ExchangePlan plan = PlanExchanges(costs, {}, 4);
-  EXPECT_EQ(plan.every, 5);
+  EXPECT_EQ(plan.every, 1);
   EXPECT_EQ(plan.wait, 0);
-  EXPECT_LT(plan.hold, 5 * costs.step);
+  EXPECT_LT(plan.hold, costs.step);
 }
 
 TEST(ExchangePlanTest, HandOversThatNoExchangeFollowsCostOnePercent) {
