@@ -123,5 +123,53 @@ TEST(LongExchanges, MembersOfTheEarlierProtocolTakePartWithLongChunks) {
   EXPECT_LT(job.WorstSum(), 1e-6);
 }
 
+TEST(LongExchanges, PartnersChangeAndEachWeightOfEachMemberHasItsTurn) {
+  for (const size_t members : {3, 4, 5, 8}) {
+    for (const double steps : {4, 48}) {
+      SCOPED_TRACE(testing::Message() << members << " members, " << steps << " steps");
+      SlowJob job({.members = members, .steps = steps});
+      job.Run(40 * steps);
+      const double for_each_pair = 40.0 / static_cast<double>(job.active.size());
+      for (const MemberId passive : job.passive) {
+        EXPECT_GE(job.LeastTurns(passive), 28) << "the link allows 40";
+        for (const MemberId active : job.active) {
+          EXPECT_GT((job.models[{active, passive}]), for_each_pair / 4) << active << "-" << passive;
+        }
+      }
+    }
+  }
+}
+
+TEST(LongExchanges, AMemberThatLeavesDoesNotWaitForItsTurn) {
+  for (const MemberId leaver : {2, 4}) {
+    SlowJob job({.steps = 100});
+    job.world.Kill(3);
+    job.Run(300);
+    while (!job.world.engine(1).exchange() || job.world.engine(1).exchange()->mixed().first > 0)
+      job.Run(1);
+    job.world.Tell(leaver, LeaveBegun{});
+    job.Run(150);
+    EXPECT_TRUE(job.world.engine(leaver).counts().parted) << leaver;
+  }
+}
+
+TEST(LongExchanges, ADeadNeighbourCostsABoundedShareOfTheLink) {
+  SlowJob job({});
+  job.world.Kill(3);
+  job.world.Kill(4);
+  job.Run(80 * 4);
+  EXPECT_GE(job.LeastTurns(1), 56) << "the link allows 80";
+}
+
+TEST(LongExchanges, AMuchSlowerNeighbourIsNotWaitedFor) {
+  SlowJob job({});
+  for (const MemberId active : job.active) job.world.SetSpeed(active, 4, 8e3);
+  job.Run(200);
+  job.turns.clear();
+  job.Run(80 * 4);
+  EXPECT_GE(job.LeastTurns(2), 68) << "the link allows 80";
+  EXPECT_GT(job.LeastTurns(4), 0);
+}
+
 }  // namespace
 }  // namespace grapevine::gossip

@@ -50,7 +50,8 @@ Engine::Engine(const EngineOptions& options)
       version_of_(options.version_of),
       on_exchange_(options.on_exchange),
       sampler_(options.seed),
-      fitter_(options.grid, options.least_timeout) {
+      fitter_(options.grid, options.least_timeout),
+      pairing_(options.grid.elements) {
   GRAPEVINE_CHECK(grid_.elements > 0);
   if (policy_.pace == wire::Pace::kNeighbours) {
     round_.emplace(policy_.momentum && options.mixes_momentum);
@@ -105,7 +106,13 @@ void Engine::AskForOffer(Time now, Effects& effects) {
     return accepted_.contains(peer) && (leaves_since_ || !Repeats(peer));
   });
   const MemberId* const peer = std::get_if<MemberId>(&pick);
-  if (peer != nullptr) Send(*peer, Kind::kAccept, {.exchange = accepted_.at(*peer)}, effects);
+  if (peer == nullptr) return;
+  Send(*peer, Kind::kAccept, {.exchange = accepted_.at(*peer)}, effects);
+  if (leaves_since_) effects.list.back().header.chunk = wire::kLeaves;
+}
+
+bool Engine::MayPairWith(Time now, MemberId peer) const {
+  return finishing_ || leaves_since_ || pairing_.Allows(now, peer);
 }
 
 // A second exchange with the same peer would not spread an update further. It is allowed once all
@@ -144,6 +151,7 @@ void Engine::On(Time now, const IdentityChanged& event, Effects& effects) {
   takes_small_chunks_.clear();
   sampler_.SetNeighbours({});
   fitter_.Clear();
+  pairing_.SetView({});
   if (round_) round_->SetIdentity(member_);
 }
 
@@ -220,8 +228,10 @@ void Engine::On(Time, const StopBegun&, Effects&) { stopping_ = true; }
 
 void Engine::On(Time now, const FrameArrived& event, Effects& effects) {
   const Kind kind = event.header.kind;
-  if (kind == Kind::kReady && round_)
-    return round_->OnReady(now, event.peer, event.header, effects);
+  if (kind == Kind::kReady) {
+    return round_ ? round_->OnReady(now, event.peer, event.header, effects)
+                  : sampler_.OnFree(event.peer);
+  }
   if (kind == Kind::kOffer || kind == Kind::kOfferInPlace || kind == Kind::kOfferTogether) {
     return JudgeOffer(now, event, effects);
   }
@@ -280,8 +290,10 @@ void Engine::JudgeOffer(Time now, const FrameArrived& event, Effects& effects) {
   // To average together, our end of the link must be open too. If it is not yet, it soon will be:
   // answer Busy.
   const bool ready = terms.way != Exchange::Way::kTogether || WayTo(event.peer) == terms.way;
-  if (exchange_ || (willing && (held_ || !ready)))
+  if (exchange_ || (willing && (held_ || !ready || !MayPairWith(now, event.peer)))) {
+    pairing_.OnDeclined(now, event.peer);
     return Send(event.peer, Kind::kBusy, offer, effects);
+  }
   if (!willing) return Send(event.peer, Kind::kRefuse, offer, effects);
   // The peer has not measured the link yet, and may not have known this member's version.
   if (terms.in_parts && !terms.part && policy_.adapts() &&
@@ -297,7 +309,10 @@ void Engine::JudgeStray(const FrameArrived& event, Effects& effects) {
   const ExchangeId& id = event.header.exchange;
   const bool theirs = id.active == event.peer;
   const bool mine = id.active == member_ && id.counter <= offers_;
-  if (mine && !round_ && event.header.kind == Kind::kAccept) askers_.insert(event.peer);
+  if (mine && !round_ && event.header.kind == Kind::kAccept) {
+    askers_.insert(event.peer);
+    if (event.header.chunk == wire::kLeaves) pairing_.OnLeaves(event.peer);
+  }
   if (theirs || mine) return;
   ++counts_.rejected;
   if (event.header.kind != Kind::kAbort) Send(event.peer, Kind::kAbort, event.header, effects);
@@ -370,6 +385,7 @@ void Engine::ApplyView(Time now, const View& view, Effects& effects) {
                             .address = neighbour.address});
   }
   sampler_.SetNeighbours(view.neighbours);
+  pairing_.SetView(view);
   view_ = view;
   if (round_) round_->SetView(now, view, effects);
 }
@@ -396,6 +412,7 @@ void Engine::Close(Time now, Cause cause, Effects& effects) {
   CountOutcome(now, *exchange_);
   NotePeer(now, cause, *exchange_);
   if (exchange_->terms().begun_here && !finishing_) fitter_.OnEnded(*exchange_);
+  if (policy_.adapts() && !finishing_) NotePairing(now, *exchange_, effects);
   if (round_) NoteRound(now, *exchange_, effects);
   Do(Effect::Kind::kLetGo, exchange_->terms().peer, effects);
   using Outcome = Exchange::Outcome;
@@ -440,6 +457,12 @@ void Engine::CountOutcome(Time now, const Exchange& exchange) {
     ++begun.completed;
     ++begun.seconds[static_cast<size_t>(api::ExchangeBucket(seconds))];
     begun.seconds_max = std::max(begun.seconds_max, seconds);
+  }
+}
+
+void Engine::NotePairing(Time now, const Exchange& exchange, Effects& effects) {
+  for (const MemberId peer : pairing_.OnEnded(now, exchange)) {
+    Send(peer, Kind::kReady, {.exchange = {.active = member_}}, effects);
   }
 }
 
@@ -516,12 +539,13 @@ bool Engine::MayOffer() const {
 }
 
 Time Engine::TryOffer(Time now, Effects& effects) {
-  const auto pick = sampler_.Pick(now, finishing_, [this](MemberId peer) {
+  const auto pick = sampler_.Pick(now, finishing_, [this, now](MemberId peer) {
+    if (!MayPairWith(now, peer)) return false;
     if (!askers_.empty()) return askers_.contains(peer);
     return finishing_ || (round_ ? round_->MayOffer(peer) : !Repeats(peer));
   });
   if (const Time* later = std::get_if<Time>(&pick)) {
-    return std::exchange(askers_, {}).empty() ? *later : now;
+    return std::exchange(askers_, {}).empty() ? std::min(*later, pairing_.WakeAt(now)) : now;
   }
   const MemberId peer = std::get<MemberId>(pick);
   askers_.erase(peer);

@@ -15,6 +15,7 @@
 #include "worker/gossip/gossip_counts.h"
 #include "worker/gossip/hand_over.h"
 #include "worker/gossip/link_fitter.h"
+#include "worker/gossip/pairing.h"
 #include "worker/gossip/peer_sampler.h"
 #include "worker/gossip/round.h"
 #include "worker/gossip/view.h"
@@ -178,6 +179,7 @@ class Engine {
   // matters only if it was cut short.
   void Close(Time now, Cause cause, Effects& effects);
   void CountOutcome(Time now, const Exchange& exchange);
+  void NotePairing(Time now, const Exchange& exchange, Effects& effects);
   void NoteParting(const Exchange& exchange);
   void NoteRound(Time now, const Exchange& exchange, Effects& effects);
   void NotePeer(Time now, Cause cause, const Exchange& exchange);
@@ -185,6 +187,7 @@ class Engine {
   // Asks an active neighbour for an offer.
   void AskForOffer(Time now, Effects& effects);
 
+  bool MayPairWith(Time now, MemberId peer) const;
   bool Repeats(MemberId peer) const;
   Duration TimeoutFor(MemberId peer) const;
   bool WantsExchange() const;
@@ -220,6 +223,7 @@ class Engine {
   std::optional<View> next_view_;  // waits for the end of the exchange
   PeerSampler sampler_;
   LinkFitter fitter_;
+  Pairing pairing_;
   std::optional<Round> round_;            // if members wait for their neighbours
   std::map<MemberId, Time> leaving_;      // removed neighbours, and when to close their streams
   std::map<MemberId, PeerReached> ways_;  // how to exchange; a peer not listed: by chunks

@@ -119,8 +119,15 @@ void PeerSampler::OnBusy(MemberId peer, Time now) {
   Peer* known = Find(peer);
   if (known == nullptr) return;
   // The peer is at a random point of its exchange, on average half-way through.
-  const Duration usual = std::clamp(known->timeout.recent(), kBusyLeast, kBusyMost);
+  // Frequent offers would take much of a link on which exchanges last for seconds.
+  const Duration recent = known->timeout.recent();
+  const Duration usual =
+      std::clamp(recent, kBusyLeast, std::clamp(recent / 6, kBusyMost, 4 * kBusyMost));
   LeaveAlone(*known, now, usual / 4, usual);
+}
+
+void PeerSampler::OnFree(MemberId peer) {
+  if (Peer* known = Find(peer)) known->alone_until = Time::min();
 }
 
 void PeerSampler::OnRefused(MemberId peer, Time now) {

@@ -73,6 +73,9 @@ class PeerSampler {
   void OnTimeout(MemberId peer,
                  Time now);  // silence: the coordinator decides within seconds whether it is dead
 
+  // It has said that it is no longer busy.
+  void OnFree(MemberId peer);
+
   void SetSettled(MemberId peer, bool settled);
   void UnsettleAll();
   bool AllSettled() const;

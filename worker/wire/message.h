@@ -33,7 +33,8 @@ using api::MemberId;
 // LeaveOut go both ways (worker/gossip/tree_average.h).
 //
 // Where members wait for their neighbours, Ready says who may offer an exchange to whom
-// (worker/gossip/round.h).
+// (worker/gossip/round.h). Elsewhere it says that a member is no longer busy
+// (worker/gossip/pairing.h); members of 0.4 ignore that.
 //
 // Used only inside a transport: the end that was dialled sends a StreamInvitation. Each end sends
 // StreamBegins once it has that stream open, and sends everything after it over the stream.
@@ -114,6 +115,10 @@ inline constexpr uint32_t kInParts = 1u << 30;
 // A bit of Header::chunk in a Chunk of the active side of such an exchange: it ends with this one.
 // Nobody mixes the later chunks that the passive side has sent already.
 inline constexpr uint32_t kLastChunk = 1u << 31;
+
+// Header::chunk of an Accept that asks for another Offer: its sender leaves the job soon. Members
+// of 0.4 neither set nor read it.
+inline constexpr uint32_t kLeaves = 1;
 
 // Header::chunk of a StateOpen without a payload: the joiner has frozen tensors. A donor that can
 // leave them out answers with a StateRefuse that repeats this value. The joiner then sends
