@@ -260,6 +260,7 @@ Exchange::Terms Engine::TermsOf(const FrameArrived& offer) const {
                         .window_bytes = WindowOf(round_trip_(offer.peer)),
                         .in_parts = (header.chunk & wire::kInParts) != 0,
                         .period = policy_.Period(sampler_.step_took()),
+                        .predicts = version_of_(offer.peer) >= wire::kSlowLinksVersion,
                         .trained = trained_};
   if (header.kind == Kind::kOfferInPlace) terms.way = Exchange::Way::kInPlace;
   if (header.kind == Kind::kOfferTogether) terms.way = Exchange::Way::kTogether;
@@ -559,6 +560,7 @@ Time Engine::TryOffer(Time now, Effects& effects) {
                         .ahead = by_chunks && sampler_.HasCompletedLast(peer),
                         .momentum = round_ && !whole && round_->SharesMomentum(peer),
                         .period = policy_.Period(sampler_.step_took()),
+                        .predicts = version_of_(peer) >= wire::kSlowLinksVersion,
                         .trained = trained_};
   const auto answer = takes_small_chunks_.find(peer);
   const bool asked = answer != takes_small_chunks_.end();

@@ -230,6 +230,7 @@ uint32_t Exchange::BatchFrom(uint32_t chunk) const {
 wire::Range Exchange::RangeOf(uint32_t chunk) const {
   wire::Range range = grid_.RangeOf(chunk % grid_.chunks());
   range.of_momentum = chunk >= grid_.chunks();
+  range.predicted = terms_.predicts && terms_.part && !terms_.momentum;
   return range;
 }
 

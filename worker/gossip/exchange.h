@@ -106,6 +106,7 @@ class Exchange {
     // In parts: it ends early after this time. REQUIRES: begun here, and no momentum.
     Duration longest = Duration::max();
     Duration period{};          // between two exchanges that are owed, usually a step; 0: not known
+    bool predicts = false;      // a part is sent with the prediction, since the peer's is too
     size_t trained = SIZE_MAX;  // see wire::CodedIn
   };
 

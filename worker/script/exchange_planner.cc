@@ -37,6 +37,11 @@ void ExchangePlanner::NoteExchange(double seconds, double cpu_seconds, double sh
   if (window_) window_->models += share;
 }
 
+double ExchangePlanner::ExchangeSteps() const {
+  if (costs_.step <= 0 || settings_.every > 1 || settings_.per_step == 0) return 0;
+  return costs_.exchange / exchanged_share_ / costs_.step;
+}
+
 void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
   if (members < 2 || settings_.every || settings_.per_step == 0 || !warning_.empty()) {
     were_rare_ = false;

@@ -43,6 +43,9 @@ class ExchangePlanner {
   void NoteHandOver(Time now, uint32_t members);
 
   ExchangePlan Plan(uint32_t members) const { return PlanExchanges(costs_, settings_, members); }
+  // The steps that an exchange of the whole model takes; 0 if that is not measured, or if a setting
+  // makes exchanges rare.
+  double ExchangeSteps() const;
   // Empty until exchanges have been rare for two windows of time in a row. Then it never changes.
   const std::string& warning() const { return warning_; }
 

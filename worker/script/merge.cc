@@ -80,7 +80,7 @@ void WriteChanges(store::HostStore& store, std::span<float> buffer, float lookah
     const size_t elements = weights.size();
     const size_t ahead = std::min(elements, trained - std::min(trained, offset));
     for (size_t i = 0; i < ahead; ++i) {
-      b[i] = x[i] + lookahead * (p[i] - b[i]);
+      b[i] = x[i] + lookahead * LastingUpdate(p[i], b[i]);
       p[i] = b[i] - p[i];
     }
     for (size_t i = ahead; i < elements; ++i) {

@@ -11,6 +11,10 @@ namespace grapevine::script {
 // with this process. `base` is what the script got last, and is kept where the store has momentum.
 // They use the store's threads, and may run during an exchange.
 
+// How much of a weight's update the next steps may repeat. Nothing if a mask has set it to zero:
+// the update then only undoes the last hand back, and extrapolating that would oscillate and grow.
+inline float LastingUpdate(float weight, float base) { return weight == 0 ? 0 : weight - base; }
+
 // L2 norms over the trained elements.
 struct UpdateNorms {
   double update = 0;   // of buffer - base; NaN if any element of the buffer is not finite

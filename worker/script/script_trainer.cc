@@ -473,17 +473,20 @@ void ScriptTrainer::HandBack() {
   const uint64_t mixes = store_.mixes();
   const bool mixed = std::exchange(mixes_, mixes) != mixes;
   if (new_weights_ || buffer_.update().discarded) {
+    predictor_.Clear();
     buffer_.WriteWeights();
     SendBuffer(/*adds=*/false);
     new_weights_ = false;
     return;
   }
-  bool looks_ahead = mixed && last_hand_over_.due && !finished_;
+  bool looks_ahead = (mixed || predictor_.lookahead()) && last_hand_over_.due && !finished_;
   {
     MutexLock lock(mutex_);
     looks_ahead &= !edited_;  // the next steps do not repeat an edit
   }
-  const float lookahead = looks_ahead ? Lookahead(Members(), buffer_.update().steps) : 0;
+  const float lookahead =
+      looks_ahead ? predictor_.lookahead().value_or(Lookahead(Members(), buffer_.update().steps))
+                  : 0;
   buffer_.WriteChanges(lookahead, [this] {
     {
       MutexLock lock(mutex_);
@@ -509,9 +512,14 @@ void ScriptTrainer::Merge() {
   const double most_threads = Members() > 1 ? kMostThreads : 1;
   store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, most_threads)));
   const Steps steps = std::exchange(unmerged_, {});
-  buffer_.Merge(
-      steps.count, [this, steps](const UpdateNorms& norms) { return Accepts(norms, steps); },
-      [this] { NoteMerged(); });
+  const bool trains_on = last_hand_over_.due && !finished_ && !at_end_;
+  const auto accepts = [this, steps, trains_on](const UpdateNorms& norms) {
+    const bool accepted = Accepts(norms, steps);
+    accepted&& trains_on ? predictor_.Predict(steps.count, StepsToPredictFor())
+                         : predictor_.Clear();
+    return accepted;
+  };
+  buffer_.Merge(steps.count, accepts, [this] { NoteMerged(); });
 }
 
 // On the thread of the pass.
@@ -533,6 +541,11 @@ bool ScriptTrainer::Accepts(const UpdateNorms& norms, const Steps& steps) {
   const bool counts = verdict == Verdict::kNotFinite && !progress_meter_.guard.rejects();
   not_finite_ = counts ? not_finite_ + 1 : 0;
   return verdict == Verdict::kAccepted;
+}
+
+double ScriptTrainer::StepsToPredictFor() const {
+  MutexLock lock(mutex_);
+  return edited_ || progress_meter_.members() < 2 ? 0 : planner_.ExchangeSteps();
 }
 
 void ScriptTrainer::NoteMerged() {

@@ -13,6 +13,7 @@
 #include "worker/gossip/hand_over.h"
 #include "worker/script/exchange_planner.h"
 #include "worker/script/idle_cores.h"
+#include "worker/script/predictor.h"
 #include "worker/script/script_activity.h"
 #include "worker/script/script_batches.h"
 #include "worker/script/script_link.h"
@@ -167,6 +168,7 @@ class ScriptTrainer final : public train::Trainer {
   void SendBuffer(bool adds);
   void Merge();
   bool Accepts(const UpdateNorms& norms, const Steps& steps);
+  double StepsToPredictFor() const;
   void NoteMerged();
   nlohmann::json Plan() const;
   void AnswerNext();
@@ -206,6 +208,7 @@ class ScriptTrainer final : public train::Trainer {
   Steps unmerged_;
   uint64_t hand_overs_ = 0;
   IdleCores cores_;
+  Predictor predictor_{model_->weights(), model_->layout.trained_size, store_};  // also in passes
   SharedBuffer buffer_;
   uint64_t mixes_ = 0;  // of the store, at the last hand back
   ScriptBatches batches_;

@@ -47,6 +47,7 @@ struct HostStore::Chunk {
   const size_t elements;
   const AlignedFloats weights_memory ABSL_GUARDED_BY(mutex);
   const AlignedFloats momentum_memory ABSL_GUARDED_BY(mutex);
+  std::vector<float> prediction ABSL_GUARDED_BY(mutex);  // empty: none
 };
 
 namespace {
@@ -108,6 +109,28 @@ void HostStore::ApplyInParallel(const Update& update) {
   });
 }
 
+void HostStore::SetPredictions(const Predict& predict) {
+  const size_t first = asked_chunk_;
+  pool().ParallelFor(chunks(), [&](int64_t after) {
+    const auto c = static_cast<uint32_t>((first + after) % chunks());
+    Chunk& chunk = *chunks_[c];
+    MutexLock lock(chunk.mutex);
+    if (after < kPredictedChunks) {
+      chunk.prediction.resize(chunk.elements);
+      predict(ChunkOffset(c), chunk.prediction, chunk.momentum());
+    } else {
+      chunk.prediction = std::vector<float>();
+    }
+  });
+}
+
+void HostStore::ClearPredictions() {
+  for (const auto& chunk : chunks_) {
+    MutexLock lock(chunk->mutex);
+    chunk->prediction = std::vector<float>();
+  }
+}
+
 void HostStore::Snapshot(uint32_t chunk, std::span<float> out) const {
   Encode(grid().RangeOf(chunk), api::Encoding::kFloat32, std::as_writable_bytes(out));
 }
@@ -124,7 +147,17 @@ void HostStore::Encode(const wire::Range& range, api::Encoding encoding,
   const size_t size = grid().chunk_elements;
   Chunk& from = *chunks_[range.offset / size];
   MutexLock lock(from.mutex);
-  wire::Encode(encoding, from.Part(range, size), out);
+  if (range.predicted) {
+    asked_ = true;
+    asked_chunk_ = range.offset / size;
+  }
+  const std::span<const float> values = from.Part(range, size);
+  if (!range.predicted || from.prediction.empty()) return wire::Encode(encoding, values, out);
+  thread_local std::vector<float> sums;
+  sums.resize(values.size());
+  const float* const prediction = &from.prediction[range.offset % size];
+  for (size_t i = 0; i < values.size(); ++i) sums[i] = values[i] + prediction[i];
+  wire::Encode(encoding, sums, out);
 }
 
 wire::MixResult HostStore::Mix(const wire::Range& range, api::Encoding encoding,

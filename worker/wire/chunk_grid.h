@@ -11,6 +11,7 @@ struct Range {
   size_t offset = 0;
   size_t elements = 0;
   bool of_momentum = false;  // else of the weights
+  bool predicted = false;    // to be encoded with the prediction, if the store has one
 };
 
 // How a flat vector is cut into chunks, all of the same length except the last. Immutable.
