@@ -50,10 +50,10 @@ IN_NETWORK = ["unshare", "--map-root-user", "--net", "--mount", "sh", "-ec", NET
 IN_MEMBER = ["sh", "-ec", MEMBER, "sh"]  # before the command of its script
 
 
-def network(members: int, megabits: float, mtu: int = 1500) -> dict[str, str]:
+def network(members: int, megabits: float, mtu: int = 1500, burst: int = 32) -> dict[str, str]:
     """The environment that these two need."""
     return {"MEMBERS": str(members), "MTU": str(mtu),
-            "TBF": f"rate {megabits}mbit burst 32kb latency 100ms" if megabits else ""}
+            "TBF": f"rate {megabits}mbit burst {burst}kb latency 100ms" if megabits else ""}
 
 
 def arguments():
@@ -63,6 +63,7 @@ def arguments():
     parser.add_argument("--megabits", type=float, nargs="+", default=[0, 20], help="a run for each; 0: no limit")
     parser.add_argument("--mtu", type=int, default=1500,
                         help="limiting a link costs this machine's processors time for each packet")
+    parser.add_argument("--burst", type=int, default=32, help="kB that a link takes at once; it queues 0.1 s more")
     parser.add_argument("--steps", type=int, default=1600, help="of all members together")
     parser.add_argument("--width", type=int, default=264)
     parser.add_argument("--layers", type=int, default=6)
@@ -125,7 +126,7 @@ def measure(options, megabits, folder):
                "--report", "report.json", "--set", "checkpoint.everySeconds=3600", *options.run, "--",
                *IN_MEMBER, sys.executable, pathlib.Path(__file__).resolve(), *sys.argv[1:]]
     environment = {"PYTHONPATH": str(ROOT / "python"), **os.environ,
-                   **network(options.members, megabits, options.mtu),
+                   **network(options.members, megabits, options.mtu, options.burst),
                    "GRAPEVINE_WORKER": str(options.build.resolve() / "grapevine-worker")}
     subprocess.run(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=True)
     report = json.loads((folder / "report.json").read_text())

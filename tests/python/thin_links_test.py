@@ -26,14 +26,14 @@ class Test(RunTest):
             self.assertLess(statistics.median(late), 8, late)
         self.assertEqual(report["exchange"]["encoding"], "Float32")
 
-    def run_behind(self, megabits, *options):
+    def run_behind(self, megabits, *options, job=("--members", "2", "--width", "96", "--steps", "600")):
         probe = "ip link add bridge0 type bridge && ip link add port0 type veth && " \
                 "tc qdisc add dev port0 root tbf rate 1mbit burst 32kb latency 1s"
         if subprocess.run(["unshare", "--map-root-user", "--net", "sh", "-c", probe], capture_output=True).returncode:
             self.skipTest("needs unshare, tc and the right to make a network namespace")
-        ended = subprocess.run([sys.executable, BENCH, "--build", os.environ["GRAPEVINE_PROGRAMS"], "--members", "2",
-                                "--width", "96", "--layers", "2", "--steps", "600", "--megabits", str(megabits), "--",
-                                *options], capture_output=True, text=True, timeout=600)
+        ended = subprocess.run([sys.executable, BENCH, "--build", os.environ["GRAPEVINE_PROGRAMS"], *job,
+                                "--layers", "2", "--megabits", str(megabits), "--", *options],
+                               capture_output=True, text=True, timeout=600)
         self.assertEqual(ended.returncode, 0, ended.stderr)
         return json.loads(ended.stdout)
 
@@ -45,6 +45,13 @@ class Test(RunTest):
                 self.assertLess(found["exchange"]["megabits_per_second"], 12)
                 self.assertEqual((found["settled_by"], found["members"]["lost"]), ("tree", 0))
                 self.assertLess(found["loss"], 2.4, "it is 4.7 at first")
+
+    def test_all_join_and_average_over_the_tree_where_a_frame_takes_many_seconds_in_a_short_queue(self):
+        for transport in ("Auto", "GRPC"):
+            with self.subTest(transport):
+                found = self.run_behind(0.5, "--set", f"exchange.transport={transport}",
+                                        job=("--members", "4", "--width", "64", "--steps", "200", "--burst", "4"))
+                self.assertEqual((found["settled_by"], found["members"]["lost"]), ("tree", 0))
 
 
 if __name__ == "__main__":

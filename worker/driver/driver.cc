@@ -118,6 +118,7 @@ class Driver::Thread {
   void Run();
   void Handle(const transport::Event& event);
   void HandleFrame(MemberId peer, const transport::Frame& frame);
+  void HandleProgress(MemberId peer);
   void AdvanceLinks();
   void AdvanceAverage();
   void Do(const Effect& effect, wire::Pieces arrived = {});
@@ -184,6 +185,7 @@ void Driver::Thread::Run() {
       event.frame.payload = {};
     }
     events_.clear();
+    for (const MemberId peer : transport_.TakeProgress()) HandleProgress(peer);
   }
   state_.EndCopy(absl::UnavailableError("this worker is stopping"));
   if (engine_.exchange()) Happened(ExchangeBarred{});
@@ -224,6 +226,12 @@ void Driver::Thread::HandleFrame(MemberId peer, const transport::Frame& frame) {
     wire::Gather(frame.payload.pieces, std::as_writable_bytes(std::span(&arrived.part, 1)));
   }
   Happened(arrived, frame.payload.pieces);
+}
+
+void Driver::Thread::HandleProgress(MemberId peer) {
+  pacer_.OnProgress(Now(), peer);
+  state_.OnProgress(Now(), peer);
+  Happened(PeerProgressed{peer});
 }
 
 void Driver::Thread::AdvanceAverage() {

@@ -20,6 +20,13 @@ GossipEvent Pacer::SetResting(Time now, bool on) {
   return SetStarved(now, starved_);
 }
 
+void Pacer::OnProgress(Time now, MemberId peer) {
+  // The progress of exchanges must not keep other members waiting for the tree.
+  if (finish_.stage() == Finish::Stage::kExchanges) return;
+  tree_.OnProgress(now, peer);
+  finish_.NoteProgress(now);
+}
+
 std::vector<GossipEvent> Pacer::Advance(Time now, uint64_t steps, const Engine& engine) {
   const View& view = engine.view();
   if (by_tree() && view.epoch > 0) tree_.SetPlace(now, view.side, view.tree);

@@ -34,6 +34,7 @@ class Pacer {
   GossipEvent SetStarved(Time now, bool on);
   GossipEvent SetResting(Time now, bool on);
   void BeginFinish(const TreePlace& tree) { finish_.Begin(tree, by_tree()); }
+  void OnProgress(Time now, MemberId peer);  // see Transport::TakeProgress
   void NoteLastStep() { finish_.NoteLastStep(); }
 
   // `steps`: how many the trainer has made since the last call; the engine knows of them.

@@ -84,6 +84,11 @@ bool StateDriver::OnFrame(Time now, MemberId peer, const transport::Frame& frame
   return true;
 }
 
+void StateDriver::OnProgress(Time now, MemberId peer) {
+  donor_.OnProgress(now, peer);
+  joiner_.OnProgress(now, peer);
+}
+
 void StateDriver::OnLost(Time now, MemberId peer) {
   donor_.OnLost(peer);
   Effects effects;

@@ -35,6 +35,7 @@ class StateDriver {
   Time Advance(Time now);
   // False if it is not a frame of such a copy.
   bool OnFrame(Time now, MemberId peer, const transport::Frame& frame);
+  void OnProgress(Time now, MemberId peer);
   void OnLost(Time now, MemberId peer);
 
   bool copies() const { return joiner_.active(); }

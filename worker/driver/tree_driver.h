@@ -35,6 +35,9 @@ class TreeDriver {
   void BeginLast(Time now) { Do(now, average_.BeginLast(now)); }
   void Stop(Time now) { Do(now, average_.Stop(now)); }
   void OnTime(Time now) { Do(now, average_.OnTime(now)); }
+  void OnProgress(Time now, MemberId peer) {
+    for (const MemberId other : average_.OnProgress(now, peer)) transport_.SendProgress(other);
+  }
   void OnLost(Time now, MemberId peer) { Do(now, average_.OnLost(now, peer)); }
   // False if it is not a frame of such an average.
   bool OnFrame(Time now, MemberId peer, const transport::Frame& frame);

@@ -74,6 +74,11 @@ bool Donor::OnFrame(Time now, MemberId joiner, const Header& header, Effects& ef
   }
 }
 
+void Donor::OnProgress(Time now, MemberId joiner) {
+  const auto slot = joiners_.find(joiner);
+  if (slot != joiners_.end()) slot->second.deadline = now + kIdle;
+}
+
 void Donor::OnTime(Time now, Effects& effects) {
   std::erase_if(joiners_, [now](const auto& entry) { return entry.second.deadline <= now; });
   for (const auto& [joiner, slot] : joiners_) {

@@ -19,7 +19,7 @@ namespace grapevine::gossip {
 class Donor {
  public:
   static constexpr size_t kSlots = 2;
-  // A joiner that requests nothing for this long loses its slot.
+  // A joiner that requests and receives nothing for this long loses its slot.
   static constexpr Duration kIdle = 10s;
 
   explicit Donor(const wire::ChunkGrid& grid) : grid_(grid) {}
@@ -35,6 +35,8 @@ class Donor {
 
   // Handles a kState* frame sent to a donor. False if it is invalid.
   bool OnFrame(Time now, MemberId joiner, const Header& header, Effects& effects);
+  // See Transport::TakeProgress.
+  void OnProgress(Time now, MemberId joiner);
   void OnLost(MemberId joiner) { joiners_.erase(joiner); }
   void Reset() { joiners_.clear(); }
   void OnTime(Time now, Effects& effects);

@@ -354,6 +354,11 @@ Exchange::Way Engine::WayTo(MemberId peer) const {
   return found == ways_.end() ? Exchange::Way::kByChunks : found->second.way;
 }
 
+void Engine::On(Time now, const PeerProgressed& event, Effects&) {
+  if (!exchange_ || exchange_->terms().peer != event.peer) return;
+  if (exchange_->terms().way == Exchange::Way::kByChunks) exchange_->OnMoved(now);
+}
+
 void Engine::On(Time now, const PeerLost& event, Effects& effects) {
   ways_.erase(event.peer);
   takes_small_chunks_.erase(event.peer);

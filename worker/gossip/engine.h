@@ -68,6 +68,9 @@ struct PeerReached {       // how to exchange with it, until it is lost
   Exchange::Way way = Exchange::Way::kByChunks;
   bool connects = false;  // the first exchange also connects both ends, which may take seconds
 };
+struct PeerProgressed {  // see Transport::TakeProgress
+  MemberId peer = 0;
+};
 struct PeerLost {
   MemberId peer = 0;
 };
@@ -80,7 +83,7 @@ using GossipEvent =
     std::variant<IdentityChanged, ViewChanged, PolicyChanged, StepsMade, HandedOver, Starved,
                  Resting, ExchangesHeld, LeaveBegun, FinishBegun, IdleBegun, StopBegun,
                  FrameArrived, AverageMoved, ChunkMixed, ChunkSpoilt, ExchangeBarred, PeerReached,
-                 PeerLost, PeerRejected, Tick>;
+                 PeerProgressed, PeerLost, PeerRejected, Tick>;
 
 struct EngineOptions {
   uint64_t seed = 0;
@@ -163,6 +166,7 @@ class Engine {
   void On(Time now, const ChunkSpoilt& event, Effects& effects);
   void On(Time now, const ExchangeBarred& event, Effects& effects);
   void On(Time now, const PeerReached& event, Effects& effects);
+  void On(Time now, const PeerProgressed& event, Effects& effects);
   void On(Time now, const PeerLost& event, Effects& effects);
   void On(Time now, const PeerRejected& event, Effects& effects);
   void On(Time now, const Tick& event, Effects& effects);

@@ -1,5 +1,7 @@
 #include "worker/gossip/finish.h"
 
+#include <algorithm>
+
 namespace grapevine::gossip {
 
 void Finish::Begin(const TreePlace& tree, bool follows_views) {
@@ -7,6 +9,11 @@ void Finish::Begin(const TreePlace& tree, bool follows_views) {
   stage_ = Stage::kAsked;
   tree_ = tree;
   follows_views_ = follows_views;
+}
+
+void Finish::NoteProgress(Time now) {
+  if (stage_ != Stage::kAverages && stage_ != Stage::kAveraged) return;
+  exchange_at_ = std::max(exchange_at_, now + AdaptiveTimeout::kMost);
 }
 
 bool Finish::Advance(Time now, const Engine& engine, const TreeAverage& average) {
@@ -27,7 +34,7 @@ bool Finish::Advance(Time now, const Engine& engine, const TreeAverage& average)
   } else if (stage_ == Stage::kAverages && !average.owes()) {
     stage_ = average.counts().missed > missed_before_ ? Stage::kExchanges : Stage::kAveraged;
     equal_members_ = average.counts().members;
-    exchange_at_ = now + average.lag() + kNewsTimeout;
+    exchange_at_ = std::max(exchange_at_, now + average.lag() + kNewsTimeout);
   } else if (stage_ == Stage::kAveraged) {
     if (engine.stopped()) exchange_at_ = Time::max();
     if (exchange_at_ <= now) stage_ = Stage::kExchanges;

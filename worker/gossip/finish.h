@@ -33,6 +33,8 @@ class Finish {
   void Begin(const TreePlace& tree, bool follows_views);
   // The script's last step is in the store. May come before Begin.
   void NoteLastStep() { awaits_script_ = false; }
+  // See Transport::TakeProgress: the mean may still be on its way to other members.
+  void NoteProgress(Time now);
   // Enters the next stage if it is due, and then returns true. The caller does what the stage says.
   bool Advance(Time now, const Engine& engine, const TreeAverage& average);
 

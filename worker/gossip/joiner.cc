@@ -62,6 +62,12 @@ void Joiner::OnLoaded(Time now, bool sound, Effects& effects) {
   End(Effect::Kind::kCopied, effects);
 }
 
+void Joiner::OnProgress(Time now, MemberId donor) {
+  if (!IsAt(donor)) return;
+  silence_ = kLongestSilence;
+  deadline_ = now + silence_;
+}
+
 void Joiner::OnLost(Time now, MemberId donor, Effects& effects) {
   if (IsAt(donor)) AskNext(now, effects);
 }

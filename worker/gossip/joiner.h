@@ -62,6 +62,9 @@ class Joiner {
   // OnLoaded must be the next call.
   bool OnFrame(Time now, MemberId donor, const Header& header, Effects& effects);
   void OnLoaded(Time now, bool sound, Effects& effects);
+  // See Transport::TakeProgress. On such a link TCP may pause for seconds, so kLongestSilence
+  // applies.
+  void OnProgress(Time now, MemberId donor);
   void OnLost(Time now, MemberId donor, Effects& effects);
   void OnTime(Time now, Effects& effects);
 

@@ -122,6 +122,15 @@ TreeAverage::Effects TreeAverage::OnFrame(Time now, MemberId peer, const Header&
   return effects;
 }
 
+std::vector<MemberId> TreeAverage::OnProgress(Time now, MemberId peer) {
+  if (!IsNeighbour(peer)) return {};
+  if (pass_) pass_->moved_at = now;
+  std::vector<MemberId> others = place_.below;
+  if (place_.above != 0) others.push_back(place_.above);
+  std::erase(others, peer);
+  return others;
+}
+
 TreeAverage::Effects TreeAverage::OnLost(Time now, MemberId peer) {
   Effects effects;
   const bool was_heard = heard_.erase(peer) > 0;

@@ -115,6 +115,8 @@ class TreeAverage {
   // A frame of kind Sum, Mean, Call or LeaveOut. `sound`: its payload, if it has one, is as many
   // finite values as header.chunk has, and the checksum is right.
   Effects OnFrame(Time now, MemberId peer, const Header& header, bool sound);
+  // See Transport::TakeProgress. Returns the other neighbours in the tree, which wait for it too.
+  std::vector<MemberId> OnProgress(Time now, MemberId peer);
   Effects OnLost(Time now, MemberId peer);
   // There was no memory for one of the effects, so the pass ends early. `last`: the last one of the
   // same list.

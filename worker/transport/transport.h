@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -108,6 +109,12 @@ class Transport {
 
   // The version of the protocol that is used with `peer`; 0 until a stream to it is open.
   virtual uint32_t VersionOf(MemberId /*peer*/) const { return 0; }
+
+  // The peers with which a slow frame has made progress since the last call, in either direction.
+  // Poll returns for that a few times a second. Deadlines restart then, as they do for a frame.
+  virtual std::set<MemberId> TakeProgress() { return {}; }
+  // Passes progress on to a peer that waits for the same transfer, if a stream to it is open.
+  virtual void SendProgress(MemberId /*peer*/) {}
 
   // Thread-safe.
   virtual Traffic traffic() const = 0;

@@ -49,7 +49,7 @@ absl::StatusOr<Header> DecodeHeader(std::span<const std::byte> bytes) {
         fmt::format("a header must be {} bytes, got {}", kHeaderBytes, bytes.size()));
   }
   const auto kind = Get<uint8_t>(bytes, 0);
-  if (kind < static_cast<uint8_t>(Kind::kOffer) || kind > static_cast<uint8_t>(Kind::kScales)) {
+  if (kind < static_cast<uint8_t>(Kind::kOffer) || kind > static_cast<uint8_t>(Kind::kProgress)) {
     return absl::InvalidArgumentError(fmt::format("unknown kind of message: {}", kind));
   }
   const auto encoding = Get<uint8_t>(bytes, 1);

@@ -38,6 +38,8 @@ using api::MemberId;
 //
 // Used only inside a transport: the end that was dialled sends a StreamInvitation. Each end sends
 // StreamBegins once it has that stream open, and sends everything after it over the stream.
+// A Fragment has some of the payload of the next frame (worker/transport/fragments.h). Progress
+// says that a frame is arriving slowly (Transport::TakeProgress).
 enum class Kind : uint8_t {
   kOffer = 1,
   kAccept,
@@ -64,14 +66,18 @@ enum class Kind : uint8_t {
   kLeaveOut,
   kReady,
   kScales,
+  kFragment,
+  kProgress,
 };
 
 // Whether such frames are used only inside a transport.
 inline bool IsForTransport(Kind kind) {
-  return kind == Kind::kStreamInvitation || kind == Kind::kStreamBegins;
+  return kind == Kind::kStreamInvitation || kind == Kind::kStreamBegins ||
+         kind == Kind::kFragment || kind == Kind::kProgress;
 }
 
-// From this version of the protocol on, members know short chunks (kInParts).
+// From this version of the protocol on, members know short chunks (kInParts), Fragment and
+// Progress.
 inline constexpr uint32_t kSlowLinksVersion = 4;
 
 // Identifies an exchange within a job: the active member and the number of its offer.

@@ -61,6 +61,17 @@ TEST(Donor, AnIdleJoinerLosesItsSlot) {
   EXPECT_EQ(donor.joiners(), 0u);
 }
 
+TEST(Donor, AJoinerKeepsItsSlotWhileAChunkMakesProgress) {
+  Donor donor({.elements = 25, .chunk_elements = 10});
+  Ask(donor, 1, Kind::kStateOpen);
+  Ask(donor, 2, Kind::kStateOpen);
+  for (const MemberId joiner : {1, 3}) donor.OnProgress(kNow + 9s, joiner);
+  Effects effects;
+  donor.OnTime(kNow + Donor::kIdle, effects);
+  EXPECT_EQ(donor.joiners(), 1u);
+  EXPECT_EQ(effects.wake_at, kNow + 9s + Donor::kIdle);
+}
+
 TEST(Donor, ClosedItServesNobody) {
   Donor donor({.elements = 25, .chunk_elements = 10});
   Ask(donor, 1, Kind::kStateOpen);

@@ -39,6 +39,25 @@ TEST_F(FinishTest, WaitsForTheExchangeUnderWayAndThenForTheCoordinator) {
   EXPECT_EQ(finish_.wake_at(), Time::max());
 }
 
+TEST_F(FinishTest, BeginsNoExchangeWhileTheMeanIsOnItsWayToOthers) {
+  finish_.Begin({.below = {kPeer}}, false);
+  for (Time now = kNow; now <= kNow + 60s; now += 5s) {
+    EXPECT_EQ(StageAt(now), Stage::kAveraged);
+    finish_.NoteProgress(now);
+  }
+  EXPECT_EQ(StageAt(kNow + 60s + AdaptiveTimeout::kMost), Stage::kExchanges);
+}
+
+TEST_F(FinishTest, TheAverageWaitsForAndPassesOnTheProgressOfNeighbours) {
+  average_.SetIdentity(kSelf);
+  average_.SetPlace(kNow, Side::kPassive, {.above = 7, .below = {8, 9}});
+  average_.BeginLast(kNow);
+  const Time deadline = average_.wake_at();
+  EXPECT_EQ(average_.OnProgress(kNow + 5s, 8), (std::vector<MemberId>{9, 7}));
+  EXPECT_TRUE(average_.OnProgress(kNow + 6s, 6).empty());
+  EXPECT_EQ(average_.wake_at(), deadline + 5s);
+}
+
 TEST_F(FinishTest, WaitsForTheLastStepOfAScript) {
   finish_ = Finish(/*scripted=*/true);
   finish_.Begin({.above = kPeer}, false);

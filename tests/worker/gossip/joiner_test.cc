@@ -70,6 +70,20 @@ TEST(Joiner, CopiesAllChunksInOrderWithAFewRequestsOut) {
   EXPECT_FALSE(copy.joiner.active());
 }
 
+TEST(Joiner, StaysWithItsDonorWhileAChunkMakesProgress) {
+  Copy copy;
+  copy.Frame(1, Kind::kStateAccept);
+  for (int i = 0; i < 10; ++i) {
+    copy.joiner.OnProgress(copy.now, 1);
+    copy.now += 9s;
+    copy.joiner.OnTime(copy.now, copy.effects);
+  }
+  EXPECT_FALSE(copy.Asked(2));
+  copy.joiner.OnProgress(copy.now, 2);  // not its donor
+  copy.joiner.OnTime(copy.now + 9s, copy.effects);
+  EXPECT_TRUE(copy.Asked(2));
+}
+
 TEST(Joiner, WhateverGoesWrongTheNextDonorBeginsAtTheStart) {
   for (int what = 0; what < 6; ++what) {
     Copy copy;

@@ -120,6 +120,15 @@ TEST(Parts, ScalesOfAnotherLengthOrASecondTimeEndTheExchange) {
   }
 }
 
+TEST(Parts, OnlyThePartnersProgressRestartsTheDeadline) {
+  PartsEnd end(Side::kPassive);
+  end.Arrive(Kind::kOffer, kSizeInParts, 8, {2, 5});
+  for (int i = 0; i < 100; ++i) end.engine.Step(end.now += 600ms, PeerProgressed{kPeer});
+  EXPECT_TRUE(end.engine.exchange().has_value());
+  for (int i = 0; i < 2; ++i) end.engine.Step(end.now += 600ms, PeerProgressed{kPeer + 1});
+  EXPECT_FALSE(end.engine.exchange().has_value());
+}
+
 TEST(Parts, TheDistanceOfAPartStandsForTheWholeModel) {
   PartsEnd end(Side::kPassive);
   end.offer.encoding = Encoding::kFloat32;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,6 +27,8 @@ class ForwardingTransport : public Transport {
   void AllowConnections(bool allowed) override { real_.AllowConnections(allowed); }
   std::optional<Duration> RoundTrip(MemberId peer) const override { return real_.RoundTrip(peer); }
   uint32_t VersionOf(MemberId peer) const override { return real_.VersionOf(peer); }
+  std::set<MemberId> TakeProgress() override { return real_.TakeProgress(); }
+  void SendProgress(MemberId peer) override { real_.SendProgress(peer); }
   Traffic traffic() const override { return real_.traffic(); }
 
  private:

@@ -42,6 +42,12 @@ void Link::Write(const grpc::ByteBuffer& message) {
 
 void Link::WriteNext() {
   if (queue.empty()) return;
+  if (version >= wire::kSlowLinksVersion) {
+    if (auto fragment = fragmenter_.Next(std::chrono::steady_clock::now(), queue.front())) {
+      traffic_.sent.fetch_add(fragment->payload.size(), std::memory_order_relaxed);
+      return Write(ToByteBuffer(*std::move(fragment)));
+    }
+  }
   Frame frame = std::move(queue.front());
   queue.pop_front();
   if (!wire::IsForTransport(frame.header.kind)) {

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/tls_link.h"
+#include "worker/transport/fragments.h"
 #include "worker/transport/grpc/peer_stream.h"
 #include "worker/transport/transport.h"
 
@@ -53,7 +54,7 @@ class Link {
   // One of each at a time. End as kRead, with the message in received(), and as kWrite.
   void Read();
   void Write(const grpc::ByteBuffer& message);
-  // Writes the next frame, if there is one. REQUIRES: kOpen.
+  // Writes the next frame or a fragment of it, if there is one. REQUIRES: kOpen.
   void WriteNext();
 
   // Notes that `operation` has ended.
@@ -87,6 +88,10 @@ class Link {
     if (state == State::kOpen && !writing_) WriteNext();
   }};
 
+  Defragmenter defragmenter;
+  Time arrives_since = Time::max();  // of an incomplete frame, or since its last progress
+  Time progress_sent_at{};
+
   const bool dialled;
 
  protected:
@@ -102,6 +107,7 @@ class Link {
   virtual grpc::internal::AsyncWriterInterface<grpc::ByteBuffer>& writer() = 0;
 
   ByteCounters& traffic_;
+  Fragmenter fragmenter_;
   Tag tags_[4];
   int under_way_ = 0;
   bool writing_ = false;

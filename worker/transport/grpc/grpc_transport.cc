@@ -18,6 +18,11 @@ namespace {
 // After this many, frames stay on gRPC: something on the way lets streams open but no data through.
 constexpr int kMostFailedStreams = 3;
 
+// A short queue on a slow link drops packets several times in a row, and TCP then waits for
+// seconds.
+constexpr Duration kUnacknowledged = 10s;
+constexpr Duration kProgressEvery = 250ms;
+
 Time Now() { return std::chrono::steady_clock::now(); }
 
 void WarnOfGrpc(MemberId peer) {
@@ -42,8 +47,10 @@ absl::StatusOr<std::unique_ptr<GrpcTransport>> GrpcTransport::Create(const GrpcO
   ConfigurePeerServer(builder);
   transport->credentials_ = options.identity ? TlsServer(options.identity, Clients::kMustShowOne)
                                              : grpc::InsecureServerCredentials();
-  auto listener = GrpcListener::Listen(
-      {.address = options.listen, .credentials = transport->credentials_, .patience = 1s}, builder);
+  auto listener = GrpcListener::Listen({.address = options.listen,
+                                        .credentials = transport->credentials_,
+                                        .patience = kUnacknowledged},
+                                       builder);
   if (!listener.ok()) {
     return absl::UnavailableError(fmt::format("cannot listen on {}: {}", options.listen,
                                               std::string(listener.status().message())));
@@ -156,7 +163,7 @@ bool GrpcTransport::Await(Time until) {
   for (size_t i = 1; i < streaming_.size(); ++i) {
     Link* const link = streaming_[i];
     // Handling an earlier event may have closed it.
-    if (links_.contains(link) && HasSocket(*link)) Advance(*link, awaited_[i].revents != 0);
+    if (links_.contains(link) && HasSocket(*link)) Advance(*link, awaited_[i].revents);
   }
   return news.woken;
 }
@@ -275,14 +282,22 @@ void GrpcTransport::OnRead(Link& link, bool ok) {
     Reject(link, frame.status());
     return;
   }
-  if (frame->header.kind == wire::Kind::kStreamInvitation) {
+  const uint32_t payload_bytes = frame->header.payload_bytes;
+  if (const absl::Status status = link.defragmenter.Add(*frame); !status.ok()) {
+    return Reject(link, status);
+  }
+  if (frame->header.kind == wire::Kind::kFragment) {
+    bytes_.received.fetch_add(payload_bytes, std::memory_order_relaxed);
+    NoteArriving(link);
+  } else if (frame->header.kind == wire::Kind::kProgress) {
+    NoteProgress(link.peer);
+  } else if (frame->header.kind == wire::Kind::kStreamInvitation) {
     JoinSocket(link, *frame);
   } else if (frame->header.kind == wire::Kind::kStreamBegins) {
     const absl::Status status = link.stream.OnBegins();
     if (!status.ok()) return Lose(link.peer, std::string(status.message()));
   } else {
-    bytes_.received.fetch_add(wire::kHeaderBytes + frame->header.payload_bytes,
-                              std::memory_order_relaxed);
+    bytes_.received.fetch_add(wire::kHeaderBytes + payload_bytes, std::memory_order_relaxed);
     Deliver(link, *std::move(frame));
   }
   link.Read();
@@ -374,8 +389,8 @@ bool GrpcTransport::HasSocket(const Link& link) {
   return link.state == Link::State::kOpen && link.stream.state() != PeerStream::State::kOnGrpc;
 }
 
-void GrpcTransport::Advance(Link& link, bool ready) {
-  auto frame = link.stream.Advance(ready);
+void GrpcTransport::Advance(Link& link, short polled) {
+  auto frame = link.stream.Advance(/*ready=*/polled != 0);
   if (absl::IsInvalidArgument(frame.status())) return Reject(link, frame.status());
   if (!frame.ok()) {
     CountFailure(link);
@@ -383,6 +398,35 @@ void GrpcTransport::Advance(Link& link, bool ready) {
   }
   if (frame->has_value()) return Deliver(link, **std::move(frame));
   if (link.dialled && !HasSocket(link)) WarnOfGrpc(link.peer);
+  if (link.stream.state() == PeerStream::State::kOnSocket && (polled & POLLIN) != 0)
+    NoteArriving(link);
+}
+
+void GrpcTransport::NoteArriving(Link& link) {
+  const Time now = Now();
+  link.arrives_since = std::min(link.arrives_since, now);
+  if (now - link.arrives_since < kProgressEvery) return;
+  link.arrives_since = now;
+  NoteProgress(link.peer);
+  SendProgress(link.peer);
+}
+
+void GrpcTransport::NoteProgress(MemberId peer) {
+  if (progress_.insert(peer).second) Wake();
+}
+
+void GrpcTransport::SendProgress(MemberId peer) {
+  const auto found = peers_.find(peer);
+  if (found == peers_.end()) return;
+  Link* const link =
+      found->second.sender != nullptr ? found->second.sender : found->second.accepted;
+  if (link == nullptr || link->version < wire::kSlowLinksVersion) return;
+  // Frames that are still on their way show the peer as much.
+  if (!link->queue.empty() || link->stream.queued() > 0) return;
+  const Time now = Now();
+  if (now - link->progress_sent_at < kProgressEvery / 2) return;
+  link->progress_sent_at = now;
+  link->stream.Send({.header = {.kind = wire::Kind::kProgress}, .payload = {}});
 }
 
 void GrpcTransport::CountFailure(const Link& link) {
@@ -522,7 +566,9 @@ void GrpcTransport::DropEventsOf(MemberId member) {
   std::erase_if(pending_, [member](const Event& event) { return event.peer == member; });
 }
 
-void GrpcTransport::Deliver(const Link& link, Frame frame) {
+void GrpcTransport::Deliver(Link& link, Frame frame) {
+  link.arrives_since = Time::max();
+  if (frame.header.kind == wire::Kind::kProgress) return NoteProgress(link.peer);
   pending_.push_back(
       {.kind = Event::Kind::kFrame, .peer = link.peer, .frame = std::move(frame), .reason = {}});
 }

@@ -5,8 +5,10 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -67,6 +69,8 @@ class GrpcTransport final : public Transport {
   void AllowConnections(bool allowed) override;
   std::optional<Duration> RoundTrip(MemberId peer) const override;
   uint32_t VersionOf(MemberId peer) const override;
+  std::set<MemberId> TakeProgress() override { return std::exchange(progress_, {}); }
+  void SendProgress(MemberId peer) override;
   Traffic traffic() const override;
 
  private:
@@ -107,8 +111,11 @@ class GrpcTransport final : public Transport {
 
   void JoinSocket(Link& link, const Frame& invitation);
   static bool HasSocket(const Link& link);
-  // Advances the link's stream, whose next frame becomes an event.
-  void Advance(Link& link, bool ready);
+  // Advances the link's stream, whose next frame becomes an event. `polled`: what poll() has found.
+  void Advance(Link& link, short polled);
+  // Bytes have arrived, but not yet all of their frame.
+  void NoteArriving(Link& link);
+  void NoteProgress(MemberId peer);
   void CountFailure(const Link& link);
 
   // Handles a broken stream: fetches the reason if there is one, then calls Lose.
@@ -128,7 +135,7 @@ class GrpcTransport final : public Transport {
   void ExpireGreetings();
   int CountStrangers() const;
   void DropEventsOf(MemberId member);
-  void Deliver(const Link& link, Frame frame);
+  void Deliver(Link& link, Frame frame);
   void Report(Event::Kind kind, MemberId peer, std::string reason);
 
   const Duration greeting_timeout_;
@@ -150,6 +157,7 @@ class GrpcTransport final : public Transport {
   std::unordered_map<MemberId, Peer> peers_;
   int greeting_ = 0;  // links with a greeting deadline
   std::vector<Event> pending_;
+  std::set<MemberId> progress_;
   bool may_connect_ = true;
 
   // Used within one Await; kept to reuse their memory.
