@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Measures whether more workers reach the same loss sooner, beside PyTorch's DistributedDataParallel (DDP).
 
-usage: ./dev bench learning [PART...] [OPTIONS]    all parts when none is named, which takes over an hour
+usage: ./dev bench learning [PART...] [OPTIONS]    all parts when none is named, which takes over two hours
 
   gpt       effective workers for a small GPT that trains from scratch (learning_gpt.py), with nothing set
   time      its wall time to DDP's final loss, beside torchrun: 4 equal workers, and one of them slower
-  links     its effective workers with short encodings, rare exchanges and outer steps, and behind slow links;
-            needs unshare, ip and tc
+  links     effective workers of 4 with nothing set, on links on which the model takes k steps; needs unshare, ip and tc
+  settings  the GPT's effective workers with short encodings, rare exchanges and outer steps
   finetune  effective workers for distilgpt2 with LoRA (examples/pytorch/finetune.py); downloads that model
 
 Effective workers are the DDP processes that reach the same loss in as many steps each. Their number is interpolated in
@@ -18,6 +18,7 @@ from __future__ import annotations
 import argparse
 import dataclasses
 import functools
+import itertools
 import json
 import math
 import os
@@ -40,7 +41,7 @@ from learning_gpt import Curve, Training
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = pathlib.Path(os.environ.get("GRAPEVINE_PROGRAMS", ROOT / "build/release")).resolve()
 SLEEP = 0.1
-TIMED_WORKERS = 4
+TIMED_WORKERS = LINK_WORKERS = 4
 MORE_STEPS = 1.25  # from one run to the next, until one reaches DDP's loss
 MOST_RUNS = 4
 
@@ -87,12 +88,16 @@ def train_gpt(training: Training, launcher: Sequence[object], **environment: str
                       json.loads(report.read_text()) if report.exists() else {})
 
 
-def by_gossip(training: Training, *settings: str, megabits: float = 0) -> Result:
-    command = grapevine_run(training.workers, settings)
-    if not megabits:
-        return train_gpt(training, [*command, sys.executable])
-    return train_gpt(training, [*thin.IN_NETWORK, *command, *thin.IN_MEMBER, sys.executable],
-                     **thin.network(training.workers, megabits))
+def by_gossip(training: Training, *settings: str, checkout: pathlib.Path | None = None) -> Result:
+    """`checkout`: has the package and the programs to use instead of these."""
+    command, environment = grapevine_run(training.workers, settings), {}
+    if checkout is not None:
+        command[0] = checkout / "build/release/grapevine"
+        environment = {"GRAPEVINE_WORKER": f"{command[0]}-worker", "PYTHONPATH": str(checkout / "python")}
+    if training.link_steps:
+        command = [*thin.IN_NETWORK, *command, *thin.IN_MEMBER]
+        environment |= thin.network(training.workers, 0)
+    return train_gpt(training, [*command, sys.executable], **environment)
 
 
 def by_torchrun(training: Training) -> Result:
@@ -101,12 +106,13 @@ def by_torchrun(training: Training) -> Result:
 
 
 @functools.cache
-def gpt_ddp_loss(steps: int, seed: int, workers: int) -> float:
-    return learning_gpt.loss_in_one_process(Training(workers, steps, seed))
+def gpt_ddp_loss(steps: int, seed: int, workers: int, task: str) -> float:
+    return learning_gpt.loss_in_one_process(Training(workers, steps, seed, task=task))
 
 
 def gpt_effective_workers(training: Training, loss: float) -> float:
-    return effective_workers(loss, functools.partial(gpt_ddp_loss, training.steps, training.seed), training.workers)
+    ddp_loss = functools.partial(gpt_ddp_loss, training.steps, training.seed, task=training.task)
+    return effective_workers(loss, ddp_loss, training.workers)
 
 
 def measure_gpt(options: argparse.Namespace) -> None:
@@ -118,7 +124,8 @@ def measure_gpt(options: argparse.Namespace) -> None:
             found.append(gpt_effective_workers(training, result.loss))
             exchanges = 2 * result.report["exchanges"]["completed"] / (workers * options.steps)
             print(f"GPT, {workers} workers, seed {seed}: loss {result.loss:.4f}, DDP "
-                  f"{gpt_ddp_loss(options.steps, seed, workers):.4f}; {found[-1]:.2f} effective workers; "
+                  f"{gpt_ddp_loss(options.steps, seed, workers, task=training.task):.4f}; "
+                  f"{found[-1]:.2f} effective workers; "
                   f"{exchanges:.1f} exchanges in a worker's step of {result.seconds / options.steps:.3f} s")
         print(f"GPT, {workers} workers: {statistics.mean(found):.2f} effective workers")
 
@@ -161,9 +168,28 @@ def measure_time(options: argparse.Namespace) -> None:
 
 
 def measure_links(options: argparse.Namespace) -> None:
-    def measure(title: str, *settings: str, outer: bool = False, megabits: float = 0) -> None:
+    def effective(trainings: Sequence[Training], losses: Sequence[float]) -> str:
+        found = list(map(gpt_effective_workers, trainings, losses))
+        return (f"loss {statistics.mean(losses):.4f}; {statistics.mean(found):.2f} effective workers "
+                f"({', '.join(f'{each:.2f}' for each in found)})")
+
+    for name in options.tasks:
+        title = learning_gpt.TASKS[name]
+        trainings = [Training(LINK_WORKERS, options.steps, seed, task=name) for seed in options.seeds]
+        control = [learning_gpt.loss_in_one_process(each, lookahead=True) for each in trainings]
+        print(f"{title}, DDP with a lookahead of one step: {effective(trainings, control)}")
+        for k, checkout in itertools.product(options.link_steps, [None, *options.beside]):
+            results = [by_gossip(dataclasses.replace(each, step=SLEEP, link_steps=k), *options.set, checkout=checkout)
+                       for each in trainings]
+            print(f"{title}, k = {k:g}{f', {checkout.name}' if checkout else ''}: "
+                  f"{effective(trainings, [each.loss for each in results])}; "
+                  f"steps of {statistics.mean(each.seconds for each in results) / options.steps:.3f} s")
+
+
+def measure_settings(options: argparse.Namespace) -> None:
+    def measure(title: str, *settings: str, outer: bool = False) -> None:
         training = Training(max(options.workers), options.steps, options.seeds[0], SLEEP, outer=outer)
-        result = by_gossip(training, *settings, *options.set, megabits=megabits)
+        result = by_gossip(training, *settings, *options.set)
         sent = sum(each["bytes_sent"] for each in result.report["per_member"]) / (training.workers * training.steps)
         print(f"GPT, {training.workers} workers, {title}: loss {result.loss:.4f}; "
               f"{gpt_effective_workers(training, result.loss):.2f} effective workers; {sent / 1000:.1f} kB in a "
@@ -174,7 +200,6 @@ def measure_links(options: argparse.Namespace) -> None:
 
     for encoding in ("Float32", "Delta4", "Delta3"):
         measure(f"{encoding} in each step", *fixed(encoding, 1))
-    measure("nothing set behind 2 Mbit/s", megabits=2)
     for every in (10, 40):
         measure(f"Delta3 every {every} steps", *fixed("Delta3", every))
         measure(f"Delta3 every {every} steps with outer steps", *fixed("Delta3", every), outer=True)
@@ -209,15 +234,23 @@ def measure_finetune(options: argparse.Namespace) -> None:
                   f"{ddp_loss(workers):.4f}; {effective} effective workers")
 
 
-PARTS = {"gpt": measure_gpt, "time": measure_time, "links": measure_links, "finetune": measure_finetune}
+PARTS = {"gpt": measure_gpt, "time": measure_time, "links": measure_links, "settings": measure_settings,
+         "finetune": measure_finetune}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
                                      usage=argparse.SUPPRESS)
     parser.add_argument("parts", nargs="*", help=argparse.SUPPRESS)
-    parser.add_argument("--workers", type=int, nargs="+", default=[8, 4, 2], help="`links` takes the most")
-    parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3], help="all but `gpt` take the first")
+    parser.add_argument("--workers", type=int, nargs="+", default=[8, 4, 2], help="`settings` takes the most")
+    parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3],
+                        help="all but `gpt` and `links` take the first")
+    parser.add_argument("--tasks", nargs="+", choices=learning_gpt.TASKS, default=["gpt", "muon", "cnn"],
+                        help="for `links`")
+    parser.add_argument("--link-steps", type=float, nargs="+", default=[1, 4, 16, 64], metavar="K", help="for `links`")
+    parser.add_argument("--beside", type=lambda path: pathlib.Path(path).resolve(), action="append", default=[],
+                        metavar="CHECKOUT", help="`links` also measures this checkout, which has a release build; "
+                        "workers of 0.4 cannot join over the slower links")
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")

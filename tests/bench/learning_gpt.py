@@ -1,4 +1,5 @@
 """A small GPT learns the sources of Python's standard library, which are too large for it to memorise.
+Other tasks (TASKS) learn the same text with another model or optimiser.
 
 The same training runs in one process, under torchrun with DistributedDataParallel, and under `grapevine run`:
 
@@ -13,6 +14,7 @@ import json
 import math
 import os
 import pathlib
+import subprocess
 import sys
 import sysconfig
 import time
@@ -27,6 +29,8 @@ BATCH, CONTEXT, WIDTH, HEADS, LAYERS, CHARACTERS = 8, 32, 64, 4, 2, 96
 RATE = 0.003
 HELD_OUT_SAMPLES = 4000
 CURVE_POINTS = 20
+TASKS = {"gpt": "GPT with AdamW", "muon": "GPT with Muon", "cnn": "CNN with BatchNorm and SGD",
+         "sgd": "GPT with SGD without momentum"}
 
 Curve = list[tuple[float, float]]  # seconds since the first step, and the held-out loss then
 
@@ -40,6 +44,9 @@ class Training:
     slowdown: float = 1.0  # of the last worker
     outer: bool = False
     curve: bool = False  # the result has the loss over time, too
+    task: str = "gpt"
+    step: float = 0.0  # instead of `sleep`: each step sleeps until it has taken so many seconds
+    link_steps: float = 0.0  # while it trains, a worker's link needs so many such steps for the model in Delta3
 
 
 class Block(torch.nn.Module):
@@ -71,6 +78,37 @@ class Gpt(torch.nn.Module):
         return F.cross_entropy(self.head(F.layer_norm(x, (WIDTH,))).flatten(0, 1), samples[:, 1:].flatten())
 
 
+class Cnn(torch.nn.Module):
+    """Each convolution sees only earlier characters."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        width = 3 * WIDTH // 2
+        self.characters = torch.nn.Embedding(CHARACTERS, width)
+        self.blocks = torch.nn.ModuleList(
+            torch.nn.Sequential(torch.nn.ConstantPad1d((2, 0), 0.0), torch.nn.Conv1d(width, width, 3, bias=False),
+                                torch.nn.BatchNorm1d(width), torch.nn.ReLU()) for _ in range(3))
+        self.head = torch.nn.Linear(width, CHARACTERS)
+
+    def forward(self, samples: torch.Tensor) -> torch.Tensor:
+        """The mean loss."""
+        x = self.characters(samples[:, :-1]).mT
+        for block in self.blocks:
+            x = x + block(x)
+        return F.cross_entropy(self.head(x.mT).flatten(0, 1), samples[:, 1:].flatten())
+
+
+def optimizers_for(task: str, model: Gpt | Cnn) -> list[torch.optim.Optimizer]:
+    adamw = functools.partial(torch.optim.AdamW, lr=RATE, betas=(0.9, 0.95), weight_decay=0.1, fused=True)
+    if task == "gpt":
+        return [adamw(model.parameters())]
+    if task == "muon":
+        return [torch.optim.Muon(model.blocks.parameters(), lr=RATE, momentum=0.9, adjust_lr_fn="match_rms_adamw"),
+                adamw([each for name, each in model.named_parameters() if not name.startswith("blocks.")])]
+    rate, momentum = (0.2, 0.9) if task == "cnn" else (0.5, 0.0)
+    return [torch.optim.SGD(model.parameters(), lr=rate, momentum=momentum, fused=True)]
+
+
 @functools.cache
 def text(held_out: bool) -> torch.Tensor:
     """Every twentieth block is held out."""
@@ -87,7 +125,8 @@ def samples(count: int, seed: int, held_out: bool = False) -> torch.Tensor:
 
 
 @torch.no_grad()
-def held_out_loss(model: Gpt) -> float:
+def held_out_loss(model: Gpt | Cnn) -> float:
+    model.eval()
     batches = samples(HELD_OUT_SAMPLES, 0, held_out=True).split(200)
     return sum(float(model(batch)) for batch in batches) / len(batches)
 
@@ -102,28 +141,30 @@ class Learner:
 
     def __init__(self, training: Training, schedule_steps: int, rank: int = 0) -> None:
         torch.manual_seed(training.seed)
-        self.model = Gpt()
-        self.optimizer = torch.optim.AdamW(self.model.parameters(), lr=RATE, betas=(0.9, 0.95), weight_decay=0.1,
-                                           fused=True)
-        self.schedule = torch.optim.lr_scheduler.LambdaLR(self.optimizer,
-                                                          lambda step: rate_factor(step, schedule_steps))
+        self.model: Gpt | Cnn = Cnn() if training.task == "cnn" else Gpt()
+        self.optimizers = optimizers_for(training.task, self.model)
+        self.schedules = [torch.optim.lr_scheduler.LambdaLR(each, lambda step: rate_factor(step, schedule_steps))
+                          for each in self.optimizers]
         self.samples = samples(training.workers * training.steps * BATCH, training.seed)
         self.began = 0.0
         self._sleep = training.sleep * (training.slowdown if rank == training.workers - 1 else 1)
+        self._step = training.step
         self._snapshot_every = training.steps // CURVE_POINTS if training.curve and rank == 0 else 0
 
     def learn(self, batches: Iterable[torch.Tensor], forward: Callable[[torch.Tensor], torch.Tensor]) -> None:
         """Snapshots are evaluated afterwards, which costs the training no time."""
-        self.began = time.monotonic()
+        self.began = woken = time.monotonic()
         snapshots = []
         for step, batch in enumerate(batches, start=1):
-            self.optimizer.zero_grad()
+            self.model.zero_grad()
             loss = forward(batch)
-            time.sleep(self._sleep)
+            time.sleep(max(self._sleep, woken + self._step - time.monotonic()))
+            woken = time.monotonic()
             loss.backward()
             torch.nn.utils.clip_grad_norm_(self.model.parameters(), 1.0, foreach=True)
-            self.optimizer.step()
-            self.schedule.step()
+            for optimizer, schedule in zip(self.optimizers, self.schedules, strict=True):
+                optimizer.step()
+                schedule.step()
             if self._snapshot_every and step % self._snapshot_every == 0:
                 snapshots.append((time.monotonic() - self.began,
                                   {name: value.clone() for name, value in self.model.state_dict().items()}))
@@ -144,10 +185,25 @@ def read_curve(folder: pathlib.Path) -> Curve:
     return curve
 
 
-def loss_in_one_process(training: Training) -> float:
+def one_step_ahead(model: torch.nn.Module) -> Callable[[torch.Tensor], torch.Tensor]:
+    """The model's forward pass at its weights plus their last update."""
+    weights = dict(model.named_parameters())
+    before = {name: each.detach().clone() for name, each in weights.items()}
+
+    def forward(batch: torch.Tensor) -> torch.Tensor:
+        ahead = {name: each + (each.detach() - before[name]) for name, each in weights.items()}
+        before.update((name, each.detach().clone()) for name, each in weights.items())
+        loss: torch.Tensor = torch.func.functional_call(model, ahead, batch)
+        return loss
+
+    return forward
+
+
+def loss_in_one_process(training: Training, lookahead: bool = False) -> float:
     """With the batches of all workers at once, which is what DistributedDataParallel computes."""
     learner = Learner(training, training.steps)
-    learner.learn(learner.samples.split(training.workers * BATCH), learner.model)
+    learner.learn(learner.samples.split(training.workers * BATCH),
+                  one_step_ahead(learner.model) if lookahead else learner.model)
     return held_out_loss(learner.model)
 
 
@@ -164,16 +220,27 @@ def train_by_ddp(training: Training) -> None:
     torch.distributed.destroy_process_group()
 
 
+def limit_link(training: Training, model: torch.nn.Module, on: bool) -> None:
+    """Limits all that this worker sends, in the network of thin.py."""
+    if not training.link_steps:
+        return
+    bits = 3.03 * sum(each.numel() for each in model.parameters()) + 32 * sum(each.numel() for each in model.buffers())
+    rate = bits / (training.link_steps * training.step) if on else 1e9
+    subprocess.run(f"tc qdisc replace dev eth0 root tbf rate {rate:.0f}bit burst 2kb latency 1s".split(), check=True)
+
+
 def train_by_gossip(training: Training) -> None:
     slot = int(os.environ["GRAPEVINE_POD"].split("-")[-2])
     learner = Learner(training, training.workers * training.steps, slot)
     loader = grapevine.loader(learner.samples, batch_size=BATCH)
-    grapevine.join(learner.model, learner.optimizer, learner.schedule,
+    grapevine.join(learner.model, learner.optimizers, *learner.schedules,
                    outer=grapevine.Nesterov() if training.outer else None)
+    limit_link(training, learner.model, on=True)
     for _ in grapevine.epochs(1):
         while grapevine.status().members < training.workers:  # as the ranks of torchrun begin together
             time.sleep(0.02)
         learner.learn(loader, learner.model)
+    limit_link(training, learner.model, on=False)  # the loss does not depend on how long the final average takes
     grapevine.finish()
     learner.write_result()
 

@@ -76,7 +76,7 @@ class Worker:
     def __init__(self, plan: Plan, slot: int, name: str) -> None:
         self.plan, self.slot, self.name = plan, slot, name
         self.learner = Learner(Training(plan.workers, plan.steps, plan.seed), plan.workers * plan.steps)
-        self.model, self.optimizer = self.learner.model, self.learner.optimizer
+        self.model, self.optimizer = self.learner.model, self.learner.optimizers[0]
         self._began = math.inf
         self._noisy = False
         self._before: list[torch.Tensor] = []  # the weights before a step that goes wrong
@@ -96,7 +96,7 @@ class Worker:
     def progress(self) -> float:
         if self.plan.seconds:
             return self.elapsed() / self.plan.seconds
-        return self.learner.schedule.last_epoch / (self.plan.workers * self.plan.steps)
+        return self.learner.schedules[0].last_epoch / (self.plan.workers * self.plan.steps)
 
     def time_is_up(self) -> bool:
         return bool(self.plan.seconds) and self.progress() >= 1
@@ -149,7 +149,7 @@ class Worker:
             self._before = [weights.detach().clone() for weights in self.model.parameters()]
         self.optimizer.step()
         if not self.plan.seconds:
-            self.learner.schedule.step()
+            self.learner.schedules[0].step()
         return not corrupted
 
     def _corrupt(self, *_: object) -> None:
@@ -187,7 +187,7 @@ def train_with_grapevine(plan: Plan) -> None:
     worker = Worker(plan, int(pod.split("-")[-2]), pod)
     worker.wait_for_start_up()
     loader = grapevine.loader(worker.learner.samples, batch_size=BATCH)
-    grapevine.join(worker.model, worker.optimizer, *([] if plan.seconds else [worker.learner.schedule]))
+    grapevine.join(worker.model, worker.optimizer, *([] if plan.seconds else worker.learner.schedules))
     for _ in grapevine.epochs(1):
         wait_until(lambda: grapevine.status().members == plan.workers or os.path.islink("began"))
         worker.start_clock()
