@@ -17,7 +17,7 @@ class Ending {
  public:
   // Weights move while a member receives kLeastMove more bytes, until it has received kMostModels
   // models. The tree needs three at most; if it fails, exchanges need many more.
-  static constexpr int64_t kLeastMove = 1 << 20;
+  static constexpr int64_t kLeastMove = 128 << 10;
   static constexpr int kMostModels = 32;
   // If a script's worker cannot write the final checkpoint, this many others try in turn. The
   // script waits up to kCopyLimit for an answer.

@@ -88,6 +88,7 @@ TEST(FinishLimit, FollowsTheModelsBytesAndTheSpeed) {
   EXPECT_NEAR(SecondsToEnd(125'000'000, 125'000'000, 2000), 30 + kModels * 4, 2);
   EXPECT_NEAR(SecondsToEnd(250'000'000, 125'000'000, 2000), 30 + kModels * 8, 2);
   EXPECT_NEAR(SecondsToEnd(125'000'000, 250'000'000, 2000), 30 + kModels * 2, 2);
+  EXPECT_NEAR(SecondsToEnd(1'000'000, 20'000, 200), 30 + 200, 7) << "a slow link";
   EXPECT_NEAR(SecondsToEnd(5000, 125'000'000, 2000), 30, 2);
 }
 
