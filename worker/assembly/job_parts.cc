@@ -237,6 +237,7 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
   };
   if (job.script) {
     driver.script = gossip::ScriptState{
+        .initial_weights = job.script->weights(),
         .frozen = [&job] { return job.script_trainer->states().frozen(); },
         .read =
             [&job](const gossip::Digests& has) {

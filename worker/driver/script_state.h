@@ -23,6 +23,8 @@ using Digests = std::vector<uint64_t>;
 // Access to the state that a script keeps beside the weights, in a format that only the script
 // knows. Joiners copy it in place of momentum.
 struct ScriptState {
+  // The weights that the script has built, until it trains. A donor that has the same sends none.
+  std::span<const float> initial_weights;
   // The frozen tensors that this script has, and that a donor therefore need not send.
   std::function<Digests()> frozen;
   // Returns the latest state, never empty, without the frozen tensors that the joiner `has`.

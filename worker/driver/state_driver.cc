@@ -5,11 +5,23 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/text.h"
 
 namespace grapevine::gossip {
 namespace {
 
 constexpr char kNotFinite[] = "the weights or their momentum are not finite";
+
+uint64_t DigestOf(std::span<const std::byte> bytes) {
+  return Fnv1a({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+}
+
+bool HasDigest(std::span<const std::byte> bytes, const transport::Payload& digest) {
+  uint64_t expected = 0;
+  if (digest.size() != sizeof expected) return false;
+  wire::Gather(digest.pieces, std::as_writable_bytes(std::span(&expected, 1)));
+  return DigestOf(bytes) == expected;
+}
 
 void LogRejected(MemberId donor, std::string_view why) {
   LogWarn("rejecting the state of member {} and asking the next worker: {}", donor, why);
@@ -63,20 +75,33 @@ Time StateDriver::Advance(Time now) {
   return effects.wake_at;
 }
 
-bool StateDriver::OnFrame(Time now, MemberId peer, const transport::Frame& frame) {
+bool StateDriver::OnFrame(Time now, MemberId peer, const transport::Frame& arrived) {
+  if (arrived.header.kind < Kind::kStateOpen || arrived.header.kind > Kind::kStateClose) {
+    return false;
+  }
+  transport::Frame frame = arrived;
   const Header& header = frame.header;
-  if (header.kind < Kind::kStateOpen || header.kind > Kind::kStateClose) return false;
   if (header.kind == Kind::kStateRefuse && header.chunk == wire::kHasFrozen && script_) {
     if (joiner_.Concerns(peer, header)) SendDigests(peer, header.exchange);
     return true;
   }
-  const bool for_donor = header.kind == Kind::kStateRequest || header.kind == Kind::kStateClose;
+  if (header.kind == Kind::kStateChunk && joiner_.Concerns(peer, header)) {
+    if (header.payload_bytes > 0) {
+      may_be_equal_ = false;
+    } else if (copy_into_ != nullptr && header.chunk < grid_.chunks()) {
+      frame.payload = OwnWeights(header.chunk);  // which the donor's checksum has to confirm
+      frame.header.payload_bytes = static_cast<uint32_t>(frame.payload.size());
+    }
+  }
   Effects effects;
-  const bool fine = header.kind == Kind::kStateOpen ? Open(now, peer, frame, effects)
-                    : for_donor                     ? donor_.OnFrame(now, peer, header, effects)
-                                                    : joiner_.OnFrame(now, peer, header, effects);
+  const bool fine = header.kind == Kind::kStateOpen      ? Open(now, peer, frame, effects)
+                    : header.kind == Kind::kStateRequest ? OnRequest(now, peer, frame, effects)
+                    : header.kind == Kind::kStateClose
+                        ? donor_.OnFrame(now, peer, header, effects)
+                        : joiner_.OnFrame(now, peer, header, effects);
   if (!fine) ++rejected_;
   if (fine && header.kind == Kind::kStateAccept && joiner_.Concerns(peer, header)) {
+    may_be_equal_ = copy_into_ != nullptr && transport_.VersionOf(peer) >= wire::kSlowLinksVersion;
     received_ = 0;
     NoteReceived(0);
   }
@@ -99,7 +124,7 @@ void StateDriver::OnLost(Time now, MemberId peer) {
 void StateDriver::Do(Time now, const Effects& effects, const transport::Payload& arrived) {
   for (const Effect& effect : effects.list) {
     if (effect.kind == Effect::Kind::kSendState) {
-      SendChunk(effect.peer, effect.header);
+      SendChunk(effect.peer, effect.header, arrived);
     } else if (effect.kind == Effect::Kind::kLoad) {
       const bool sound = IsOfScript(effect.header)
                              ? LoadScriptState(effect.peer, effect.header, arrived)
@@ -117,6 +142,8 @@ void StateDriver::Do(Time now, const Effects& effects, const transport::Payload&
       EndCopy(absl::UnavailableError("no worker completed the state transfer"));
     } else if (effect.kind == Effect::Kind::kSend && effect.header.kind == Kind::kStateOpen) {
       SendOpen(effect);
+    } else if (effect.kind == Effect::Kind::kSend && effect.header.kind == Kind::kStateRequest) {
+      SendRequest(effect);
     } else {
       pass_on_(effect);
     }
@@ -168,6 +195,34 @@ void StateDriver::SendDigests(MemberId donor, const wire::ExchangeId& id) {
                           .payload = {.pieces = {bytes}, .owner = std::move(digests)}});
 }
 
+void StateDriver::SendRequest(const Effect& request) {
+  Header header = request.header;
+  if (!may_be_equal_ || header.chunk >= grid_.chunks()) return pass_on_(request);
+  const auto digest = std::make_shared<uint64_t>(DigestOf(OwnWeights(header.chunk).pieces[0]));
+  header.payload_bytes = sizeof(uint64_t);
+  transport_.Send(request.peer, {.header = header,
+                                 .payload = {.pieces = {std::as_bytes(std::span(digest.get(), 1))},
+                                             .owner = digest}});
+}
+
+bool StateDriver::OnRequest(Time now, MemberId joiner, const transport::Frame& frame,
+                            Effects& effects) {
+  Header header = frame.header;
+  if (header.payload_bytes == sizeof(uint64_t)) header.payload_bytes = 0;
+  return donor_.OnFrame(now, joiner, header, effects);
+}
+
+transport::Payload StateDriver::OwnWeights(uint32_t chunk) const {
+  const auto values = std::make_shared<std::vector<float>>(grid_.ElementsOf(chunk));
+  if (script_ && !script_->initial_weights.empty()) {
+    std::ranges::copy(script_->initial_weights.subspan(grid_.OffsetOf(chunk), values->size()),
+                      values->begin());
+  } else {
+    copy_into_->Snapshot(chunk, *values);
+  }
+  return {.pieces = {std::as_bytes(std::span(*values))}, .owner = values};
+}
+
 void StateDriver::NoteReceived(size_t bytes) {
   const uint64_t weights = grid_.elements * sizeof(float);
   const uint64_t rest = script_ ? (joiner_.chunks() - grid_.chunks()) * wire::kChunkBytes : weights;
@@ -175,7 +230,7 @@ void StateDriver::NoteReceived(size_t bytes) {
   on_transfer_(received_, weights + rest);
 }
 
-void StateDriver::SendChunk(MemberId joiner, Header header) {
+void StateDriver::SendChunk(MemberId joiner, Header header, const transport::Payload& digest) {
   SharedBytes chunk;
   if (IsOfScript(header)) {
     chunk = script_states_[joiner];
@@ -202,6 +257,10 @@ void StateDriver::SendChunk(MemberId joiner, Header header) {
     header = {.kind = Kind::kStateRefuse, .exchange = header.exchange};
     transport_.Send(joiner, {.header = header, .payload = {}});
     return;
+  }
+  if (HasDigest(chunk.bytes, digest)) {
+    header.payload_bytes = 0;
+    return transport_.Send(joiner, {.header = header, .payload = {}});
   }
   transport_.Send(joiner, {.header = header,
                            .payload = {.pieces = {chunk.bytes}, .owner = std::move(chunk.owner)}});

@@ -34,7 +34,7 @@ class StateDriver {
   // Returns when to call it again if nothing happens before.
   Time Advance(Time now);
   // False if it is not a frame of such a copy.
-  bool OnFrame(Time now, MemberId peer, const transport::Frame& frame);
+  bool OnFrame(Time now, MemberId peer, const transport::Frame& arrived);
   void OnProgress(Time now, MemberId peer);
   void OnLost(Time now, MemberId peer);
 
@@ -47,9 +47,14 @@ class StateDriver {
   bool Open(Time now, MemberId joiner, const transport::Frame& frame, Effects& effects);
   void SendOpen(Effect open);
   void SendDigests(MemberId donor, const wire::ExchangeId& id);
+  void SendRequest(const Effect& request);
+  bool OnRequest(Time now, MemberId joiner, const transport::Frame& frame, Effects& effects);
+  // A chunk of the weights that the copy replaces.
+  transport::Payload OwnWeights(uint32_t chunk) const;
   void NoteReceived(size_t bytes);
   bool IsOfScript(const Header& header) const { return script_ && header.chunk >= grid_.chunks(); }
-  void SendChunk(MemberId joiner, Header header);
+  // `digest`: the payload of the request.
+  void SendChunk(MemberId joiner, Header header, const transport::Payload& digest);
   bool LoadValues(MemberId donor, const Header& header, wire::Pieces pieces);
   bool LoadScriptState(MemberId donor, const Header& header, const transport::Payload& payload);
 
@@ -69,6 +74,7 @@ class StateDriver {
   Joiner joiner_{grid_};
   std::function<void(absl::Status)> copy_done_;
   store::ParameterStore* copy_into_ = nullptr;
+  bool may_be_equal_ = false;          // the present donor has sent no weights so far
   uint64_t received_ = 0;              // bytes from the present donor
   std::vector<float> gathered_;        // one chunk from a donor
   std::span<std::byte> script_state_;  // the buffer for a donor's

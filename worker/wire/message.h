@@ -19,7 +19,9 @@ using api::MemberId;
 //   another Offer; older members ignore that. With Delta4 and Delta3 both sides send their Scales
 //   before the first Chunk.
 // - State for a joiner: StateOpen -> StateAccept | StateRefuse (no free slot); then StateRequest ->
-//   StateChunk, of which the joiner keeps a few in flight; at the end StateClose.
+//   StateChunk, of which the joiner keeps a few in flight; at the end StateClose. The payload of a
+//   StateRequest may be the digest of the joiner's own weights in that chunk (FNV-1a, a
+//   little-endian u64). If the donor's are equal, its StateChunk has their checksum and no payload.
 //
 // To bypass the transport, the passive side sends its Location. The active side reaches the weights
 // there, or else sends an Invitation to a link between the two.
@@ -76,8 +78,8 @@ inline bool IsForTransport(Kind kind) {
          kind == Kind::kFragment || kind == Kind::kProgress;
 }
 
-// From this version of the protocol on, members know short chunks (kInParts), Fragment and
-// Progress.
+// From this version of the protocol on, members know short chunks (kInParts), Fragment,
+// Progress, and the digest in a StateRequest.
 inline constexpr uint32_t kSlowLinksVersion = 4;
 
 // Identifies an exchange within a job: the active member and the number of its offer.

@@ -67,6 +67,32 @@ TEST(StateDriver, ACopyIntoAnotherStoreLeavesTheOwnOneAsItIs) {
   StopAll(members);
 }
 
+TEST(StateDriver, WeightsThatTheJoinerHasAreNotSent) {
+  for (const bool last_differs : {false, true}) {
+    transport::Switch network;
+    Members members = Make(network, 2, {.elements = 100'000, .chunk_elements = 10'000});
+    Fill(*members[0], 1);
+    std::vector<float> own = members[0]->Weights();
+    if (last_differs) own.back() = std::nextafter(own.back(), 2.0f);
+    members[1]->store.Load(own);
+    StartAll(members);
+    members[0]->driver.SetView({.epoch = 1, .side = Side::kPassive, .neighbours = {}});
+    ASSERT_TRUE(Eventually([&] { return members[0]->driver.counts().view_epoch == 1; }));
+    std::atomic<bool> done = false;
+    members[1]->driver.CopyState({members[0]->as_neighbour()}, members[1]->store,
+                                 [&](const absl::Status& s) {
+                                   EXPECT_TRUE(s.ok()) << s;
+                                   done = true;
+                                 });
+    ASSERT_TRUE(Eventually([&] { return done.load(); }));
+    EXPECT_EQ(members[1]->Weights(), members[0]->Weights());
+    EXPECT_EQ(Momentum(*members[1]), Momentum(*members[0]));
+    EXPECT_EQ(members[0]->transport.traffic().bytes_sent / 40'000, last_differs ? 11 : 10)
+        << "chunks, of which the momentum has 10";
+    StopAll(members);
+  }
+}
+
 TEST(StateDriver, AfterACopyTheStreamsToDonorsCloseExceptToNeighbours) {
   for (bool neighbour : {false, true}) {
     transport::Switch network;
