@@ -405,20 +405,21 @@ absl::StatusOr<bool> Job::OnReady(Registrant& registrant, const topology::v1::Re
 }
 
 bool Job::OnReport(Registrant& registrant, const topology::v1::Report& report, Time now) {
+  bool changed = false;
+  for (const topology::v1::Warning& warning : report.warnings())
+    changed |= NoteWarning(registrant.id, warning);
   if (registrant.standing == Standing::kWaiting) {
     const std::string transfer = report.has_transfer() ? Describe(report.transfer()) : "";
-    return std::exchange(registrant.transfer, transfer) != transfer;
+    return std::exchange(registrant.transfer, transfer) != transfer || changed;
   }
   aggregator_.Report(registrant.id, report);
   if (dispatcher_) dispatcher_->OnReport(registrant.id, report, now);
   registrant.last_report = report.number();
-  bool changed = ProgressChanged();
+  changed |= ProgressChanged();
   if (registrant.standing == Standing::kMember) {
     changed |= update_monitor_.OnReport(registrant.id, registrant.rules.pod, report,
                                         config_.failure_policy.reject_large_updates, now);
   }
-  for (const topology::v1::Warning& warning : report.warnings())
-    changed |= NoteWarning(registrant.id, warning);
   changed |= NoteActivity(registrant, report, now);
   if (ending_.state().finish_since && registrant.standing == Standing::kMember) {
     const bool equal = report.equal_members() == 0 || report.equal_members() >= members_;

@@ -17,6 +17,7 @@ namespace grapevine::worker {
 namespace {
 
 constexpr uint64_t kLeaseSeedFactor = 0x9e3779b97f4a7c15;
+constexpr int kFailedTransfersToWarn = 5;
 constexpr int kLeastPart = 3;  // least samples per GPU if several share a batch
 
 // Why the model cannot be made: it does not fit the samples, or the batch is too large for the
@@ -161,6 +162,14 @@ std::vector<dataset::Warning> JobParts::Warnings() const {
          .message = fmt::format("a worker has no permission to list or read {}, so "
                                 "it cannot verify checkpoints, delete old ones or resume from one",
                                 spec.checkpoint.path)});
+  }
+  if (failed_transfers >= kFailedTransfersToWarn) {
+    warnings.push_back(
+        {.reason = "StateTransferFailed",
+         .message = fmt::format(
+             "the state transfer to a new worker has failed {} times in a row, and is tried again; "
+             "the other workers are unreachable, or busy with other transfers",
+             kFailedTransfersToWarn)});
   }
   if (rejected_donor) {
     warnings.push_back({.reason = api::kNotFinite,

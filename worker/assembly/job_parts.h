@@ -46,6 +46,7 @@ struct JobParts {
   TransferProgress transfer;
   checkpoint::FrozenFiles frozen_files;          // used only by tasks
   std::set<std::string> finite_checkpoints;      // written or checked here; used only by tasks
+  std::atomic<int> failed_transfers = 0;         // of the state to this worker, in a row
   std::atomic<bool> rejected_donor = false;      // its script's state was not finite
   std::atomic<bool> copies_final_state = false;  // the running state transfer is for a checkpoint
   std::atomic<bool> write_only = false;          // reading its checkpoints was denied

@@ -240,6 +240,7 @@ void Worker::BeginCopy(const proto::Start& start) {
   job_->driver->CopyState(
       donors, *job_->store, [this, begun, job = job_](const absl::Status& status) {
         if (status.ok()) job->trainer->TakeWeights();
+        job->failed_transfers = status.ok() ? 0 : job->failed_transfers + 1;
         const Time ended = clock_.Now();
         if (options_.profile != nullptr) options_.profile->OnCopy(begun, ended, status.ok());
         const double seconds = ToSeconds(ended - begun);

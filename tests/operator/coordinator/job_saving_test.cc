@@ -141,6 +141,13 @@ TEST_F(JobTest, TheProgressOfAStateTransferIsShownUntilTheWorkerIsReady) {
   EXPECT_EQ(job_->Observe().registrants[0].transfer, "");
 }
 
+TEST_F(JobTest, AWorkerThatCannotBecomeReadyCanWarn) {
+  WorkerMessage message;
+  message.mutable_report()->add_warnings()->set_reason("StateTransferFailed");
+  EXPECT_TRUE(Tell(Build("a"), message).value());
+  EXPECT_TRUE(job_->Observe().warnings.contains("StateTransferFailed"));
+}
+
 TEST_F(JobTest, ARosterBeginsAtTheProgressOfTheCheckpointThatItLoaded) {
   const auto name = [this](const std::string& path, int64_t batches) {
     WorkerMessage message = BuiltMessage();
