@@ -6,9 +6,10 @@
 namespace grapevine::script {
 namespace {
 
-// A window has at least this time, these steps and one exchange.
+// A window has at least this time, these steps and exchanges of so much of the model.
 constexpr Duration kWindowTime = 5s;
 constexpr int64_t kWindowSteps = 20;
+constexpr double kWindowModels = 0.25;
 
 }  // namespace
 
@@ -34,6 +35,7 @@ void ExchangePlanner::NoteExchange(double seconds, double cpu_seconds, double sh
   costs_.exchange = exchange_.Add(seconds);
   costs_.exchange_cpu = exchange_cpu_.Add(cpu_seconds);
   exchanged_share_ = share_.Add(share);
+  latest_model_seconds_ = seconds / share;
   if (window_) window_->models += share;
 }
 
@@ -50,13 +52,14 @@ void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
   if (window_) {
     ++window_->hand_overs;
     if (now - window_->since < kWindowTime || window_->steps < kWindowSteps ||
-        window_->models <= 0) {
+        window_->models < kWindowModels) {
       return;
     }
     const double apart = static_cast<double>(window_->steps) /
                          std::min(window_->models, static_cast<double>(window_->hand_overs));
     ExchangeCosts of_whole_model = costs_;
-    of_whole_model.exchange /= exchanged_share_;
+    // The median may still be that of the exchanges in Float32 that have measured the links.
+    of_whole_model.exchange = std::min(costs_.exchange / exchanged_share_, latest_model_seconds_);
     of_whole_model.exchange_cpu /= exchanged_share_;
     // If the costs would allow far more exchanges, this worker only has slower neighbours.
     const bool rare = apart > kRareSteps && LeastStepsApart(of_whole_model) > kRareSteps / 2;

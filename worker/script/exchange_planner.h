@@ -61,6 +61,7 @@ class ExchangePlanner {
   ExchangeCosts costs_;
   RecentMedian copy_, merge_, merge_cpu_, exchange_, exchange_cpu_, share_;
   double exchanged_share_ = 1;
+  double latest_model_seconds_ = 0;  // of the whole model, at the speed of the last exchange
   std::optional<Window> window_;
   bool were_rare_ = false;  // in the window before
   std::string warning_;
