@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "worker/script/message_fields.h"
 
 namespace grapevine::script {
 namespace {
@@ -18,22 +19,6 @@ constexpr double kHarmlessShare = 0.005;
 constexpr double kOverDecay = 1.5;  // an update within this factor of its weight decay is only that
 // For so long Chief::evaluates holds. The coordinator repeats it each second.
 constexpr Duration kChiefNewsLast = 3s;
-
-std::optional<double> NumberIn(const json& body, const char* name) {
-  const auto found = body.find(name);
-  if (found == body.end() || !found->is_number()) return std::nullopt;
-  return found->get<double>();
-}
-
-std::string TextIn(const json& body, const char* name) {
-  const auto found = body.find(name);
-  return found != body.end() && found->is_string() ? found->get<std::string>() : "";
-}
-
-int64_t CountIn(const json& body, const char* name) {
-  const auto found = body.find(name);
-  return found != body.end() && found->is_number_integer() ? found->get<int64_t>() : 0;
-}
 
 }  // namespace
 
