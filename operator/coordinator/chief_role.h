@@ -28,7 +28,8 @@ class ChiefRole {
   // Returns true if chief() or request() has changed.
   bool Update();
   // Call it when a member is admitted, so that workers that start together have the first of them
-  // as their chief, in whatever order they get ready.
+  // as their chief, in whatever order they get ready. The chief is not asked, so do not call it
+  // once one has begun its work.
   void OnAdmitted(MemberId member);
   // `request`: Report.resigned. Returns true if it was the awaited answer.
   bool OnResigned(MemberId member, uint64_t request);

@@ -122,7 +122,7 @@ std::optional<RosterChange> Job::Admit(MemberId id) {
   if (registrant == nullptr || registrant->standing != Standing::kWaiting) return std::nullopt;
   registrant->standing = Standing::kMember;
   ++members_;
-  chief_.OnAdmitted(id);
+  if (said_.empty()) chief_.OnAdmitted(id);  // a chief publishes its state when it begins
   aggregator_.Admit(id, registrant->rules.pod, registrant->copy_seconds);
   aggregator_.SetDevice(id, registrant->device);
   update_monitor_.Admit(id);

@@ -52,6 +52,12 @@ class Test(LightningTest):
         self.assertGreater(report["accuracy"], 0.9)
         self.assertEqual(report["samples"], 3000)
 
+    def test_a_first_worker_that_is_late_leaves_the_role_to_the_chief(self):
+        report, _, validated = self.fit(workers=2, max_epochs=6, val_check_interval=0.5, late=True)
+        self.assertEqual([each["samples"] > 0 for each in report["per_member"]], [True, True])
+        self.assertEqual(len({process for *_, process in validated}), 1)
+        self.assertEqual(validated[-1][1], 300)
+
     def test_a_compiled_model_trains_with_the_options_of_the_callback(self):
         report, found, _ = self.fit(workers=2, max_epochs=6, callback=True)
         self.assertEqual((found["step"], found["epoch"]), (300, 6))

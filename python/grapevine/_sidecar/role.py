@@ -17,7 +17,7 @@ class Role:
     def __init__(self, activity: Activity) -> None:
         self._activity = activity
         self.is_named = False
-        self.is_expected = False  # the coordinator names worker 1 as soon as that is ready, so it opens the job's logs
+        self.is_expected = False  # worker 1 becomes the chief unless it is late, so it opens the job's logs
         self.term = 0  # in which this worker was named last
         self._has_final_model = False  # it then stays the chief
         self._told_at: float | None = None  # for the first time

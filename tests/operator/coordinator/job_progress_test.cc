@@ -155,6 +155,20 @@ TEST_F(JobProgressTest, ANewCoordinatorKeepsTheChief) {
   EXPECT_EQ(ProgressOf(1).speaker(), 2u);
 }
 
+TEST_F(JobProgressTest, ALateMemberWithALowerIdOnlyReplacesAChiefThatHasNotBegun) {
+  Make({.uid = "u1", .scripted = true});
+  for (const char* pod : {"a", "b", "c"}) members_.push_back(BuildScript(pod));
+  Publish({members_[2]});
+  Publish({members_[1], members_[2]});
+  EXPECT_EQ(job_->Observe().chief, 2u);
+  WorkerMessage begun;
+  begun.mutable_report()->set_says("{}");
+  ASSERT_TRUE(Tell(members_[1], begun).ok());
+  Publish(members_);
+  Run(2s);
+  EXPECT_EQ(ProgressOf(1).speaker(), 2u);
+}
+
 TEST(ChiefRole, ASuspectChiefResignsForAnyReason) {
   Registrants registrants{.next_request = 7};
   HealthLog health;

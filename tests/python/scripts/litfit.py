@@ -1,8 +1,9 @@
 """A user's script with Lightning.
 
-The argument is JSON: options of the Trainer, and three of this script. `lost`: after so many validations of the job,
+The argument is JSON: options of the Trainer, and four of this script. `lost`: after so many validations of the job,
 and once all workers train, the process that makes the next one gets `signal`. `callback`: it compiles its model and
-passes a GossipCallback; otherwise it knows nothing of Grapevine.
+passes a GossipCallback; otherwise it knows nothing of Grapevine. `late`: the worker with id 1 joins only when another
+one has validated.
 """
 
 import json
@@ -18,7 +19,7 @@ import torch.distributed.fsdp
 from lightning.pytorch import callbacks, loggers
 
 options = json.loads(sys.argv[1])
-lost, number, callback = (options.pop(name, None) for name in ("lost", "signal", "callback"))
+lost, number, callback, late = (options.pop(name, None) for name in ("lost", "signal", "callback", "late"))
 if options.get("strategy") == "fsdp2":
     options["strategy"] = lightning.pytorch.strategies.ModelParallelStrategy(2, 1, save_distributed_checkpoint=False)
 VALIDATED, LOST = pathlib.Path("validated"), pathlib.Path("lost")
@@ -42,7 +43,7 @@ class Module(lightning.LightningModule):
 
     def training_step(self, batch, batch_idx):
         others.wait_for(MEMBERS)
-        if lost is not None:
+        if lost is not None or late:
             time.sleep(0.02)  # with faster steps, a worker reports many at once
             last = VALIDATED.read_text().split()[-2:] if VALIDATED.exists() else []
             others.wait_for_chief(self.global_step, int(last[0]) if last else 0, every=25)
@@ -70,6 +71,9 @@ class Module(lightning.LightningModule):
             print(self.trainer.current_epoch, self.trainer.global_step, os.getpid(), file=file)
 
     def configure_optimizers(self):
+        others.join_in_order(MEMBERS, is_first=late or self.trainer.is_global_zero)
+        while late and self.trainer.is_global_zero and not VALIDATED.exists():
+            time.sleep(0.05)
         # FSDP steps an optimizer that has no state before it saves it, and a worker may leave in any step.
         optimizer = torch.optim.SGD(self.parameters(), lr=0.1, momentum=0.1)
         scheduler = torch.optim.lr_scheduler.LinearLR(optimizer, 1, 0.01, int(self.trainer.estimated_stepping_batches))

@@ -11,6 +11,15 @@ def have_trained(members):
     return len(list(TRAINED.iterdir())) >= members
 
 
+def join_in_order(members, is_first):
+    """To be called before a worker joins. All get that far, then the first one trains, and then the others join."""
+    if os.environ.get("LOCAL_RANK", "0") != "0":
+        return
+    (TRAINED.parent / f"started-{os.getpid()}").touch()
+    while len(list(TRAINED.parent.glob("started-*"))) < members or not (is_first or have_trained(1)):
+        time.sleep(0.05)
+
+
 def wait_for(members):
     """To be called in each step: steps are slow until so many members train. They do go on, or nobody could join."""
     if os.environ.get("LOCAL_RANK", "0") != "0":
