@@ -5,6 +5,7 @@ import contextlib
 import csv
 import inspect
 import io
+import itertools
 import logging
 import pathlib
 import re
@@ -271,6 +272,18 @@ class Test(SidecarTest):
             self.fit(val_check_interval=5)
         self.assertEqual((logged("val_loss"), [step for _, step in kept()]), 2 * ([5, 10, 15, 20, 40],))
         self.assertEqual(pathlib.Path(self.kept.best_model_path).name, "epoch=0-step=10.ckpt")
+
+    def test_a_successor_whose_logger_is_open_continues_the_logs_too(self):
+        with self.job(batches(0, 6, 11, 16)) as lost:
+            self.assertRaises(InterruptedError, self.fit, Module(lost=15), val_check_interval=5, log_every_n_steps=10)
+        file = pathlib.Path("lightning_logs/version_0/metrics.csv")
+        text = file.read_text()
+        chief_writes = callbacks.LambdaCallback(on_fit_start=lambda *_: file.write_text(text))
+        for version, at_once in itertools.product((0, 1), (False, True)):
+            first = batches(16, chief=at_once, state=lost.published[-1])
+            with self.subTest(version=version, at_once=at_once), self.job(first, batches(18, 22), end(40)):
+                self.fit(others=[chief_writes], logger=loggers.CSVLogger(".", version=version), val_check_interval=5)
+                self.assertEqual((logged("val_loss"), logged("train_loss")), ([5, 10, 15, 20, 40], [10]))
 
     def test_a_successor_makes_up_for_the_end_of_an_epoch_and_continues_the_plateau(self):
         with self.job(batches(0, 20, 40)) as lost:

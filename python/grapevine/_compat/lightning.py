@@ -29,8 +29,8 @@ _NAMES = [f"{owner}.{name}" for owner, names in {
     "callbacks:StochasticWeightAveraging": "_average_model _init_n_averaged _latest_update_epoch _scheduler_state "
                                            "_swa_scheduler _model_contains_batch_norm _max_epochs",
     "callbacks:WeightAveraging": "_average_model _latest_update_step _latest_update_epoch",
-    "loggers:CSVLogger": "_version", "loggers:TensorBoardLogger": "_version",
-    "loggers.csv_logs:ExperimentWriter": "metrics",
+    "loggers:CSVLogger": "_version _experiment", "loggers:TensorBoardLogger": "_version _experiment",
+    "loggers.csv_logs:ExperimentWriter": "metrics metrics_keys",
     "loops:_FitLoop": "_combined_loader _data_fetcher _can_stop_early epoch_progress max_batches on_iteration_done",
     "loops:_TrainingEpochLoop": "_batches_that_stepped _should_check_val_fx batch_progress val_loop total_batch_idx",
     "loops.fetchers:_DataFetcher": "length done",
@@ -239,12 +239,18 @@ def enable_monitors(trainer: Any, monitors: list[Any], enabled: bool, on_missing
 
 
 def set_version(logger: Any, version: Any) -> None:
-    if hasattr(logger, "_version"):  # it names the logger's folder
+    """It names the logger's folder. A logger that has opened another one opens this one at its next use."""
+    if isinstance(logger, (pl.loggers.CSVLogger, pl.loggers.TensorBoardLogger)) and logger._version != version:
+        logger._experiment = None
+    if hasattr(logger, "_version"):
         logger._version = version
 
 
 def reopen(logger: Any) -> None:
-    """Keeps the rows that an earlier chief has written: CSVLogger deletes its file on opening, and warns of that."""
+    """Continues what an earlier chief has written.
+
+    CSVLogger deletes its file on opening, and warns of that. Once it is open, it knows only its own columns.
+    """
     file = pathlib.Path(logger.log_dir or "", "metrics.csv")
     rows = list(csv.DictReader(file.read_text().splitlines())) if logger.log_dir and file.exists() else []
     with warnings.catch_warnings():
@@ -252,3 +258,5 @@ def reopen(logger: Any) -> None:
         experiment: Any = getattr(logger, "experiment", None)
     if rows and not file.exists():
         experiment.metrics = rows
+    elif rows and isinstance(logger, pl.loggers.CSVLogger):
+        experiment.metrics_keys = list(rows[0])

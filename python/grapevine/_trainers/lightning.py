@@ -344,10 +344,10 @@ class _Chief(Chief):
         trainer.limit_val_batches = self._limit if active else 0
         for config, frequency in self._plateaus:
             config.frequency = frequency if active else NEVER
-        if trainer.is_global_zero and not (starts and self._connection.role.is_expected):  # its loggers are open
+        if trainer.is_global_zero:
             for logger in trainer.loggers:
                 compat.reopen(logger)
-                if module.hparams:
+                if module.hparams and not (starts and self._connection.role.is_expected):  # which has logged them
                     logger.log_hyperparams(module.hparams_initial)
         if (bar := trainer.progress_bar_callback) is not None:
             bar.enable() if trainer.is_global_zero else bar.disable()
