@@ -42,7 +42,8 @@ class RunTest(unittest.TestCase):
         logs = "".join(f"\n--- {log.name}\n{log.read_text()[-3000:]}"
                        for log in [self.folder / "output", self.folder / "errors",
                                    *self.folder.glob("checkpoints/*/logs/*")])
-        self.assertEqual(ended.returncode, status, logs)
+        print(logs)  # pytest shows it if any assertion of the test fails
+        self.assertEqual(ended.returncode, status)
         end = time.monotonic() + PATIENCE
         while (left := self.processes()) and time.monotonic() < end:
             time.sleep(0.1)
