@@ -1,22 +1,18 @@
 #include "worker/script/script_trainer.h"
 
 #include <algorithm>
-#include <cmath>
 #include <utility>
 
 #include "base/log.h"
-#include "worker/script/message_fields.h"
 
 namespace grapevine::script {
 namespace {
 
 using nlohmann::json;
+using Action = HandOverState::Action;
 
 constexpr double kMostThreads = 8;  // more do not get more out of the memory
 constexpr int kMostNotFinite = 20;  // times in a row
-// Of the weights' norm. Rounding them to bfloat16 changes them by up to 1/256.
-constexpr double kHarmlessShare = 0.005;
-constexpr double kOverDecay = 1.5;  // an update within this factor of its weight decay is only that
 // For so long Chief::evaluates holds. The coordinator repeats it each second.
 constexpr Duration kChiefNewsLast = 3s;
 
@@ -58,8 +54,8 @@ void ScriptTrainer::Stop() {
   leases_.Stop();
   link_.Do([this] {
     link_.SetReceiver(nullptr);
-    paused_ = true;
-    buffer_.FinishPass();
+    state_.OnPause();
+    FinishPasses();
     request_.reset();
     const absl::Status stopped = absl::CancelledError("training was stopped");
     if (auto done = std::exchange(finalize_, nullptr)) done(stopped);
@@ -71,8 +67,8 @@ void ScriptTrainer::Stop() {
 
 void ScriptTrainer::Pause() {
   link_.Do([this] {
-    paused_ = true;
-    buffer_.FinishPass();
+    state_.OnPause();
+    FinishPasses();
   });
   MutexLock lock(mutex_);
   progress_meter_.SetProgress(progress_meter_.members(), 0);
@@ -80,28 +76,19 @@ void ScriptTrainer::Pause() {
 
 void ScriptTrainer::Resume() {
   link_.Post([this] {
-    paused_ = false;
-    finished_ = false;
+    state_.OnResume();
     Serve();
   });
 }
 
 void ScriptTrainer::TakeWeights() {
-  link_.Post([this] { new_weights_ = true; });
+  link_.Post([this] { state_.OnNewWeights(); });
 }
 
 void ScriptTrainer::Finish() {
   link_.Post([this] {
-    paused_ = false;
-    finished_ = true;
-    if (at_end_ && buffer_.owned()) options_.on_last_step();
-    buffer_.FinishPass();
-    if (buffer_.merged() && !at_end_) HandBack();
-    buffer_.FinishPass();
-    // The script then hands over its steps at its next call, and not only in finish(), which may
-    // come much later. One that waits for a batch has handed them over.
-    const bool waits = request_ && request_->waits;
-    if (!at_end_ && !buffer_.owned() && !waits) link_.Send({{"kind", "request_weights"}});
+    state_.OnJobFinished(/*has_all_steps=*/request_ && request_->waits);
+    FinishPasses();
     Serve();
   });
 }
@@ -109,7 +96,8 @@ void ScriptTrainer::Finish() {
 void ScriptTrainer::Wake() {
   link_.Post([this] {
     // The job begins again from a checkpoint, and the script has left its loop.
-    if (at_end_ && !finished_ && leases_.unstarted() > 0) link_.Send({{"kind", "went_back"}});
+    if (state_.script_finished() && !state_.job_finished() && leases_.unstarted() > 0)
+      link_.Send({{"kind", "went_back"}});
     Serve();
   });
 }
@@ -124,9 +112,8 @@ void ScriptTrainer::NoteExchange(Duration took, double share) {
   if (!tells_mixed_.exchange(false)) return;
   // On the link's thread, so that it follows a buffer that is being handed back.
   link_.Post([this] {
-    buffer_.FinishPass();
-    Serve();
-    if (!buffer_.owned() && !at_end_) link_.Send({{"kind", "mixed"}});
+    FinishPasses();
+    if (state_.with_script() && !state_.script_finished()) link_.Send({{"kind", "mixed"}});
   });
 }
 
@@ -170,7 +157,7 @@ void ScriptTrainer::SetStalled(bool stalled) {
   link_.Post([this, stalled] {
     NoteWaiting();  // the coordinator calls each second, so the end of a wait is noted here
     if (!std::exchange(stalled_, stalled) && stalled) activity_.PrintStacks();
-    if (stalled && finished_ && !at_end_) options_.on_last_step();
+    if (stalled && state_.job_finished() && !state_.script_finished()) options_.on_last_step();
   });
 }
 
@@ -180,8 +167,9 @@ void ScriptTrainer::SetStoppedAt(std::optional<double> epochs) {
 }
 
 void ScriptTrainer::NoteWaiting() {
-  activity_.SetWaiting(activity_.has_final_model() ? finalized_ && saves_
-                                                   : paused_ || request_ || at_end_);
+  activity_.SetWaiting(activity_.has_final_model()
+                           ? finalized_ && saves_
+                           : state_.paused() || request_ || state_.script_finished());
 }
 
 void ScriptTrainer::SetOverrides(const ScriptOverrides& overrides) {
@@ -239,7 +227,7 @@ train::TrainerCounts ScriptTrainer::counts() const {
 
 void ScriptTrainer::LoadOwnStart() {
   link_.Do([this] {
-    if (!begun_) store_.Load(model_->weights());
+    if (!state_.has_begun()) store_.Load(model_->weights());
   });
 }
 
@@ -257,10 +245,9 @@ void ScriptTrainer::TakeState() {
 void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state,
                             std::function<void(absl::Status)> done) {
   link_.Post([this, state = std::move(state), done = std::move(done)]() mutable {
-    buffer_.FinishPass();
+    FinishPasses();
     restored_ = std::move(done);
-    buffer_.Release();
-    begun_ = true;
+    state_.OnLoad();
     link_.Send({{"kind", "load"}}, state);
   });
 }
@@ -275,11 +262,11 @@ void ScriptTrainer::Finalize(std::function<void(absl::StatusOr<train::Finalized>
 }
 
 void ScriptTrainer::AskToFinalize() {
-  if (!finalize_ || !at_end_) return;
+  if (!finalize_ || !state_.script_finished()) return;
   if (result_) return std::exchange(finalize_, nullptr)(train::Finalized{.result = result_});
-  if (!buffer_.owned() || !activity_.BeginFinalEvaluation()) return;
+  if (!state_.is_final() || !activity_.BeginFinalEvaluation()) return;
   buffer_.WriteWeights();
-  buffer_.Release();
+  state_.OnFinalize();
   json request{{"kind", "finalize"}};
   AddChief(request);
   link_.Send(request);
@@ -288,18 +275,17 @@ void ScriptTrainer::AskToFinalize() {
 void ScriptTrainer::On(const Message& message) {
   const json& body = message.body;
   const json& kind = body["kind"];
-  NoteWork(body);
-  if (kind != "next" && kind != "status") buffer_.FinishPass();
+  NoteReport(ReportIn(body));
+  if (kind != "next" && kind != "status") FinishPasses();
   if (kind == "next") {
-    request_ = {.start = CountIn(body, "start"),
-                .want = CountIn(body, "want"),
-                .waits = body.value("wait", json(false)) == true,
-                .skips = body.value("skip", json(false)) == true};
+    request_ = RequestIn(body);
     Serve();
   } else if (kind == "weights") {
-    OnWeights(body);
+    state_.OnWeights(HandOverIn(body));
+    if (state_.script_finished()) FinishPasses();
+    Serve();
   } else if (kind == "request_buffer") {
-    buffer_.EndWait();
+    state_.OnExchanged();
     Serve();
   } else if (kind == "loaded") {
     OnLoaded();
@@ -312,7 +298,7 @@ void ScriptTrainer::On(const Message& message) {
   } else if (kind == "publish") {
     {
       MutexLock lock(mutex_);
-      chief_message_ = body.value("text", "");
+      chief_message_ = TextIn(body, "text");
     }
     options_.on_report_due();
   } else if (kind == "summary") {
@@ -322,44 +308,20 @@ void ScriptTrainer::On(const Message& message) {
     notices_.AddWarning(TextIn(body, "reason"), TextIn(body, "text"));
     options_.on_report_due();
   } else if (kind == "finish") {
-    if (buffer_.merged() && !paused_) HandBack();  // the script may have made steps since
-    buffer_.FinishPass();
-    at_end_ = true;
-    buffer_.owned() ? EndWork() : link_.Send({{"kind", "request_weights"}});
+    state_.OnScriptFinished();
+    FinishPasses();
   } else if (kind == "finalized") {
-    OnFinalized(body);
+    OnFinalized(ResultIn(body));
   } else if (kind != "leave") {
     LogError("the script sent an unexpected message of kind {}", kind.dump());
   }
 }
 
-void ScriptTrainer::OnWeights(const json& body) {
-  if (restored_) return;  // sent before the script was told of the checkpoint to load
-  if (const auto seconds = NumberIn(body, "copy_seconds")) {
-    MutexLock lock(mutex_);
-    planner_.NoteCopy(*seconds);
-  }
-  last_hand_over_ = {.due = body.value("due", json(false)) == true,
-                     .waits = body.value("waits", json(false)) == true,
-                     .listens = body.value("listens", json(false)) == true};
-  buffer_.Receive();
-  at_end_ ? EndWork() : Serve();
-}
-
 void ScriptTrainer::OnLoaded() {
-  buffer_.Receive();
+  state_.OnLoaded();
   store_.Load(model_->weights());
-  new_weights_ = true;
   if (auto done = std::exchange(restored_, nullptr)) done(absl::OkStatus());
   Serve();
-}
-
-// What the script has done since the last hand back counts too.
-void ScriptTrainer::EndWork() {
-  if (!new_weights_ && !buffer_.merged()) Merge();
-  buffer_.FinishPass();
-  options_.on_last_step();
-  AskToFinalize();
 }
 
 json ScriptTrainer::Status() const {
@@ -372,23 +334,19 @@ json ScriptTrainer::Status() const {
   return answer;
 }
 
-void ScriptTrainer::NoteWork(const json& body) {
-  NoteBatches(CountIn(body, "skipped"), CountIn(body, "done"));
-  states_.OnSteps(CountIn(body, "steps"));
-  unmerged_.count += CountIn(body, "steps");
-  unmerged_.rate += NumberIn(body, "rate_sum").value_or(0);
-  unmerged_.decay += NumberIn(body, "decay_sum").value_or(0);
-  unmerged_.bound += NumberIn(body, "bound_sum").value_or(0);
-  if (const auto length = NumberIn(body, "step_length")) unmerged_.length = length;
+void ScriptTrainer::NoteReport(const ScriptReport& report) {
+  NoteBatches(report.skipped, report.done);
+  states_.OnSteps(report.steps.count);
+  unmerged_.Add(report.steps);
   MutexLock lock(mutex_);
-  if (body.value("training_changed", json(false)) == true) progress_meter_.guard.Restart();
-  progress_meter_.counts.steps += CountIn(body, "steps");
-  progress_meter_.counts.skipped_steps += CountIn(body, "resets");
-  if (const auto step = NumberIn(body, "step_seconds"))
-    planner_.NoteSteps(CountIn(body, "steps"), *step);
-  if (const auto loss = NumberIn(body, "loss")) progress_meter_.counts.loss = *loss;
-  if (const auto rate = NumberIn(body, "learning_rate"))
-    progress_meter_.counts.learning_rate = *rate;
+  if (report.training_changed) progress_meter_.guard.Restart();
+  if (report.step_seconds) planner_.NoteSteps(report.steps.count, *report.step_seconds);
+  if (report.copy_seconds) planner_.NoteCopy(*report.copy_seconds);
+  train::TrainerCounts& counts = progress_meter_.counts;
+  counts.steps += report.steps.count;
+  counts.skipped_steps += report.resets;
+  if (report.loss) counts.loss = *report.loss;
+  if (report.learning_rate) counts.learning_rate = *report.learning_rate;
 }
 
 // The meter gets them before the leases do. Otherwise it might add them to a progress from the
@@ -415,15 +373,41 @@ void ScriptTrainer::NoteBatches(int64_t skipped, int64_t done) {
 
 // Does everything that is possible now. Called after every change.
 void ScriptTrainer::Serve() {
-  if (paused_) return;
-  if (buffer_.owned() && !at_end_) {
-    if (!new_weights_ && !buffer_.merged()) Merge();
-    const bool awaits_exchanges = buffer_.state() == SharedBuffer::State::kAwaitsExchanges;
-    if (!buffer_.busy() && (new_weights_ || !awaits_exchanges)) HandBack();
+  Advance();
+  if (request_ && state_.may_train()) AnswerNext();
+}
+
+void ScriptTrainer::Advance() {
+  const auto next = [this] { return state_.Next(request_.has_value()); };
+  for (Action action = next(); action != Action::kNone; action = next()) Do(action);
+}
+
+// Afterwards no other thread uses the buffer, and the script has been sent what the passes made.
+void ScriptTrainer::FinishPasses() {
+  for (Advance(); state_.in_pass(); Advance()) buffer_.FinishPass();
+}
+
+void ScriptTrainer::Do(Action action) {
+  switch (action) {
+    case Action::kNone:
+      return;
+    case Action::kRequestWeights:
+      return link_.Send({{"kind", "request_weights"}});
+    case Action::kMerge:
+      return Merge();
+    case Action::kAwaitExchanges:
+      return AwaitExchanges();
+    case Action::kWriteChanges:
+      return WriteChanges();
+    case Action::kSendChanges:
+      return SendBuffer({{"add", true}});
+    case Action::kSendNewWeights:
+    case Action::kSendLastWeights:
+      return SendWeights(/*discarded=*/action == Action::kSendLastWeights);
+    case Action::kReportLastStep:
+      options_.on_last_step();
+      return AskToFinalize();
   }
-  // The script waits for a batch, so it hands over the buffer only if asked.
-  if (new_weights_ && request_ && buffer_.Request()) link_.Send({{"kind", "request_weights"}});
-  if (request_ && !new_weights_) AnswerNext();
 }
 
 void ScriptTrainer::AwaitExchanges() {
@@ -436,57 +420,50 @@ void ScriptTrainer::AwaitExchanges() {
   }
   // The script follows the plan that it got last. If it waits by that one only, it must not be kept
   // for as long as exchanges in the background may take.
-  const bool outdated = last_hand_over_.waits && plan.wait == 0;
-  buffer_.AwaitExchanges();
+  const bool outdated = state_.last().waits && plan.wait == 0;
   const gossip::HandedOver hand_over{.exchanges = plan.exchanges,
                                      .asks = plan.asks,
                                      .within = FromSeconds(outdated ? 0 : plan.hold),
-                                     .script_waits = last_hand_over_.waits,
+                                     .script_waits = state_.last().waits,
                                      .step = FromSeconds(plan.step)};
   options_.on_hand_over(hand_over, [this, number = ++hand_overs_] {
     link_.Post([this, number] {
-      if (number != hand_overs_ || !buffer_.merged() || buffer_.busy()) return;
-      buffer_.EndWait();
+      if (number != hand_overs_) return;
+      state_.OnExchanged();
       Serve();
     });
   });
 }
 
-void ScriptTrainer::HandBack() {
-  // Before the pass, which may miss what is mixed meanwhile.
-  tells_mixed_ = last_hand_over_.listens;
+// Before the pass, which may miss what is mixed meanwhile. Returns whether the whole model was
+// exchanged since the last time.
+bool ScriptTrainer::BeginHandBack() {
+  tells_mixed_ = state_.last().listens;
   const uint64_t mixes = store_.mixes();
-  const bool mixed = std::exchange(mixes_, mixes) != mixes;
-  if (new_weights_ || buffer_.update().discarded) {
-    predictor_.Clear();
-    buffer_.WriteWeights();
-    SendBuffer(/*adds=*/false);
-    new_weights_ = false;
-    return;
-  }
-  bool looks_ahead = (mixed || predictor_.lookahead()) && last_hand_over_.due && !finished_;
-  {
-    MutexLock lock(mutex_);
-    looks_ahead &= !edited_;  // the next steps do not repeat an edit
-  }
+  return std::exchange(mixes_, mixes) != mixes;
+}
+
+void ScriptTrainer::WriteChanges() {
+  bool looks_ahead = (BeginHandBack() || predictor_.lookahead()) && state_.trains_on();
+  if (MutexLock lock(mutex_); edited_) looks_ahead = false;  // the next steps do not repeat an edit
   const float lookahead =
-      looks_ahead ? predictor_.lookahead().value_or(Lookahead(Members(), buffer_.update().steps))
-                  : 0;
-  buffer_.WriteChanges(lookahead, [this] {
-    {
-      MutexLock lock(mutex_);
-      planner_.NoteMerge(buffer_.update().seconds, buffer_.update().cpu_seconds);
-    }
-    SendBuffer(/*adds=*/true);
+      predictor_.lookahead().value_or(Lookahead(Members(), buffer_.update().steps));
+  buffer_.WriteChanges(looks_ahead ? lookahead : 0, [this] {
+    state_.OnWritten();
+    MutexLock lock(mutex_);
+    planner_.NoteMerge(buffer_.update().seconds, buffer_.update().cpu_seconds);
   });
 }
 
-// Unless it `adds`, the script takes the buffer as its weights.
-void ScriptTrainer::SendBuffer(bool adds) {
-  begun_ = true;
-  buffer_.Release();
-  json message{{"kind", "buffer"}, {"add", adds}, {"members", Members()}, {"plan", Plan()}};
-  if (!adds && !new_weights_) message["discarded"] = true;
+void ScriptTrainer::SendWeights(bool discarded) {
+  BeginHandBack();
+  predictor_.Clear();
+  buffer_.WriteWeights();
+  SendBuffer(discarded ? json{{"add", false}, {"discarded", true}} : json{{"add", false}});
+}
+
+void ScriptTrainer::SendBuffer(json message) {
+  message.update(json{{"kind", "buffer"}, {"members", Members()}, {"plan", Plan()}});
   link_.Send(message, std::exchange(donated_, nullptr));
 }
 
@@ -497,11 +474,10 @@ void ScriptTrainer::Merge() {
   const double most_threads = Members() > 1 ? kMostThreads : 1;
   store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, most_threads)));
   const Steps steps = std::exchange(unmerged_, {});
-  const bool trains_on = last_hand_over_.due && !finished_ && !at_end_;
+  const bool trains_on = state_.trains_on();
   const auto accepts = [this, steps, trains_on](const UpdateNorms& norms) {
     const bool accepted = Accepts(norms, steps);
-    accepted&& trains_on ? predictor_.Predict(steps.count, StepsToPredictFor())
-                         : predictor_.Clear();
+    predictor_.Predict(steps.count, accepted && trains_on ? StepsToPredictFor() : 0);
     return accepted;
   };
   buffer_.Merge(steps.count, accepts, [this] { NoteMerged(); });
@@ -510,14 +486,7 @@ void ScriptTrainer::Merge() {
 // On the thread of the pass.
 bool ScriptTrainer::Accepts(const UpdateNorms& norms, const Steps& steps) {
   using Verdict = train::UpdateGuard::Verdict;
-  const double decay = steps.decay * norms.weights;
-  const train::Update update{
-      .length = norms.update,
-      .rate = steps.rate,
-      .harmless = std::max(kHarmlessShare * norms.weights, steps.bound + decay),
-      .without_signal = kOverDecay * decay,
-      .of_steps = steps.length.value_or(norms.update),
-      .weights = norms.weights};
+  const train::Update update = UpdateOf(norms, steps);
   MutexLock lock(mutex_);
   const Verdict verdict = progress_meter_.Judge(update);
   edited_ =
@@ -541,9 +510,9 @@ void ScriptTrainer::NoteMerged() {
     progress_meter_.counts.staleness_sum += static_cast<double>(staleness);
     diverged = not_finite_ == kMostNotFinite;
   }
-  if (!buffer_.update().discarded) {
-    if (last_hand_over_.due && !finished_ && !at_end_ && !paused_) AwaitExchanges();
-  } else if (!diverged) {
+  state_.OnMerged(buffer_.update().discarded);
+  if (!buffer_.update().discarded) return;
+  if (!diverged) {
     options_.on_report_due();
   } else {
     options_.on_failure(absl::InternalError(
@@ -554,19 +523,19 @@ void ScriptTrainer::NoteMerged() {
 }
 
 void ScriptTrainer::AnswerNext() {
-  const bool stops = request_->skips && !finished_;
+  const bool stops = request_->skips && !state_.job_finished();
   if (!stops_early_.exchange(stops) && stops) options_.on_report_due();
   if (stops) {  // until Finish; a coordinator of release 0.4 grants all that is left
     const ScriptBatches::Work skipped = batches_.Skip();
     MutexLock lock(mutex_);
     return progress_meter_.SkipSamples(skipped.samples - skipped.unleased);
   }
-  std::optional<json> answer = finished_ ? json::object() : batches_.Answer(*request_);
+  std::optional<json> answer = state_.job_finished() ? json::object() : batches_.Answer(*request_);
   if (!answer) return;  // until Wake
   request_.reset();
   if (batches_.working() && !working_since_) working_since_ = clock_.Now();
   (*answer)["kind"] = "next";
-  (*answer)["over"] = finished_;
+  (*answer)["over"] = state_.job_finished();
   (*answer)["members"] = Members();
   (*answer)["plan"] = Plan();
   (*answer)["data_epochs"] = Epochs();
@@ -575,18 +544,11 @@ void ScriptTrainer::AnswerNext() {
   link_.Send(*answer);
 }
 
-void ScriptTrainer::OnFinalized(const json& body) {
-  buffer_.Receive();
+void ScriptTrainer::OnFinalized(train::ScriptResult result) {
+  state_.OnFinalized();
   store_.Load(model_->weights());
   auto done = std::exchange(finalize_, nullptr);
   if (!done) return;
-  train::ScriptResult result{.loss = NumberIn(body, "loss"),
-                             .accuracy = NumberIn(body, "accuracy")};
-  if (body.contains("loss") && !result.loss) result.loss = std::nan("");  // null: not finite
-  const json metrics = body.value("metrics", json::object());
-  for (const auto& [name, value] : metrics.items()) {
-    if (value.is_number()) result.metrics[name] = value.get<double>();
-  }
   result_ = result;
   finalized_ = true;
   activity_.NoteResult();

@@ -12,7 +12,9 @@
 #include "base/mutex.h"
 #include "worker/gossip/hand_over.h"
 #include "worker/script/exchange_planner.h"
+#include "worker/script/hand_over_state.h"
 #include "worker/script/idle_cores.h"
+#include "worker/script/messages.h"
 #include "worker/script/predictor.h"
 #include "worker/script/script_activity.h"
 #include "worker/script/script_batches.h"
@@ -69,6 +71,8 @@ struct Chief {
 // p, so the sum over members stays as exchanges leave it. An ExchangePlan says how often this
 // happens, and for how long each side waits. While members exchange, base also has a Lookahead,
 // which the next hand back takes out again.
+//
+// HandOverState decides what happens next, and this class does it.
 //
 // A script that is set to hand over rarely is told when an exchange has changed x. It then hands
 // over at once to fetch the change; no exchange follows that.
@@ -142,20 +146,10 @@ class ScriptTrainer final : public train::Trainer {
   bool finalized() const { return finalized_; }
 
  private:
-  // What the script says of the steps in an update: see python/grapevine/_optimizers/measures.py.
-  struct Steps {
-    int64_t count = 0;
-    double rate = 0;               // the sum of their learning rates
-    double decay = 0;              // the share of the weights that weight decay has taken
-    double bound = 0;              // a length that their optimiser can reach with any gradients
-    std::optional<double> length;  // an estimate, without what the script has changed between them
-  };
-
   void On(const Message& message);
-  void OnWeights(const nlohmann::json& body);
   void OnLoaded();
-  void OnFinalized(const nlohmann::json& body);
-  void NoteWork(const nlohmann::json& body);
+  void OnFinalized(train::ScriptResult result);
+  void NoteReport(const ScriptReport& report);
   void NoteBatches(int64_t skipped, int64_t done);
   nlohmann::json Status() const;
   double Epochs() const;
@@ -163,16 +157,20 @@ class ScriptTrainer final : public train::Trainer {
   void AddChief(nlohmann::json& message);
   void NoteWaiting();
   void Serve();
+  void Advance();
+  void FinishPasses();
+  void Do(HandOverState::Action action);
   void AwaitExchanges();
-  void HandBack();
-  void SendBuffer(bool adds);
+  bool BeginHandBack();
+  void WriteChanges();
+  void SendWeights(bool discarded);
+  void SendBuffer(nlohmann::json message);
   void Merge();
   bool Accepts(const UpdateNorms& norms, const Steps& steps);
   double StepsToPredictFor() const;
   void NoteMerged();
   nlohmann::json Plan() const;
   void AnswerNext();
-  void EndWork();
   void AskToFinalize();
 
   const ScriptTrainerOptions options_;
@@ -193,18 +191,9 @@ class ScriptTrainer final : public train::Trainer {
   double exchange_cpu_seconds_ = 0;  // of the gossip thread, at the end of its last exchange
 
   // Used only on the link's thread.
-  bool paused_ = true;
-  bool finished_ = false;     // the job has no more batches
-  bool at_end_ = false;       // the script has called finish()
-  bool saves_ = false;        // a checkpoint of its final weights follows
-  bool stalled_ = false;      // as the coordinator has judged
-  bool begun_ = false;        // the script has had the store's weights
-  bool new_weights_ = false;  // the store's weights replace the script's at the next hand back
-  struct {
-    bool due = false;      // it was planned, so exchanges follow
-    bool waits = false;    // the script waits for the hand back
-    bool listens = false;  // the script wants a message after the next exchange
-  } last_hand_over_;
+  HandOverState state_;
+  bool saves_ = false;    // a checkpoint of its final weights follows
+  bool stalled_ = false;  // as the coordinator has judged
   Steps unmerged_;
   uint64_t hand_overs_ = 0;
   IdleCores cores_;

@@ -10,28 +10,12 @@
 
 namespace grapevine::script {
 
-// The sidecar's side of the shared buffer: which process owns it, and the passes between it and the
-// store (merge.h). One hand-over goes through the states in this order:
-//
-//   kWithScript [-> kRequested] -> kReceived -> kMerging -> kMerged [-> kAwaitsExchanges]
-//               -> kWritingChanges -> kMerged -> kWithScript
-//
-// While it is busy(), another thread uses the buffer and the store. Call FinishPass before you use
-// either of them, or any method that requires !busy().
+// The passes between the shared buffer and the store (merge.h), in the order that HandOverState
+// decides. Another thread may use both during a pass, so call nothing else before its `then`.
 //
 // Lives on one thread. Borrows the weights and the store, which must outlive it.
 class SharedBuffer {
  public:
-  enum class State : uint8_t {
-    kWithScript,
-    kRequested,        // with the script, which was asked to hand it over
-    kReceived,         // holds the script's weights; also the initial state
-    kMerging,          // a pass adds the script's update to the store
-    kMerged,           // the update is in the store
-    kAwaitsExchanges,  // the update is in the store, and exchanges precede the hand back
-    kWritingChanges,   // a pass writes what the script has to add to its weights
-  };
-
   // The update that was merged last.
   struct Update {
     int64_t steps = 0;
@@ -45,45 +29,26 @@ class SharedBuffer {
   SharedBuffer(std::span<float> weights, size_t trained, store::HostStore& store,
                std::function<void()> on_pass_done);
 
-  State state() const { return state_; }
-  // Whether the sidecar owns it.
-  bool owned() const { return state_ != State::kWithScript && state_ != State::kRequested; }
-  // Whether the merge of the script's update has begun or is done.
-  bool merged() const { return owned() && state_ != State::kReceived; }
-  bool busy() const { return state_ == State::kMerging || state_ == State::kWritingChanges; }
-  // REQUIRES: !busy().
   const Update& update() const { return update_; }
 
-  // Returns true if the script owns it and was not asked for it yet. The caller then asks.
-  bool Request();
-  // The script has handed it over. Does nothing if the sidecar owns it already.
-  void Receive();
-  // The script owns it from now on. REQUIRES: !busy().
-  void Release();
-
   // Starts to add the script's update of `steps` steps to the store, if `accepts` returns true.
-  // That is called on the thread of the pass, and `then` in kMerged. REQUIRES: kReceived.
+  // That is called on the thread of the pass.
   void Merge(int64_t steps, std::function<bool(const UpdateNorms&)> accepts,
              std::function<void()> then);
-  // REQUIRES: kMerged.
-  void AwaitExchanges();
-  // Does nothing unless it awaits exchanges.
-  void EndWait();
-  // Starts the pass WriteChanges. `then` is called in kMerged. REQUIRES: merged() && !busy().
+  // Starts the pass WriteChanges.
   void WriteChanges(float lookahead, std::function<void()> then);
-  // Copies the store's weights to the buffer. REQUIRES: owned() && !busy().
+  // Copies the store's weights to the buffer.
   void WriteWeights();
 
   // If a pass is running, waits for it and calls its `then`.
   void FinishPass() { pass_.Finish(); }
 
  private:
-  void StartPass(State state, std::function<void()> work, std::function<void()> then);
+  void StartPass(std::function<void()> work, std::function<void()> then);
 
   const std::span<float> weights_;
   const size_t trained_;
   store::HostStore& store_;
-  State state_ = State::kReceived;
   Update update_;  // a running pass writes to it
   BackgroundPass pass_;
 };

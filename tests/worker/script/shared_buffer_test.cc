@@ -10,8 +10,6 @@
 namespace grapevine::script {
 namespace {
 
-using State = SharedBuffer::State;
-
 bool IsFinite(const UpdateNorms& norms) { return std::isfinite(norms.update); }
 
 // All weights are 1, in the store and in the script, which owns the buffer.
@@ -20,7 +18,6 @@ class SharedBufferTest : public testing::Test {
   explicit SharedBufferTest(size_t elements = 2) : weights_(elements), store_(elements, elements) {
     store_.Load(std::vector<float>(elements, 1));
     buffer_.WriteWeights();
-    buffer_.Release();
   }
 
   float FirstInStore() const {
@@ -35,49 +32,20 @@ class SharedBufferTest : public testing::Test {
   SharedBuffer buffer_{weights_, weights_.size(), store_, [this] { pass_done_.set_value(); }};
 };
 
-TEST_F(SharedBufferTest, AHandOverGoesThroughTheStatesInOrder) {
-  EXPECT_EQ(buffer_.state(), State::kWithScript);
+TEST_F(SharedBufferTest, MergesAnUpdateAndWritesWhatAnExchangeHasChanged) {
   weights_[0] = 4;
-  buffer_.Receive();
-  EXPECT_TRUE(buffer_.owned());
-  EXPECT_FALSE(buffer_.merged());
 
-  buffer_.Merge(3, IsFinite, [this] { buffer_.AwaitExchanges(); });
-  EXPECT_EQ(buffer_.state(), State::kAwaitsExchanges);
+  buffer_.Merge(3, IsFinite, [] {});
   EXPECT_EQ(buffer_.update().steps, 3);
   EXPECT_EQ(FirstInStore(), 4);
 
   store_.LoadWeights(0, std::vector<float>{6, 1});  // an exchange
-  buffer_.EndWait();
-  EXPECT_EQ(buffer_.state(), State::kMerged);
-  buffer_.WriteChanges(0, [this] { buffer_.Release(); });
-  EXPECT_EQ(buffer_.state(), State::kWithScript);
+  buffer_.WriteChanges(0, [] {});
   EXPECT_EQ(weights_, (std::vector<float>{2, 0}));
-}
-
-TEST_F(SharedBufferTest, IsRequestedOncePerHandOver) {
-  EXPECT_TRUE(buffer_.Request());
-  EXPECT_FALSE(buffer_.Request());
-  buffer_.Release();
-  EXPECT_FALSE(buffer_.Request()) << "the first request is still open";
-  buffer_.Receive();
-  EXPECT_FALSE(buffer_.Request());
-  buffer_.Release();
-  EXPECT_TRUE(buffer_.Request());
-}
-
-TEST_F(SharedBufferTest, LateMessagesDoNotChangeTheState) {
-  buffer_.EndWait();
-  EXPECT_EQ(buffer_.state(), State::kWithScript);
-  buffer_.Receive();
-  buffer_.Merge(1, IsFinite, [] {});
-  buffer_.Receive();
-  EXPECT_EQ(buffer_.state(), State::kMerged) << "the update must not be merged twice";
 }
 
 TEST_F(SharedBufferTest, DiscardsAnUpdateThatIsNotAccepted) {
   weights_[0] = std::numeric_limits<float>::quiet_NaN();
-  buffer_.Receive();
   buffer_.Merge(1, IsFinite, [] {});
   EXPECT_TRUE(buffer_.update().discarded);
   buffer_.WriteWeights();
@@ -91,23 +59,18 @@ class LargeSharedBufferTest : public SharedBufferTest {
 
 TEST_F(LargeSharedBufferTest, IsBusyUntilItsOwnerFinishesThePass) {
   weights_[0] = 4;
-  buffer_.Receive();
   int calls = 0;
   buffer_.Merge(1, IsFinite, [&] { ++calls; });
   pass_done_.get_future().wait();
-  EXPECT_EQ(buffer_.state(), State::kMerging);
   EXPECT_EQ(calls, 0);
   buffer_.FinishPass();
   buffer_.FinishPass();
-  EXPECT_EQ(buffer_.state(), State::kMerged);
   EXPECT_EQ(calls, 1);
   EXPECT_EQ(FirstInStore(), 4);
 
   pass_done_ = {};
   buffer_.WriteChanges(0, [&] { ++calls; });
-  EXPECT_EQ(buffer_.state(), State::kWritingChanges);
   buffer_.FinishPass();
-  EXPECT_FALSE(buffer_.busy());
   EXPECT_EQ(calls, 2);
 }
 
