@@ -9,6 +9,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/simulation/gossip_world.h"
+#include "worker/wire/delta.h"
 
 namespace grapevine::gossip {
 namespace {
@@ -149,6 +150,63 @@ TEST(LongExchanges, AMemberThatLeavesDoesNotWaitForItsTurn) {
       job.Run(1);
     job.world.Tell(leaver, LeaveBegun{});
     job.Run(150);
+    EXPECT_TRUE(job.world.engine(leaver).counts().parted) << leaver;
+  }
+}
+
+// Scripts that hand over in parts, on fast links.
+struct ThrottledJob {
+  explicit ThrottledJob(size_t members)
+      : world({.seed = 1,
+               .members = members,
+               .grid = {.elements = 40 * wire::kDeltaBlock, .chunk_elements = wire::kDeltaBlock},
+               .policy = {.encoding = std::nullopt},
+               .least_delay = 100us,
+               .most_delay = 200us}) {
+    members == 2 ? world.SetBipartite({1}, {2}) : world.SetBipartite({1, 3}, {2, 4});
+    Run(10s);
+  }
+  // Returns how often member 1 has exchanged its model.
+  double Run(Duration time) {
+    const double before = world.engine(1).counts().models;
+    for (; time > 0s; time -= kStep) {
+      for (MemberId id = 1; id <= world.size(); ++id) {
+        world.Tell(id,
+                   HandedOver{.exchanges = 1, .asks = false, .step = kStep, .cycle = cycles[id]});
+      }
+      world.RunFor(kStep);
+    }
+    EXPECT_EQ(world.violation(), "");
+    return world.engine(1).counts().models - before;
+  }
+
+  std::map<MemberId, Duration> cycles{{1, 2s}, {2, 2s}, {3, 2s}, {4, 2s}};
+  GossipWorld world;
+};
+
+TEST(ThrottledExchanges, TakeTheCycleAndLeaveTheLinkFast) {
+  for (const size_t members : {2, 4}) {
+    ThrottledJob job(members);
+    EXPECT_NEAR(job.Run(200s), 100, 8);
+    EXPECT_EQ(job.world.engine(1).counts().link.value().bytes_per_second, 0);
+    EXPECT_EQ(job.world.engine(1).counts().link.value().encoding, Encoding::kFloat32);
+    EXPECT_EQ(job.world.Torn(), 0);
+  }
+}
+
+TEST(ThrottledExchanges, DoNotWaitForASlowerMember) {
+  for (const MemberId slow : {1, 2}) {
+    ThrottledJob job(2);
+    job.cycles[slow] = 60s;
+    EXPECT_NEAR(job.Run(100s), 50, 3);
+  }
+}
+
+TEST(ThrottledExchanges, DoNotDelayAMemberThatLeaves) {
+  for (const MemberId leaver : {1, 2, 3, 4}) {
+    ThrottledJob job(4);
+    job.world.Tell(leaver, LeaveBegun{});
+    job.Run(700ms);
     EXPECT_TRUE(job.world.engine(leaver).counts().parted) << leaver;
   }
 }

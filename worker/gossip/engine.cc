@@ -73,10 +73,11 @@ Effects Engine::Step(Time now, const GossipEvent& event) {
   if (round_ && round_->wake_at() <= now) round_->OnTime(now, effects);
   if (MayOffer()) effects.wake_at = TryOffer(now, effects);
   if (exchange_) {
+    exchange_->OnTime(now, IsUrgent());
     // Only one chunk per step: the transport sends between steps, so the first chunk does not wait
     // until the eighth is ready.
     if (exchange_->MaySend()) exchange_->SendChunk(effects);
-    effects.wake_at = exchange_->MaySend() ? now : exchange_->deadline();
+    effects.wake_at = exchange_->MaySend() ? now : exchange_->wake_at();
   }
   for (const auto& [peer, at] : leaving_) effects.wake_at = std::min(effects.wake_at, at);
   if (round_) effects.wake_at = std::min(effects.wake_at, round_->wake_at());
@@ -190,6 +191,7 @@ void Engine::On(Time now, const StepsMade& event, Effects& effects) {
 
 void Engine::On(Time now, const HandedOver& event, Effects& effects) {
   sampler_.SetStep(event.step);
+  cycle_ = event.cycle;
   const bool active = view_.side == Side::kActive;
   const int useful = HandOverExchanges::MostUseful(view_.neighbours.size());
   if (event.exchanges) {
@@ -260,6 +262,7 @@ Exchange::Terms Engine::TermsOf(const FrameArrived& offer) const {
                         .window_bytes = WindowOf(round_trip_(offer.peer)),
                         .in_parts = (header.chunk & wire::kInParts) != 0,
                         .period = policy_.Period(sampler_.step_took()),
+                        .cycle = cycle_,
                         .predicts = version_of_(offer.peer) >= wire::kSlowLinksVersion,
                         .trained = trained_};
   if (header.kind == Kind::kOfferInPlace) terms.way = Exchange::Way::kInPlace;
@@ -533,6 +536,11 @@ Duration Engine::TimeoutFor(MemberId peer) const {
   return std::max(least_timeout_, connects ? AdaptiveTimeout::kMost : sampler_.TimeoutFor(peer));
 }
 
+bool Engine::IsUrgent() const {
+  return cycle_ == Duration() || finishing_ || held_ || stopped() || leaves_since_ || next_view_ ||
+         pairing_.HasLeaver();
+}
+
 bool Engine::WantsExchange() const {
   if (round_ && !finishing_) return round_->WantsExchange();
   return starved_ || finishing_ || debt_ >= 1 || hand_over_.wanted() || fitter_.in_the_middle() ||
@@ -565,6 +573,7 @@ Time Engine::TryOffer(Time now, Effects& effects) {
                         .ahead = by_chunks && sampler_.HasCompletedLast(peer),
                         .momentum = round_ && !whole && round_->SharesMomentum(peer),
                         .period = policy_.Period(sampler_.step_took()),
+                        .cycle = cycle_,
                         .predicts = version_of_(peer) >= wire::kSlowLinksVersion,
                         .trained = trained_};
   const auto answer = takes_small_chunks_.find(peer);

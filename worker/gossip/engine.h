@@ -194,6 +194,7 @@ class Engine {
   bool MayPairWith(Time now, MemberId peer) const;
   bool Repeats(MemberId peer) const;
   Duration TimeoutFor(MemberId peer) const;
+  bool IsUrgent() const;
   bool WantsExchange() const;
   bool MayOffer() const;
   // Makes an offer if a neighbour may be asked now. Returns when to step again.
@@ -219,6 +220,7 @@ class Engine {
   uint64_t offers_ = 0;               // the counter of the last offer
   std::optional<Time> awaits_until_;  // while the trainer waits for an exchange first
   HandOverExchanges hand_over_;
+  Duration cycle_{};  // see HandedOver
   std::optional<Time> leaves_since_;
   std::set<std::pair<size_t, size_t>> parting_;  // first and end of the parts exchanged since then
   std::map<MemberId, ExchangeId> accepted_;      // the last exchange with each active neighbour

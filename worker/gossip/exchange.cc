@@ -86,6 +86,7 @@ Exchange::Exchange(const Terms& terms, const wire::ChunkGrid& grid, Time now, Du
 
 void Exchange::Flow(Time now, Effects& effects) {
   flows_since_ = now;
+  if (terms_.cycle > Duration()) throttle_ = Throttle(now, terms_.cycle / grid_.chunks(), first_);
   if (awaits_scales_) effects.list.push_back(ScalesEffect(Effect::Kind::kSendScales));
   if (IsToldSums()) {
     sent_ = end_;  // from now on the peer may change our weights
@@ -314,7 +315,7 @@ void Exchange::GiveUp(Effects& effects) {
 bool Exchange::MaySend() const {
   if (state_ == State::kOffered) return terms_.ahead && sent_ == 0;
   return state_ == State::kStreaming && !mixing_ && !awaits_scales_ && sent_ < end_ &&
-         sent_ < mixed_ + Window();
+         sent_ < mixed_ + Window() && throttle_.Allows(sent_);
 }
 
 void Exchange::SendChunk(Effects& effects) {

@@ -1,10 +1,12 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
 #include "base/clock.h"
 #include "worker/gossip/effects.h"
+#include "worker/gossip/throttle.h"
 #include "worker/wire/average.h"
 #include "worker/wire/chunk_grid.h"
 #include "worker/wire/message.h"
@@ -106,6 +108,7 @@ class Exchange {
     // In parts: it ends early after this time. REQUIRES: begun here, and no momentum.
     Duration longest = Duration::max();
     Duration period{};          // between two exchanges that are owed, usually a step; 0: not known
+    Duration cycle{};           // by chunks: see HandedOver
     bool predicts = false;      // a part is sent with the prediction, since the peer's is too
     size_t trained = SIZE_MAX;  // see wire::CodedIn
   };
@@ -134,6 +137,7 @@ class Exchange {
   bool ended() const { return state_ == State::kEnded; }
   Time begun_at() const { return begun_at_; }
   Time deadline() const { return deadline_; }
+  Time wake_at() const { return std::min(deadline_, throttle_.wake_at()); }
   const MixResult& sums() const { return sums_; }
   // The size of the chunks, once an offer is accepted.
   size_t chunk_elements() const { return grid_.chunk_elements; }
@@ -157,6 +161,10 @@ class Exchange {
   void OnMixed(const MixResult& sums, Effects& effects);  // may end it
   void OnLost();
   void GiveUp(Effects& effects);  // deadline, spoilt chunk, or this member stops
+
+  const Throttle& throttle() const { return throttle_; }
+  // `urgent`: something waits for its end, so it is no longer throttled.
+  void OnTime(Time now, bool urgent) { urgent ? throttle_.Open() : throttle_.OnTime(now, sent_); }
 
   bool MaySend() const;
   // REQUIRES: MaySend().
@@ -205,6 +213,7 @@ class Exchange {
   int64_t bytes_ = 0;
   bool peer_is_done_ = false;
   MixResult sums_;
+  Throttle throttle_;
 };
 
 }  // namespace grapevine::gossip

@@ -17,6 +17,9 @@ struct HandedOver {
   Duration within{};          // for how long the script's weights are kept back for these exchanges
   bool script_waits = false;  // training stands still meanwhile
   Duration step{};            // of the script; all of them, if it exchanges once in several
+  // The time in which it hands over all parts of its model. An exchange of the whole model is
+  // throttled to take as long. 0: it hands over the model at once.
+  Duration cycle{};
 };
 
 // Counts the exchanges that spread the update of one hand-over, and says for how long they are

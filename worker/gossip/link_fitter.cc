@@ -21,6 +21,11 @@ bool IsClearlyFaster(Duration delta, Duration floats) { return delta < floats * 
 
 }  // namespace
 
+bool LinkFitter::Peer::IsMeasured(const wire::ExchangePolicy& policy) const {
+  if (speed.thin()) return policy.encoding || !measures();
+  return speed.fast() && (policy.encoding || floats.get() > Duration());
+}
+
 void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t version,
                      Exchange::Terms& terms) {
   reason_ = Reason::kOther;
@@ -37,9 +42,10 @@ void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t
     encoding = ChooseOnThinLink(peer.speed, period);
   }
   if (adapts && knows_parts && peer.speed.fast() && !policy.encoding) {
-    reason_ = ChooseOnFastLink(peer, std::max(step, period));
+    reason_ = ChooseOnFastLink(peer, std::max({step, period, terms.cycle}));
     if (reason_ == Reason::kFloatsAreLate) encoding = Encoding::kDelta4;
   }
+  if (reason_ == Reason::kMeasuresFloats || !peer.IsMeasured(policy)) terms.cycle = {};
   const bool measures_part =
       reason_ == Reason::kMeasuresFloats && PartToMeasure(peer).end < grid_.chunks();
   const bool wants_delta = wire::IsDelta(encoding);
@@ -163,7 +169,7 @@ void LinkFitter::OnEnded(const Exchange& exchange) {
   const Exchange::Terms& terms = exchange.terms();
   Peer& peer = peers_[terms.peer];
   if (terms.in_parts) peer.knows_parts = exchange.in_parts();
-  Measure(exchange, reason, peer);
+  if (!exchange.throttle().has_limited()) Measure(exchange, reason, peer);
   const bool completed = exchange.outcome() == Exchange::Outcome::kCompleted;
   const bool only_measured =
       reason == Reason::kMeasuresFloats || (peer.measures() && peer.speed.thin());

@@ -35,6 +35,10 @@ void Pairing::OnLeaves(MemberId peer) {
   if (const auto found = peers_.find(peer); found != peers_.end()) found->second.leaves = true;
 }
 
+bool Pairing::HasLeaver() const {
+  return std::ranges::any_of(peers_, [](const auto& each) { return each.second.leaves; });
+}
+
 bool Pairing::Allows(Time now, MemberId peer) const {
   if (now >= until_ || !excluded_.contains(peer)) return true;
   const auto found = peers_.find(peer);

@@ -40,6 +40,7 @@ class Pairing {
   // Returns the neighbours that are to be told that this member is free.
   std::vector<MemberId> OnEnded(Time now, const Exchange& exchange);
 
+  bool HasLeaver() const;
   bool Allows(Time now, MemberId peer) const;
   // When all are allowed again; Time::max() if they are.
   Time WakeAt(Time now) const { return now < until_ ? until_ : Time::max(); }
