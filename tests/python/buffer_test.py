@@ -1,6 +1,7 @@
 # labels: also_oldest
 """Tests which tensors workers average, and how these go through the shared buffer."""
 
+import random
 import unittest
 import unittest.mock
 import warnings
@@ -124,6 +125,25 @@ class SharedBufferTest(unittest.TestCase):
                 self.assertEqual(weights(shared), (2 * values).tolist())
                 self.assertEqual(flat(model), (2 * values).tolist())
                 self.assertEqual(flat(anchors), values[:40].tolist())
+                self.check_ranges(model, shared)
+
+    def check_ranges(self, model, shared):
+        size, draw = len(shared._flat), random.Random(1)
+        for count in 10 * (0, 2, 4):
+            edges = sorted(draw.sample(range(size + 1), count))
+            ranges = [edges[at:at + 2] for at in range(0, count, 2)]
+            inside = [any(first <= at < end for first, end in ranges) for at in range(size)]
+            expected = [each - change for each, change in zip(flat(model), inside, strict=True)]
+            shared._flat.fill_(-1)
+            shared.load(ranges)
+            shared.add()
+            shared.put(ranges=ranges)
+            shared.wait()
+            self.assertEqual(flat(model), expected, ranges)
+            self.assertEqual(weights(shared), [each if put else -1 for each, put in zip(expected, inside, strict=True)])
+
+    def test_tensors_of_several_types_and_layouts(self):
+        self.check_pieces("cpu")
 
     def test_in_pieces_by_way_of_a_device(self):
         with unittest.mock.patch.object(buffer, "needs_stage", lambda device: True):

@@ -17,6 +17,7 @@ class ExchangingSidecar(fake_sidecar.FakeSidecar):
     """Answers each hand-over with `change` for all weights. The script adds that after its next step."""
 
     change = 0.0
+    parts = None  # yields the range that has the next change
     replacement = None  # the weights that the script gets next, in place of a change
     members, lr_scale = 1, "none"
 
@@ -35,6 +36,8 @@ class ExchangingSidecar(fake_sidecar.FakeSidecar):
         elif message["kind"] == "weights":
             self.weights.fill_(self.change)
             self._answers[-1]["add"] = True
+            if self.parts:
+                self._answers[-1]["changes"] = [next(self.parts)]
 
     def read(self, seconds):
         message = super().read(seconds)

@@ -137,6 +137,35 @@ class Test(unittest.TestCase):
             self.assertEqual(stopped(buffer), expected)
         self.assertEqual(self.machine.waits["spinning"], 0)
 
+    def test_a_part_copies_only_its_own_bytes_and_needs_no_large_staging_buffer(self):
+        with in_pieces():
+            buffer = buffer_of(network("cuda", "cuda"))
+        buffer.enlarge()
+        before = self.training.host_bytes
+        self.machine.waits.clear()
+        buffer.load([[400, 470]])
+        buffer.add()
+        buffer.put(ranges=[[470, 550]])
+        while not buffer.ready():
+            pass
+        self.assertEqual((self.training.host_bytes - before, buffer._stages[0]._side.host_bytes), (0, 4 * 150))
+        self.assertEqual((self.machine.waits, self.machine.peak[0]), ({}, 1.1 * BYTES))
+
+    def test_a_larger_part_uses_the_large_staging_buffer_and_survives_its_loss(self):
+        with in_pieces():
+            buffer = buffer_of(model := network("cuda"))
+        buffer.enlarge()
+        buffer.put(ranges=[[0, 300]])
+        buffer.wait()
+        for shrinks in (False, True):
+            before = self.training.host_bytes
+            buffer.load([[0, 300]])
+            if shrinks:
+                buffer.shrink()
+            buffer.add()
+            self.assertEqual(self.training.host_bytes - before, shrinks * 4 * 300)
+        self.assertEqual(flat(model), 300 * [3] + 700 * [1])
+
     def test_copies_in_pieces_count_once(self):
         with in_pieces():
             buffer = buffer_of(network("cuda"))
@@ -305,6 +334,12 @@ class Test(unittest.TestCase):
             pass
         self.assertEqual(self.machine.waits, {})
         self.assertEqual(whole.tolist(), [[0, 1, 3, 4], [4, 5, 7, 8]])
+        stage.select([[3, 7]])
+        stage.load()
+        stage.apply("add_", tensors)
+        stage.put(tensors)
+        stage.wait()
+        self.assertEqual(whole.tolist(), [[0, 1, 3, 8], [4, 5, 14, 8]])
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ class Surroundings:
     """The shared buffer and the group of one worker. `calls` lists what was done with them."""
 
     slots = ()
+    next_part = None
     optimizer_weights = None
 
     def __init__(self):
@@ -27,7 +28,7 @@ class Surroundings:
     def _answer(self):
         if self._away:
             self._away = False
-            self.weights.receive(add=True)
+            self.weights.receive(add=True, next_part=self.next_part)
 
     def poll(self):
         if self.answers:
@@ -44,13 +45,13 @@ class Surroundings:
     def add(self, also):
         self.calls.append("add")
 
-    def put(self):
-        self.calls.append("put")
+    def put(self, ranges):
+        self.calls.append("put" if ranges is None else f"put {ranges}")
 
     def ready(self):
         return self.written
 
-    def stopped_seconds(self):
+    def stopped_seconds(self, *_):
         return 0.0
 
     take = load = wait = stopped_seconds
@@ -100,6 +101,16 @@ class WeightSyncTest(unittest.TestCase):
         self.worker.written = True
         self.assertEqual(self.worker.after(self.weights.note_batch), ["hand over"])
         self.assertEqual(self.worker.step(), ["add", "put", "hand over"])
+
+    def test_only_a_planned_hand_over_has_a_part_and_a_flush_sends_the_rest(self):
+        self.worker.next_part = [[0, 5]]
+        self.worker.step()
+        self.assertEqual(self.worker.step(), ["add", "put [[0, 5]]", "hand over"])
+        self.assertEqual(self.worker.after(self.weights.flush), ["ask for buffer", "add", "put", "fetch"])
+        self.assertEqual(self.worker.after(self.weights.flush), [])
+        self.worker.written = False
+        self.assertEqual(self.worker.step(), ["add", "put [[0, 5]]"])
+        self.assertEqual(self.worker.after(self.weights.return_buffer), ["put", "fetch"])
 
     def test_fetches_are_limited_and_never_waited_for(self):
         self.weights.follow(ExchangePlan(every=5, fetches=1, wait=0.01))

@@ -87,11 +87,11 @@ class Test(ExchangeTest):
         sidecar = self.trained(lambda: self.model[0].weight.data.fill_(7), local_buffers=["*"])
         self.assertEqual(sidecar.sent[:20].tolist(), 20 * [7])
 
-    def warnings_at_end(self, after_step=lambda sidecar: None):
-        with self.exchanging(20, change=1e-3, members=2) as sidecar, warnings.catch_warnings():
+    def warnings_at_end(self, after_step=lambda sidecar: None, steps=20, parts=None):
+        with self.exchanging(steps, change=1e-3, members=2, parts=parts) as sidecar, warnings.catch_warnings():
             warnings.simplefilter("ignore")
             grapevine.join(self.model, optimizer := torch.optim.SGD(self.model.parameters(), lr=0), local_buffers=["*"])
-            for _ in grapevine.steps(20):
+            for _ in grapevine.steps(steps):
                 step(self.model, optimizer)
                 after_step(sidecar)
             worker().replica.check_at_end()
@@ -110,6 +110,13 @@ class Test(ExchangeTest):
             sidecar.change *= now < 17
 
         self.assertEqual(self.warnings_at_end(mask), ["MasksDiffer"])
+
+    def test_changes_that_come_in_parts_cause_the_same_warnings(self):
+        weights, parts = self.model[0].weight, itertools.cycle([[0, 8], [8, 16], [16, 24], [24, 32]])
+        self.assertEqual(self.warnings_at_end(steps=80, parts=parts), [])
+        self.assertEqual(self.warnings_at_end(lambda _: weights.data.triu_(), 80, parts), ["MasksDiffer"])
+        self.assertEqual(self.warnings_at_end(lambda _: weights.requires_grad_(False), 80, parts),
+                         ["FrozenInSomeWorkers"])
 
     def test_a_parameter_that_only_this_worker_freezes_causes_a_warning(self):
         def freeze(sidecar, steps, in_all=False):

@@ -101,15 +101,19 @@ class OptimizerWeights:
             yield
 
     @contextlib.contextmanager
-    def writing(self) -> Iterator[None]:
-        """Around a change of `exact`, and of `scaled` if it is an addition. The model gets it at the end."""
+    def writing(self, parameters: Iterable[torch.Tensor] | None = None) -> Iterator[None]:
+        """Around a change of `exact`, and of `scaled` if it is an addition. The model gets it at the end.
+
+        `parameters`: only these change.
+        """
         with self.reading():
             yield
             for each in self._schedule_free:
                 each.note_written()
         if self.has_masters:
-            apply_pairs("copy_", [(shards.local(each), shards.local(master))
-                                  for each, master in self.masters().items()])
+            masters = self.masters()
+            apply_pairs("copy_", [(shards.local(each), shards.local(masters[each]))
+                                  for each in (masters if parameters is None else parameters) if each in masters])
 
     @contextlib.contextmanager
     def replacing(self) -> Iterator[None]:

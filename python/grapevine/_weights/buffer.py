@@ -13,8 +13,8 @@ from .._optimizers.optimizer_weights import OptimizerWeights
 from .._sidecar.group import Group
 from .._sidecar.protocol import MOST_DRAWS
 from .._types import Unsupported
-from .stage import BlockingStage, CudaStage, Part, Stage, pin, views
-from .tensors import can_average, slots
+from .stage import BlockingStage, CudaStage, Part, Ranges, Stage, pin, views
+from .tensors import Slot, can_average, slots
 
 
 def needs_stage(device: torch.device) -> bool:
@@ -59,6 +59,7 @@ class SharedBuffer:
         self._order = memoryview(self.memory.map)[4 * elements:].cast("i")
         self._step_samples = step_samples
         self._stopped = 0.0  # seconds of this thread
+        self.changed_share = 1.0  # of the model, at the last `load`
         self.uses = 0  # calls of `put`, `take` and `add`
 
     def _make_stages(self) -> list[Stage]:
@@ -87,7 +88,7 @@ class SharedBuffer:
         return self._order[first:first + count].tolist()
 
     @torch.no_grad()
-    def put(self, final: bool = False) -> None:
+    def put(self, final: bool = False, ranges: Ranges = None) -> None:
         """Starts to copy the weights into the buffer. See `ready` and `wait`.
 
         `final`: the model as the script has left it, whatever weights its optimisers keep.
@@ -101,13 +102,23 @@ class SharedBuffer:
             tensors = self._tensors() if final else self._exact()
             with contextlib.nullcontext() if final else self.optimizer_weights.reading():
                 for stage in self._stages:
+                    stage.select(ranges)
                     stage.put(tensors)
 
-    def load(self) -> None:
+    def load(self, ranges: Ranges = None) -> None:
         """The buffer has arrived with changes: starts their copy to the GPU. Call it once before `add`, at any time."""
+        self.changed_share = 1.0 if ranges is None else sum(end - first for first, end in ranges) / len(self._flat)
         with self._stop():
             for stage in self._stages:
+                stage.select(ranges)
                 stage.load()
+
+    def changed(self) -> dict[Slot, list[Part]]:
+        """What `add` changes in this rank after the last `load`."""
+        found = defaultdict(list)
+        for part in (part for stage in self._stages for part in stage.selected()):
+            found[self.slots[part.number]].append(part)
+        return found
 
     @torch.no_grad()
     def take(self, again: bool = False) -> None:
@@ -116,6 +127,7 @@ class SharedBuffer:
         tensors = self._exact()
         with self.optimizer_weights.writing() if again else self.optimizer_weights.replacing():
             for stage in self._stages:
+                stage.select(None)
                 stage.load()
                 stage.apply("copy_", tensors)
         if self._fsdp and self.gpus:
@@ -128,7 +140,8 @@ class SharedBuffer:
         with self._stop():
             tensors = self._exact()
             scaled = self.optimizer_weights.scaled(slot.full() for slot in self.slots)
-            with self.optimizer_weights.writing():
+            changed = None if self.changed_share == 1 else (slot.full() for slot in self.changed())
+            with self.optimizer_weights.writing(changed):
                 for stage in self._stages:
                     stage.apply("add_", tensors, also, *scaled)
         if self._fsdp and self.gpus:

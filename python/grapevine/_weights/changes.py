@@ -1,6 +1,7 @@
 """Notices tensors that the script changes without an optimiser, by samples of their values."""
 
 import contextlib
+from collections import Counter
 from collections.abc import Callable, Iterator
 
 import torch
@@ -8,7 +9,9 @@ import torch
 from .._compat import shards
 from .._compat.torch import keeps_statistics
 from .._sidecar.group import Group
+from .buffer import SharedBuffer
 from .limits import Limits
+from .stage import Part
 from .tensors import Slot, some_of
 
 _ELEMENTS = 1021  # of each tensor; a prime, so that they are in different columns
@@ -58,6 +61,23 @@ class _Looks:
         return True
 
 
+class _LooksAtChanges:
+    """Like `_Looks`. An occasion lasts until as many changes have come as the model has weights."""
+
+    def __init__(self, left: Callable[[], int]) -> None:
+        self._looks, self._covered, self._due = _Looks(left), 1.0, False
+
+    def is_due(self, share: float) -> bool:
+        if self.ends:
+            self._covered, self._due = 0.0, self._looks.is_due()
+        self._covered += share
+        return self._due
+
+    @property
+    def ends(self) -> bool:
+        return self._covered >= 1
+
+
 class Changes:
     """Compares a sample of each tensor with its first values. It looks at this rank's parts only."""
 
@@ -96,23 +116,33 @@ class Zeros:
     It looks at this rank's parts only.
     """
 
-    def __init__(self, averaged: list[Slot], warn: Callable[[str, str], None], left: Callable[[], int]) -> None:
+    def __init__(self, warn: Callable[[str, str], None], left: Callable[[], int]) -> None:
         """`left`: see `_Looks`."""
-        self._slots, self._warn, self._looks = [each for each in averaged if each.trained], warn, _Looks(left)
+        self._warn, self._looks = warn, _LooksAtChanges(left)
+        self._had: dict[str, int] = {}  # each tensor's zeros in this look
+        self._removed: Counter[str] = Counter()  # of those
+        self._exchanged = False  # in this look
         self._lost: list[dict[str, int]] = []  # at the last two looks: the zeros of each tensor that has lost some
 
     @contextlib.contextmanager
-    def around_add(self) -> Iterator[None]:
+    def around_add(self, buffer: SharedBuffer) -> Iterator[None]:
         """Of other workers' changes. From time to time it waits for a GPU."""
-        if not self._looks.is_due():
+        if not self._looks.is_due(buffer.changed_share):
             yield
             return
-        before = {slot: (zeros, _sample(slot)) for slot in self._slots if (zeros := _zeros(slot))}
+        changed = {slot: parts for slot, parts in buffer.changed().items() if slot.trained}
+        self._had |= {slot.name: _zeros(slot) for slot in changed if slot.name not in self._had}
+        before = {slot: (_zeros(slot, parts), _sample(slot)) for slot, parts in changed.items() if self._had[slot.name]}
         yield
-        if before and all(_are_equal(sample, _sample(slot)) for slot, (_, sample) in before.items()):
-            return  # no exchange has taken place, as after the peers' last steps
-        lost = {slot.name: zeros for slot, (zeros, _) in before.items() if _zeros(slot) < (1 - _LOST_ZEROS) * zeros}
-        self._lost = [*self._lost[-1:], lost]
+        for slot, (zeros, sample) in before.items():
+            self._removed[slot.name] += zeros - _zeros(slot, changed[slot])
+            self._exchanged = self._exchanged or not _are_equal(sample, _sample(slot))
+        if not self._looks.ends:
+            return
+        if self._exchanged or not self._removed:  # after the peers' last steps, no exchange takes place
+            self._lost = [*self._lost[-1:], {name: zeros for name, zeros in self._had.items()
+                                             if self._removed[name] > _LOST_ZEROS * zeros}]
+        self._had, self._removed, self._exchanged = {}, Counter(), False
 
     def check(self) -> None:
         """At the end. Zeros that have returned since an earlier loss were set by the script."""
@@ -123,9 +153,12 @@ class Zeros:
                        "script sets; apply the mask again before you save the model")
 
 
-def _zeros(slot: Slot) -> int:
-    part = slot.tensor()
-    return part.numel() - int(part.count_nonzero()) if shards.is_plain(part) else 0
+def _zeros(slot: Slot, parts: list[Part] | None = None) -> int:
+    """In these parts of it; by default in all that this rank has."""
+    if not shards.is_plain(own := slot.tensor()):
+        return 0
+    views = [own] if parts is None else [part.of({part.number: own}) for part in parts]
+    return sum(each.numel() - int(each.count_nonzero()) for each in views)
 
 
 class Freezes:
@@ -133,20 +166,25 @@ class Freezes:
 
     def __init__(self, trained: list[Slot], warn: Callable[[str, str], None], left: Callable[[], int]) -> None:
         """`left`: see `_Looks`."""
-        self._slots, self._warn, self._looks = trained, warn, _Looks(left)
+        self._slots, self._warn, self._looks = dict.fromkeys(trained), warn, _LooksAtChanges(left)
+        self._changes: dict[Slot, float] = {}  # the largest in this look
         self._in_a_row: dict[str, int] = {}  # the last looks at which a frozen parameter has changed
 
     @contextlib.contextmanager
-    def around_add(self) -> Iterator[None]:
+    def around_add(self, buffer: SharedBuffer) -> Iterator[None]:
         """Of other workers' changes. From time to time it waits for a GPU."""
-        if not self._looks.is_due():
+        if not self._looks.is_due(buffer.changed_share):
             yield
             return
         frozen = [each for each in self._slots if not each.full().requires_grad]
-        before = {each: _sample(each) for each in self._slots} if frozen else {}
+        before = {each: _sample(each) for each in buffer.changed() if frozen and each in self._slots}
         yield
-        changes = {slot: float((new - old).abs().max()) for slot, old in before.items()
-                   if old is not None and old.numel() and (new := _sample(slot)) is not None}
+        for slot, old in before.items():
+            if old is not None and old.numel() and (new := _sample(slot)) is not None:
+                self._changes[slot] = max(self._changes.get(slot, 0), float((new - old).abs().max()))
+        if not self._looks.ends:
+            return
+        changes, self._changes = self._changes, {}
         if (largest := max(changes.values(), default=1.0)) > 0:  # or no exchange has taken place
             self._in_a_row = {each.name: self._in_a_row.get(each.name, 0) + 1 for each in frozen
                               if changes.get(each, 0) > _TRAINED * largest}

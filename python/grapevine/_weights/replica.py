@@ -52,7 +52,7 @@ class Replica:
         self._constraints = Constraints([], connection.group, int, int, self.limits)
         self.loads = Loads([])
         self._first_edit: FirstEdit | None = None  # until the first step
-        self._zeros = Zeros([], connection.warn, int)
+        self._zeros = Zeros(connection.warn, int)
         self._freezes = Freezes([], connection.warn, int)
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
@@ -114,7 +114,7 @@ class Replica:
         trained = [each for each in buffer.slots if id(each.full()) in in_optimizers]
         self._constraints = Constraints(trained, group, left, lambda: buffer.uses, self.limits)
         self.loads = Loads(trained)
-        self._zeros = Zeros(buffer.slots, self._connection.warn, left)
+        self._zeros = Zeros(self._connection.warn, left)
         # With several optimisers, a script may freeze the parameters of each for the steps of the others.
         self._freezes = Freezes(trained if len(self.optimizers) == 1 else [], self._connection.warn, left)
         sync = self._sync = WeightSync(
@@ -137,13 +137,14 @@ class Replica:
     @contextlib.contextmanager
     def _around_add(self) -> Iterator[None]:
         limits = contextlib.nullcontext() if self._in_step else self.limits.around_add()
-        with limits, self._zeros.around_add(), self._freezes.around_add():
+        buffer = self.sync.buffer
+        with limits, self._zeros.around_add(buffer), self._freezes.around_add(buffer):
             yield
 
     def receive(self, message: Message) -> None:
         """The sidecar has handed over the buffer."""
         self._follow_plan(message)
-        self.sync.receive(message["add"])
+        self.sync.receive(message["add"], message.get("changes"), message.get("next_part"))
         if not (message["add"] or message.get("discarded")):
             self._changes.restart()
         if self._connection.had_peers and any(isinstance(each, torch.optim.LBFGS) for each in self.optimizers):

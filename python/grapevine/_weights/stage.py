@@ -3,6 +3,7 @@
 The buffer is in host memory and holds float32. A GPU reads and writes it through a staging buffer in its own memory.
 """
 
+import bisect
 import contextlib
 import math
 import os
@@ -22,6 +23,7 @@ _RESERVE = 0.1  # of a GPU's memory stays free beside a full staging buffer, for
 _PORTABLE = 1  # cudaHostRegisterPortable: pinned for all GPUs
 
 _Index = tuple[slice, ...]
+Ranges = Sequence[Sequence[int]] | None  # of the shared buffer: the first element and the end of each; None: all of it
 
 
 class Part(NamedTuple):
@@ -30,10 +32,16 @@ class Part(NamedTuple):
     number: int  # of the tensor, in the lists that a stage is given
     host: torch.Tensor  # its place in the shared buffer
     written: bool  # by this rank
-    within: _Index = ()
+    within: tuple[_Index, ...] = ()  # applied one after the other
 
     def of(self, tensors: Sequence[torch.Tensor] | Mapping[int, torch.Tensor]) -> torch.Tensor:
-        return tensors[self.number][self.within] if self.within else tensors[self.number]
+        tensor = tensors[self.number]
+        for index in self.within:
+            tensor = tensor[index]
+        return tensor
+
+    def cut(self, index: _Index) -> "Part":
+        return self._replace(host=self.host[index], within=(*self.within, index)) if index else self
 
 
 Target = Sequence[torch.Tensor] | Scaled
@@ -107,18 +115,54 @@ def _slices(shape: Sequence[int], most: int) -> Iterator[_Index]:
             yield (slice(first, first + rows), *rest)
 
 
+def _extent(shape: Sequence[int], strides: Sequence[int]) -> int:
+    return 1 + sum((size - 1) * stride for size, stride in zip(shape, strides, strict=True))
+
+
+def _between(shape: Sequence[int], strides: Sequence[int], first: int, end: int) -> Iterator[_Index]:
+    """The slices of a view that are in this range of its memory, which counts from the view's first element."""
+    extent = _extent(shape, strides)
+    if first <= 0 and end >= extent:
+        yield ()
+    elif first < extent and end > 0:
+        stride = strides[0]
+        low, high = max(0, -(-first // stride)), min(shape[0], (end - _extent(shape[1:], strides[1:])) // stride + 1)
+        for row in sorted({low - 1, low, high}):
+            if row == low < high:  # whole rows
+                yield (slice(low, high),)
+            elif 0 <= row < shape[0]:
+                for rest in _between(shape[1:], strides[1:], first - row * stride, end - row * stride):
+                    yield (slice(row, row + 1), *rest)
+
+
+class _Places:
+    """Where parts are in the shared buffer."""
+
+    def __init__(self, parts: list[Part]) -> None:
+        self._hosts = [part.host for part in parts]
+        self._offsets = [int(host.storage_offset()) for host in self._hosts]
+
+    def select(self, parts: list[Part], ranges: Sequence[Sequence[int]]) -> list[Part]:
+        """Exactly what is in the ranges. `parts`: those of the constructor, perhaps with copies of their `host`."""
+        found: list[Part] = []
+        for first, end in ranges:
+            for at in range(max(bisect.bisect(self._offsets, first) - 1, 0), bisect.bisect_left(self._offsets, end)):
+                host, offset = self._hosts[at], self._offsets[at]
+                found += map(parts[at].cut, _between(host.shape, host.stride(), first - offset, end - offset))
+        return found
+
+
 def _pieces(parts: list[Part], staging: torch.Tensor) -> list[_StagedPiece]:
     """Groups the parts so that each group fits into the staging buffer."""
     groups: list[list[Part]] = []
     free = 0
     for part in parts:
-        for within in _slices(part.host.shape, len(staging)):
-            host = part.host[within]
-            if host.numel() > free:
+        for cut in map(part.cut, _slices(part.host.shape, len(staging))):
+            if cut.host.numel() > free:
                 groups.append([])
                 free = len(staging)
-            groups[-1].append(part._replace(host=host, within=within))
-            free -= host.numel()
+            groups[-1].append(cut)
+            free -= cut.host.numel()
     return [_StagedPiece(group, staging) for group in groups]
 
 
@@ -126,18 +170,27 @@ class Stage:
     """For tensors in host memory, which need no staging buffer. Each call has finished when it returns."""
 
     def __init__(self, parts: list[Part]) -> None:
-        self._all = _Piece(parts, [part.host for part in parts])
+        self._parts, self._places = parts, _Places(parts)
+        self._all = self._piece = _Piece(parts, [part.host for part in parts])
+
+    def select(self, ranges: Ranges) -> None:
+        """Limits the next calls of `put`, `load` and `apply` to these."""
+        parts = None if ranges is None else self._places.select(self._parts, ranges)
+        self._piece = self._all if parts is None else _Piece(parts, [part.host for part in parts])
+
+    def selected(self) -> list[Part]:
+        return [part for part, _ in self._piece.pairs]
 
     def put(self, tensors: Sequence[torch.Tensor]) -> None:
         """Starts to copy the tensors into the shared buffer."""
-        self._all.put(tensors)
+        self._piece.put(tensors)
 
     def load(self) -> None:
         """Starts to copy the shared buffer to the device, where that can be done ahead of `apply`."""
 
     def apply(self, operation: str, *targets: Target) -> None:
         """After `load`: copies (`copy_`) or adds (`add_`) the shared buffer to each list, which may end early."""
-        self._all.apply(operation, targets)
+        self._piece.apply(operation, targets)
 
     def wait_until_loaded(self) -> None:
         """Returns when the device does not read the shared buffer any more."""
@@ -166,12 +219,24 @@ class BlockingStage(Stage):
     _non_blocking = False
 
     def __init__(self, parts: list[Part], device: torch.device) -> None:
-        self._parts, self._device = parts, device
+        self._parts, self._places, self._device = parts, _Places(parts), device
         self._elements = sum(part.host.numel() for part in parts)
-        self._allocate(min(self._elements, PIECE_ELEMENTS))
+        self._staging = self._allocate(min(self._elements, PIECE_ELEMENTS))
+        self._whole = _pieces(parts, self._staging)
+        self._selected: list[_StagedPiece] | None = None
 
-    def _allocate(self, elements: int) -> None:
-        self._pieces = _pieces(self._parts, torch.empty(elements, dtype=torch.float32, device=self._device))
+    def _allocate(self, elements: int) -> torch.Tensor:
+        return torch.empty(elements, dtype=torch.float32, device=self._device)
+
+    @property
+    def _pieces(self) -> list[_StagedPiece]:
+        return self._whole if self._selected is None else self._selected
+
+    def select(self, ranges: Ranges) -> None:
+        self._selected = None if ranges is None else _pieces(self._places.select(self._parts, ranges), self._staging)
+
+    def selected(self) -> list[Part]:
+        return [part for piece in self._pieces for part, _ in piece.pairs]
 
     def put(self, tensors: Sequence[torch.Tensor]) -> None:
         for piece in self._pieces:
@@ -212,7 +277,8 @@ class CudaStage(BlockingStage):
 
     If the staging buffer holds all tensors, copies to and from the host run on a side stream, and the training stream
     only copies and adds within the GPU. Otherwise the training stream does it all, piece by piece. A large model begins
-    in pieces, since the memory that a step needs is only known after the first steps.
+    in pieces, since the memory that a step needs is only known after the first steps. Selected ranges go through
+    the small staging buffer if they fit.
     """
 
     _non_blocking = True
@@ -222,15 +288,18 @@ class CudaStage(BlockingStage):
         # PyTorch copies a strided view, as tensor parallelism has them, through pageable memory, and that blocks. So
         # each gets a contiguous pinned copy.
         strided = [part for part in parts if not part.host.is_contiguous()]
-        self._strided: list[tuple[Part, torch.Tensor]] = []
+        copies: dict[int, torch.Tensor] = {}
         if strided and pinned:
             flat = torch.empty(sum(part.host.numel() for part in strided), dtype=torch.float32, device="cpu")
             self._pinned = pin(flat, device, self)
-            self._strided = list(zip(strided, views(flat, [part.host.shape for part in strided]), strict=True))
-        copies = {part.number: copy for part, copy in self._strided}
+            copies = {part.number: copy
+                      for part, copy in zip(strided, views(flat, [part.host.shape for part in strided]), strict=True)}
         super().__init__([part._replace(host=copies.get(part.number, part.host)) for part in parts], device)
+        self._places = _Places(parts)
+        self._strided = {part.number: part.host for part in parts if part.number in copies}
         self._side = torch.cuda.Stream(device)
-        self._small = self._pieces  # it stays allocated, so that `shrink` needs no memory
+        self._small = self._whole  # it stays allocated, so that `shrink` needs no memory
+        self._large: torch.Tensor | None = None
         self._first_use: tuple[int, int] | None = None  # bytes after the first steps: reserved at most, and allocated
         self._enlarges = False  # at the next `put`, when the staging buffer holds nothing of value
         # The last use of the staging buffer by the training stream and by the side stream, and the last read of the
@@ -241,10 +310,18 @@ class CudaStage(BlockingStage):
 
     @property
     def _in_pieces(self) -> bool:
-        return len(self._pieces) > 1
+        return len(self._pieces) != 1
+
+    def _with_copies(self) -> list[Part]:
+        return [part for part in self.selected() if part.number in self._strided] if self._strided else []
+
+    def select(self, ranges: Ranges) -> None:
+        super().select(ranges)
+        if len(self._pieces) > 1 and self._large is not None:
+            self._selected = _pieces(self.selected(), self._large)
 
     def put(self, tensors: Sequence[torch.Tensor]) -> None:
-        if self._enlarges:
+        if self._enlarges and len(self._pieces) > 1:
             self._enlarges = False
             self._allocate_if_it_fits()
         if self._in_pieces:
@@ -259,7 +336,7 @@ class CudaStage(BlockingStage):
         self._stored = self._copied
 
     def load(self) -> None:
-        apply_pairs("copy_", [(copy, part.host) for part, copy in self._strided])
+        apply_pairs("copy_", [(part.host, part.of(self._strided)) for part in self._with_copies()])
         if not self._in_pieces:
             with self._on_side_stream():
                 self._pieces[0].load(non_blocking=True)
@@ -291,14 +368,16 @@ class CudaStage(BlockingStage):
         self._finish_put()
 
     def enlarge(self) -> None:
-        self._enlarges = self._in_pieces and os.environ.get("GRAPEVINE_SMALL_STAGING", "") in ("", "0")
+        self._enlarges = len(self._whole) > 1 and os.environ.get("GRAPEVINE_SMALL_STAGING", "") in ("", "0")
 
     def shrink(self) -> None:
         self._enlarges = False
-        if self._pieces is not self._small:  # `apply` loads again what was loaded into the large one
+        if self._large is not None:  # `apply` loads again what was loaded into the large one
             self._used.synchronize()
             self._copied.synchronize()
-            self._pieces = self._small
+            self._whole, self._large = self._small, None
+            if self._selected is not None:
+                self._selected = _pieces(self.selected(), self._staging)
 
     def stopped_seconds(self) -> float:
         seconds = 0.0
@@ -309,7 +388,7 @@ class CudaStage(BlockingStage):
 
     def _finish_put(self) -> None:
         self._stored = None
-        apply_pairs("copy_", [(part.host, copy) for part, copy in self._strided if part.written])
+        apply_pairs("copy_", [(part.of(self._strided), part.host) for part in self._with_copies() if part.written])
 
     def _allocate_if_it_fits(self) -> None:
         free, total = torch.cuda.mem_get_info(self._device)
@@ -321,7 +400,8 @@ class CudaStage(BlockingStage):
         free -= peak + max(allocated - first_allocated, 0) - torch.cuda.memory_reserved(self._device)
         if 4 * self._elements <= free - _RESERVE * total:
             with contextlib.suppress(torch.cuda.OutOfMemoryError):  # another process may have taken it since
-                self._allocate(self._elements)
+                self._large = self._allocate(self._elements)
+                self._whole = _pieces(self._parts, self._large)
 
     @contextlib.contextmanager
     def _on_training_stream(self) -> Iterator[None]:

@@ -11,6 +11,7 @@ from .._sidecar.group import Group
 from .._sidecar.protocol import Message
 from .._types import Options
 from .buffer import SharedBuffer
+from .stage import Ranges
 from .steps import OuterStep
 
 _TIMED_STEPS = 16
@@ -39,6 +40,8 @@ class WeightSync:
     Exchanges follow each of these hand-overs. If they are short, the script waits for them, so that its next forward
     pass has their change: late changes cost accuracy, as late gradients do. If `every` makes them rare, another
     hand-over fetches what a peer's exchange has changed as soon as that has ended.
+
+    For a large model, the sidecar may name a part for the next planned hand-over. All others have the whole model.
     """
 
     def __init__(self, buffer: SharedBuffer, options: Options, group: Group, send: Callable[[Message], None],
@@ -58,6 +61,8 @@ class WeightSync:
         self._fetches_left = 0  # until the next one
         self._mixed = False  # the sidecar has a change to fetch
         self._due = False  # the buffer is leaving for a planned hand-over
+        self._next_part: Ranges = None
+        self._put_part = False  # last, so the sidecar lacks steps of the other parts
         self._step_times: deque[float] = deque(maxlen=_TIMED_STEPS)
         self._stepped_at: float | None = None
 
@@ -77,12 +82,12 @@ class WeightSync:
         if self.outer is not None:
             self.outer.set_every(plan.every)
 
-    def receive(self, add: bool) -> None:
-        """The sidecar has handed over the buffer. `add`: it has changes to add, not the weights themselves."""
+    def receive(self, add: bool, changes: Ranges = None, next_part: Ranges = None) -> None:
+        """The sidecar has handed over the buffer. `add`: it has `changes` to add, not the weights themselves."""
         self._at = _At.HERE if add else _At.ADDED
-        self._mixed = False
+        self._mixed, self._next_part = False, next_part
         if add:
-            self.buffer.load()
+            self.buffer.load(changes)
         else:
             self.buffer.take()
             if self.outer is not None:
@@ -100,7 +105,7 @@ class WeightSync:
         """Writes the weights into the buffer, which the sidecar then has. `final`: see `SharedBuffer.put`."""
         self.buffer.put(final)
         self.buffer.wait()
-        self._at = _At.SIDECAR
+        self._at, self._put_part = _At.SIDECAR, False
 
     def note_batch(self) -> None:
         """The script takes a batch. A GPU may have written the buffer since the last step."""
@@ -140,7 +145,7 @@ class WeightSync:
 
     def return_buffer(self) -> None:
         """Hands over the buffer with the weights as they are, if it is here."""
-        if self._at in (_At.HERE, _At.ADDED):
+        if self._at in (_At.HERE, _At.ADDED) or self._at is _At.LEAVING and self._put_part:
             self._hand_over(due=False)
         if self._at is _At.LEAVING:
             self.buffer.wait()
@@ -150,7 +155,7 @@ class WeightSync:
         """Hands over the steps made since the last time. Waits for the buffer if necessary."""
         if self._at is _At.LEAVING:
             self.return_buffer()
-        if self._steps == 0:
+        if self._steps == 0 and not self._put_part:
             return
         if self._at is _At.SIDECAR:
             self._group.ask({"kind": "request_buffer"}, "buffer")
@@ -193,11 +198,12 @@ class WeightSync:
     def _hand_over(self, due: bool) -> None:
         self._add()
         self._before_put()
-        self.buffer.put()
+        self._put_part = due and self._next_part is not None
+        self.buffer.put(ranges=self._next_part if due else None)
         self._at = _At.LEAVING
         self._due = due
 
     def _release(self, waits: bool = False) -> None:
         self._at = _At.SIDECAR
-        self._send({"due": self._due, "waits": waits, "listens": self._fetches_left > 0,
-                         "copy_seconds": self.buffer.stopped_seconds()})
+        self._send({"due": self._due, "waits": waits, "listens": self._fetches_left > 0, "part": self._put_part,
+                    "copy_seconds": self.buffer.stopped_seconds()})

@@ -66,6 +66,17 @@ def check_buffer(model, staged):
     shared.put()
     group.meet()
     assert shared._flat.equal(before + change) and flat(model).equal(before + change)
+    for first in range(0, len(change), 37):  # cuts through the ranks' rows and columns
+        end, expected = min(first + 45, len(change)), flat(model)
+        expected[first:end] += 1
+        group.meet()
+        shared._flat.fill_(1)
+        group.meet()
+        shared.load([[first, end]])
+        shared.add()
+        shared.put(ranges=[[first, end]])
+        group.meet()
+        assert flat(model).equal(expected) and shared._flat[first:end].equal(expected[first:end])
 
 
 def check_state(kind, other):
