@@ -236,7 +236,7 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
     job.partners.Note(each);
     if (job.script_trainer != nullptr && each.MixedElements() > 0) {
       job.script_trainer->NoteExchange(
-          ended - each.begun_at(),
+          each.throttle().has_limited() ? std::nullopt : std::optional(ended - each.begun_at()),
           static_cast<double>(each.MixedElements()) / static_cast<double>(job.layout.size));
     }
     if (profile != nullptr) profile->OnExchange(each, ended);

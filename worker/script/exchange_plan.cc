@@ -16,6 +16,12 @@ constexpr double kAloneShare = 0.01;  // for hand-overs that no exchange follows
 constexpr double kHoldShare = 0.75;
 // With fewer steps between exchanges, the next hand-over brings a change as soon as a fetch would.
 constexpr int64_t kLeastToFetch = 4;
+// With fewer parts, the whole model is soon enough, and it has the lookahead and the prediction.
+constexpr double kLeastParts = 3;
+// With smaller or more frequent parts, their messages and calls would cost as much as their copies.
+constexpr double kLeastPart = 1 << 20;  // elements
+constexpr double kLeastPartSeconds = 0.05;
+constexpr double kMergeShare = 0.6;  // of the time between two parts, at most
 constexpr int kMostExchanges = 8;
 constexpr float kLookaheadSteps = 0.8f;  // with many members
 
@@ -52,6 +58,26 @@ int AffordableExchanges(const ExchangeCosts& costs) {
   if (left < 0) return 0;
   if (ExchangeCost(costs) == 0) return costs.exchange > 0 ? kMostExchanges : 1;
   return static_cast<int>(std::clamp<double>(left / (2 * ExchangeCost(costs)), 0, kMostExchanges));
+}
+
+// nullopt if the whole model is better.
+std::optional<ExchangePlan> PlanParts(const ExchangeCosts& costs) {
+  const double most_parts = static_cast<double>(costs.elements) / kLeastPart;
+  if (costs.step <= 0 || most_parts < kLeastParts) return std::nullopt;
+  const int64_t whole = std::max(AffordablePeriod(costs), StepsFor(costs.merge, 1, costs.step));
+  if (static_cast<double>(whole) < kLeastParts) return std::nullopt;
+  const double cycle = std::max(
+      (HandOverCost(costs) + Contention(costs) * costs.model_cpu) / kCostShare + costs.copy,
+      costs.merge / kMergeShare);
+  if (cycle < kLeastParts * kLeastPartSeconds) return std::nullopt;
+  const int64_t every = StepsFor(std::max(cycle / most_parts, kLeastPartSeconds), 1, costs.step);
+  const double period = static_cast<double>(every) * costs.step / (1 - costs.copy / cycle);
+  return ExchangePlan{.every = every,
+                      .step = costs.step,
+                      .exchanges = 1,
+                      .asks = false,
+                      .cycle = cycle,
+                      .part = period / cycle};
 }
 
 std::string Seconds(double seconds) {
@@ -103,6 +129,7 @@ ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& s
         std::max<int64_t>(2, plan.every / StepsFor(HandOverCost(costs), kCostShare, costs.step));
   }
   if (!settings.every && !settings.per_step) {
+    if (const auto parts = PlanParts(costs)) return *parts;
     // A second exchange for the same hand-overs gains less than more frequent hand-overs do.
     const int affordable = AffordableExchanges(costs);
     plan.exchanges = std::max(1, affordable);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -10,7 +11,8 @@ namespace grapevine::script {
 // workers learn much less from their steps if exchanges are rare or late, so these may take 15 % of
 // the training time. Pure functions; the structs are thread-compatible.
 
-// Recent measurements, in seconds. 0: not measured yet.
+// Recent measurements, in seconds. 0: not measured yet. Those of hand-overs are for the whole
+// model.
 struct ExchangeCosts {
   double step = 0;          // of the script, without hand-overs
   double copy = 0;          // for which a hand-over stops the script: weights out, changes in
@@ -19,6 +21,9 @@ struct ExchangeCosts {
   double exchange = 0;      // from its offer to its end
   double exchange_cpu = 0;  // the processor time of that, at this end
   double idle_cores = 0;    // not seconds; see IdleCores
+  double exchanged = 1;     // not seconds: the share of the model in an exchange
+  double model_cpu = 0;     // exchange_cpu for the whole model
+  size_t elements = 0;      // of the model
 };
 
 // What the script or its job has set.
@@ -39,6 +44,8 @@ struct ExchangePlan {
   double step = 0;               // see gossip::HandedOver
   std::optional<int> exchanges;  // the same
   bool asks = true;              // the same
+  double cycle = 0;              // the same
+  double part = 1;               // the share of the model in a hand-over
 };
 
 // `members`: of the job, with this one.

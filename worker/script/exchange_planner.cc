@@ -26,22 +26,29 @@ void ExchangePlanner::NoteSteps(int64_t steps, double seconds) {
   if (window_) window_->steps += steps;
 }
 
-void ExchangePlanner::NoteMerge(double seconds, double cpu_seconds) {
-  costs_.merge = merge_.Add(seconds);
-  costs_.merge_cpu = merge_cpu_.Add(cpu_seconds);
+void ExchangePlanner::NoteCopy(double seconds, double share) {
+  if (share > 0) costs_.copy = copy_.Add(seconds / share);
+}
+
+void ExchangePlanner::NoteMerge(double seconds, double cpu_seconds, double share) {
+  if (share == 0) return;
+  costs_.merge = merge_.Add(seconds / share);
+  costs_.merge_cpu = merge_cpu_.Add(cpu_seconds / share);
 }
 
 void ExchangePlanner::NoteExchange(double seconds, double cpu_seconds, double share) {
   costs_.exchange = exchange_.Add(seconds);
   costs_.exchange_cpu = exchange_cpu_.Add(cpu_seconds);
-  exchanged_share_ = share_.Add(share);
+  // The median may still be that of a slower encoding.
+  costs_.model_cpu = std::min(model_cpu_.Add(cpu_seconds / share), cpu_seconds / share);
+  costs_.exchanged = share_.Add(share);
   latest_model_seconds_ = seconds / share;
   if (window_) window_->models += share;
 }
 
 double ExchangePlanner::ExchangeSteps() const {
   if (costs_.step <= 0 || settings_.every > 1 || settings_.per_step == 0) return 0;
-  return costs_.exchange / exchanged_share_ / costs_.step;
+  return costs_.exchange / costs_.exchanged / costs_.step;
 }
 
 void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
@@ -59,8 +66,8 @@ void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
                          std::min(window_->models, static_cast<double>(window_->hand_overs));
     ExchangeCosts of_whole_model = costs_;
     // The median may still be that of the exchanges in Float32 that have measured the links.
-    of_whole_model.exchange = std::min(costs_.exchange / exchanged_share_, latest_model_seconds_);
-    of_whole_model.exchange_cpu /= exchanged_share_;
+    of_whole_model.exchange = std::min(costs_.exchange / costs_.exchanged, latest_model_seconds_);
+    of_whole_model.exchange_cpu = costs_.model_cpu;
     // If the costs would allow far more exchanges, this worker only has slower neighbours.
     const bool rare = apart > kRareSteps && LeastStepsApart(of_whole_model) > kRareSteps / 2;
     if (std::exchange(were_rare_, rare) && rare) {

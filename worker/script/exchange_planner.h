@@ -30,13 +30,15 @@ class ExchangePlanner {
   // With more steps between exchanges, the user is warned.
   static constexpr double kRareSteps = 4;
 
+  explicit ExchangePlanner(size_t elements = 0) : costs_{.elements = elements} {}
+
   void Set(const ExchangeSettings& settings) { settings_ = settings; }
 
   // The script has made `steps` more steps, and a step now takes `seconds`.
   void NoteSteps(int64_t steps, double seconds);
-  void NoteCopy(double seconds) { costs_.copy = copy_.Add(seconds); }
-  void NoteMerge(double seconds, double cpu_seconds);
   // `share`: the part of the model that it has covered.
+  void NoteCopy(double seconds, double share);
+  void NoteMerge(double seconds, double cpu_seconds, double share);
   void NoteExchange(double seconds, double cpu_seconds, double share);
   void NoteIdleCores(double cores) { costs_.idle_cores = cores; }
   // The script has handed over its weights as planned.
@@ -59,8 +61,7 @@ class ExchangePlanner {
 
   ExchangeSettings settings_;
   ExchangeCosts costs_;
-  RecentMedian copy_, merge_, merge_cpu_, exchange_, exchange_cpu_, share_;
-  double exchanged_share_ = 1;
+  RecentMedian copy_, merge_, merge_cpu_, exchange_, exchange_cpu_, model_cpu_, share_;
   double latest_model_seconds_ = 0;  // of the whole model, at the speed of the last exchange
   std::optional<Window> window_;
   bool were_rare_ = false;  // in the window before

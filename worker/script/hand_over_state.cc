@@ -30,13 +30,13 @@ HandOverState::Action HandOverState::Next(bool asks_for_batch) {
 }
 
 HandOverState::Action HandOverState::AfterReceived() {
-  merged_last_ = script_finished_;
+  merged_last_ = script_finished_ && !last_.part;
   if (paused_ && !script_finished_) return Action::kNone;
   return new_weights_ ? AfterExchanged() : Enter(Buffer::kMerging, Action::kMerge);
 }
 
 HandOverState::Action HandOverState::AfterExchanged() {
-  if (merged_last_ || (script_finished_ && paused_)) {
+  if (merged_last_ || (script_finished_ && paused_ && !last_.part)) {
     return Enter(Buffer::kFinal, Action::kReportLastStep);
   }
   if (paused_) return Enter(Buffer::kExchanged, Action::kNone);
@@ -64,7 +64,7 @@ void HandOverState::OnWeights(const HandOver& hand_over) {
   if (!with_script()) return;
   buffer_ = Buffer::kReceived;
   last_ = hand_over;
-  wants_weights_ = false;
+  wants_weights_ &= hand_over.part;
 }
 
 void HandOverState::OnLoad() {

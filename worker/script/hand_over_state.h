@@ -6,21 +6,24 @@ namespace grapevine::script {
 
 // What a script says when it hands over the shared buffer.
 struct HandOver {
-  bool due = false;      // it was planned, so exchanges follow
-  bool waits = false;    // the script waits for the hand back
-  bool listens = false;  // the script wants a message after the next exchange
+  bool due = false;         // it was planned, so exchanges follow
+  bool waits = false;       // the script waits for the hand back
+  bool listens = false;     // the script wants a message after the next exchange
+  bool part = false;        // the buffer has only the part that the sidecar has named
+  double copy_seconds = 0;  // for which this and the last hand back have stopped the script
 };
 
 // Decides who has the shared buffer, and in which order the messages about it follow each other.
 // After each event, the caller does what Next returns until that is kNone. The first row that fits
-// counts. Rows with * wait while the member is paused.
+// counts. Rows with * wait while the member is paused. No row leads to Final after a part.
 //
 // clang-format off
 //   the buffer is    what happens or holds                     next             action
 //   ---------------  ----------------------------------------  ---------------  ---------------
 //   WithScript       the job or the script has finished        Requested        RequestWeights
 //   WithScript     * it asks for a batch, weights are new      Requested        RequestWeights
-//   these two        message "weights"                         Received
+//   these two        message "weights"; a part answers no      Received
+//                    request
 //   Received         the script has finished, weights are new  Final            ReportLastStep
 //   Received         the script has finished                   Merging          Merge
 //   Received       * the store's weights are new               WithScript       SendNewWeights

@@ -43,12 +43,29 @@ GRAPEVINE_CLONED void AddDifference(float* __restrict x, const float* __restrict
   for (size_t i = 0; i < elements; ++i) x[i] = (x[i] - b[i]) + p[i];
 }
 
+GRAPEVINE_CLONED void AddAndKeep(float* __restrict x, const float* __restrict p,
+                                 float* __restrict b, size_t elements) {
+  for (size_t i = 0; i < elements; ++i) {
+    x[i] = (x[i] - b[i]) + p[i];
+    b[i] = p[i];
+  }
+}
+
+GRAPEVINE_CLONED void SubtractAndKeep(const float* __restrict x, float* __restrict p,
+                                      float* __restrict b, size_t elements) {
+  for (size_t i = 0; i < elements; ++i) {
+    p[i] = x[i] - b[i];
+    b[i] = x[i];
+  }
+}
+
 }  // namespace
 
-UpdateNorms MeasureUpdate(store::HostStore& store, std::span<const float> buffer, size_t trained) {
+UpdateNorms MeasureUpdate(store::HostStore& store, std::span<const float> buffer, size_t trained,
+                          const Part& part) {
   Mutex mutex;
   UpdateNorms total;
-  store.ApplyInParallel([&](size_t offset, std::span<float>, std::span<float> base) {
+  const auto measure = [&](size_t offset, std::span<float>, std::span<float> base) {
     const std::span<const float> own = buffer.subspan(offset, base.size());
     const size_t parameters = std::min(own.size(), trained - std::min(trained, offset));
     UpdateNorms sums = SumSquares(own.data(), base.data(), parameters);
@@ -61,7 +78,8 @@ UpdateNorms MeasureUpdate(store::HostStore& store, std::span<const float> buffer
     MutexLock lock(mutex);
     total.update += sums.update;
     total.weights += sums.weights;
-  });
+  };
+  part ? store.ApplyInParallel(*part, measure) : store.ApplyInParallel(measure);
   return {.update = std::sqrt(total.update), .weights = std::sqrt(total.weights)};
 }
 
@@ -88,6 +106,20 @@ void WriteChanges(store::HostStore& store, std::span<float> buffer, float lookah
       p[i] = x[i] - p[i];
     }
   });
+}
+
+void AddUpdateOf(const Chunks& chunks, store::HostStore& store, std::span<const float> buffer) {
+  store.ApplyInParallel(
+      chunks, [buffer](size_t offset, std::span<float> weights, std::span<float> base) {
+        AddAndKeep(weights.data(), buffer.data() + offset, base.data(), weights.size());
+      });
+}
+
+void WriteChangesOf(const Chunks& chunks, store::HostStore& store, std::span<float> buffer) {
+  store.ApplyInParallel(
+      chunks, [buffer](size_t offset, std::span<float> weights, std::span<float> base) {
+        SubtractAndKeep(weights.data(), buffer.data() + offset, base.data(), weights.size());
+      });
 }
 
 void WriteWeights(store::HostStore& store, std::span<float> buffer) {

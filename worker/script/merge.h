@@ -1,7 +1,10 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <span>
+#include <vector>
 
 #include "worker/store/host_store.h"
 
@@ -15,6 +18,11 @@ namespace grapevine::script {
 // the update then only undoes the last hand back, and extrapolating that would oscillate and grow.
 inline float LastingUpdate(float weight, float base) { return weight == 0 ? 0 : weight - base; }
 
+// Chunks of the store, in ascending order.
+using Chunks = std::vector<uint32_t>;
+// nullopt: the whole model.
+using Part = std::optional<Chunks>;
+
 // L2 norms over the trained elements.
 struct UpdateNorms {
   double update = 0;   // of buffer - base; NaN if any element of the buffer is not finite
@@ -23,7 +31,8 @@ struct UpdateNorms {
 
 // The buffer has the script's weights, of which the first `trained` are parameters. Changes
 // nothing: an exchange may send any part of x at any time, so an update cannot be taken back.
-UpdateNorms MeasureUpdate(store::HostStore& store, std::span<const float> buffer, size_t trained);
+UpdateNorms MeasureUpdate(store::HostStore& store, std::span<const float> buffer, size_t trained,
+                          const Part& part = {});
 
 // The buffer has the script's weights: x += buffer - base.
 void AddUpdate(store::HostStore& store, std::span<const float> buffer);
@@ -33,6 +42,13 @@ void AddUpdate(store::HostStore& store, std::span<const float> buffer);
 // others are statistics, such as variances, which must not be extrapolated.
 void WriteChanges(store::HostStore& store, std::span<float> buffer, float lookahead,
                   size_t trained);
+
+// The same for some chunks, without a lookahead. Each of the two leaves base as the script has
+// those chunks, so any pass but WriteChanges may follow, for any chunks.
+// x += buffer - base; base = buffer.
+void AddUpdateOf(const Chunks& chunks, store::HostStore& store, std::span<const float> buffer);
+// buffer = x - base; base = x.
+void WriteChangesOf(const Chunks& chunks, store::HostStore& store, std::span<float> buffer);
 
 // buffer = base = x.
 void WriteWeights(store::HostStore& store, std::span<float> buffer);

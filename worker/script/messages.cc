@@ -1,6 +1,8 @@
 #include "worker/script/messages.h"
 
 #include <cmath>
+#include <utility>
+#include <vector>
 
 #include "nlohmann/json.hpp"
 
@@ -36,7 +38,6 @@ ScriptReport ReportIn(const nlohmann::json& any) {
           .resets = CountField(any, "resets"),
           .training_changed = FlagField(any, "training_changed"),
           .step_seconds = NumberField(any, "step_seconds"),
-          .copy_seconds = NumberField(any, "copy_seconds"),
           .loss = NumberField(any, "loss"),
           .learning_rate = NumberField(any, "learning_rate")};
 }
@@ -44,7 +45,9 @@ ScriptReport ReportIn(const nlohmann::json& any) {
 HandOver HandOverIn(const nlohmann::json& weights) {
   return {.due = FlagField(weights, "due"),
           .waits = FlagField(weights, "waits"),
-          .listens = FlagField(weights, "listens")};
+          .listens = FlagField(weights, "listens"),
+          .part = FlagField(weights, "part"),
+          .copy_seconds = NumberField(weights, "copy_seconds").value_or(0)};
 }
 
 ScriptBatches::Request RequestIn(const nlohmann::json& next) {
@@ -63,6 +66,16 @@ train::ScriptResult ResultIn(const nlohmann::json& finalized) {
     if (value.is_number()) result.metrics[name] = value.get<double>();
   }
   return result;
+}
+
+nlohmann::json RangesOf(const Chunks& chunks, const wire::ChunkGrid& grid) {
+  std::vector<std::pair<size_t, size_t>> ranges;
+  for (const uint32_t chunk : chunks) {
+    const size_t first = grid.OffsetOf(chunk);
+    if (ranges.empty() || ranges.back().second != first) ranges.emplace_back(first, first);
+    ranges.back().second += grid.ElementsOf(chunk);
+  }
+  return ranges;
 }
 
 std::string TextIn(const nlohmann::json& body, const char* name) {

@@ -21,7 +21,7 @@ struct ScriptReport {
   int64_t done = 0, skipped = 0;  // batches
   int64_t resets = 0;             // of the optimisers
   bool training_changed = false;  // see train::UpdateGuard::Restart
-  std::optional<double> step_seconds, copy_seconds, loss, learning_rate;
+  std::optional<double> step_seconds, loss, learning_rate;
 };
 
 ScriptReport ReportIn(const nlohmann::json& any);
@@ -29,5 +29,8 @@ HandOver HandOverIn(const nlohmann::json& weights);
 ScriptBatches::Request RequestIn(const nlohmann::json& next);
 train::ScriptResult ResultIn(const nlohmann::json& finalized);
 std::string TextIn(const nlohmann::json& body, const char* name);
+
+// As the script gets them: the first element and the end of each range.
+nlohmann::json RangesOf(const Chunks& chunks, const wire::ChunkGrid& grid);
 
 }  // namespace grapevine::script

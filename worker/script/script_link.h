@@ -28,13 +28,15 @@ namespace grapevine::script {
 //   model            script   memory: see ScriptModel; the buffer           buffer, as a member
 //   activity         sidecar  memory: see ScriptActivity
 //   buffer           sidecar  hands back the buffer: add, members, plan;    weights, after a step
-//                             discarded: the update was; memory: a state
+//                             discarded: the update was; memory: a state;
+//                             changes, next_part: ranges, unless all
 //   weights          script   hands over the buffer: steps, step_seconds,   buffer
 //                             learning_rate, loss; copy_seconds; due: as
 //                             planned, so exchanges follow; waits: for
 //                             them; listens: it wants `mixed`; rate_sum,
 //                             decay_sum, bound_sum, step_length,
-//                             training_changed: see train::UpdateGuard
+//                             training_changed: see train::UpdateGuard;
+//                             part: it has only next_part
 //   request_buffer   script   it cannot wait for exchanges                  buffer, if it is there
 //   request_weights  sidecar                                                weights, likewise
 //   mixed            sidecar  an exchange has changed the store since       weights, after a step

@@ -33,7 +33,8 @@ ScriptTrainer::ScriptTrainer(ScriptTrainerOptions options, ScriptLink& link,
                   Serve();
                 });
               }),
-      batches_(options_.seed, *model_, leases) {
+      batches_(options_.seed, *model_, leases),
+      planner_(store.elements()) {
   SetOverrides({});
 }
 
@@ -102,13 +103,13 @@ void ScriptTrainer::Wake() {
   });
 }
 
-void ScriptTrainer::NoteExchange(Duration took, double share) {
-  const double cpu_seconds = ThreadCpuSeconds();
+void ScriptTrainer::NoteExchange(std::optional<Duration> took, double share) {
+  const double before = std::exchange(exchange_cpu_seconds_, ThreadCpuSeconds());
+  const double cpu_seconds = exchange_cpu_seconds_ - before;
   {
     MutexLock lock(mutex_);
-    planner_.NoteExchange(ToSeconds(took), cpu_seconds - exchange_cpu_seconds_, share);
+    planner_.NoteExchange(took ? ToSeconds(*took) : cpu_seconds, cpu_seconds, share);
   }
-  exchange_cpu_seconds_ = cpu_seconds;
   if (!tells_mixed_.exchange(false)) return;
   // On the link's thread, so that it follows a buffer that is being handed back.
   link_.Post([this] {
@@ -183,14 +184,18 @@ std::string ScriptTrainer::RareExchangesWarning() const {
   return planner_.warning();
 }
 
-// As the script needs it.
-json ScriptTrainer::Plan() const {
+ExchangePlan ScriptTrainer::Plan() const {
   MutexLock lock(mutex_);
-  const ExchangePlan plan = planner_.Plan(progress_meter_.members());
-  return {{"every", plan.every},
-          {"fetches", plan.fetches},
-          {"wait", plan.wait},
-          {"lr_scale", lr_scale_}};
+  return planner_.Plan(progress_meter_.members());
+}
+
+void ScriptTrainer::AddPlan(const ExchangePlan& plan, json& message) const {
+  MutexLock lock(mutex_);
+  message["members"] = progress_meter_.members();
+  message["plan"] = {{"every", plan.every},
+                     {"fetches", plan.fetches},
+                     {"wait", plan.wait},
+                     {"lr_scale", lr_scale_}};
 }
 
 std::string ScriptTrainer::chief_message() const {
@@ -281,9 +286,7 @@ void ScriptTrainer::On(const Message& message) {
     request_ = RequestIn(body);
     Serve();
   } else if (kind == "weights") {
-    state_.OnWeights(HandOverIn(body));
-    if (state_.script_finished()) FinishPasses();
-    Serve();
+    OnWeights(HandOverIn(body));
   } else if (kind == "request_buffer") {
     state_.OnExchanged();
     Serve();
@@ -317,6 +320,15 @@ void ScriptTrainer::On(const Message& message) {
   }
 }
 
+void ScriptTrainer::OnWeights(const HandOver& hand_over) {
+  if (MutexLock lock(mutex_); hand_over.copy_seconds > 0) {
+    planner_.NoteCopy(hand_over.copy_seconds, buffer_.CopiedShare(hand_over.part));
+  }
+  state_.OnWeights(hand_over);
+  if (state_.script_finished()) FinishPasses();
+  Serve();
+}
+
 void ScriptTrainer::OnLoaded() {
   state_.OnLoaded();
   store_.Load(model_->weights());
@@ -341,7 +353,6 @@ void ScriptTrainer::NoteReport(const ScriptReport& report) {
   MutexLock lock(mutex_);
   if (report.training_changed) progress_meter_.guard.Restart();
   if (report.step_seconds) planner_.NoteSteps(report.steps.count, *report.step_seconds);
-  if (report.copy_seconds) planner_.NoteCopy(*report.copy_seconds);
   train::TrainerCounts& counts = progress_meter_.counts;
   counts.steps += report.steps.count;
   counts.skipped_steps += report.resets;
@@ -411,13 +422,12 @@ void ScriptTrainer::Do(Action action) {
 }
 
 void ScriptTrainer::AwaitExchanges() {
-  ExchangePlan plan;
   {
     MutexLock lock(mutex_);
     planner_.NoteIdleCores(cores_.idle());
     planner_.NoteHandOver(clock_.Now(), progress_meter_.members());
-    plan = planner_.Plan(progress_meter_.members());
   }
+  const ExchangePlan plan = Plan();
   // The script follows the plan that it got last. If it waits by that one only, it must not be kept
   // for as long as exchanges in the background may take.
   const bool outdated = state_.last().waits && plan.wait == 0;
@@ -425,7 +435,8 @@ void ScriptTrainer::AwaitExchanges() {
                                      .asks = plan.asks,
                                      .within = FromSeconds(outdated ? 0 : plan.hold),
                                      .script_waits = state_.last().waits,
-                                     .step = FromSeconds(plan.step)};
+                                     .step = FromSeconds(plan.step),
+                                     .cycle = FromSeconds(plan.cycle)};
   options_.on_hand_over(hand_over, [this, number = ++hand_overs_] {
     link_.Post([this, number] {
       if (number != hand_overs_) return;
@@ -451,7 +462,8 @@ void ScriptTrainer::WriteChanges() {
   buffer_.WriteChanges(looks_ahead ? lookahead : 0, [this] {
     state_.OnWritten();
     MutexLock lock(mutex_);
-    planner_.NoteMerge(buffer_.update().seconds, buffer_.update().cpu_seconds);
+    planner_.NoteMerge(buffer_.update().seconds, buffer_.update().cpu_seconds,
+                       buffer_.CopiedShare(state_.last().part));
   });
 }
 
@@ -463,7 +475,13 @@ void ScriptTrainer::SendWeights(bool discarded) {
 }
 
 void ScriptTrainer::SendBuffer(json message) {
-  message.update(json{{"kind", "buffer"}, {"members", Members()}, {"plan", Plan()}});
+  const ExchangePlan plan = Plan();
+  message["kind"] = "buffer";
+  AddPlan(plan, message);
+  if (const Part& part = buffer_.written()) message["changes"] = RangesOf(*part, store_.grid());
+  if (const Part& part = buffer_.PlanNext(state_.job_finished() ? ExchangePlan() : plan)) {
+    message["next_part"] = RangesOf(*part, store_.grid());
+  }
   link_.Send(message, std::exchange(donated_, nullptr));
 }
 
@@ -476,18 +494,22 @@ void ScriptTrainer::Merge() {
   const Steps steps = std::exchange(unmerged_, {});
   const bool trains_on = state_.trains_on();
   const auto accepts = [this, steps, trains_on](const UpdateNorms& norms) {
-    const bool accepted = Accepts(norms, steps);
-    predictor_.Predict(steps.count, accepted && trains_on ? StepsToPredictFor() : 0);
+    updates_.Add(steps);
+    const bool accepted = Accepts(norms);
+    predictor_.Predict(buffer_.update().steps, accepted && trains_on ? StepsToPredictFor() : 0);
     return accepted;
   };
-  buffer_.Merge(steps.count, accepts, [this] { NoteMerged(); });
+  buffer_.Merge(state_.last().part, steps.count, accepts, [this] { NoteMerged(); });
 }
 
 // On the thread of the pass.
-bool ScriptTrainer::Accepts(const UpdateNorms& norms, const Steps& steps) {
+bool ScriptTrainer::Accepts(const UpdateNorms& norms) {
   using Verdict = train::UpdateGuard::Verdict;
-  const train::Update update = UpdateOf(norms, steps);
+  const Part& part = buffer_.update().part;
+  const train::Update update = updates_.Measure(part, norms);
   MutexLock lock(mutex_);
+  if (part && !progress_meter_.guard.IsHealthy(update)) return false;
+  if (!updates_.Take(part, norms)) return true;
   const Verdict verdict = progress_meter_.Judge(update);
   edited_ =
       train::UpdateGuard::IsEdit(update) &&
@@ -536,8 +558,7 @@ void ScriptTrainer::AnswerNext() {
   if (batches_.working() && !working_since_) working_since_ = clock_.Now();
   (*answer)["kind"] = "next";
   (*answer)["over"] = state_.job_finished();
-  (*answer)["members"] = Members();
-  (*answer)["plan"] = Plan();
+  AddPlan(Plan(), *answer);
   (*answer)["data_epochs"] = Epochs();
   if (MutexLock lock(mutex_); stopped_at_) (*answer)["stopped_at"] = *stopped_at_;
   AddChief(*answer);

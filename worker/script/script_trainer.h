@@ -72,7 +72,8 @@ struct Chief {
 // happens, and for how long each side waits. While members exchange, base also has a Lookahead,
 // which the next hand back takes out again.
 //
-// HandOverState decides what happens next, and this class does it.
+// Where the whole model would be handed over only once in several steps, each hand-over has a part
+// of it: see PartSchedule. HandOverState decides what happens next, and this class does it.
 //
 // A script that is set to hand over rarely is told when an exchange has changed x. It then hands
 // over at once to fetch the change; no exchange follows that.
@@ -130,8 +131,9 @@ class ScriptTrainer final : public train::Trainer {
   // The script loads a checkpoint's state, and the store gets its weights from the script.
   void Restore(std::shared_ptr<MappedFile> state, std::function<void(absl::Status)> done);
 
-  // An exchange has changed `share` of the store. On the thread that has made it.
-  void NoteExchange(Duration took, double share);
+  // An exchange has changed `share` of the store. On the thread that has made it. `took`: nullopt
+  // if it was throttled.
+  void NoteExchange(std::optional<Duration> took, double share);
   // See ExchangePlanner::warning. From any thread.
   std::string RareExchangesWarning() const;
 
@@ -147,6 +149,7 @@ class ScriptTrainer final : public train::Trainer {
 
  private:
   void On(const Message& message);
+  void OnWeights(const HandOver& hand_over);
   void OnLoaded();
   void OnFinalized(train::ScriptResult result);
   void NoteReport(const ScriptReport& report);
@@ -166,10 +169,11 @@ class ScriptTrainer final : public train::Trainer {
   void SendWeights(bool discarded);
   void SendBuffer(nlohmann::json message);
   void Merge();
-  bool Accepts(const UpdateNorms& norms, const Steps& steps);
+  bool Accepts(const UpdateNorms& norms);
   double StepsToPredictFor() const;
   void NoteMerged();
-  nlohmann::json Plan() const;
+  ExchangePlan Plan() const;
+  void AddPlan(const ExchangePlan& plan, nlohmann::json& message) const;
   void AnswerNext();
   void AskToFinalize();
 
@@ -198,6 +202,7 @@ class ScriptTrainer final : public train::Trainer {
   uint64_t hand_overs_ = 0;
   IdleCores cores_;
   Predictor predictor_{model_->weights(), model_->layout.trained_size, store_};  // also in passes
+  UpdateMeter updates_{store_.chunks()};                                         // only in passes
   SharedBuffer buffer_;
   uint64_t mixes_ = 0;  // of the store, at the last hand back
   ScriptBatches batches_;

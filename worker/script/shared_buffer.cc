@@ -1,5 +1,6 @@
 #include "worker/script/shared_buffer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -15,28 +16,52 @@ SharedBuffer::SharedBuffer(std::span<float> weights, size_t trained, store::Host
       store_(store),
       pass_(store.elements(), std::move(on_pass_done)) {}
 
-void SharedBuffer::Merge(int64_t steps, std::function<bool(const UpdateNorms&)> accepts,
+void SharedBuffer::Merge(bool is_part, int64_t steps,
+                         std::function<bool(const UpdateNorms&)> accepts,
                          std::function<void()> then) {
-  update_ = {.steps = steps};
+  update_ = {.steps = is_part || written_ ? 0 : steps, .part = is_part ? next_ : Part()};
+  if (is_part) part_steps_ += (static_cast<double>(steps) - part_steps_) / 4;
+  schedule_.NoteMerged(update_.part);
   StartPass(
-
       [this, accepts = std::move(accepts)] {
-        update_.discarded = !accepts(MeasureUpdate(store_, weights_, trained_));
-        if (!update_.discarded) AddUpdate(store_, weights_);
+        const Part& part = update_.part;
+        const bool accepted = accepts(MeasureUpdate(store_, weights_, trained_, part));
+        needs_whole_ = !accepted && part;
+        update_.discarded = !accepted && !part;
+        if (accepted) part ? AddUpdateOf(*part, store_, weights_) : AddUpdate(store_, weights_);
       },
       std::move(then));
 }
 
 void SharedBuffer::WriteChanges(float lookahead, std::function<void()> then) {
+  const Chunks mixed = store_.TakeMixedChunks();
+  written_ = update_.part ? schedule_.TakeChanged(mixed, store_.next_to_mix(), share_) : Part();
   StartPass(
-
-      [this, lookahead] { script::WriteChanges(store_, weights_, lookahead, trained_); },
+      [this, lookahead] {
+        written_ ? WriteChangesOf(*written_, store_, weights_)
+                 : script::WriteChanges(store_, weights_, lookahead, trained_);
+      },
       std::move(then));
 }
 
 void SharedBuffer::WriteWeights() {
   GRAPEVINE_CHECK(!pass_.running());
+  written_.reset();
   script::WriteWeights(store_, weights_);
+}
+
+const Part& SharedBuffer::PlanNext(const ExchangePlan& plan) {
+  // A GPU may end its copy too late for the next step, so hand-overs can be rarer than planned.
+  share_ = plan.part * std::clamp(part_steps_ / static_cast<double>(plan.every), 1.0, 3.0);
+  next_ = plan.part < 1 && !needs_whole_ ? schedule_.Next(store_.next_to_mix(), share_) : Part();
+  return next_;
+}
+
+double SharedBuffer::CopiedShare(bool is_part) const {
+  const auto share = [this](const Part& part) {
+    return part ? static_cast<double>(part->size()) / store_.chunks() : 1;
+  };
+  return (share(written_) + (is_part ? share(next_) : 1)) / 2;
 }
 
 void SharedBuffer::StartPass(std::function<void()> work, std::function<void()> then) {

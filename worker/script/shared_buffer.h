@@ -5,7 +5,9 @@
 #include <span>
 
 #include "worker/script/background_pass.h"
+#include "worker/script/exchange_plan.h"
 #include "worker/script/merge.h"
+#include "worker/script/part_schedule.h"
 #include "worker/store/host_store.h"
 
 namespace grapevine::script {
@@ -18,7 +20,8 @@ class SharedBuffer {
  public:
   // The update that was merged last.
   struct Update {
-    int64_t steps = 0;
+    int64_t steps = 0;  // 0 if they differ between chunks
+    Part part;
     bool discarded = false;  // none of it is in the store
     double seconds = 0;      // of its passes
     double cpu_seconds = 0;  // of its passes
@@ -33,12 +36,21 @@ class SharedBuffer {
 
   // Starts to add the script's update of `steps` steps to the store, if `accepts` returns true.
   // That is called on the thread of the pass.
-  void Merge(int64_t steps, std::function<bool(const UpdateNorms&)> accepts,
+  // A part that is not accepted stays with the script, whose next hand-over has the whole model.
+  void Merge(bool is_part, int64_t steps, std::function<bool(const UpdateNorms&)> accepts,
              std::function<void()> then);
-  // Starts the pass WriteChanges.
+  // Starts to write what the script has to add. After a part, only chunks that were mixed have
+  // that.
   void WriteChanges(float lookahead, std::function<void()> then);
   // Copies the store's weights to the buffer.
   void WriteWeights();
+
+  // The chunks that were written last.
+  const Part& written() const { return written_; }
+  // Chooses what the next planned hand-over has.
+  const Part& PlanNext(const ExchangePlan& plan);
+  // The mean share of the model in the last hand back and in that hand-over.
+  double CopiedShare(bool is_part) const;
 
   // If a pass is running, waits for it and calls its `then`.
   void FinishPass() { pass_.Finish(); }
@@ -49,7 +61,12 @@ class SharedBuffer {
   const std::span<float> weights_;
   const size_t trained_;
   store::HostStore& store_;
-  Update update_;  // a running pass writes to it
+  Update update_;             // a running pass writes to it
+  bool needs_whole_ = false;  // likewise
+  Part written_, next_;
+  double share_ = 1;       // of the model, that a hand-over can afford
+  double part_steps_ = 0;  // between two parts; a moving average
+  PartSchedule schedule_{store_.chunks()};
   BackgroundPass pass_;
 };
 

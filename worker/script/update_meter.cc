@@ -1,6 +1,8 @@
 #include "worker/script/update_meter.h"
 
 #include <algorithm>
+#include <cmath>
+#include <limits>
 
 namespace grapevine::script {
 namespace {
@@ -19,14 +21,49 @@ void Steps::Add(const Steps& later) {
   if (later.length) length = length.value_or(0) + *later.length;
 }
 
-train::Update UpdateOf(const UpdateNorms& norms, const Steps& steps) {
-  const double decay = steps.decay * norms.weights;
-  return {.length = norms.update,
-          .rate = steps.rate,
-          .harmless = std::max(kHarmlessShare * norms.weights, steps.bound + decay),
+void UpdateMeter::Add(const Steps& steps) {
+  Steps known = steps;
+  // Without an estimate, any length may be that of the steps.
+  if (!known.length && known.count > 0) known.length = std::numeric_limits<double>::infinity();
+  for (Steps& each : unmerged_) each.Add(known);
+}
+
+UpdateMeter::Sum UpdateMeter::With(const Part& part, const UpdateNorms& norms) const {
+  if (!part) return {norms, std::ranges::max(unmerged_, {}, &Steps::rate), unmerged_.size()};
+  Sum sum{.norms = {.update = std::hypot(sum_.norms.update, norms.update),
+                    .weights = std::hypot(sum_.norms.weights, norms.weights)},
+          .steps = sum_.steps,
+          .chunks = sum_.chunks + part->size()};
+  for (const uint32_t chunk : *part) {
+    if (unmerged_[chunk].rate > sum.steps.rate) sum.steps = unmerged_[chunk];
+  }
+  return sum;
+}
+
+train::Update UpdateMeter::Measure(const Part& part, const UpdateNorms& norms) const {
+  Sum sum = With(part, norms);
+  const double to_whole = std::sqrt(static_cast<double>(unmerged_.size()) /
+                                    static_cast<double>(std::max<size_t>(sum.chunks, 1)));
+  sum.norms = {.update = to_whole * sum.norms.update, .weights = to_whole * sum.norms.weights};
+  const double decay = sum.steps.decay * sum.norms.weights;
+  return {.length = sum.norms.update,
+          .rate = sum.steps.rate,
+          .harmless = std::max(kHarmlessShare * sum.norms.weights, sum.steps.bound + decay),
           .without_signal = kOverDecay * decay,
-          .of_steps = steps.length.value_or(norms.update),
-          .weights = norms.weights};
+          .of_steps = sum.steps.length.value_or(sum.norms.update),
+          .weights = sum.norms.weights};
+}
+
+bool UpdateMeter::Take(const Part& part, const UpdateNorms& norms) {
+  sum_ = With(part, norms);
+  if (part) {
+    for (const uint32_t chunk : *part) unmerged_[chunk] = {};
+  } else {
+    std::ranges::fill(unmerged_, Steps());
+  }
+  if (sum_.chunks < unmerged_.size()) return false;
+  sum_ = {};
+  return true;
 }
 
 }  // namespace grapevine::script

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "worker/script/merge.h"
 #include "worker/train/update_guard.h"
@@ -19,7 +20,33 @@ struct Steps {
   void Add(const Steps& later);
 };
 
-// As the guard judges it.
-train::Update UpdateOf(const UpdateNorms& norms, const Steps& steps);
+// Describes hand-overs to the guard, which compares updates of the whole model. Parts differ too
+// much to be compared with each other, so they are added up until they are as large as the model.
+// The guard is asked about that sum before each part is merged.
+//
+// Pure. Thread-compatible.
+class UpdateMeter {
+ public:
+  explicit UpdateMeter(uint32_t chunks) : unmerged_(chunks) {}
+
+  // The script has made these since its last hand-over.
+  void Add(const Steps& steps);
+  // The update of the whole model, or an estimate of it from a part and the parts before that.
+  train::Update Measure(const Part& part, const UpdateNorms& norms) const;
+  // The store has got it, or it was discarded. Returns whether that completes the sum.
+  bool Take(const Part& part, const UpdateNorms& norms);
+
+ private:
+  struct Sum {
+    UpdateNorms norms;
+    Steps steps;  // of the chunk that has the most
+    size_t chunks = 0;
+  };
+
+  Sum With(const Part& part, const UpdateNorms& norms) const;
+
+  std::vector<Steps> unmerged_;  // for each chunk
+  Sum sum_;
+};
 
 }  // namespace grapevine::script

@@ -48,6 +48,7 @@ struct HostStore::Chunk {
   const AlignedFloats weights_memory ABSL_GUARDED_BY(mutex);
   const AlignedFloats momentum_memory ABSL_GUARDED_BY(mutex);
   std::vector<float> prediction ABSL_GUARDED_BY(mutex);  // empty: none
+  std::atomic<bool> mixed = false;
 };
 
 namespace {
@@ -109,6 +110,22 @@ void HostStore::ApplyInParallel(const Update& update) {
   });
 }
 
+void HostStore::ApplyInParallel(std::span<const uint32_t> chunks, const Update& update) {
+  pool().ParallelFor(std::ssize(chunks), [&](int64_t i) {
+    Chunk& chunk = *chunks_[chunks[i]];
+    MutexLock lock(chunk.mutex);
+    update(ChunkOffset(chunks[i]), chunk.weights(), chunk.momentum());
+  });
+}
+
+std::vector<uint32_t> HostStore::TakeMixedChunks() {
+  std::vector<uint32_t> mixed;
+  for (uint32_t c = 0; c < chunks(); ++c) {
+    if (chunks_[c]->mixed.exchange(false)) mixed.push_back(c);
+  }
+  return mixed;
+}
+
 void HostStore::SetPredictions(const Predict& predict) {
   const size_t first = asked_chunk_;
   pool().ParallelFor(chunks(), [&](int64_t after) {
@@ -166,6 +183,8 @@ wire::MixResult HostStore::Mix(const wire::Range& range, api::Encoding encoding,
   Chunk& into = *chunks_[range.offset / size];
   MutexLock lock(into.mutex);
   const wire::MixResult sums = wire::MixInto(into.Part(range, size), encoding, own, peer);
+  into.mixed = true;
+  next_to_mix_ = (range.offset + range.elements) % elements() / size;
   return range.of_momentum && !std::isnan(sums.distance_sq) ? wire::MixResult() : sums;
 }
 

@@ -39,6 +39,12 @@ class HostStore final : public ParameterStore {
   void Apply(const Update& update);
   // Like Apply, but for several chunks at once and in any order.
   void ApplyInParallel(const Update& update);
+  void ApplyInParallel(std::span<const uint32_t> chunks, const Update& update);
+
+  // The chunks that Mix has changed since the last call, in ascending order.
+  std::vector<uint32_t> TakeMixedChunks();
+  // The chunk with the element after the last one that was mixed; 0 after the end.
+  uint32_t next_to_mix() const { return next_to_mix_; }
 
   // A prediction says how the weights will change soon. Only Encode adds it, to a range that asks
   // for it, so it never enters the sum of the models. This replaces all predictions: it calls
@@ -64,6 +70,7 @@ class HostStore final : public ParameterStore {
 
   std::vector<std::unique_ptr<Chunk>> chunks_;
   mutable std::atomic<int64_t> blocked_ns_ = 0;
+  std::atomic<uint32_t> next_to_mix_ = 0;
   mutable std::atomic<bool> asked_ = false;
   mutable std::atomic<size_t> asked_chunk_ = 0;
 };

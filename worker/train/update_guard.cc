@@ -35,7 +35,9 @@ UpdateGuard::Verdict UpdateGuard::Judge(const Update& update) {
     return Verdict::kNotFinite;
   }
   if (!std::isfinite(update.rate) || update.rate <= 0) return Verdict::kAccepted;
-  if (IsLarge(update)) {
+  counts_.largest_ratio = std::max(counts_.largest_ratio, RatioOf(update));
+  if (!IsHealthy(update)) {
+    counts_.large_ratio = RatioOf(update);
     counts_.healthy_in_a_row = 0;
     if (settings_.rejects) {
       ++counts_.rejected;
@@ -50,17 +52,18 @@ UpdateGuard::Verdict UpdateGuard::Judge(const Update& update) {
   return Verdict::kAccepted;
 }
 
-bool UpdateGuard::IsLarge(const Update& update) {
-  const UpdateScale scale = counts_.scale.size > 0 || restarted_ ? counts_.scale : settings_.peers;
-  if (scale.size <= 0) return false;
-  const double ratio = update.length / update.rate / scale.size;
-  counts_.largest_ratio = std::max(counts_.largest_ratio, ratio);
-  if (ratio <= kLargeRatio || update.length <= kOverLength * scale.length ||
-      update.length <= update.harmless || IsEdit(update)) {
-    return false;
-  }
-  counts_.large_ratio = ratio;
-  return true;
+UpdateScale UpdateGuard::Scale() const {
+  return counts_.scale.size > 0 || restarted_ ? counts_.scale : settings_.peers;
+}
+
+double UpdateGuard::RatioOf(const Update& update) const {
+  return Scale().size > 0 && update.rate > 0 ? update.length / update.rate / Scale().size : 0;
+}
+
+bool UpdateGuard::IsHealthy(const Update& update) const {
+  return std::isfinite(update.length) &&
+         (RatioOf(update) <= kLargeRatio || update.length <= kOverLength * Scale().length ||
+          update.length <= update.harmless || IsEdit(update));
 }
 
 void UpdateGuard::Remember(const Update& update) {

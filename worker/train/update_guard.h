@@ -73,6 +73,8 @@ class UpdateGuard {
   // Those are accepted until there is a new median.
   void Restart();
   Verdict Judge(const Update& update);
+  // Whether it is finite and not large. It is not counted.
+  bool IsHealthy(const Update& update) const;
 
   // While this holds, the coordinator replaces a worker whose updates keep being discarded.
   // Otherwise one whose updates are never finite has to give up by itself.
@@ -80,7 +82,8 @@ class UpdateGuard {
   const UpdateCounts& counts() const { return counts_; }
 
  private:
-  bool IsLarge(const Update& update);
+  UpdateScale Scale() const;
+  double RatioOf(const Update& update) const;  // of its size to the scale's; 0: not comparable
   void Remember(const Update& update);
 
   GuardSettings settings_;

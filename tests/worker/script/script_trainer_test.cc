@@ -1,5 +1,6 @@
 #include "worker/script/script_trainer.h"
 
+#include <cmath>
 #include <future>
 #include <limits>
 
@@ -22,7 +23,8 @@ constexpr uint64_t kSeed = 5;
 // A script with three weights, and what is around its trainer.
 class ScriptTrainerTest : public testing::Test {
  protected:
-  explicit ScriptTrainerTest(size_t elements = 3) : store_(elements, elements - 1) {
+  explicit ScriptTrainerTest(size_t elements = 3)
+      : store_(elements, std::min(elements - 1, wire::kChunkElements)) {
     auto model = std::make_shared<ScriptModel>();
     model->layout =
         store::MakeParameterLayout({{.name = "weight", .shape = {static_cast<int64_t>(elements)}}});
@@ -216,6 +218,88 @@ TEST_F(LargeScriptTrainerTest, LosesNoStepIfTheJobEndsDuringAMerge) {
     ASSERT_EQ(last_steps_.size(), 1u);
     EXPECT_EQ(last_steps_[0][0], 6);
   });
+}
+
+// Its copies are so slow that it hands over in parts.
+class PartsScriptTrainerTest : public ScriptTrainerTest {
+ protected:
+  static constexpr size_t kElements = 13 * wire::kChunkElements + 5;
+
+  PartsScriptTrainerTest() : ScriptTrainerTest(kElements) {
+    trainer_->SetProgress(2, 0);
+    trainer_->SetGuard({.rejects = true, .peers = {.length = 2000, .size = 2000}});
+    SetBuffer({0, 0, 0});
+    Begin();
+    Step(1);
+    Step(1);
+  }
+
+  static std::vector<std::pair<size_t, size_t>> Ranges(const json& message, const char* name) {
+    return message.value(name, std::vector<std::pair<size_t, size_t>>{{0, kElements}});
+  }
+  // Adds `update` to all weights, hands over what is wanted, and takes the answer.
+  void Step(float update) {
+    const std::span<float> buffer = model_->weights();
+    std::ranges::fill(buffer, NAN);
+    for (float& weight : weights_) weight += update;
+    for (const auto& [first, end] : Ranges(answer_, "next_part")) {
+      std::copy_n(&weights_[first], end - first, &buffer[first]);
+    }
+    answer_ = Ask({{"kind", "weights"},
+                   {"due", true},
+                   {"part", answer_.contains("next_part")},
+                   {"steps", 1},
+                   {"rate_sum", 1},
+                   {"step_seconds", 100},
+                   {"copy_seconds", 1000}});
+    if (answer_["add"] == false) std::ranges::fill(weights_, 0.0f);
+    for (const auto& [first, end] : Ranges(answer_, "changes")) {
+      for (size_t i = first; i < end; ++i) weights_[i] += buffer[i];
+    }
+  }
+  // An exchange adds 100 to this chunk.
+  void Mix(uint32_t chunk) {
+    const std::vector<float> own(store_.ChunkElements(chunk)), peer(own.size(), 200);
+    const auto bytes = std::as_bytes(std::span(peer));
+    store_.Mix(store_.grid().RangeOf(chunk), api::Encoding::kFloat32, std::as_bytes(std::span(own)),
+               {&bytes, 1});
+  }
+
+  std::vector<float> weights_ = std::vector<float>(kElements);  // the script's
+  json answer_ = json::object();
+};
+
+TEST_F(PartsScriptTrainerTest, CountsEachStepAndEachChangeOnce) {
+  for (uint32_t chunk = 0; chunk < store_.chunks(); chunk += 2) {
+    Mix(chunk);
+    Mix(chunk + 1);
+    ASSERT_TRUE(answer_.contains("next_part"));
+    Step(1);
+    EXPECT_EQ(answer_["changes"], RangesOf({chunk, chunk + 1}, store_.grid()));
+  }
+  EXPECT_EQ(std::ranges::count(weights_, 109), kElements);
+  EXPECT_TRUE(Store() != weights_) << "some chunks lack steps";
+  trainer_->Finish();
+  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
+  Step(1);  // a part that has crossed the request
+  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
+  Step(0);
+  EXPECT_EQ(std::ranges::count(Store(), 110), kElements);
+}
+
+TEST_F(PartsScriptTrainerTest, NoPeerSeesAPartThatIsTooLargeOrNotFinite) {
+  for (const float bad : {1e6f, NAN}) {
+    const std::vector<float> before = Store();
+    ASSERT_THAT(answer_["next_part"], testing::Not(IsEmpty()));
+    Step(bad);
+    EXPECT_FALSE(answer_.contains("next_part"));
+    Step(1);
+    EXPECT_EQ(answer_["discarded"], true);
+    EXPECT_TRUE(Store() == before && weights_ == before);
+    Step(1);
+  }
+  EXPECT_EQ(trainer_->counts().updates.rejected, 1);
+  EXPECT_EQ(trainer_->counts().skipped_steps, 1);
 }
 
 TEST_F(ScriptTrainerTest, TellsTheScriptWhatTheJobOverrides) {

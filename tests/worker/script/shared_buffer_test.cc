@@ -35,7 +35,7 @@ class SharedBufferTest : public testing::Test {
 TEST_F(SharedBufferTest, MergesAnUpdateAndWritesWhatAnExchangeHasChanged) {
   weights_[0] = 4;
 
-  buffer_.Merge(3, IsFinite, [] {});
+  buffer_.Merge(/*is_part=*/false, 3, IsFinite, [] {});
   EXPECT_EQ(buffer_.update().steps, 3);
   EXPECT_EQ(FirstInStore(), 4);
 
@@ -46,7 +46,7 @@ TEST_F(SharedBufferTest, MergesAnUpdateAndWritesWhatAnExchangeHasChanged) {
 
 TEST_F(SharedBufferTest, DiscardsAnUpdateThatIsNotAccepted) {
   weights_[0] = std::numeric_limits<float>::quiet_NaN();
-  buffer_.Merge(1, IsFinite, [] {});
+  buffer_.Merge(/*is_part=*/false, 1, IsFinite, [] {});
   EXPECT_TRUE(buffer_.update().discarded);
   buffer_.WriteWeights();
   EXPECT_EQ(weights_, (std::vector<float>{1, 1}));
@@ -60,7 +60,7 @@ class LargeSharedBufferTest : public SharedBufferTest {
 TEST_F(LargeSharedBufferTest, IsBusyUntilItsOwnerFinishesThePass) {
   weights_[0] = 4;
   int calls = 0;
-  buffer_.Merge(1, IsFinite, [&] { ++calls; });
+  buffer_.Merge(/*is_part=*/false, 1, IsFinite, [&] { ++calls; });
   pass_done_.get_future().wait();
   EXPECT_EQ(calls, 0);
   buffer_.FinishPass();

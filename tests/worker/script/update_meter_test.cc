@@ -1,17 +1,35 @@
 #include "worker/script/update_meter.h"
 
+#include <cmath>
+
 #include "gtest/gtest.h"
 
 namespace grapevine::script {
 namespace {
 
-TEST(UpdateOf, WhatTheOptimiserAndWeightDecayCanReachIsHarmless) {
-  Steps steps{.count = 1, .rate = 1, .decay = 0.25, .bound = 2};
-  steps.Add({.count = 1, .rate = 2, .decay = 0.25, .bound = 2});
-  const train::Update update = UpdateOf({.update = 7, .weights = 10}, steps);
+TEST(UpdateMeter, AddsUpPartsUntilTheyAreAsLargeAsTheModel) {
+  UpdateMeter meter(3);
+  meter.Add({.rate = 1});
+  EXPECT_FALSE(meter.Take(Chunks{0}, {.update = 3}));
+  meter.Add({.rate = 1});
+  EXPECT_EQ(meter.Measure(Chunks{0}, {}).rate, 1);
+  EXPECT_EQ(meter.Measure(Chunks{1, 2}, {}).rate, 2);
+  EXPECT_EQ(meter.Measure(Chunks{1, 2}, {.update = 4}).length, 5);
+  EXPECT_EQ(meter.Measure(std::nullopt, {.update = 4}).length, 4);
+  EXPECT_TRUE(meter.Take(Chunks{1, 2}, {.update = 4}));
+  EXPECT_EQ(meter.Measure(Chunks{0}, {.update = 1}).length, std::sqrt(3.0));
+  EXPECT_EQ(meter.Measure(std::nullopt, {}).rate, 1);
+}
+
+TEST(UpdateMeter, WhatTheOptimiserAndWeightDecayCanReachIsHarmless) {
+  UpdateMeter meter(2);
+  meter.Add({.count = 1, .rate = 1, .decay = 0.25, .bound = 2});
+  meter.Add({.count = 1, .rate = 2, .decay = 0.25, .bound = 2});
+  const train::Update update = meter.Measure(std::nullopt, {.update = 7, .weights = 10});
   EXPECT_EQ(update.rate, 3);
   EXPECT_EQ(update.harmless, 9);
-  EXPECT_EQ(update.of_steps, 7) << "without an estimate, nothing counts as an edit";
+  EXPECT_FALSE(train::UpdateGuard::IsEdit(update))
+      << "without an estimate, nothing counts as an edit";
 }
 
 }  // namespace
