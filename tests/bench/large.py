@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures how often two workers exchange a large model, and what that costs them in samples/s.
+"""Measures how often and how late two workers average the weights of a large model, and what that costs in samples/s.
 
 usage: tests/bench/large.py [OPTIONS] [-- OPTIONS OF grapevine run]    with PyTorch; needs unshare, ip and tc
 
@@ -11,17 +11,18 @@ import argparse
 import json
 import os
 import pathlib
-import random
 import shutil
 import socket
+import statistics
 import subprocess
 import sys
 import tempfile
 import time
 
 BATCH = 8
-WARM_UP_STEPS = 100  # meanwhile the sidecar measures the link, the encodings and the free cores
-MOST_STEPS_BETWEEN_EXCHANGES, LEAST_SAMPLES_RATIO = 4, 0.8
+WARM_UP_STEPS = 150  # meanwhile the sidecar measures the link, the encodings and the free cores
+MOST_AGE, LEAST_SAMPLES_RATIO = 3, 0.8
+MARKERS, BLOCK, UNIT = 31, 32768, 2**-16  # the errors of a Delta cancel in so many weights
 TLS_RECORD = b"\x17\x03\x03"  # begins each record of application data, which has at most 16 KiB
 
 
@@ -38,32 +39,54 @@ def arguments():
     return parser.parse_args()
 
 
+class Markers:
+    """Blocks of weights throughout the model, to which only this one of two workers adds a pattern in each step.
+
+    The other worker's are the negative of the changes that have come here. So a change tells of which step it is.
+    """
+
+    def __init__(self, weights, worker):
+        stride = len(weights) // MARKERS // (2 * BLOCK) * 2 * BLOCK
+        self._blocks = weights.data.as_strided((MARKERS, BLOCK), (stride, 1), worker * BLOCK)
+        self._first, self._steps = self._blocks.clone(), 0
+        self._pattern = self._first.new_empty(BLOCK).uniform_(-UNIT, UNIT)  # never out of the reach of a Delta
+        self._changes = self._first.new_zeros(MARKERS)
+
+    def step(self):
+        """Returns the ages of the changes that have come since the last call, in steps."""
+        patterns = (self._blocks - self._first) @ self._pattern / self._pattern.square().sum()
+        before, self._changes = self._changes, patterns - self._steps
+        ages = (self._steps + 2 * self._changes)[self._changes - before < -0.75]  # less is the lookahead
+        self._blocks += self._pattern
+        self._steps += 1
+        return ages.round().tolist()
+
+
 def train(options):
     """The script, with Grapevine or without. It writes what it has measured into the working folder."""
     import torch
 
     torch.manual_seed(1)
     model = torch.nn.ParameterDict({"used": torch.zeros(1), "rest": 0.02 * torch.randn(int(options.parameters))})
-    # Differs between workers, so the script sees when an exchange has changed its model.
-    model.register_buffer("marker", torch.zeros(1))
+    markers = Markers(model["rest"], 0)
     optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
     samples = torch.randn((WARM_UP_STEPS + options.steps) * BATCH * 2)
-    steps = []  # when each has ended, and whether it has brought the change of an exchange
+    steps = []  # when each has ended, and the ages of its changes
 
     def step(batch):
         optimizer.zero_grad()
         (model["used"] - batch).square().mean().backward()
         time.sleep(options.step_seconds)
-        before = model.marker.add_(random.gauss(0, 1)).item()
+        ages = markers.step()
         optimizer.step()
-        steps.append((time.monotonic(), abs(model.marker.item() - before) > 1e-4))
+        steps.append((time.monotonic(), ages))
 
     def write(measured):
-        times, changed = zip(*measured, strict=True)
+        times, ages = zip(*measured, strict=True)
         pathlib.Path(f"measured-{os.getpid()}.json").write_text(json.dumps({
             "samples_per_second": BATCH * (len(times) - 1) / (times[-1] - times[0]),
             "steps": len(times) - 1,
-            "steps_with_exchange": sum(changed[1:])}))
+            "ages": [age for some in ages[1:] for age in some]}))
 
     if options.role == "plain":
         for batch in torch.utils.data.DataLoader(samples[:WARM_UP_STEPS * BATCH], batch_size=BATCH):
@@ -77,6 +100,7 @@ def train(options):
     for _ in grapevine.epochs(1):
         while grapevine.status().members < 2:
             time.sleep(0.05)
+        markers = Markers(model["rest"], grapevine.status().member % 2)
         for batch in loader:
             step(batch)
     write(steps[WARM_UP_STEPS:])
@@ -158,10 +182,15 @@ def main():
     for nodes in options.nodes:
         workers, report = measure(options, nodes)
         ratio = sum(each["samples_per_second"] for each in workers) / (2 * plain["samples_per_second"])
-        between = max(each["steps"] / max(1, each["steps_with_exchange"]) for each in workers)
+        between = max(MARKERS * each["steps"] / max(1, len(each["ages"])) for each in workers)
+        ages = [age for each in workers for age in each["ages"]]
+        if len(ages) < 2:
+            sys.exit(f"no changes have reached the scripts; exchanges: {report['exchanges']}")
+        deciles = statistics.quantiles(ages, n=10)
         print(json.dumps({"nodes": nodes, "steps_between_exchanges": round(between, 2),
+                          "age_in_steps": {"median": deciles[4], "90%": deciles[8], "most": max(ages)},
                           "samples_per_second_ratio": round(ratio, 3), "exchange": report["exchange"],
-                          "meets_the_bar": between <= MOST_STEPS_BETWEEN_EXCHANGES and ratio >= LEAST_SAMPLES_RATIO}),
+                          "meets_the_bar": max(ages) <= MOST_AGE and ratio >= LEAST_SAMPLES_RATIO}),
               flush=True)
 
 
