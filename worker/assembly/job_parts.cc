@@ -237,7 +237,7 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
     if (job.script_trainer != nullptr && each.MixedElements() > 0) {
       job.script_trainer->NoteExchange(
           each.throttle().has_limited() ? std::nullopt : std::optional(ended - each.begun_at()),
-          static_cast<double>(each.MixedElements()) / static_cast<double>(job.layout.size));
+          each.MixedShare());
     }
     if (profile != nullptr) profile->OnExchange(each, ended);
   };

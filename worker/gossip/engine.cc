@@ -418,7 +418,7 @@ void Engine::ForgetRemoved(Time now, Effects& effects) {
 void Engine::Close(Time now, Cause cause, Effects& effects) {
   GRAPEVINE_CHECK(exchange_->ended());
   on_exchange_(*exchange_, now);
-  CountOutcome(now, *exchange_);
+  CountOutcome(now, *exchange_, counts_);
   NotePeer(now, cause, *exchange_);
   if (exchange_->terms().begun_here && !finishing_) fitter_.OnEnded(*exchange_);
   if (policy_.adapts() && !finishing_) NotePairing(now, *exchange_, effects);
@@ -439,34 +439,6 @@ void Engine::Close(Time now, Cause cause, Effects& effects) {
   }
   const bool wants = (leaves_since_ && !counts_.parted) || (hand_over_.asks() && !stopped());
   if (wants && view_.side == Side::kPassive) AskForOffer(now, effects);
-}
-
-void Engine::CountOutcome(Time now, const Exchange& exchange) {
-  using Outcome = Exchange::Outcome;
-  const Outcome outcome = exchange.outcome();
-  if (outcome == Outcome::kCompleted) {
-    ++counts_.completed;
-    // A part stands for the whole model.
-    const double share =
-        static_cast<double>(exchange.MixedElements()) / static_cast<double>(grid_.elements);
-    counts_.models += share;
-    counts_.peer_distance = std::sqrt(exchange.sums().distance_sq / share);
-    counts_.weights_norm = std::sqrt(exchange.sums().norm_sq / share);
-  }
-  if (outcome == Outcome::kTorn) ++counts_.torn;
-  if (!exchange.terms().begun_here) return;
-
-  auto& begun = counts_.begun;
-  if (outcome == Outcome::kBusy) ++begun.busy;
-  if (outcome == Outcome::kRefused) ++begun.refused;
-  if (outcome == Outcome::kTimedOut) ++begun.timed_out;
-  if (outcome == Outcome::kTorn) ++begun.torn;
-  if (outcome == Outcome::kCompleted) {
-    const double seconds = ToSeconds(now - exchange.begun_at());
-    ++begun.completed;
-    ++begun.seconds[static_cast<size_t>(api::ExchangeBucket(seconds))];
-    begun.seconds_max = std::max(begun.seconds_max, seconds);
-  }
 }
 
 void Engine::NotePairing(Time now, const Exchange& exchange, Effects& effects) {

@@ -182,7 +182,6 @@ class Engine {
   // Counts the exchange, which has ended, and applies a view that waited for its end. `cause`
   // matters only if it was cut short.
   void Close(Time now, Cause cause, Effects& effects);
-  void CountOutcome(Time now, const Exchange& exchange);
   void NotePairing(Time now, const Exchange& exchange, Effects& effects);
   void NoteParting(const Exchange& exchange);
   void NoteRound(Time now, const Exchange& exchange, Effects& effects);

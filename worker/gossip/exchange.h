@@ -148,6 +148,9 @@ class Exchange {
   wire::Part mixed() const { return {first_, mixed_}; }
   wire::Range MixedRange() const;
   size_t MixedElements() const { return MixedRange().elements; }
+  double MixedShare() const {
+    return static_cast<double>(MixedElements()) / static_cast<double>(grid_.elements);
+  }
   // The bytes of the chunks received, and the time from the Accept to the last of them or to Done.
   int64_t bytes() const { return bytes_; }
   Duration flowed() const { return flowed_; }

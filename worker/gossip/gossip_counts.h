@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "api/exchange_histogram.h"
+#include "base/clock.h"
 #include "worker/wire/encoding.h"
 
 namespace grapevine::gossip {
@@ -42,5 +43,10 @@ struct GossipCounts {
   uint64_t view_epoch = 0;
   size_t neighbours = 0;
 };
+
+class Exchange;
+
+// The exchange has just ended.
+void CountOutcome(Time now, const Exchange& exchange, GossipCounts& counts);
 
 }  // namespace grapevine::gossip

@@ -155,9 +155,7 @@ void LinkFitter::Measure(const Exchange& exchange, Reason reason, Peer& peer) co
   if (!peer.speed.fast()) {
     peer.floats = peer.deltas = {};
   } else if (exchange.MixedElements() > 0 && (completed || !soon) && !short_chunks) {
-    const double share =
-        static_cast<double>(exchange.MixedElements()) / static_cast<double>(grid_.elements);
-    const Duration whole = FromSeconds(ToSeconds(exchange.flowed()) / share);
+    const Duration whole = FromSeconds(ToSeconds(exchange.flowed()) / exchange.MixedShare());
     if (terms.encoding == Encoding::kFloat32) peer.floats.Note(whole);
     if (terms.encoding == Encoding::kDelta4) peer.deltas.Note(whole);
   }
