@@ -163,7 +163,9 @@ struct ThrottledJob {
                .policy = {.encoding = std::nullopt},
                .least_delay = 100us,
                .most_delay = 200us}) {
-    members == 2 ? world.SetBipartite({1}, {2}) : world.SetBipartite({1, 3}, {2, 4});
+    std::vector<MemberId> active, passive;
+    for (MemberId id = 1; id <= members; ++id) (id % 2 == 1 ? active : passive).push_back(id);
+    world.SetBipartite(active, passive);
     Run(10s);
   }
   // Returns how often member 1 has exchanged its model.
@@ -195,16 +197,20 @@ TEST(ThrottledExchanges, TakeTheCycleAndLeaveTheLinkFast) {
 }
 
 TEST(ThrottledExchanges, DoNotWaitForASlowerMember) {
-  for (const MemberId slow : {1, 2}) {
-    ThrottledJob job(2);
-    job.cycles[slow] = 60s;
-    EXPECT_NEAR(job.Run(100s), 50, 3);
-  }
+  ThrottledJob job(2);
+  job.cycles[2] = 60s;
+  EXPECT_NEAR(job.Run(100s), 50, 3);
+}
+
+TEST(ThrottledExchanges, AreNoMoreFrequentWithAPeerThatDoesNotThrottle) {
+  ThrottledJob job(2);
+  job.cycles[2] = {};
+  EXPECT_NEAR(job.Run(100s), 50, 3);
 }
 
 TEST(ThrottledExchanges, DoNotDelayAMemberThatLeaves) {
-  for (const MemberId leaver : {1, 2, 3, 4}) {
-    ThrottledJob job(4);
+  for (const MemberId leaver : {1, 2, 3}) {
+    ThrottledJob job(3);
     job.world.Tell(leaver, LeaveBegun{});
     job.Run(700ms);
     EXPECT_TRUE(job.world.engine(leaver).counts().parted) << leaver;

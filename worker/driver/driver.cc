@@ -121,6 +121,9 @@ class Driver::Thread {
   void HandleProgress(MemberId peer);
   void AdvanceLinks();
   void AdvanceAverage();
+  size_t Allowed() const {
+    return engine_.exchange() ? engine_.exchange()->AllowedElements() : SIZE_MAX;
+  }
   void Do(const Effect& effect, wire::Pieces arrived = {});
   void SendChunk(const Effect& effect);
   void Mix(const Effect& effect, wire::Pieces pieces);
@@ -236,7 +239,7 @@ void Driver::Thread::HandleProgress(MemberId peer) {
 
 void Driver::Thread::AdvanceAverage() {
   if (!links_.averaging()) return;
-  const GossipEvent event = links_.AdvanceAverage();
+  const GossipEvent event = links_.AdvanceAverage(Allowed());
   average_moves_ = std::holds_alternative<AverageMoved>(event);
   if (!std::holds_alternative<Tick>(event)) Happened(event);
 }
@@ -245,7 +248,7 @@ void Driver::Thread::AdvanceLinks() {
   const Time now = Now();
   for (const PeerReached& change : links_.Advance(now)) Happened(change);
   wake_at_ = std::min(wake_at_, links_.wake_at(now));
-  if (links_.averaging()) {
+  if (links_.averaging() && (average_moves_ || links_.mixed() < Allowed())) {
     wake_at_ = std::min(wake_at_, average_moves_ ? now : now + kLookAgain);
   }
 }

@@ -73,7 +73,7 @@ Effects Engine::Step(Time now, const GossipEvent& event) {
   if (round_ && round_->wake_at() <= now) round_->OnTime(now, effects);
   if (MayOffer()) effects.wake_at = TryOffer(now, effects);
   if (exchange_) {
-    exchange_->OnTime(now, IsUrgent());
+    exchange_->OnTime(now, IsUrgent() ? Duration() : cycle_);
     // Only one chunk per step: the transport sends between steps, so the first chunk does not wait
     // until the eighth is ready.
     if (exchange_->MaySend()) exchange_->SendChunk(effects);
@@ -212,6 +212,11 @@ void Engine::On(Time, const ExchangesHeld& event, Effects&) { held_ = event.on; 
 
 void Engine::On(Time now, const LeaveBegun&, Effects& effects) {
   leaves_since_ = now;
+  for (const Neighbour& neighbour : view_.neighbours) {
+    if (cycle_ == Duration()) break;  // their exchanges are hardly throttled either
+    Send(neighbour.member, Kind::kReady, {.exchange = {.active = member_}}, effects);
+    effects.list.back().header.chunk = wire::kLeaves;
+  }
   if (view_.side == Side::kPassive && !exchange_) AskForOffer(now, effects);
 }
 
@@ -231,6 +236,7 @@ void Engine::On(Time, const StopBegun&, Effects&) { stopping_ = true; }
 void Engine::On(Time now, const FrameArrived& event, Effects& effects) {
   const Kind kind = event.header.kind;
   if (kind == Kind::kReady) {
+    if (!round_ && event.header.chunk == wire::kLeaves) pairing_.OnLeaves(event.peer);
     return round_ ? round_->OnReady(now, event.peer, event.header, effects)
                   : sampler_.OnFree(event.peer);
   }
@@ -509,8 +515,7 @@ Duration Engine::TimeoutFor(MemberId peer) const {
 }
 
 bool Engine::IsUrgent() const {
-  return cycle_ == Duration() || finishing_ || held_ || stopped() || leaves_since_ || next_view_ ||
-         pairing_.HasLeaver();
+  return finishing_ || held_ || stopped() || leaves_since_ || next_view_ || pairing_.HasLeaver();
 }
 
 bool Engine::WantsExchange() const {

@@ -193,7 +193,7 @@ class Engine {
   bool MayPairWith(Time now, MemberId peer) const;
   bool Repeats(MemberId peer) const;
   Duration TimeoutFor(MemberId peer) const;
-  bool IsUrgent() const;
+  bool IsUrgent() const;  // something waits for the end of the exchange
   bool WantsExchange() const;
   bool MayOffer() const;
   // Makes an offer if a neighbour may be asked now. Returns when to step again.

@@ -108,7 +108,7 @@ class Exchange {
     // In parts: it ends early after this time. REQUIRES: begun here, and no momentum.
     Duration longest = Duration::max();
     Duration period{};          // between two exchanges that are owed, usually a step; 0: not known
-    Duration cycle{};           // by chunks: see HandedOver
+    Duration cycle{};           // see HandedOver
     bool predicts = false;      // a part is sent with the prediction, since the peer's is too
     size_t trained = SIZE_MAX;  // see wire::CodedIn
   };
@@ -166,8 +166,11 @@ class Exchange {
   void GiveUp(Effects& effects);  // deadline, spoilt chunk, or this member stops
 
   const Throttle& throttle() const { return throttle_; }
-  // `urgent`: something waits for its end, so it is no longer throttled.
-  void OnTime(Time now, bool urgent) { urgent ? throttle_.Open() : throttle_.OnTime(now, sent_); }
+  size_t AllowedElements() const { return grid_.OffsetOf(throttle_.end()); }
+  // `cycle`: as in the terms, but now. 0 ends the throttling.
+  void OnTime(Time now, Duration cycle) {
+    cycle == Duration() ? throttle_.Open() : throttle_.OnTime(now, cycle / grid_.chunks(), sent_);
+  }
 
   bool MaySend() const;
   // REQUIRES: MaySend().

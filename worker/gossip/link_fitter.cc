@@ -21,9 +21,11 @@ bool IsClearlyFaster(Duration delta, Duration floats) { return delta < floats * 
 
 }  // namespace
 
-bool LinkFitter::Peer::IsMeasured(const wire::ExchangePolicy& policy) const {
-  if (speed.thin()) return policy.encoding || !measures();
-  return speed.fast() && (policy.encoding || floats.get() > Duration());
+bool LinkFitter::Peer::NeedsFullSpeed(const wire::ExchangePolicy& policy, Reason reason) const {
+  if (reason == Reason::kMeasuresFloats) return true;
+  if (reason == Reason::kFloatsAreLate) return measures() || !deltas.measured_twice();
+  if (speed.thin()) return !policy.encoding && measures();
+  return !speed.fast() || (!policy.encoding && floats.get() == Duration());
 }
 
 void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t version,
@@ -42,10 +44,10 @@ void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t
     encoding = ChooseOnThinLink(peer.speed, period);
   }
   if (adapts && knows_parts && peer.speed.fast() && !policy.encoding) {
-    reason_ = ChooseOnFastLink(peer, std::max({step, period, terms.cycle}));
+    reason_ = ChooseOnFastLink(peer, std::max(step, period));
     if (reason_ == Reason::kFloatsAreLate) encoding = Encoding::kDelta4;
   }
-  if (reason_ == Reason::kMeasuresFloats || !peer.IsMeasured(policy)) terms.cycle = {};
+  if (by_chunks && peer.NeedsFullSpeed(policy, reason_)) terms.cycle = {};
   const bool measures_part =
       reason_ == Reason::kMeasuresFloats && PartToMeasure(peer).end < grid_.chunks();
   const bool wants_delta = wire::IsDelta(encoding);

@@ -83,8 +83,8 @@ class LinkFitter {
 
     // Whether the next exchange measures the encoding that is not in use.
     bool measures() const { return exchanges % 64 == 0; }
-    // Otherwise the next exchange has to run at the link's full speed.
-    bool IsMeasured(const wire::ExchangePolicy& policy) const;
+    // Whether the next exchange is a measurement, and so must not be throttled.
+    bool NeedsFullSpeed(const wire::ExchangePolicy& policy, Reason reason) const;
   };
 
   void FindSlowest();

@@ -22,6 +22,7 @@ namespace grapevine::gossip {
 //                                        its turn
 //   at the model's end          active   its recent partners
 //   at the model's end          passive  its partner, if it has just been too busy for another
+//   far sooner than throttled   active   anyone, since it cannot afford more exchanges
 //
 // Pairs that have waited for each other once end at about the same time from then on. Only the link
 // waits, for a bounded share of its time. Where some links are much slower than others, all
@@ -42,8 +43,8 @@ class Pairing {
 
   bool HasLeaver() const;
   bool Allows(Time now, MemberId peer) const;
-  // When all are allowed again; Time::max() if they are.
-  Time WakeAt(Time now) const { return now < until_ ? until_ : Time::max(); }
+  // When more are allowed; Time::max() if all are.
+  Time WakeAt(Time now) const;
 
  private:
   struct Peer {
@@ -61,7 +62,7 @@ class Pairing {
   std::map<MemberId, Peer> peers_;
   ExchangeTime model_;  // what all weights take, with whichever neighbour
   std::set<MemberId> excluded_;
-  Time since_{}, until_{};
+  Time since_{}, until_{}, rests_until_{};
   Duration waited_{};  // grows with waits, and shrinks with exchanges
 };
 

@@ -7,23 +7,24 @@
 namespace grapevine::gossip {
 namespace {
 
-constexpr Duration kLeastInterval = 10ms;  // waking more often costs processor time
+constexpr Duration kLeastInterval = 20ms;  // waking more often costs processor time
 constexpr Duration kMostInterval = AdaptiveTimeout::kLeast / 4;
 
 }  // namespace
 
-Throttle::Throttle(Time now, Duration chunk_time, uint32_t first)
-    : burst_(kLeastInterval / std::max<Duration>(chunk_time, 1us) + 1),
-      interval_(std::clamp(burst_ * chunk_time, kLeastInterval, kMostInterval)),
-      end_(first + burst_),
-      wake_at_(now + interval_) {}
+Throttle::Throttle(Time now, Duration chunk_time, uint32_t first) : end_(first), wake_at_(now) {
+  OnTime(now, chunk_time, first);
+  intervals_ = used_up_ = 0;
+}
 
-void Throttle::OnTime(Time now, uint32_t next) {
+void Throttle::OnTime(Time now, Duration chunk_time, uint32_t next) {
   if (now < wake_at_) return;
   ++intervals_;
   used_up_ += next >= end_ ? 1 : 0;
-  end_ = std::min(end_, next + burst_) + burst_;
-  wake_at_ = std::max(wake_at_ + interval_, now);
+  const uint32_t burst = kLeastInterval / std::max<Duration>(chunk_time, 1us) + 1;
+  end_ = std::min(end_, next + burst) + burst;
+  wake_at_ =
+      std::max(wake_at_ + std::clamp(burst * chunk_time, kLeastInterval, kMostInterval), now);
 }
 
 void Throttle::Open() {

@@ -85,12 +85,12 @@ class HostLink final : public Link {
       if (published_ - peer_.mixed.get() > kSlots || peer_.published.get() - mixed_ > kSlots) {
         return State::kBroken;
       }
-      while (published_ != end_ && HasSlot()) Publish();
+      while (published_ != end_ && HasSlot() && IsAllowed()) Publish();
       // Both ends' pieces must be there. Our own may still wait for a slot.
       if (!peer_.published.Passes(mixed_)) return State::kAveraging;
       if (published_ != mixed_) {
         Mix();
-      } else if (!peer_.mixed.Passes(published_ - kSlots)) {
+      } else if (!HasSlot() && !peer_.mixed.Passes(published_ - kSlots)) {
         return State::kAveraging;
       }
     }
@@ -105,6 +105,7 @@ class HostLink final : public Link {
     for (wire::Range piece = to_publish_; piece.elements > 0; piece = Next(piece)) ++end_;
   }
 
+  void Allow(size_t elements) override { allowed_ = elements; }
   size_t mixed() const override { return mixed_elements_; }
   wire::MixResult sums() const override { return sums_; }
 
@@ -121,6 +122,10 @@ class HostLink final : public Link {
   // Whether a slot is free, because both ends have mixed the piece in it.
   bool HasSlot() const {
     return published_ - mixed_ < kSlots && published_ - peer_.mixed.get() < kSlots;
+  }
+
+  bool IsAllowed() const {
+    return to_publish_.offset < allowed_ || peer_.published.get() - mixed_ > published_ - mixed_;
   }
 
   void Publish() {
@@ -151,6 +156,7 @@ class HostLink final : public Link {
   uint32_t published_ = 0, mixed_ = 0, end_ = 0;
   bool momentum_ = false;
   wire::Range to_publish_, to_mix_;
+  size_t allowed_ = SIZE_MAX;
   size_t mixed_elements_ = 0;
   wire::MixResult sums_;
 };

@@ -32,6 +32,9 @@ class Link {
   // the same. Whatever else is added to them meanwhile is kept. Where x or y is not finite, both
   // are left unchanged. REQUIRES: kReady.
   virtual void BeginAverage(const Averaging& terms) = 0;
+  // From now on it goes beyond so many weights only to follow the other end: see gossip::Throttle.
+  // A link may ignore that.
+  virtual void Allow(size_t /*elements*/) {}
   // Weights averaged so far. While this grows, the other member is alive.
   virtual size_t mixed() const = 0;
   // Measured by the last averaging, once it has ended.

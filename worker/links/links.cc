@@ -174,10 +174,13 @@ void Links::BeginAverage(MemberId peer, const Averaging& terms) {
   if (begun_) found->second.link->BeginAverage(terms);
 }
 
-GossipEvent Links::AdvanceAverage() {
+GossipEvent Links::AdvanceAverage(size_t allowed) {
   State state = State::kBroken;
   Peer* const known = begun_ ? &peers_.at(averaging_) : nullptr;
-  if (begun_) state = known->link->Advance();
+  if (begun_) {
+    known->link->Allow(allowed);
+    state = known->link->Advance();
+  }
   if (state == State::kAveraging) {
     const size_t before = std::exchange(mixed_, known->link->mixed());
     if (mixed_ == before) return gossip::Tick{};

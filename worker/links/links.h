@@ -58,7 +58,9 @@ class Links {
   bool averaging() const { return averaging_ != 0; }
   // Continues it. Returns the result: ChunkMixed, ChunkSpoilt or ExchangeBarred. While it is under
   // way: AverageMoved if it progressed, else Tick. REQUIRES: averaging().
-  gossip::GossipEvent AdvanceAverage();
+  // `allowed`: see Link::Allow.
+  gossip::GossipEvent AdvanceAverage(size_t allowed = SIZE_MAX);
+  size_t mixed() const { return mixed_; }
   // Closes the link to `peer`, and ends an averaging under way on it.
   void CloseLink(MemberId peer);
 

@@ -124,8 +124,8 @@ inline constexpr uint32_t kInParts = 1u << 30;
 // Nobody mixes the later chunks that the passive side has sent already.
 inline constexpr uint32_t kLastChunk = 1u << 31;
 
-// Header::chunk of an Accept that asks for another Offer: its sender leaves the job soon. Members
-// of 0.4 neither set nor read it.
+// Header::chunk of an Accept that asks for another Offer, or of a Ready where nobody waits: its
+// sender leaves the job soon. Members of 0.4 neither set nor read it.
 inline constexpr uint32_t kLeaves = 1;
 
 // Header::chunk of a StateOpen without a payload: the joiner has frozen tensors. A donor that can

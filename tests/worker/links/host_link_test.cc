@@ -76,6 +76,19 @@ TEST(HostLink, OneEndMayBeAheadOfTheOther) {
   for (const HostStore& store : pair.stores) EXPECT_THAT(Firsts(store), Each(3.0f));
 }
 
+TEST(HostLink, GoesAsFarAsEitherEndAllows) {
+  LinkedPair pair(LinkOnHost, 20'000, 1'000);
+  for (const auto& end : pair.ends) {
+    end->BeginAverage({});
+    end->Allow(0);
+  }
+  for (const size_t pieces : {0, 3, 10, 19, 20}) {
+    pair.ends[pieces % 2]->Allow(1'000 * pieces);
+    for (int turn = 0; turn < 20; ++turn) pair.ends[turn % 2]->Advance();
+    for (const auto& end : pair.ends) EXPECT_EQ(end->mixed(), 1'000 * pieces);
+  }
+}
+
 TEST(HostLink, AveragesTheMomentumOnlyIfAsked) {
   LinkedPair pair(LinkOnHost, 2'500, 1'000);
   pair.stores[0].LoadMomentum(2, std::vector<float>(500, 4));
