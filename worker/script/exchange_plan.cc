@@ -137,6 +137,12 @@ ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& s
   }
 
   const double wait = std::min(kWaitShare * costs.step, kCostShare * costs.step - costs.copy);
+  if (!settings.every && plan.every == 1 && costs.exchange > costs.step &&
+      2 * costs.merge <= wait) {
+    // Only for the merge, which brings the lookahead and all that has been averaged so far.
+    plan.wait = wait;
+    return plan;
+  }
   if (costs.exchange > 0 && costs.merge + costs.exchange <= wait) plan.wait = wait;
   const double until = plan.wait > 0 ? wait : static_cast<double>(plan.every) * costs.step;
   plan.hold = std::max(0.0, kHoldShare * (until - costs.merge));

@@ -63,8 +63,8 @@ TEST(ExchangePlanTest, AScriptGoesOnHandingOverDuringALongExchange) {
   costs.exchange_cpu = 0.04;
   const ExchangePlan plan = PlanExchanges(costs, {}, 4);
   EXPECT_EQ(plan.every, 1);
-  EXPECT_EQ(plan.wait, 0);
-  EXPECT_LT(plan.hold, costs.step);
+  EXPECT_DOUBLE_EQ(plan.wait, 0.01);
+  EXPECT_EQ(plan.hold, 0) << "it waits for the merge, and never for the link";
 }
 
 TEST(ExchangePlanTest, HandOversThatNoExchangeFollowsCostOnePercent) {
