@@ -145,7 +145,7 @@ bool Exchange::OnFrame(Time now, const Header& header, const MixResult& sums, Ef
       case Kind::kDone:
         if (IsToldSums() != (header.payload_bytes == sizeof sums)) break;
         if (!OnDone(sums, effects)) break;
-        flowed_ = now - *flows_since_;  // our own chunks may have taken longer than the peer's
+        NoteFlow(now);  // our own chunks may have taken longer than the peer's
         return true;
       case Kind::kAbort:
         EndEarly();
@@ -182,7 +182,7 @@ bool Exchange::OnChunk(Time now, const Header& header, Effects& effects) {
   const bool last = may_cut && header.chunk == (mixed_ | wire::kLastChunk);
   if ((header.chunk != mixed_ && !last) || header.payload_bytes != BytesOf(mixed_)) return false;
   if (last) end_ = mixed_ + 1;
-  flowed_ = now - *flows_since_;
+  NoteFlow(now);
   if (mixed_ == first_) first_wait_ = flowed_;
   bytes_ += header.payload_bytes;
   // Both ends must subtract the same two snapshots, so ours is taken before the peer's is mixed in.
@@ -333,6 +333,11 @@ void Exchange::SendChunk(Effects& effects) {
                           .range = RangeOf(sent_),
                           .batch = BatchFrom(sent_)});
   ++sent_;
+}
+
+void Exchange::NoteFlow(Time now) {
+  const Duration before = std::exchange(flowed_, now - *flows_since_);
+  longest_gap_ = std::max(longest_gap_, flowed_ - before);
 }
 
 void Exchange::End(Outcome outcome) {

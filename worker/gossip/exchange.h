@@ -154,6 +154,8 @@ class Exchange {
   // The bytes of the chunks received, and the time from the Accept to the last of them or to Done.
   int64_t bytes() const { return bytes_; }
   Duration flowed() const { return flowed_; }
+  // Whether chunks have arrived throughout that time, so that no stall has made it long.
+  bool was_steady() const { return longest_gap_ < flowed_ / 2 && mixed_ - first_ >= 4; }
   // From the offer to its Accept; 0 on the passive side. REQUIRES: accepted().
   Duration answered_after() const { return *flows_since_ - begun_at_; }
 
@@ -194,6 +196,7 @@ class Exchange {
   bool OnDone(const MixResult& sums, Effects& effects);
   void EndMixing(Effects& effects);
   void Progress(Time now) { deadline_ = now + timeout_; }
+  void NoteFlow(Time now);
   void End(Outcome outcome);
   void EndEarly();
   void Send(Kind kind, Effects& effects) const;
@@ -216,6 +219,7 @@ class Exchange {
   bool mixing_ = false;  // the driver is taking the scales, or mixing chunk `mixed_` or all of them
   std::optional<Time> flows_since_;
   Duration first_wait_{}, flowed_{};  // from then until the first chunk, and the latest frame
+  Duration longest_gap_{};            // between two such frames
   int64_t bytes_ = 0;
   bool peer_is_done_ = false;
   MixResult sums_;

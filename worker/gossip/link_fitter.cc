@@ -16,6 +16,7 @@ constexpr size_t kLeastChunkBytes = 768;
 constexpr Duration kLeastChunkTime = 8ms;
 // Short chunks that follow each other sooner were limited by the processor, and not by the link.
 constexpr Duration kFrameTime = 1ms;
+constexpr double kSurelyThin = 1e6;  // bytes per second
 
 bool IsClearlyFaster(Duration delta, Duration floats) { return delta < floats * 3 / 4; }
 
@@ -151,6 +152,11 @@ void LinkFitter::Measure(const Exchange& exchange, Reason reason, Peer& peer) co
     const bool tells_speed =
         !frames_limit || peer.speed.thin() || peer.latest_rate >= LinkSpeed::kFastBytesPerSecond;
     if (tells_speed) peer.speed.Note(exchange.bytes(), exchange.flowed(), soon);
+    // A second measurement in Float32 would leave most of the model unmixed for as long again.
+    const bool is_certain = exchange.was_steady() && peer.latest_rate < kSurelyThin;
+    if (tells_speed && !peer.speed.thin() && peer.exchanges == 0 && is_certain) {
+      peer.speed.Note(exchange.bytes(), exchange.flowed(), soon);
+    }
   }
   peer.got_all = exchange.MixedElements() == grid_.elements;
   peer.got_delta = wire::IsDelta(terms.encoding);
