@@ -237,7 +237,7 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
     if (job.script_trainer != nullptr && each.MixedElements() > 0) {
       job.script_trainer->NoteExchange(
           each.throttle().has_limited() ? std::nullopt : std::optional(ended - each.begun_at()),
-          each.MixedShare());
+          each.MixedShare(), each.ChunkDelay());
     }
     if (profile != nullptr) profile->OnExchange(each, ended);
   };

@@ -115,6 +115,11 @@ wire::Range Exchange::MixedRange() const {
   return {.offset = offset(first_), .elements = offset(mixed_) - offset(first_)};
 }
 
+Duration Exchange::ChunkDelay() const {
+  const int64_t chunks = std::max<int64_t>(mixed_ - first_, 1);
+  return flowed_ / chunks * in_flight_sum_ / chunks;
+}
+
 bool Exchange::CarriesPayload(Kind kind) const {
   return IsToldSums() ? kind == Kind::kDone : kind == Kind::kChunk || kind == Kind::kScales;
 }
@@ -185,6 +190,7 @@ bool Exchange::OnChunk(Time now, const Header& header, Effects& effects) {
   NoteFlow(now);
   if (mixed_ == first_) first_wait_ = flowed_;
   bytes_ += header.payload_bytes;
+  in_flight_sum_ += sent_ - mixed_;
   // Both ends must subtract the same two snapshots, so ours is taken before the peer's is mixed in.
   if (sent_ == mixed_) SendChunk(effects);
   // Restarted before mixing: a chunk that arrived late must not be cut off by the old deadline.

@@ -156,6 +156,8 @@ class Exchange {
   Duration flowed() const { return flowed_; }
   // Whether chunks have arrived throughout that time, so that no stall has made it long.
   bool was_steady() const { return longest_gap_ < flowed_ / 2 && mixed_ - first_ >= 4; }
+  // The mean time from the snapshot of a chunk until it is mixed, by Little's law.
+  Duration ChunkDelay() const;
   // From the offer to its Accept; 0 on the passive side. REQUIRES: accepted().
   Duration answered_after() const { return *flows_since_ - begun_at_; }
 
@@ -220,6 +222,7 @@ class Exchange {
   std::optional<Time> flows_since_;
   Duration first_wait_{}, flowed_{};  // from then until the first chunk, and the latest frame
   Duration longest_gap_{};            // between two such frames
+  int64_t in_flight_sum_ = 0;         // chunks that were sent and not mixed, at each arrival
   int64_t bytes_ = 0;
   bool peer_is_done_ = false;
   MixResult sums_;

@@ -85,6 +85,12 @@ std::string Seconds(double seconds) {
                      : fmt::format("{:.1f} s", seconds);
 }
 
+// Of the GPT in docs/benchmarks.md, "Slow links".
+const char* EffectiveWorkers(double steps, double late) {
+  if (late > 4) return "about 1 process";
+  return steps <= 20 ? "2 to 3 processes" : "1 to 2 processes";
+}
+
 std::string Bottleneck(const ExchangeCosts& costs) {
   const double period = static_cast<double>(AffordablePeriod(costs)) * costs.step;
   const bool exchanges_limit = std::max(costs.exchange, costs.merge) >= period;
@@ -159,12 +165,14 @@ double LeastStepsApart(const ExchangeCosts& costs) {
   return std::max(static_cast<double>(AffordablePeriod(costs)), busy);
 }
 
-std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps) {
+std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps, double late) {
   return fmt::format(
-      "exchanges are {:.0f} steps apart, so workers may learn less from their steps than with "
+      "exchanges are {:.0f} steps apart for each weight, and their changes are about {:.1f} steps "
+      "old. "
+      "In our benchmark of training from scratch, 4 workers then learned as much as {} of "
       "DistributedDataParallel. The bottleneck is the {}. Longer steps help too: a larger batch, "
       "or gradient accumulation",
-      std::ceil(steps), Bottleneck(costs));
+      std::ceil(steps), late, EffectiveWorkers(steps, late), Bottleneck(costs));
 }
 
 }  // namespace grapevine::script

@@ -65,7 +65,7 @@ float Lookahead(uint32_t members, int64_t steps);
 double LeastStepsApart(const ExchangeCosts& costs);
 
 // For a user whose exchanges are `steps` apart although nothing is set: the bottleneck, and what
-// would help.
-std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps);
+// would help. `late`: the steps from a hand-over until its changes reach the script.
+std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps, double late);
 
 }  // namespace grapevine::script

@@ -71,7 +71,10 @@ void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
     // If the costs would allow far more exchanges, this worker only has slower neighbours.
     const bool rare = apart > kRareSteps && LeastStepsApart(of_whole_model) > kRareSteps / 2;
     if (std::exchange(were_rare_, rare) && rare) {
-      warning_ = ExplainRareExchanges(of_whole_model, apart);
+      const double period =
+          static_cast<double>(window_->steps) / static_cast<double>(window_->hand_overs);
+      const double late = (Plan(members).part < 1 ? 2.5 : 1) * period + chunk_delay_ / costs_.step;
+      warning_ = ExplainRareExchanges(of_whole_model, apart, late);
     }
   }
   window_ = Window{.since = now};

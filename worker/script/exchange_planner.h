@@ -40,6 +40,7 @@ class ExchangePlanner {
   void NoteCopy(double seconds, double share);
   void NoteMerge(double seconds, double cpu_seconds, double share);
   void NoteExchange(double seconds, double cpu_seconds, double share);
+  void NoteChunkDelay(double seconds) { chunk_delay_ = seconds; }
   void NoteIdleCores(double cores) { costs_.idle_cores = cores; }
   // The script has handed over its weights as planned.
   void NoteHandOver(Time now, uint32_t members);
@@ -63,6 +64,7 @@ class ExchangePlanner {
   ExchangeCosts costs_;
   RecentMedian copy_, merge_, merge_cpu_, exchange_, exchange_cpu_, model_cpu_, share_;
   double latest_model_seconds_ = 0;  // of the whole model, at the speed of the last exchange
+  double chunk_delay_ = 0;           // see gossip::Exchange::ChunkDelay
   std::optional<Window> window_;
   bool were_rare_ = false;  // in the window before
   std::string warning_;

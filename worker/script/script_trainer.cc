@@ -103,12 +103,13 @@ void ScriptTrainer::Wake() {
   });
 }
 
-void ScriptTrainer::NoteExchange(std::optional<Duration> took, double share) {
+void ScriptTrainer::NoteExchange(std::optional<Duration> took, double share, Duration chunk_delay) {
   const double before = std::exchange(exchange_cpu_seconds_, ThreadCpuSeconds());
   const double cpu_seconds = exchange_cpu_seconds_ - before;
   {
     MutexLock lock(mutex_);
     planner_.NoteExchange(took ? ToSeconds(*took) : cpu_seconds, cpu_seconds, share);
+    planner_.NoteChunkDelay(ToSeconds(chunk_delay));
   }
   if (!tells_mixed_.exchange(false)) return;
   // On the link's thread, so that it follows a buffer that is being handed back.

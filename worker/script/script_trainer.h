@@ -133,7 +133,7 @@ class ScriptTrainer final : public train::Trainer {
 
   // An exchange has changed `share` of the store. On the thread that has made it. `took`: nullopt
   // if it was throttled.
-  void NoteExchange(std::optional<Duration> took, double share);
+  void NoteExchange(std::optional<Duration> took, double share, Duration chunk_delay = {});
   // See ExchangePlanner::warning. From any thread.
   std::string RareExchangesWarning() const;
 

@@ -126,15 +126,16 @@ TEST(ExchangePlanTest, NoPlanStopsTrainingForMoreThanItsShare) {
 TEST(ExchangePlanTest, NamesTheBottleneckOfRareExchanges) {
   ExchangeCosts costs = WithIdleCores(kLargeModel);
   costs.exchange = 4;
-  EXPECT_THAT(ExplainRareExchanges(costs, 40),
-              testing::AllOf(HasSubstr("40 steps apart"),
+  EXPECT_THAT(ExplainRareExchanges(costs, 40, 2),
+              testing::AllOf(HasSubstr("40 steps apart"), HasSubstr("2.0 steps old"),
+                             HasSubstr("1 to 2 processes"),
                              HasSubstr("the link: an exchange takes 4.0 s, and a step 100 ms")));
   costs.exchange_cpu = 3;
-  EXPECT_THAT(ExplainRareExchanges(costs, 40), HasSubstr("the processor:"));
-  EXPECT_THAT(ExplainRareExchanges(kLargeModel, 10), HasSubstr("the processor:"));
+  EXPECT_THAT(ExplainRareExchanges(costs, 40, 2), HasSubstr("the processor:"));
+  EXPECT_THAT(ExplainRareExchanges(kLargeModel, 10, 2), HasSubstr("the processor:"));
   costs = WithIdleCores(kLargeModel);
   costs.copy = 0.1;
-  EXPECT_THAT(ExplainRareExchanges(costs, 7), HasSubstr("the copy:"));
+  EXPECT_THAT(ExplainRareExchanges(costs, 7, 2), HasSubstr("the copy:"));
 }
 
 TEST(CombineSettings, TheJobsStepsReplaceTheScriptsUnlessTheyAreOne) {
