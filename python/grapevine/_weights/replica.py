@@ -122,6 +122,7 @@ class Replica:
             lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}),
             self._before_put, lambda: self._around_add() if self._connection.had_peers else contextlib.nullcontext())
         sync.write()
+        buffer.stopped_seconds()  # the first copy allocates the memory, so it says nothing about later ones
         text = json.dumps({"tensors": buffer.describe(), **data, "every": math.ceil(min(sync.own_every or 0, 2**31))})
         model = Memory.make(len(text), text.encode())  # it may be too long for a message
         group.send({"kind": "model"}, [model.file, buffer.memory.file])
