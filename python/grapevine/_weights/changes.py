@@ -20,6 +20,7 @@ _CHANGED = 0.01  # relative; less may be rounding by a cast or an exchange
 _BETWEEN_LOOKS = 50  # occasions; more in a long job
 _CLEAN_LOOKS = 2  # in a row, which show that a script has no constraint
 _LOST_ZEROS = 0.05  # the share that counts
+_LARGE = 1 << 20  # elements; the zeros of a larger tensor are counted only if its sample has one
 _TRAINED = 0.1  # of the largest change in an exchange; that of a parameter which nobody trains soon falls below it
 _TRAINED_LOOKS = 4  # in a row
 
@@ -156,6 +157,8 @@ class Zeros:
 def _zeros(slot: Slot, parts: list[Part] | None = None) -> int:
     """In these parts of it; by default in all that this rank has."""
     if not shards.is_plain(own := slot.tensor()):
+        return 0
+    if parts is None and own.numel() > _LARGE and (sample := _sample(slot)) is not None and sample.all():
         return 0
     views = [own] if parts is None else [part.of({part.number: own}) for part in parts]
     return sum(each.numel() - int(each.count_nonzero()) for each in views)
