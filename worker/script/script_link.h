@@ -18,7 +18,7 @@ namespace grapevine::script {
 // A message between a script and its sidecar: JSON text with a "kind", and shared memory with it.
 // A sidecar refuses a package of another release with "stopped", so that message and "log" must
 // never change. "Buffer" is the shared buffer; HandOverState has the order of the messages about
-// it, and messages.h their fields as types.
+// it, and message_fields.h their fields as types.
 //
 // clang-format off
 //   kind             from     fields                                        answer

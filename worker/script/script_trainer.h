@@ -14,7 +14,7 @@
 #include "worker/script/exchange_planner.h"
 #include "worker/script/hand_over_state.h"
 #include "worker/script/idle_cores.h"
-#include "worker/script/messages.h"
+#include "worker/script/message_fields.h"
 #include "worker/script/predictor.h"
 #include "worker/script/script_activity.h"
 #include "worker/script/script_batches.h"

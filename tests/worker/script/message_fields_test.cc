@@ -1,4 +1,4 @@
-#include "worker/script/messages.h"
+#include "worker/script/message_fields.h"
 
 #include <cmath>
 
