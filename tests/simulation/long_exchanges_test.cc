@@ -208,6 +208,14 @@ TEST(ThrottledExchanges, AreNoMoreFrequentWithAPeerThatDoesNotThrottle) {
   EXPECT_NEAR(job.Run(100s), 50, 3);
 }
 
+TEST(ThrottledExchanges, GoOnOnceAnEstimateThatWasTooLongIsCorrected) {
+  ThrottledJob job(2);
+  job.cycles[1] = 1000s;
+  job.Run(10s);
+  job.cycles[1] = 2s;
+  EXPECT_NEAR(job.Run(100s), 50, 3);
+}
+
 TEST(ThrottledExchanges, DoNotDelayAMemberThatLeaves) {
   for (const MemberId leaver : {1, 2, 3}) {
     ThrottledJob job(3);

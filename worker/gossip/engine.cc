@@ -192,6 +192,7 @@ void Engine::On(Time now, const StepsMade& event, Effects& effects) {
 void Engine::On(Time now, const HandedOver& event, Effects& effects) {
   sampler_.SetStep(event.step);
   cycle_ = event.cycle;
+  pairing_.SetCycle(cycle_);
   const bool active = view_.side == Side::kActive;
   const int useful = HandOverExchanges::MostUseful(view_.neighbours.size());
   if (event.exchanges) {

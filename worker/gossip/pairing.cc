@@ -27,6 +27,8 @@ void Pairing::SetView(const View& view) {
   if (std::exchange(side_, view.side) != view.side || some_left) rests_until_ = until_ = since_;
 }
 
+void Pairing::SetCycle(Duration cycle) { rests_until_ = std::min(rests_until_, since_ + cycle); }
+
 void Pairing::OnDeclined(Time now, MemberId peer) {
   if (const auto found = peers_.find(peer); found != peers_.end()) found->second.declined_at = now;
 }

@@ -34,6 +34,8 @@ class Pairing {
   explicit Pairing(size_t elements) : elements_(elements) {}
 
   void SetView(const View& view);
+  // See HandedOver::cycle. The first estimates of it may be far too long.
+  void SetCycle(Duration cycle);
   // This member has answered Busy.
   void OnDeclined(Time now, MemberId peer);
   // It has little time for its last exchanges, so it is always allowed.
