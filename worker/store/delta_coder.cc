@@ -28,19 +28,40 @@ DeltaCoder::DeltaCoder(ParameterStore& store, size_t trained, size_t chunk_eleme
 void DeltaCoder::Allocate() {
   if (!scales_.empty()) return;
   scales_.assign(2 * chunk_scales_ * grid_.chunks(), wire::kFirstScale);
+  known_.resize(scales_.size());
+  movement_.emplace(store_);
   zeros_.resize(grid_.chunk_elements);
+}
+
+void DeltaCoder::RaiseUnknown(size_t first, size_t end) {
+  std::optional<size_t> sample;
+  uint8_t least = 0;
+  for (size_t i = first; i < end; ++i) {
+    if (known_[i] != 0) continue;
+    const size_t element =
+        i / chunk_scales_ * grid_.chunk_elements + i % chunk_scales_ * wire::kDeltaBlock;
+    if (element >= std::min(trained_, grid_.elements)) return;
+    if (sample != element / movement_->stride()) {
+      sample = element / movement_->stride();
+      least = wire::ScaleFor(movement_->Near(element));
+    }
+    scales_[i] = std::max(scales_[i], least);
+  }
 }
 
 std::span<const uint8_t> DeltaCoder::ScalesOf(const wire::Part& part, size_t chunk_elements) {
   Allocate();
   const size_t each = wire::DeltaBlocks(chunk_elements);
+  RaiseUnknown(part.first * each, part.end * each);
   return std::span(scales_).subspan(part.first * each, (part.end - part.first) * each);
 }
 
 void DeltaCoder::Agree(const wire::Part& part, size_t chunk_elements, wire::Pieces peer) {
-  std::vector<std::byte> gathered(ScalesOf(part, chunk_elements).size());
+  Allocate();
+  const size_t each = wire::DeltaBlocks(chunk_elements);
+  std::vector<std::byte> gathered((part.end - part.first) * each);
   wire::Gather(peer, gathered);
-  uint8_t* own = &scales_[part.first * wire::DeltaBlocks(chunk_elements)];
+  uint8_t* own = &scales_[part.first * each];
   for (const std::byte scale : gathered) {
     *own = std::max(*own, std::to_integer<uint8_t>(scale));
     ++own;
@@ -86,7 +107,12 @@ double DeltaCoder::Mix(const wire::Range& range, Encoding encoding, std::span<co
   };
   const std::span<uint8_t> scales = Scales(range);
   const auto difference = Scratch(coded);
+  const std::vector<uint8_t> before(scales.begin(), scales.end());
   wire::DecodeDelta(encoding, own.first(code_bytes), peer.first(code_bytes), scales, difference);
+  const auto known = std::span(known_).subspan(scales.data() - scales_.data());
+  for (size_t i = 0; i < scales.size(); ++i) {
+    if (scales[i] < before[i] + wire::kMostScaleRise) known[i] = 1;
+  }
   return mix(0, std::as_bytes(std::span(zeros_).first(coded)), std::as_bytes(difference)) +
          mix(coded, own.subspan(code_bytes), peer.subspan(code_bytes));
 }

@@ -2,9 +2,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
+#include "worker/store/movement.h"
 #include "worker/store/parameter_store.h"
 #include "worker/wire/message.h"
 
@@ -12,6 +14,10 @@ namespace grapevine::store {
 
 // Encodes and mixes the chunks of a store as Delta4 or Delta3 (worker/wire/delta.h), and remembers
 // the scale of each block. It keeps nothing for each neighbour, and no error.
+//
+// Until the differences of a block have been within reach once, its scale is at least that of its
+// own movement since the first use. Exchanges alone need several turns to find a scale, which on a
+// slow link are hundreds of steps.
 //
 // The codes are computed on the host, also for a store on a GPU. Its memory is allocated at the
 // first use.
@@ -40,12 +46,15 @@ class DeltaCoder {
  private:
   std::span<uint8_t> Scales(const wire::Range& range);
   void Allocate();
+  void RaiseUnknown(size_t first, size_t end);
 
   ParameterStore& store_;
   const size_t trained_;
   const wire::ChunkGrid grid_;
   const size_t chunk_scales_;
   std::vector<uint8_t> scales_;
+  std::vector<uint8_t> known_;  // for each scale; no bits, since threads write neighbouring ones
+  std::optional<Movement> movement_;
   std::vector<float> zeros_;  // of one chunk
 };
 

@@ -48,7 +48,7 @@ struct Spread {
 // The least change of a scale. It goes by the weights that differ, which may be few of the block.
 int LeastChange(const Spread& spread) {
   // The codes are random: the differences are far out of reach.
-  if (spread.at_edge > 4 && spread.at_edge * 4 > spread.not_zero) return 3 * kScalesToDouble;
+  if (spread.at_edge > 4 && spread.at_edge * 4 > spread.not_zero) return kMostScaleRise;
   if (spread.at_edge > 2) return spread.at_edge * 10 > spread.not_zero ? kScalesToDouble : 1;
   if (spread.at_edge > 0) return 0;
   // Equal weights say little about the next difference.
@@ -165,6 +165,11 @@ GRAPEVINE_CLONED Spread DecodeBlock(const std::byte* own, const std::byte* peer,
 }
 
 }  // namespace
+
+uint8_t ScaleFor(float difference) {
+  const float scale = kScalesToDouble * (std::log2(kReach * difference) + 24);
+  return static_cast<uint8_t>(std::clamp(scale, 0.0f, 255.0f));
+}
 
 size_t DeltaBytes(Encoding encoding, size_t elements) {
   return DeltaBlocks(elements) * static_cast<size_t>(BitsOf(encoding)) * sizeof(Words);

@@ -31,6 +31,11 @@ inline constexpr size_t kDeltaBlock = 256;
 // For weights that were never exchanged. Too fine a lattice only delays their mixing by a few
 // exchanges, whereas too coarse a one adds noise.
 inline constexpr uint8_t kFirstScale = 60;
+// By so much a scale rises if the differences are far out of its reach.
+inline constexpr int kMostScaleRise = 12;
+
+// The scale for this mean absolute difference. REQUIRES: finite and not negative.
+uint8_t ScaleFor(float difference);
 
 inline size_t DeltaBlocks(size_t elements) { return (elements + kDeltaBlock - 1) / kDeltaBlock; }
 size_t DeltaBytes(Encoding encoding, size_t elements);
