@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "fmt/format.h"
+
 namespace grapevine::script {
 namespace {
 
@@ -10,6 +12,9 @@ namespace {
 constexpr Duration kWindowTime = 5s;
 constexpr int64_t kWindowSteps = 20;
 constexpr double kWindowModels = 0.25;
+// After this time and these steps it ends with fewer exchanges too.
+constexpr Duration kLongWindowTime = 60s;
+constexpr int64_t kLongWindowSteps = 100;
 
 }  // namespace
 
@@ -58,8 +63,20 @@ void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
   }
   if (window_) {
     ++window_->hand_overs;
-    if (now - window_->since < kWindowTime || window_->steps < kWindowSteps ||
-        window_->models < kWindowModels) {
+    const Duration time = now - window_->since;
+    const bool has_few = window_->models < kWindowModels;
+    if (time < (has_few ? kLongWindowTime : kWindowTime) ||
+        window_->steps < (has_few ? kLongWindowSteps : kWindowSteps)) {
+      return;
+    }
+    if (window_->models == 0) {
+      if (ToSeconds(time) < 3 * latest_model_seconds_) return;  // it may be waiting for its turn
+      warning_ = fmt::format(
+          "a worker has completed no exchange in {} steps and {:.0f} s. Workers that do not "
+          "exchange train separate models, whose average can be worse than each of them. Either "
+          "the workers cannot reach each other, or the model is too large for their links and "
+          "cores",
+          window_->steps, ToSeconds(time));
       return;
     }
     const double apart = static_cast<double>(window_->steps) /

@@ -49,7 +49,8 @@ class ExchangePlanner {
   // The steps that an exchange of the whole model takes; 0 if that is not measured, or if a setting
   // makes exchanges rare.
   double ExchangeSteps() const;
-  // Empty until exchanges have been rare for two windows of time in a row. Then it never changes.
+  // Empty until exchanges have been rare for two windows of time in a row, or none was completed in
+  // a long one. Then it never changes.
   const std::string& warning() const { return warning_; }
 
  private:

@@ -55,6 +55,25 @@ TEST_F(ExchangePlannerTest, DoesNotBlameItsCostsIfANeighbourIsSlow) {
   EXPECT_EQ(planner_.warning(), "");
 }
 
+TEST_F(ExchangePlannerTest, WarnsIfExchangesStop) {
+  const auto train_without_exchanges = [this](int steps) {
+    for (int step = 0; step < steps; ++step, now_ += 100ms) {
+      planner_.NoteSteps(1, 0.1);
+      planner_.NoteHandOver(now_, 2);
+    }
+  };
+  train_without_exchanges(500);
+  Train(60s, 1);
+  EXPECT_EQ(planner_.warning(), "");
+  train_without_exchanges(700);
+  EXPECT_THAT(planner_.warning(), testing::HasSubstr("no exchange in 600 steps and 60 s"));
+}
+
+TEST_F(ExchangePlannerTest, WarnsLongBeforeAQuarterOfTheModelIsExchanged) {
+  Train(130s, 20, 0.001);
+  EXPECT_THAT(planner_.warning(), testing::HasSubstr("steps apart"));
+}
+
 TEST_F(ExchangePlannerTest, CountsPartsAsTheirShareOfTheModel) {
   Train(20s, 1, 0.125);
   EXPECT_THAT(planner_.warning(), testing::HasSubstr("8 steps apart"));
