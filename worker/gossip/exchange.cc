@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "worker/gossip/adaptive_timeout.h"
 #include "worker/wire/delta.h"
 
 namespace grapevine::gossip {
@@ -339,6 +340,13 @@ void Exchange::SendChunk(Effects& effects) {
                           .range = RangeOf(sent_),
                           .batch = BatchFrom(sent_)});
   ++sent_;
+}
+
+void Exchange::Progress(Time now) {
+  // The timeout knows nothing of a new link, on which one lost packet may take several chunks'
+  // time.
+  const Duration for_link = in_parts_ ? 4 * longest_gap_ : Duration();
+  deadline_ = now + std::max(timeout_, std::min(for_link, AdaptiveTimeout::kMost));
 }
 
 void Exchange::NoteFlow(Time now) {

@@ -197,7 +197,7 @@ class Exchange {
   bool IsToldSums() const { return terms_.way == Way::kInPlace && !terms_.begun_here; }
   bool OnDone(const MixResult& sums, Effects& effects);
   void EndMixing(Effects& effects);
-  void Progress(Time now) { deadline_ = now + timeout_; }
+  void Progress(Time now);
   void NoteFlow(Time now);
   void End(Outcome outcome);
   void EndEarly();

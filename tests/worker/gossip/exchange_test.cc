@@ -89,6 +89,18 @@ TEST(Exchange, ALastChunkIsShorterAndMustBe) {
   EXPECT_EQ(exchange.outcome(), Outcome::kCompleted);
 }
 
+TEST(Exchange, InPartsTheDeadlineGrowsWithTheTimeOfAChunk) {
+  Exchange::Terms terms = kAccepted;
+  terms.in_parts = true;
+  for (const auto& [took, allowed] :
+       {std::pair(100ms, 1s), std::pair(750ms, 3s), std::pair(5000ms, 10s)}) {
+    Effects effects;
+    Exchange exchange(terms, kGrid, kNow, 1s, effects);
+    ASSERT_TRUE(exchange.OnFrame(kNow + took, Of(exchange, Kind::kChunk, 0, 40), {}, effects));
+    EXPECT_EQ(exchange.deadline(), kNow + took + allowed);
+  }
+}
+
 TEST(Exchange, TornOnceAChunkWasSentTimedOutBefore) {
   Effects effects;
   Exchange before(kAccepted, kGrid, kNow, 1s, effects);
