@@ -216,6 +216,15 @@ TEST(ThrottledExchanges, GoOnOnceAnEstimateThatWasTooLongIsCorrected) {
   EXPECT_NEAR(job.Run(100s), 50, 3);
 }
 
+TEST(ThrottledExchanges, ReachTheEndOfTheModelOnASlowLink) {
+  SlowJob job({.members = 2, .steps = 12});
+  for (int step = 0; step < 700; ++step) {
+    for (const MemberId id : {1, 2}) job.world.Tell(id, HandedOver{.step = kStep, .cycle = 7s});
+    job.Run(1);
+  }
+  EXPECT_GE(job.LeastTurns(1), 9);
+}
+
 TEST(ThrottledExchanges, DoNotDelayAMemberThatLeaves) {
   for (const MemberId leaver : {1, 2, 3}) {
     ThrottledJob job(3);

@@ -130,9 +130,10 @@ wire::Part LinkFitter::NextPart(const LinkSpeed& speed, const Exchange::Terms& t
     most = std::clamp(std::floor(speed.bytes_per_second() * ToSeconds(time) / chunk), 1.0, most);
   }
   // A part of a link that is not measured must not be a short rest, which would end too soon.
-  const bool measured = speed.thin() || speed.fast();
+  // On a thin link, a throttled exchange may have been cut although the model would fit.
+  const bool continues = speed.thin() || (speed.fast() && grid.chunks() > most);
   const auto next = static_cast<uint32_t>(next_element_ / grid.chunk_elements);
-  const uint32_t first = measured && grid.chunks() > most ? next : 0;
+  const uint32_t first = continues ? next : 0;
   const double left = grid.chunks() - first;
   return {first, first + static_cast<uint32_t>(std::ceil(left / std::ceil(left / most)))};
 }
