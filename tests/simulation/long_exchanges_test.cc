@@ -154,6 +154,18 @@ TEST(LongExchanges, AMemberThatLeavesDoesNotWaitForItsTurn) {
   }
 }
 
+TEST(LongExchanges, ARequestOfTheEarlierProtocolEndsAPause) {
+  SlowJob job({.members = 2, .steps = 0.01, .earlier = {2}});
+  job.world.Tell(1, HandedOver{.step = kStep, .cycle = 100s});
+  job.Run(20);
+  const double before = job.models[{1, 2}];
+  job.Run(20);
+  ASSERT_EQ((job.models[{1, 2}]), before);
+  job.world.Tell(2, HandedOver{.exchanges = 1, .within = kStep, .step = kStep});
+  job.Run(5);
+  EXPECT_GT((job.models[{1, 2}]), before);
+}
+
 // Scripts that hand over in parts, on fast links.
 struct ThrottledJob {
   explicit ThrottledJob(size_t members)

@@ -113,6 +113,8 @@ void Engine::AskForOffer(Time now, Effects& effects) {
 }
 
 bool Engine::MayPairWith(Time now, MemberId peer) const {
+  // A peer of an earlier release does not say whether it asks because it leaves.
+  if (askers_.contains(peer) && version_of_(peer) < wire::kSlowLinksVersion) return true;
   return finishing_ || leaves_since_ || pairing_.Allows(now, peer);
 }
 
