@@ -51,6 +51,16 @@ Chunks PartSchedule::TakeChanged(const Chunks& mixed, uint32_t next_to_mix, doub
   return taken;
 }
 
+Chunks PartSchedule::TakeAllChanged(const Chunks& mixed) {
+  for (const uint32_t chunk : mixed) changed_[chunk] = true;
+  Chunks taken;
+  for (uint32_t chunk = 0; chunk < changed_.size(); ++chunk) {
+    if (changed_[chunk]) taken.push_back(chunk);
+  }
+  changed_.assign(changed_.size(), false);
+  return taken;
+}
+
 Chunks PartSchedule::Next(uint32_t next_to_mix, double share) const {
   const size_t chunks = merged_at_.size();
   const double planned = share * static_cast<double>(chunks);

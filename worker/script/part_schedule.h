@@ -26,6 +26,7 @@ class PartSchedule {
   // For both, `share`: of the model, that a hand-over can afford.
   // Chooses the chunks whose changes the script gets. `mixed`: since the last hand back.
   Chunks TakeChanged(const Chunks& mixed, uint32_t next_to_mix, double share);
+  Chunks TakeAllChanged(const Chunks& mixed);
   Chunks Next(uint32_t next_to_mix, double share) const;
 
  private:

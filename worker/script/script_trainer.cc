@@ -460,7 +460,7 @@ void ScriptTrainer::WriteChanges() {
   if (MutexLock lock(mutex_); edited_) looks_ahead = false;  // the next steps do not repeat an edit
   const float lookahead =
       predictor_.lookahead().value_or(Lookahead(Members(), buffer_.update().steps));
-  buffer_.WriteChanges(looks_ahead ? lookahead : 0, [this] {
+  buffer_.WriteChanges(clock_.Now(), looks_ahead ? lookahead : 0, [this] {
     state_.OnWritten();
     MutexLock lock(mutex_);
     planner_.NoteMerge(buffer_.update().seconds, buffer_.update().cpu_seconds,
@@ -480,7 +480,8 @@ void ScriptTrainer::SendBuffer(json message) {
   message["kind"] = "buffer";
   AddPlan(plan, message);
   if (const Part& part = buffer_.written()) message["changes"] = RangesOf(*part, store_.grid());
-  if (const Part& part = buffer_.PlanNext(state_.job_finished() ? ExchangePlan() : plan)) {
+  if (const Part& part =
+          buffer_.PlanNext(clock_.Now(), state_.job_finished() ? ExchangePlan() : plan)) {
     message["next_part"] = RangesOf(*part, store_.grid());
   }
   link_.Send(message, std::exchange(donated_, nullptr));

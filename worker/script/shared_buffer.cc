@@ -33,9 +33,13 @@ void SharedBuffer::Merge(bool is_part, int64_t steps,
       std::move(then));
 }
 
-void SharedBuffer::WriteChanges(float lookahead, std::function<void()> then) {
+void SharedBuffer::WriteChanges(Time now, float lookahead, std::function<void()> then) {
   const Chunks mixed = store_.TakeMixedChunks();
-  written_ = update_.part ? schedule_.TakeChanged(mixed, store_.next_to_mix(), share_) : Part();
+  written_.reset();
+  if (update_.part) {
+    written_ = now > paused_after_ ? schedule_.TakeAllChanged(mixed)
+                                   : schedule_.TakeChanged(mixed, store_.next_to_mix(), share_);
+  }
   StartPass(
       [this, lookahead] {
         written_ ? WriteChangesOf(*written_, store_, weights_)
@@ -50,7 +54,8 @@ void SharedBuffer::WriteWeights() {
   script::WriteWeights(store_, weights_);
 }
 
-const Part& SharedBuffer::PlanNext(const ExchangePlan& plan) {
+const Part& SharedBuffer::PlanNext(Time now, const ExchangePlan& plan) {
+  paused_after_ = now + FromSeconds(plan.cycle / 2);
   // A GPU may end its copy too late for the next step, so hand-overs can be rarer than planned.
   share_ = plan.part * std::clamp(part_steps_ / static_cast<double>(plan.every), 1.0, 3.0);
   next_ = plan.part < 1 && !needs_whole_ ? schedule_.Next(store_.next_to_mix(), share_) : Part();

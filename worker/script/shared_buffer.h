@@ -4,6 +4,7 @@
 #include <functional>
 #include <span>
 
+#include "base/clock.h"
 #include "worker/script/background_pass.h"
 #include "worker/script/exchange_plan.h"
 #include "worker/script/merge.h"
@@ -40,15 +41,15 @@ class SharedBuffer {
   void Merge(bool is_part, int64_t steps, std::function<bool(const UpdateNorms&)> accepts,
              std::function<void()> then);
   // Starts to write what the script has to add. After a part, only chunks that were mixed have
-  // that.
-  void WriteChanges(float lookahead, std::function<void()> then);
+  // that: as many as are affordable, or all if the script has paused.
+  void WriteChanges(Time now, float lookahead, std::function<void()> then);
   // Copies the store's weights to the buffer.
   void WriteWeights();
 
   // The chunks that were written last.
   const Part& written() const { return written_; }
   // Chooses what the next planned hand-over has.
-  const Part& PlanNext(const ExchangePlan& plan);
+  const Part& PlanNext(Time now, const ExchangePlan& plan);
   // The mean share of the model in the last hand back and in that hand-over.
   double CopiedShare(bool is_part) const;
 
@@ -66,6 +67,7 @@ class SharedBuffer {
   Part written_, next_;
   double share_ = 1;       // of the model, that a hand-over can afford
   double part_steps_ = 0;  // between two parts; a moving average
+  Time paused_after_{};    // if the script still has the buffer then
   PartSchedule schedule_{store_.chunks()};
   BackgroundPass pass_;
 };

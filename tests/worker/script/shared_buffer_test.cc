@@ -40,7 +40,7 @@ TEST_F(SharedBufferTest, MergesAnUpdateAndWritesWhatAnExchangeHasChanged) {
   EXPECT_EQ(FirstInStore(), 4);
 
   store_.LoadWeights(0, std::vector<float>{6, 1});  // an exchange
-  buffer_.WriteChanges(0, [] {});
+  buffer_.WriteChanges(Time(), 0, [] {});
   EXPECT_EQ(weights_, (std::vector<float>{2, 0}));
 }
 
@@ -50,6 +50,24 @@ TEST_F(SharedBufferTest, DiscardsAnUpdateThatIsNotAccepted) {
   EXPECT_TRUE(buffer_.update().discarded);
   buffer_.WriteWeights();
   EXPECT_EQ(weights_, (std::vector<float>{1, 1}));
+}
+
+TEST(SharedBufferInPartsTest, AScriptThatHasPausedGetsAllChangesAtOnce) {
+  for (const auto& [away, chunks] : {std::pair(1s, 4u), std::pair(30s, 16u)}) {
+    store::HostStore store(16, 1);
+    std::vector<float> weights(16);
+    SharedBuffer buffer(weights, weights.size(), store, [] {});
+    buffer.PlanNext(Time(), {.cycle = 8, .part = 0.125});
+    const std::vector<float> own{0}, peer{2};
+    const auto arrived = std::as_bytes(std::span(peer));
+    for (uint32_t chunk = 0; chunk < store.chunks(); ++chunk) {
+      store.Mix(store.grid().RangeOf(chunk), api::Encoding::kFloat32, std::as_bytes(std::span(own)),
+                {&arrived, 1});
+    }
+    buffer.Merge(/*is_part=*/true, 1, IsFinite, [] {});
+    buffer.WriteChanges(Time() + away, 0, [] {});
+    EXPECT_EQ(buffer.written().value().size(), chunks);
+  }
 }
 
 class LargeSharedBufferTest : public SharedBufferTest {
@@ -69,7 +87,7 @@ TEST_F(LargeSharedBufferTest, IsBusyUntilItsOwnerFinishesThePass) {
   EXPECT_EQ(FirstInStore(), 4);
 
   pass_done_ = {};
-  buffer_.WriteChanges(0, [&] { ++calls; });
+  buffer_.WriteChanges(Time(), 0, [&] { ++calls; });
   buffer_.FinishPass();
   EXPECT_EQ(calls, 2);
 }
