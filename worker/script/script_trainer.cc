@@ -510,7 +510,9 @@ bool ScriptTrainer::Accepts(const UpdateNorms& norms) {
   const Part& part = buffer_.update().part;
   const train::Update update = updates_.Measure(part, norms);
   MutexLock lock(mutex_);
-  if (part && !progress_meter_.guard.IsHealthy(update)) return false;
+  for (const train::Update& each : {update, updates_.MeasureAlone(part, norms)}) {
+    if (part && !progress_meter_.guard.IsHealthy(each)) return false;
+  }
   if (!updates_.Take(part, norms)) return true;
   const Verdict verdict = progress_meter_.Judge(update);
   edited_ =

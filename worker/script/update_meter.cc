@@ -28,12 +28,13 @@ void UpdateMeter::Add(const Steps& steps) {
   for (Steps& each : unmerged_) each.Add(known);
 }
 
-UpdateMeter::Sum UpdateMeter::With(const Part& part, const UpdateNorms& norms) const {
+UpdateMeter::Sum UpdateMeter::With(const Sum& before, const Part& part,
+                                   const UpdateNorms& norms) const {
   if (!part) return {norms, std::ranges::max(unmerged_, {}, &Steps::rate), unmerged_.size()};
-  Sum sum{.norms = {.update = std::hypot(sum_.norms.update, norms.update),
-                    .weights = std::hypot(sum_.norms.weights, norms.weights)},
-          .steps = sum_.steps,
-          .chunks = sum_.chunks + part->size()};
+  Sum sum{.norms = {.update = std::hypot(before.norms.update, norms.update),
+                    .weights = std::hypot(before.norms.weights, norms.weights)},
+          .steps = before.steps,
+          .chunks = before.chunks + part->size()};
   for (const uint32_t chunk : *part) {
     if (unmerged_[chunk].rate > sum.steps.rate) sum.steps = unmerged_[chunk];
   }
@@ -41,7 +42,14 @@ UpdateMeter::Sum UpdateMeter::With(const Part& part, const UpdateNorms& norms) c
 }
 
 train::Update UpdateMeter::Measure(const Part& part, const UpdateNorms& norms) const {
-  Sum sum = With(part, norms);
+  return ForWholeModel(With(sum_, part, norms));
+}
+
+train::Update UpdateMeter::MeasureAlone(const Part& part, const UpdateNorms& norms) const {
+  return ForWholeModel(With({}, part, norms));
+}
+
+train::Update UpdateMeter::ForWholeModel(Sum sum) const {
   const double to_whole = std::sqrt(static_cast<double>(unmerged_.size()) /
                                     static_cast<double>(std::max<size_t>(sum.chunks, 1)));
   sum.norms = {.update = to_whole * sum.norms.update, .weights = to_whole * sum.norms.weights};
@@ -55,7 +63,7 @@ train::Update UpdateMeter::Measure(const Part& part, const UpdateNorms& norms) c
 }
 
 bool UpdateMeter::Take(const Part& part, const UpdateNorms& norms) {
-  sum_ = With(part, norms);
+  sum_ = With(sum_, part, norms);
   if (part) {
     for (const uint32_t chunk : *part) unmerged_[chunk] = {};
   } else {

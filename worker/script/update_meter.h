@@ -22,7 +22,7 @@ struct Steps {
 
 // Describes hand-overs to the guard, which compares updates of the whole model. Parts differ too
 // much to be compared with each other, so they are added up until they are as large as the model.
-// The guard is asked about that sum before each part is merged.
+// The guard is asked about that sum and about the part alone before each part is merged.
 //
 // Pure. Thread-compatible.
 class UpdateMeter {
@@ -33,6 +33,8 @@ class UpdateMeter {
   void Add(const Steps& steps);
   // The update of the whole model, or an estimate of it from a part and the parts before that.
   train::Update Measure(const Part& part, const UpdateNorms& norms) const;
+  // An estimate from this part alone, which healthy parts before it cannot lower.
+  train::Update MeasureAlone(const Part& part, const UpdateNorms& norms) const;
   // The store has got it, or it was discarded. Returns whether that completes the sum.
   bool Take(const Part& part, const UpdateNorms& norms);
 
@@ -43,7 +45,8 @@ class UpdateMeter {
     size_t chunks = 0;
   };
 
-  Sum With(const Part& part, const UpdateNorms& norms) const;
+  Sum With(const Sum& before, const Part& part, const UpdateNorms& norms) const;
+  train::Update ForWholeModel(Sum sum) const;
 
   std::vector<Steps> unmerged_;  // for each chunk
   Sum sum_;

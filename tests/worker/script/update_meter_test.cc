@@ -21,6 +21,13 @@ TEST(UpdateMeter, AddsUpPartsUntilTheyAreAsLargeAsTheModel) {
   EXPECT_EQ(meter.Measure(std::nullopt, {}).rate, 1);
 }
 
+TEST(UpdateMeter, HealthyPartsDoNotHideALargeOne) {
+  UpdateMeter meter(16);
+  meter.Add({.rate = 1});
+  for (uint32_t chunk = 0; chunk < 15; ++chunk) meter.Take(Chunks{chunk}, {.update = 1});
+  EXPECT_EQ(meter.MeasureAlone(Chunks{15}, {.update = 200}).length, 800);
+}
+
 TEST(UpdateMeter, WhatTheOptimiserAndWeightDecayCanReachIsHarmless) {
   UpdateMeter meter(2);
   meter.Add({.count = 1, .rate = 1, .decay = 0.25, .bound = 2});
