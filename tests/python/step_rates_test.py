@@ -81,7 +81,8 @@ class StepLengthTest(unittest.TestCase):
                 optimizer.step()
                 length.after_step()
             model[2].weight.data = model[2].weight.data.clone()
-            length.take()
+            for _ in range(steps):  # the whole model may replace a part before it is handed over
+                length.take()
             self.assertAlmostEqual(length.report()["step_length"], steps * 0.5 * (5 * 8 * 8 * 9) ** 0.5, places=3)
         length.take()
         self.assertEqual(length.report(), {}, "a step without hooks has no known length")

@@ -18,7 +18,8 @@ void Steps::Add(const Steps& later) {
   rate += later.rate;
   decay += later.decay;
   bound += later.bound;
-  if (later.length) length = length.value_or(0) + *later.length;
+  // As for uncorrelated steps. Too long an estimate would have an intended edit rejected.
+  if (later.length) length = std::hypot(length.value_or(0), *later.length);
 }
 
 void UpdateMeter::Add(const Steps& steps) {

@@ -165,16 +165,18 @@ class StepLength:
     def take(self) -> None:
         """Before the weights are copied for the sidecar. A GPU has computed the estimate once that has finished."""
         sampled = self._all if self._has_sums else []
-        self._norms = [each.sum.norm().to("cpu", non_blocking=True) for each in sampled]
-        if self._omitted or not (self._has_steps and self._all):  # as when a CUDA graph replays them
+        if self._omitted:
             self._norms = None
+        elif self._has_steps and self._all:  # not when a CUDA graph replays them
+            self._norms = [*(self._norms or ()), *(each.sum.norm().to("cpu", non_blocking=True) for each in sampled)]
         for each in sampled:
             each.restart()
         self._has_steps = self._has_sums = self._omitted = False
 
     def report(self) -> Message:
-        """Of the steps before the last `take`."""
-        if self._norms is None:
+        """Of the steps that were taken since the last call."""
+        norms, self._norms = self._norms, None
+        if norms is None:
             return {}
-        length = math.sqrt(self._scale * sum(float(each) ** 2 for each in self._norms))
+        length = math.sqrt(self._scale * sum(float(each) ** 2 for each in norms))
         return {"step_length": length} if math.isfinite(length) else {}

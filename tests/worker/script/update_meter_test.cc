@@ -28,6 +28,13 @@ TEST(UpdateMeter, HealthyPartsDoNotHideALargeOne) {
   EXPECT_EQ(meter.MeasureAlone(Chunks{15}, {.update = 200}).length, 800);
 }
 
+TEST(UpdateMeter, RecognisesAnEditAfterManyHandOvers) {
+  UpdateMeter meter(2);
+  for (int i = 0; i < 400; ++i) meter.Add({.count = 1, .rate = 1, .length = 1});
+  EXPECT_TRUE(
+      train::UpdateGuard::IsEdit(meter.Measure(std::nullopt, {.update = 2000, .weights = 5000})));
+}
+
 TEST(UpdateMeter, WhatTheOptimiserAndWeightDecayCanReachIsHarmless) {
   UpdateMeter meter(2);
   meter.Add({.count = 1, .rate = 1, .decay = 0.25, .bound = 2});
