@@ -11,6 +11,7 @@ namespace {
 // Shares of the time of the script's steps.
 constexpr double kCostShare = 0.15;
 constexpr double kWaitShare = 0.1;    // a part of kCostShare
+constexpr double kFixedShare = 0.05;  // for the cost of a part that does not shrink with it
 constexpr double kAloneShare = 0.01;  // for hand-overs that no exchange follows
 // Of the time until the next hand-over. The rest allows for steps that are shorter than usual.
 constexpr double kHoldShare = 0.75;
@@ -65,12 +66,14 @@ std::optional<ExchangePlan> PlanParts(const ExchangeCosts& costs) {
   const double most_parts = static_cast<double>(costs.elements) / kLeastPart;
   if (costs.step <= 0 || most_parts < kLeastParts) return std::nullopt;
   const int64_t whole = std::max(AffordablePeriod(costs), StepsFor(costs.merge, 1, costs.step));
-  if (static_cast<double>(whole) < kLeastParts) return std::nullopt;
+  const int64_t least = StepsFor(costs.fixed_copy, kFixedShare, costs.step);
+  if (static_cast<double>(whole) < kLeastParts * static_cast<double>(least)) return std::nullopt;
   const double cycle = std::max(
       (HandOverCost(costs) + Contention(costs) * costs.model_cpu) / kCostShare + costs.copy,
       costs.merge / kMergeShare);
   if (cycle < kLeastParts * kLeastPartSeconds) return std::nullopt;
-  const int64_t every = StepsFor(std::max(cycle / most_parts, kLeastPartSeconds), 1, costs.step);
+  const int64_t every =
+      std::max(least, StepsFor(std::max(cycle / most_parts, kLeastPartSeconds), 1, costs.step));
   const double period = static_cast<double>(every) * costs.step / (1 - costs.copy / cycle);
   return ExchangePlan{.every = every,
                       .step = costs.step,

@@ -23,6 +23,7 @@ struct ExchangeCosts {
   double idle_cores = 0;    // not seconds; see IdleCores
   double exchanged = 1;     // not seconds: the share of the model in an exchange
   double model_cpu = 0;     // exchange_cpu for the whole model
+  double fixed_copy = 0;    // what a part costs beyond its share of `copy`
   size_t elements = 0;      // of the model
 };
 

@@ -15,6 +15,9 @@ constexpr double kWindowModels = 0.25;
 // After this time and these steps it ends with fewer exchanges too.
 constexpr Duration kLongWindowTime = 60s;
 constexpr int64_t kLongWindowSteps = 100;
+// If a part costs more than so many times its share, the rest is a cost of each hand-over. Counting
+// it for the part would make each smaller part raise the estimate for the model.
+constexpr double kMostOverShare = 3;
 
 }  // namespace
 
@@ -32,7 +35,17 @@ void ExchangePlanner::NoteSteps(int64_t steps, double seconds) {
 }
 
 void ExchangePlanner::NoteCopy(double seconds, double share) {
-  if (share > 0) costs_.copy = copy_.Add(seconds / share);
+  if (share == 0) return;
+  if (share == 1) {
+    whole_copy_ = seconds;
+  } else if (whole_copy_ > 0) {
+    const double fixed = std::max(0.0, seconds - kMostOverShare * share * whole_copy_);
+    const double median = fixed_copy_.Add(fixed);
+    // It never falls, since the larger parts that follow from it would hide it.
+    if (fixed_copy_.is_full()) costs_.fixed_copy = std::max(costs_.fixed_copy, median);
+    seconds -= fixed;
+  }
+  costs_.copy = copy_.Add(seconds / share);
 }
 
 void ExchangePlanner::NoteMerge(double seconds, double cpu_seconds, double share) {

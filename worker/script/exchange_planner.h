@@ -16,6 +16,7 @@ class RecentMedian {
  public:
   // Returns the new median; of an even number of values, the lower one.
   double Add(double value);
+  bool is_full() const { return added_ >= values_.size(); }
 
  private:
   std::array<double, 7> values_{};
@@ -63,7 +64,8 @@ class ExchangePlanner {
 
   ExchangeSettings settings_;
   ExchangeCosts costs_;
-  RecentMedian copy_, merge_, merge_cpu_, exchange_, exchange_cpu_, model_cpu_, share_;
+  double whole_copy_ = 0;  // the latest copy of the whole model
+  RecentMedian copy_, fixed_copy_, merge_, merge_cpu_, exchange_, exchange_cpu_, model_cpu_, share_;
   double latest_model_seconds_ = 0;  // of the whole model, at the speed of the last exchange
   double chunk_delay_ = 0;           // see gossip::Exchange::ChunkDelay
   std::optional<Window> window_;

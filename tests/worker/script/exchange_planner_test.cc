@@ -15,6 +15,21 @@ TEST(RecentMedianTest, IgnoresAFewStallsAndFollowsALastingChange) {
   EXPECT_EQ(median.Add(50), 50);
 }
 
+TEST(PartCostsTest, ACostOfEachHandOverDoesNotMakeExchangesEverRarer) {
+  for (const double fixed : {0.0, 0.003, 0.03, 0.1}) {
+    ExchangePlanner planner(100'000'000);
+    planner.NoteSteps(1, 0.1);
+    for (int i = 0; i < 100; ++i) {
+      const double part = planner.Plan(2).part;
+      planner.NoteCopy(fixed + 0.15 * part, part);
+    }
+    const ExchangePlan plan = planner.Plan(2);
+    const auto every = static_cast<double>(plan.every);
+    EXPECT_LT(every / plan.part, 37) << fixed;
+    EXPECT_LT((fixed + 0.15 * plan.part) / (0.1 * every), 0.21) << fixed;
+  }
+}
+
 class ExchangePlannerTest : public testing::Test {
  protected:
   // Steps of 0.1 s. An exchange of `share` of the model ends with each hand-over.
