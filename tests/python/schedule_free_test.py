@@ -4,12 +4,13 @@
 import functools
 import itertools
 import unittest
+from unittest import mock
 
 import schedulefree
 import torch
 
 import grapevine
-from exchanging_sidecar import ExchangeTest, flat, network, step, worker
+from exchanging_sidecar import PLAN, ExchangeTest, flat, network, step, worker
 
 BETA = 0.9
 KINDS = {name: functools.partial(getattr(schedulefree, name), lr=0.01) for name in (
@@ -71,6 +72,18 @@ class ScheduleFreeTest(ExchangeTest):
             close(y, own_y + 0.5)
             close(sidecar.sent, y)
             close(x - own_x, (z - own_z) / 5)  # the share of the fifth step in the average
+
+    @each_kind
+    def test_the_change_by_a_long_exchange_counts_as_part_of_as_many_steps(self, kind):
+        optimizer = kind((model := network()).parameters())
+        with mock.patch.dict(PLAN, exchange_steps=3), self.exchanging(5) as sidecar:
+            grapevine.join(model, optimizer)
+            for number in grapevine.steps(5):
+                sidecar.change = 0.5 * (number == 3)
+                train_step(model, optimizer)
+        (x, y, z), (own_x, own_y, own_z) = sequences(model, optimizer), self.alone(kind, 5)
+        close(y, own_y + 0.5)
+        close(x - own_x, (z - own_z) * 3 / 5)
 
     @each_kind
     def test_the_final_average_is_that_of_y_and_the_mode_stays(self, kind):

@@ -196,6 +196,7 @@ void ScriptTrainer::AddPlan(const ExchangePlan& plan, json& message) const {
   message["plan"] = {{"every", plan.every},
                      {"fetches", plan.fetches},
                      {"wait", plan.wait},
+                     {"exchange_steps", planner_.ExchangeSteps()},
                      {"lr_scale", lr_scale_}};
 }
 

@@ -37,6 +37,7 @@ class OptimizerWeights:
         for each in self._schedule_free:
             if is_wrapper(each.optimizer) and probe(each.optimizer.base) not in (None, Finding()):
                 raise undoes_exchanges(each.optimizer.base)
+        self.additions_apart = 1.0  # a weight changes in one of so many additions, if an exchange takes that long
         self._steps = dict.fromkeys(map(id, optimizers), 0)
         self._loaded = False  # a state, whose weights have not come yet
         self._discarded = False  # the weights, and the job's have not come yet
@@ -80,8 +81,9 @@ class OptimizerWeights:
 
     def scaled(self, parameters: Iterable[torch.Tensor]) -> list[Scaled]:
         """The tensors that get a multiple of each change of the weights."""
-        if not (groups := [*(each for optimizer in self._schedule_free for each in optimizer.factors()),
-                           *((1.0, each) for each in self._slow_weights())]):
+        groups = [*(each for optimizer in self._schedule_free for each in optimizer.factors(self.additions_apart)),
+                  *((1.0, each) for each in self._slow_weights())]
+        if not groups:
             return []
         numbers = {each: number for number, each in enumerate(parameters)}
         return [Scaled({numbers[each]: z for each, z in self._of_model(tensors) if each in numbers}, factor)

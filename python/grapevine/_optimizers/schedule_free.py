@@ -67,12 +67,16 @@ class ScheduleFree:
         """The optimiser has a new state."""
         self._sums = [group.get("weight_sum", 0.0) for group in self.optimizer.param_groups]
 
-    def factors(self) -> Iterator[tuple[float, dict[torch.Tensor, torch.Tensor]]]:
-        """For each group: how far z moves when y moves by 1, and this rank's part of z for each parameter."""
+    def factors(self, writes: float = 1) -> Iterator[tuple[float, dict[torch.Tensor, torch.Tensor]]]:
+        """For each group: how far z moves when y moves by 1, and this rank's part of z for each parameter.
+
+        `writes`: how many of them ago a weight has last changed.
+        """
         states = self.optimizer.state
         for group, before in zip(self.optimizer.param_groups, self._sums, strict=False):
             beta, now = self._beta(group), group.get("weight_sum", 0.0)
-            recent = 1 - before / now if now > before else 0.0  # the share in x of the steps since the last change
+            # The share in x of the steps since that change.
+            recent = min(1, writes * (1 - before / now)) if now > before else 0.0
             yield 1 / max(1 - beta + beta * recent, _LEAST_SHARE), {
                 each: shards.local(states[each]["z"]) for each in group["params"] if "z" in states.get(each, ())}
 
