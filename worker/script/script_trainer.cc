@@ -511,15 +511,16 @@ bool ScriptTrainer::Accepts(const UpdateNorms& norms) {
   const Part& part = buffer_.update().part;
   const train::Update update = updates_.Measure(part, norms);
   MutexLock lock(mutex_);
-  for (const train::Update& each : {update, updates_.MeasureAlone(part, norms)}) {
-    if (part && !progress_meter_.guard.IsHealthy(each)) return false;
+  const train::UpdateGuard& guard = progress_meter_.guard;
+  if (part && !(guard.IsHealthy(update) && guard.IsHealthy(updates_.MeasureAlone(part, norms)))) {
+    return false;
   }
   if (!updates_.Take(part, norms)) return true;
   const Verdict verdict = progress_meter_.Judge(update);
   edited_ =
       train::UpdateGuard::IsEdit(update) &&
       update.length > train::UpdateGuard::kOverLength * progress_meter_.counts.updates.scale.length;
-  const bool counts = verdict == Verdict::kNotFinite && !progress_meter_.guard.rejects();
+  const bool counts = verdict == Verdict::kNotFinite && !guard.rejects();
   not_finite_ = counts ? not_finite_ + 1 : 0;
   return verdict == Verdict::kAccepted;
 }
