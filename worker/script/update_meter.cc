@@ -11,6 +11,9 @@ namespace {
 constexpr double kHarmlessShare = 0.005;
 constexpr double kOverDecay = 1.5;  // an update within this factor of its weight decay is only that
 
+// std::hypot would make the wheel require glibc 2.35.
+double Norm(double a, double b) { return std::sqrt(a * a + b * b); }
+
 }  // namespace
 
 void Steps::Add(const Steps& later) {
@@ -19,7 +22,7 @@ void Steps::Add(const Steps& later) {
   decay += later.decay;
   bound += later.bound;
   // As for uncorrelated steps. Too long an estimate would have an intended edit rejected.
-  if (later.length) length = std::hypot(length.value_or(0), *later.length);
+  if (later.length) length = Norm(length.value_or(0), *later.length);
 }
 
 void UpdateMeter::Add(const Steps& steps) {
@@ -32,8 +35,8 @@ void UpdateMeter::Add(const Steps& steps) {
 UpdateMeter::Sum UpdateMeter::With(const Sum& before, const Part& part,
                                    const UpdateNorms& norms) const {
   if (!part) return {norms, std::ranges::max(unmerged_, {}, &Steps::rate), unmerged_.size()};
-  Sum sum{.norms = {.update = std::hypot(before.norms.update, norms.update),
-                    .weights = std::hypot(before.norms.weights, norms.weights)},
+  Sum sum{.norms = {.update = Norm(before.norms.update, norms.update),
+                    .weights = Norm(before.norms.weights, norms.weights)},
           .steps = before.steps,
           .chunks = before.chunks + part->size()};
   for (const uint32_t chunk : *part) {
