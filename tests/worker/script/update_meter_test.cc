@@ -1,6 +1,7 @@
 #include "worker/script/update_meter.h"
 
 #include <cmath>
+#include <limits>
 
 #include "gtest/gtest.h"
 
@@ -42,6 +43,7 @@ TEST(UpdateMeter, WhatTheOptimiserAndWeightDecayCanReachIsHarmless) {
   const train::Update update = meter.Measure(std::nullopt, {.update = 7, .weights = 10});
   EXPECT_EQ(update.rate, 3);
   EXPECT_EQ(update.harmless, 9);
+  EXPECT_EQ(update.of_steps, std::numeric_limits<double>::infinity());
   EXPECT_FALSE(train::UpdateGuard::IsEdit(update))
       << "without an estimate, nothing counts as an edit";
 }
