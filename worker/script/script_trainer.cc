@@ -192,11 +192,13 @@ ExchangePlan ScriptTrainer::Plan() const {
 
 void ScriptTrainer::AddPlan(const ExchangePlan& plan, json& message) const {
   MutexLock lock(mutex_);
+  // The measured time of a throttled exchange leaves out its pauses.
+  const double cycle_steps = static_cast<double>(plan.every) / plan.part;
   message["members"] = progress_meter_.members();
   message["plan"] = {{"every", plan.every},
                      {"fetches", plan.fetches},
                      {"wait", plan.wait},
-                     {"exchange_steps", planner_.ExchangeSteps()},
+                     {"exchange_steps", std::max(cycle_steps, planner_.ExchangeSteps())},
                      {"lr_scale", lr_scale_}};
 }
 

@@ -287,6 +287,14 @@ TEST_F(PartsScriptTrainerTest, CountsEachStepAndEachChangeOnce) {
   EXPECT_EQ(std::ranges::count(Store(), 110), kElements);
 }
 
+TEST_F(PartsScriptTrainerTest, TellsTheScriptThatAWeightIsAveragedOnceInACycle) {
+  trainer_->NoteExchange(/*took=*/std::nullopt, /*share=*/1, /*chunk_delay=*/{});
+  Step(1);
+  ASSERT_TRUE(answer_.contains("next_part"));
+  // A copy of the model takes at least 10 steps, and copies may take 15 % of the time.
+  EXPECT_GE(answer_["plan"]["exchange_steps"], 10 / 0.15);
+}
+
 TEST_F(PartsScriptTrainerTest, NoPeerSeesAPartThatIsTooLargeOrNotFinite) {
   for (const float bad : {1e6f, NAN}) {
     const std::vector<float> before = Store();
