@@ -152,10 +152,11 @@ void LinkFitter::Measure(const Exchange& exchange, Reason reason, Peer& peer) co
     peer.latest_rate = static_cast<double>(exchange.bytes()) / ToSeconds(exchange.flowed() + 1ns);
     const bool tells_speed =
         !frames_limit || peer.speed.thin() || peer.latest_rate >= LinkSpeed::kFastBytesPerSecond;
-    if (tells_speed) peer.speed.Note(exchange.bytes(), exchange.flowed(), soon);
     // A second measurement in Float32 would leave most of the model unmixed for as long again.
-    const bool is_certain = exchange.was_steady() && peer.latest_rate < kSurelyThin;
-    if (tells_speed && !peer.speed.thin() && peer.exchanges == 0 && is_certain) {
+    if (tells_speed && peer.exchanges == 0 && !soon && exchange.was_steady() &&
+        peer.latest_rate < kSurelyThin) {
+      peer.speed.SetThin(peer.latest_rate);
+    } else if (tells_speed) {
       peer.speed.Note(exchange.bytes(), exchange.flowed(), soon);
     }
   }

@@ -25,6 +25,8 @@ class LinkSpeed {
 
   // An exchange has received `bytes` > 0. `soon`: it has ended too soon to tell the speed.
   void Note(int64_t bytes, Duration took, bool soon);
+  // For a measurement that needs no second one. REQUIRES: the rate is that of a thin link.
+  void SetThin(double bytes_per_second) { rate_ = last_slow_ = bytes_per_second; }
 
  private:
   double rate_ = 0;
