@@ -107,10 +107,11 @@ double DeltaCoder::Mix(const wire::Range& range, Encoding encoding, std::span<co
   };
   const std::span<uint8_t> scales = Scales(range);
   const auto difference = Scratch(coded);
-  const std::vector<uint8_t> before(scales.begin(), scales.end());
+  const auto known = std::span(known_).subspan(scales.data() - scales_.data(), scales.size());
+  std::vector<uint8_t> before;
+  if (std::ranges::find(known, 0) != known.end()) before.assign(scales.begin(), scales.end());
   wire::DecodeDelta(encoding, own.first(code_bytes), peer.first(code_bytes), scales, difference);
-  const auto known = std::span(known_).subspan(scales.data() - scales_.data());
-  for (size_t i = 0; i < scales.size(); ++i) {
+  for (size_t i = 0; i < before.size(); ++i) {
     if (scales[i] < before[i] + wire::kMostScaleRise) known[i] = 1;
   }
   return mix(0, std::as_bytes(std::span(zeros_).first(coded)), std::as_bytes(difference)) +
