@@ -23,8 +23,8 @@ class PartSchedule {
   explicit PartSchedule(uint32_t chunks) : merged_at_(chunks), changed_(chunks) {}
 
   void NoteMerged(const Part& part);
-  // For both, `share`: of the model, that a hand-over can afford.
   // Chooses the chunks whose changes the script gets. `mixed`: since the last hand back.
+  // `share`, here and in Next: of the model, that a hand-over can afford.
   Chunks TakeChanged(const Chunks& mixed, uint32_t next_to_mix, double share);
   Chunks TakeAllChanged(const Chunks& mixed);
   Chunks Next(uint32_t next_to_mix, double share) const;
