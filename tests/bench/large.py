@@ -36,7 +36,10 @@ def arguments():
     parser.add_argument("--megabits", type=float, default=1000, help="between two nodes, each way")
     parser.add_argument("--role", choices=["plain", "worker", "nodes"], help=argparse.SUPPRESS)
     parser.add_argument("run", nargs="*", help=argparse.SUPPRESS)
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.parameters < 2 * MARKERS * BLOCK:
+        parser.error(f"--parameters: the ages of changes can only be measured with {2 * MARKERS * BLOCK} or more")
+    return options
 
 
 class Markers:
