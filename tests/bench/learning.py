@@ -92,6 +92,7 @@ def by_gossip(training: Training, *settings: str, checkout: pathlib.Path | None 
     """`checkout`: has the package and the programs to use instead of these."""
     command, environment = grapevine_run(training.workers, settings), {}
     if checkout is not None:
+        training = dataclasses.replace(training, joins_fast=True)  # workers of 0.4 cannot join over the slower links
         command[0] = checkout / "build/release/grapevine"
         environment = {"GRAPEVINE_WORKER": f"{command[0]}-worker", "PYTHONPATH": str(checkout / "python")}
     if training.link_steps:
@@ -249,8 +250,7 @@ def main() -> None:
                         help="for `links`")
     parser.add_argument("--link-steps", type=float, nargs="+", default=[1, 4, 16, 64], metavar="K", help="for `links`")
     parser.add_argument("--beside", type=lambda path: pathlib.Path(path).resolve(), action="append", default=[],
-                        metavar="CHECKOUT", help="`links` also measures this checkout, which has a release build; "
-                        "workers of 0.4 cannot join over the slower links")
+                        metavar="CHECKOUT", help="`links` also measures this checkout, which has a release build")
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")

@@ -47,6 +47,7 @@ class Training:
     task: str = "gpt"
     step: float = 0.0  # instead of `sleep`: each step sleeps until it has taken so many seconds
     link_steps: float = 0.0  # while it trains, a worker's link needs so many such steps for the model in Delta3
+    joins_fast: bool = False  # until all workers have joined, that link needs at most one step
 
 
 class Block(torch.nn.Module):
@@ -220,12 +221,12 @@ def train_by_ddp(training: Training) -> None:
     torch.distributed.destroy_process_group()
 
 
-def limit_link(training: Training, model: torch.nn.Module, on: bool) -> None:
-    """Limits all that this worker sends, in the network of thin.py."""
+def limit_link(training: Training, model: torch.nn.Module, steps: float) -> None:
+    """Limits all that this worker sends, in the network of thin.py. `steps`: for the model; 0: no limit."""
     if not training.link_steps:
         return
     bits = 3.03 * sum(each.numel() for each in model.parameters()) + 32 * sum(each.numel() for each in model.buffers())
-    rate = bits / (training.link_steps * training.step) if on else 1e9
+    rate = bits / (steps * training.step) if steps else 1e9
     subprocess.run(f"tc qdisc replace dev eth0 root tbf rate {rate:.0f}bit burst 2kb latency 1s".split(), check=True)
 
 
@@ -235,12 +236,13 @@ def train_by_gossip(training: Training) -> None:
     loader = grapevine.loader(learner.samples, batch_size=BATCH)
     grapevine.join(learner.model, learner.optimizers, *learner.schedules,
                    outer=grapevine.Nesterov() if training.outer else None)
-    limit_link(training, learner.model, on=True)
+    limit_link(training, learner.model, min(training.link_steps, 1) if training.joins_fast else training.link_steps)
     for _ in grapevine.epochs(1):
         while grapevine.status().members < training.workers:  # as the ranks of torchrun begin together
             time.sleep(0.02)
+        limit_link(training, learner.model, training.link_steps)
         learner.learn(loader, learner.model)
-    limit_link(training, learner.model, on=False)  # the loss does not depend on how long the final average takes
+    limit_link(training, learner.model, 0)  # the loss does not depend on how long the final average takes
     grapevine.finish()
     learner.write_result()
 
