@@ -367,7 +367,7 @@ TEST(Run, WithoutACheckpointThereIsNothingToResume) {
 
 TEST(Run, EveryWorkerThatWasPausedComesBack) {
   RunProcess run(Digits(4, 100000));
-  ASSERT_TRUE(run.WaitForOutput("member 4")) << run.Output();
+  ASSERT_TRUE(run.WaitForOutput(" joined: ", 4)) << run.Output();
   std::vector<pid_t> paused = run.Workers();
   paused.resize(3);
   for (const pid_t worker : paused) kill(worker, SIGSTOP);
@@ -490,7 +490,7 @@ TEST(Run, LeavesNoWorkerBehindWhenItIsKilled) {
 
 TEST(Run, ReplacesAWorkerThatWasKilledFromOutside) {
   RunProcess run(Digits(3, 100000));
-  ASSERT_TRUE(run.WaitForOutput("member 3")) << run.Output();
+  ASSERT_TRUE(run.WaitForOutput(" joined: ", 3)) << run.Output();
   kill(run.Workers().at(0), SIGKILL);
   EXPECT_TRUE(run.WaitForOutput("lost")) << run.Output();
   EXPECT_TRUE(run.WaitForOutput("member 4")) << run.Output();
