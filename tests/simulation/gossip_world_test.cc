@@ -171,9 +171,14 @@ int Rounds(const GossipWorld& world, MemberId id, int steps) {
   return world.engine(id).OwesNeighbours() ? steps - 1 : steps;
 }
 
-TEST(GossipWorld, NobodyWaitsLongForNeighboursWhileMembersComeAndGo) {
+// The seeds are divided among cases, so that none comes near the time limit on a busy machine.
+constexpr uint64_t kCases = 5;
+using GossipWorldTest = testing::TestWithParam<uint64_t>;
+INSTANTIATE_TEST_SUITE_P(Seeds, GossipWorldTest, testing::Range(uint64_t{0}, kCases));
+
+TEST_P(GossipWorldTest, NobodyWaitsLongForNeighboursWhileMembersComeAndGo) {
   constexpr Duration kSlowestStep = 5ms;
-  for (uint64_t seed = 1; seed <= (ShortTests() ? 50 : 1000); ++seed) {
+  for (uint64_t seed = 1 + GetParam(); seed <= (ShortTests() ? 50 : 1000); seed += kCases) {
     GossipWorld world({.seed = seed,
                        .members = 8,
                        .policy = {.pace = wire::Pace::kNeighbours, .per_step = 0},
