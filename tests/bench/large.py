@@ -8,6 +8,8 @@ one machine, and then on two nodes: network namespaces that are connected by a l
 """
 
 import argparse
+import collections
+import itertools
 import json
 import os
 import pathlib
@@ -34,6 +36,8 @@ def arguments():
     parser.add_argument("--step-seconds", type=float, default=0.1)
     parser.add_argument("--steps", type=int, default=200, help=f"of each worker, after {WARM_UP_STEPS} to warm up")
     parser.add_argument("--megabits", type=float, default=1000, help="between two nodes, each way")
+    parser.add_argument("--pretended-gpu", action="store_true",
+                        help="puts the model on the GPU of the tests, and counts the bytes that each step copies")
     parser.add_argument("--role", choices=["plain", "worker", "nodes"], help=argparse.SUPPRESS)
     parser.add_argument("run", nargs="*", help=argparse.SUPPRESS)
     options = parser.parse_args()
@@ -69,26 +73,33 @@ def train(options):
     """The script, with Grapevine or without. It writes what it has measured into the working folder."""
     import torch
 
+    if options.pretended_gpu:
+        import pretended_gpu
+
+        pretended_gpu.install()
+    device = "cuda" if options.pretended_gpu else "cpu"
     torch.manual_seed(1)
     model = torch.nn.ParameterDict({"used": torch.zeros(1), "rest": 0.02 * torch.randn(int(options.parameters))})
+    model.to(device)
     markers = Markers(model["rest"], 0)
     optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
     samples = torch.randn((WARM_UP_STEPS + options.steps) * BATCH * 2)
-    steps = []  # when each has ended, and the ages of its changes
+    steps = []  # when each has ended, the ages of its changes, and the bytes that the GPU has copied so far
 
     def step(batch):
         optimizer.zero_grad()
-        (model["used"] - batch).square().mean().backward()
+        (model["used"] - batch.to(device)).square().mean().backward()
         time.sleep(options.step_seconds)
         ages = markers.step()
         optimizer.step()
-        steps.append((time.monotonic(), ages))
+        steps.append((time.monotonic(), ages, pretended_gpu.machine.host_bytes if options.pretended_gpu else 0))
 
     def write(measured):
-        times, ages = zip(*measured, strict=True)
+        times, ages, copied = zip(*measured, strict=True)
         pathlib.Path(f"measured-{os.getpid()}.json").write_text(json.dumps({
             "samples_per_second": BATCH * (len(times) - 1) / (times[-1] - times[0]),
             "steps": len(times) - 1,
+            "copied": [after - before for before, after in itertools.pairwise(copied)],
             "ages": [age for some in ages[1:] for age in some]}))
 
     if options.role == "plain":
@@ -112,7 +123,8 @@ def train(options):
 
 def script(options, role):
     return [sys.executable, "train.py", f"--role={role}", f"--parameters={options.parameters}",
-            f"--step-seconds={options.step_seconds}", f"--steps={options.steps}"]
+            f"--step-seconds={options.step_seconds}", f"--steps={options.steps}",
+            *(["--pretended-gpu"] if options.pretended_gpu else [])]
 
 
 def job(options, *placement):
@@ -163,6 +175,8 @@ def measure(options, nodes):
     environment = {"PYTHONPATH": str(this.parents[2] / "python"), **os.environ,
                    "PATH": f"{build}:{os.environ['PATH']}:/usr/sbin",
                    "GRAPEVINE_WORKER": str(build / "grapevine-worker")}
+    if options.pretended_gpu:
+        environment["PYTHONPATH"] += f":{this.parents[1] / 'python'}"
     commands = [script(options, "plain"), job(options, "--workers", "2"),
                 ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, "-B",
                  this, "--role=nodes", *sys.argv[1:]]]
@@ -189,9 +203,11 @@ def main():
         ages = [age for each in workers for age in each["ages"]]
         if len(ages) < 2:
             sys.exit(f"no changes have reached the scripts; exchanges: {report['exchanges']}")
-        deciles = statistics.quantiles(ages, n=10)
+        shares = [copied / (2 * 4 * options.parameters) for each in workers for copied in each["copied"]]  # in and out
+        gpu = {"share_copied_in_a_step": {"mean": round(statistics.mean(shares), 3), "most": round(max(shares), 3)}}
         print(json.dumps({"nodes": nodes, "steps_between_exchanges": round(between, 2),
-                          "age_in_steps": {"median": deciles[4], "90%": deciles[8], "most": max(ages)},
+                          "changes_by_age_in_steps": collections.Counter(sorted(map(int, ages))),
+                          **(gpu if options.pretended_gpu else {}),
                           "samples_per_second_ratio": round(ratio, 3), "exchange": report["exchange"],
                           "meets_the_bar": max(ages) <= MOST_AGE and ratio >= LEAST_SAMPLES_RATIO}),
               flush=True)

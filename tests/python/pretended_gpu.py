@@ -133,6 +133,7 @@ class Machine:
         self.default_streams, self.streams = {}, {}  # by GPU; the latter are current in their place
         self.graph = None  # that is being captured
         self.bytes_per_second = 25e9  # between host and GPU
+        self.host_bytes = 0  # of all streams
         self.waits = collections.Counter()  # of the host for a GPU: "sleeping" or "spinning"
         self.capacity = 16 << 30  # bytes of each GPU
         self.allocated, self.peak = collections.Counter(), collections.Counter()  # bytes, by GPU
@@ -298,6 +299,7 @@ class Dispatch(TorchDispatchMode):
         index = index_of(asked if asked and asked.type == "cuda" else given[0] if given else None)
         stream, copied = current_stream(index), host_bytes(op, args, to_gpu)
         stream.host_bytes += copied
+        machine.host_bytes += copied
         named = {name: "cpu" if name == "device" else convert(value, on_host) for name, value in kwargs.items()}
         run = functools.partial(op, *convert(args, on_host), **named)
         if op.namespace == "c10d":
