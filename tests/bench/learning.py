@@ -165,7 +165,7 @@ def measure_time(options: argparse.Namespace) -> None:
     if options.plot:
         import learning_plot
 
-        learning_plot.draw([curves[slowdown] for slowdown in sorted(curves)], options.plot)
+        learning_plot.draw_time([curves[slowdown] for slowdown in sorted(curves)], options.plot)
 
 
 def measure_links(options: argparse.Namespace) -> None:
@@ -174,6 +174,7 @@ def measure_links(options: argparse.Namespace) -> None:
         return (f"loss {statistics.mean(losses):.4f}; {statistics.mean(found):.2f} effective workers "
                 f"({', '.join(f'{each:.2f}' for each in found)})")
 
+    plotted: dict[str, dict[str, dict[float, list[float]]]] = {}
     for name in options.tasks:
         title = learning_gpt.TASKS[name]
         trainings = [Training(LINK_WORKERS, options.steps, seed, task=name) for seed in options.seeds]
@@ -182,9 +183,15 @@ def measure_links(options: argparse.Namespace) -> None:
         for k, checkout in itertools.product(options.link_steps, [None, *options.beside]):
             results = [by_gossip(dataclasses.replace(each, step=SLEEP, link_steps=k), *options.set, checkout=checkout)
                        for each in trainings]
-            print(f"{title}, k = {k:g}{f', {checkout.name}' if checkout else ''}: "
-                  f"{effective(trainings, [each.loss for each in results])}; "
+            version, losses = checkout.name if checkout else "Grapevine", [each.loss for each in results]
+            print(f"{title}, k = {k:g}, {version}: {effective(trainings, losses)}; "
                   f"steps of {statistics.mean(each.seconds for each in results) / options.steps:.3f} s")
+            line = plotted.setdefault(title, {}).setdefault(version, {})
+            line[k] = list(map(gpt_effective_workers, trainings, losses))
+    if options.plot:
+        import learning_plot
+
+        learning_plot.draw_links(plotted, LINK_WORKERS, options.plot)
 
 
 def measure_settings(options: argparse.Namespace) -> None:
@@ -254,10 +261,12 @@ def main() -> None:
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")
-    parser.add_argument("--plot", type=pathlib.Path, metavar="FILE", help="`time` draws the loss over time")
+    parser.add_argument("--plot", type=pathlib.Path, metavar="FILE", help="draws the results of `time` or `links`")
     options = parser.parse_args()
     if unknown := [part for part in options.parts if part not in PARTS]:
         parser.error(f"no part {unknown[0]!r}; there are {', '.join(PARTS)}")
+    if options.plot and len({"time", "links"} & set(options.parts or PARTS)) != 1:
+        parser.error("--plot needs either the part `time` or the part `links`")
     torch.set_num_threads(1)
     for part in options.parts or PARTS:
         PARTS[part](options)
