@@ -38,7 +38,8 @@ def draw_links(tasks: dict[str, dict[str, dict[float, list[float]]]], workers: i
             color = ("0.4" if number == 1 else f"C{number}") if number else PURPLE
             panel.plot(steps, list(map(statistics.mean, seeds)), color=color, marker="o", label=version)
             panel.fill_between(steps, list(map(min, seeds)), list(map(max, seeds)), color=color, alpha=0.2, linewidth=0)
-            panel.set_xticks(steps, [f"{k:g}" for k in steps])
+        ticks = sorted({k for found in versions.values() for k in found})
+        panel.set_xticks(ticks, [f"{k:g}" for k in ticks])
         panel.axhline(1, color="0.6", linestyle=":", label="one worker alone")
         panel.minorticks_off()
         panel.spines[["top", "right"]].set_visible(False)
