@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <cstring>
 #include <limits>
 
 #include "base/mutex.h"
@@ -51,9 +52,22 @@ GRAPEVINE_CLONED void AddAndKeep(float* __restrict x, const float* __restrict p,
   }
 }
 
+// `p` is only written, so some processors do not prefetch it. That would double the time.
 GRAPEVINE_CLONED void SubtractAndKeep(const float* __restrict x, float* __restrict p,
                                       float* __restrict b, size_t elements) {
-  for (size_t i = 0; i < elements; ++i) {
+  typedef float Floats __attribute__((vector_size(32)));
+  constexpr size_t kAhead = 256;  // elements
+  size_t i = 0;
+  for (; i + kAhead < elements; i += sizeof(Floats) / sizeof(float)) {
+    __builtin_prefetch(p + i + kAhead);
+    Floats weights, base;
+    std::memcpy(&weights, x + i, sizeof weights);
+    std::memcpy(&base, b + i, sizeof base);
+    const Floats change = weights - base;
+    std::memcpy(p + i, &change, sizeof change);
+    std::memcpy(b + i, &weights, sizeof weights);
+  }
+  for (; i < elements; ++i) {
     p[i] = x[i] - b[i];
     b[i] = x[i];
   }

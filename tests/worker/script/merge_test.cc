@@ -51,6 +51,21 @@ TEST(MergeTest, CountsEachChangeOnceWheneverAPeerMakesIt) {
   }
 }
 
+TEST(MergeTest, WritesTheChangesOfAPartOnceForChunksOfAnyLength) {
+  for (const size_t length : {1, 255, 256, 257, 264, 265, 1003}) {
+    store::HostStore store(3 * length, length);
+    std::vector<float> weights(store.elements()), buffer(store.elements(), -1), expected = buffer;
+    std::iota(weights.begin(), weights.end(), 0.0f);
+    store.Load(weights);
+    for (const bool is_first : {true, false}) {
+      WriteChangesOf({1}, store, buffer);
+      for (size_t i = length; i < 2 * length; ++i) expected[i] = is_first ? weights[i] : 0;
+      EXPECT_EQ(buffer, expected) << length;
+    }
+    EXPECT_EQ(WeightsIn(store), weights) << length;
+  }
+}
+
 TEST(MergeTest, TheLookaheadReachesOnlyTrainedWeightsOfTheScriptAndNeverTheStore) {
   store::HostStore store(5, 2);
   std::vector<float> script(5);
