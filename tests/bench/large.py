@@ -31,6 +31,8 @@ TLS_RECORD = b"\x17\x03\x03"  # begins each record of application data, which ha
 def arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", type=pathlib.Path, help="the folder with the programs; default: build/release")
+    parser.add_argument("--beside", type=pathlib.Path, metavar="CHECKOUT",
+                        help="also measures this checkout, which has a release build; the bar is to average as often")
     parser.add_argument("--nodes", type=int, nargs="+", choices=[1, 2], default=[1, 2], help="a run for each")
     parser.add_argument("--parameters", type=float, default=20e6)
     parser.add_argument("--step-seconds", type=float, default=0.1)
@@ -168,13 +170,15 @@ def run_on_two_nodes(options):
     print(run.said(), file=sys.stderr)
 
 
-def measure(options, nodes):
+def measure(options, nodes, checkout=None):
     """Returns what each process has measured, and the job's report. No nodes: the script without Grapevine."""
     this = pathlib.Path(__file__).resolve()
-    build = (options.build or this.parents[2] / "build/release").resolve()
+    build = (checkout / "build/release" if checkout else options.build or this.parents[2] / "build/release").resolve()
     environment = {"PYTHONPATH": str(this.parents[2] / "python"), **os.environ,
                    "PATH": f"{build}:{os.environ['PATH']}:/usr/sbin",
                    "GRAPEVINE_WORKER": str(build / "grapevine-worker")}
+    if checkout:
+        environment["PYTHONPATH"] = str(checkout.resolve() / "python")
     if options.pretended_gpu:
         environment["PYTHONPATH"] += f":{this.parents[1] / 'python'}"
     commands = [script(options, "plain"), job(options, "--workers", "2"),
@@ -191,26 +195,32 @@ def measure(options, nodes):
         return [json.loads(file.read_text()) for file in folder.glob("*/measured-*.json")], report
 
 
+def figures(options, plain, workers, report):
+    ratio = sum(each["samples_per_second"] for each in workers) / (2 * plain["samples_per_second"])
+    between = max(MARKERS * each["steps"] / max(1, len(each["ages"])) for each in workers)
+    ages = [age for each in workers for age in each["ages"]]
+    if len(ages) < 2:
+        sys.exit(f"no changes have reached the scripts; exchanges: {report['exchanges']}")
+    shares = [copied / (2 * 4 * options.parameters) for each in workers for copied in each["copied"]]  # in and out
+    gpu = {"share_copied_in_a_step": {"mean": round(statistics.mean(shares), 3), "most": round(max(shares), 3)}}
+    return {"steps_between_exchanges": round(between, 2),
+            "changes_by_age_in_steps": collections.Counter(sorted(map(int, ages))),
+            **(gpu if options.pretended_gpu else {}),
+            "samples_per_second_ratio": round(ratio, 3), "exchange": report["exchange"],
+            "meets_the_bar": max(ages) <= MOST_AGE and ratio >= LEAST_SAMPLES_RATIO}
+
+
 def main():
     options = arguments()
     if options.role:
         return run_on_two_nodes(options) if options.role == "nodes" else train(options)
     [plain], _ = measure(options, 0)
     for nodes in options.nodes:
-        workers, report = measure(options, nodes)
-        ratio = sum(each["samples_per_second"] for each in workers) / (2 * plain["samples_per_second"])
-        between = max(MARKERS * each["steps"] / max(1, len(each["ages"])) for each in workers)
-        ages = [age for each in workers for age in each["ages"]]
-        if len(ages) < 2:
-            sys.exit(f"no changes have reached the scripts; exchanges: {report['exchanges']}")
-        shares = [copied / (2 * 4 * options.parameters) for each in workers for copied in each["copied"]]  # in and out
-        gpu = {"share_copied_in_a_step": {"mean": round(statistics.mean(shares), 3), "most": round(max(shares), 3)}}
-        print(json.dumps({"nodes": nodes, "steps_between_exchanges": round(between, 2),
-                          "changes_by_age_in_steps": collections.Counter(sorted(map(int, ages))),
-                          **(gpu if options.pretended_gpu else {}),
-                          "samples_per_second_ratio": round(ratio, 3), "exchange": report["exchange"],
-                          "meets_the_bar": max(ages) <= MOST_AGE and ratio >= LEAST_SAMPLES_RATIO}),
-              flush=True)
+        own = figures(options, plain, *measure(options, nodes))
+        if options.beside:
+            own["beside"] = other = figures(options, plain, *measure(options, nodes, options.beside))
+            own["meets_the_bar"] &= own["steps_between_exchanges"] <= other["steps_between_exchanges"]
+        print(json.dumps({"nodes": nodes, **own}), flush=True)
 
 
 if __name__ == "__main__":
