@@ -188,7 +188,7 @@ def measure_links(options: argparse.Namespace) -> None:
                   f"steps of {statistics.mean(each.seconds for each in results) / options.steps:.3f} s")
             line = plotted.setdefault(title, {}).setdefault(version, {})
             line[k] = list(map(gpt_effective_workers, trainings, losses))
-    if options.plot:
+    if options.plot and "time" not in options.parts:
         import learning_plot
 
         learning_plot.draw_links(plotted, LINK_WORKERS, options.plot)
@@ -261,14 +261,13 @@ def main() -> None:
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")
-    parser.add_argument("--plot", type=pathlib.Path, metavar="FILE", help="draws the results of `time` or `links`")
+    parser.add_argument("--plot", type=pathlib.Path, metavar="FILE", help="draws `time` if it runs, or else `links`")
     options = parser.parse_args()
     if unknown := [part for part in options.parts if part not in PARTS]:
         parser.error(f"no part {unknown[0]!r}; there are {', '.join(PARTS)}")
-    if options.plot and len({"time", "links"} & set(options.parts or PARTS)) != 1:
-        parser.error("--plot needs either the part `time` or the part `links`")
+    options.parts = options.parts or list(PARTS)
     torch.set_num_threads(1)
-    for part in options.parts or PARTS:
+    for part in options.parts:
         PARTS[part](options)
 
 
