@@ -73,8 +73,15 @@ def run(command: Sequence[object], folder: pathlib.Path, **environment: str) -> 
     return output
 
 
-def grapevine_run(workers: int, settings: Sequence[str]) -> list[object]:
-    return [PROGRAMS / "grapevine", "run", "--workers", workers, "--report", "report.json",
+def environment_for(checkout: pathlib.Path | None) -> dict[str, str]:
+    if checkout is None:
+        return {}
+    return {"GRAPEVINE_WORKER": f"{checkout}/build/release/grapevine-worker", "PYTHONPATH": f"{checkout}/python"}
+
+
+def grapevine_run(workers: int, settings: Sequence[str], checkout: pathlib.Path | None = None) -> list[object]:
+    programs = checkout / "build/release" if checkout else PROGRAMS
+    return [programs / "grapevine", "run", "--workers", workers, "--report", "report.json",
             *(word for setting in settings for word in ("--set", setting)), "--"]
 
 
@@ -90,11 +97,9 @@ def train_gpt(training: Training, launcher: Sequence[object], **environment: str
 
 def by_gossip(training: Training, *settings: str, checkout: pathlib.Path | None = None) -> Result:
     """`checkout`: has the package and the programs to use instead of these."""
-    command, environment = grapevine_run(training.workers, settings), {}
+    command, environment = grapevine_run(training.workers, settings, checkout), environment_for(checkout)
     if checkout is not None:
         training = dataclasses.replace(training, joins_fast=True)  # workers of 0.4 cannot join over the slower links
-        command[0] = checkout / "build/release/grapevine"
-        environment = {"GRAPEVINE_WORKER": f"{command[0]}-worker", "PYTHONPATH": str(checkout / "python")}
     if training.link_steps:
         command = [*thin.IN_NETWORK, *command, *thin.IN_MEMBER]
         environment |= thin.network(training.workers, 0)
@@ -213,32 +218,38 @@ def measure_settings(options: argparse.Namespace) -> None:
         measure(f"Delta3 every {every} steps with outer steps", *fixed("Delta3", every), outer=True)
 
 
-def finetune_loss(launcher: Sequence[object], batch: int, epochs: float, seed: int) -> float:
+def finetune_loss(launcher: Sequence[object], batch: int, epochs: float, seed: int, **environment: str) -> float:
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         (folder / "text").write_text(task.text(task.BATCHES * task.BATCH * task.BLOCK))
         output = run([*launcher, ROOT / "examples/pytorch/finetune.py", "--model", task.MODEL, "--text", "text",
                       "--block", task.BLOCK, "--per_device_train_batch_size", batch, "--num_train_epochs", epochs,
-                      "--seed", seed, "--eval_strategy", "no", "--save_strategy", "no", "--disable_tqdm", "1"], folder)
+                      "--seed", seed, "--eval_strategy", "no", "--save_strategy", "no", "--disable_tqdm", "1"], folder,
+                     **environment)
     return math.log(float(re.findall(r"perplexity on the held-out text: (\S+)", output)[-1]))
 
 
 def measure_finetune(options: argparse.Namespace) -> None:
     """Each worker makes some 40 steps, so that 4 workers make one epoch."""
-    seed = options.seeds[0]
+
+    def mean_loss(launcher: Sequence[object], batch: int, workers: int, **environment: str) -> float:
+        losses = [finetune_loss(launcher, batch, workers / 4, seed, **environment) for seed in options.seeds]
+        print(f"  losses by seed: {', '.join(f'{each:.4f}' for each in losses)}")
+        return statistics.mean(losses)
 
     @functools.cache
     def ddp_loss(workers: int) -> float:
-        return finetune_loss([sys.executable], workers * task.BATCH, workers / 4, seed)
+        return mean_loss([sys.executable], workers * task.BATCH, workers)
 
-    for workers in options.workers:
-        for settings in ([], ["script.learningRateScaling=Linear"]) if workers == 4 else ([],):
-            launcher = [*grapevine_run(workers, [*settings, *options.set]), sys.executable, "-m", "grapevine"]
-            loss = finetune_loss(launcher, task.BATCH, workers / 4, seed)
+    for workers, checkout in itertools.product(options.workers, [None, *options.beside]):
+        for settings in ([], ["script.learningRateScaling=Linear"]) if workers == 4 and not checkout else ([],):
+            launcher = [*grapevine_run(workers, [*settings, *options.set], checkout), sys.executable, "-m", "grapevine"]
+            loss = mean_loss(launcher, task.BATCH, workers, **environment_for(checkout))
             # More processes hardly lower DDP's loss here, so an extrapolation would give any number.
             effective = (f"more than {workers}" if loss < ddp_loss(workers)
                          else f"{effective_workers(loss, ddp_loss, workers):.1f}")
-            print(f"LoRA, {workers} workers, {' '.join(settings) or 'nothing set'}: loss {loss:.4f}, DDP "
+            title = checkout.name if checkout else " ".join(settings) or "nothing set"
+            print(f"LoRA, {workers} workers, {title}: loss {loss:.4f}, DDP "
                   f"{ddp_loss(workers):.4f}; {effective} effective workers")
 
 
@@ -252,12 +263,12 @@ def main() -> None:
     parser.add_argument("parts", nargs="*", help=argparse.SUPPRESS)
     parser.add_argument("--workers", type=int, nargs="+", default=[8, 4, 2], help="`settings` takes the most")
     parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3],
-                        help="all but `gpt` and `links` take the first")
+                        help="`time` and `settings` take the first")
     parser.add_argument("--tasks", nargs="+", choices=learning_gpt.TASKS, default=["gpt", "muon", "cnn"],
                         help="for `links`")
     parser.add_argument("--link-steps", type=float, nargs="+", default=[1, 4, 16, 64], metavar="K", help="for `links`")
     parser.add_argument("--beside", type=lambda path: pathlib.Path(path).resolve(), action="append", default=[],
-                        metavar="CHECKOUT", help="`links` also measures this checkout, which has a release build")
+                        metavar="CHECKOUT", help="`links` and `finetune` also measure its release build")
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")
