@@ -55,7 +55,7 @@ GRAPEVINE_CLONED void AddAndKeep(float* __restrict x, const float* __restrict p,
 // `p` is only written, so some processors do not prefetch it. That would double the time.
 GRAPEVINE_CLONED void SubtractAndKeep(const float* __restrict x, float* __restrict p,
                                       float* __restrict b, size_t elements) {
-  typedef float Floats __attribute__((vector_size(32)));
+  using wire::Floats;
   constexpr size_t kAhead = 256;  // elements
   size_t i = 0;
   for (; i + kAhead < elements; i += sizeof(Floats) / sizeof(float)) {

@@ -25,34 +25,31 @@ constexpr size_t kSumRun = 1024;
 constexpr uint32_t kInfinityBits = 0x7f800000;
 constexpr uint32_t kSignless = 0x7fffffff;
 
-// As wide as an AVX2 register. Compilers split wider vectors badly for CPUs without wider
-// registers, and CPUs that have them are limited by memory anyway.
-typedef float Lanes __attribute__((vector_size(32)));
-constexpr size_t kLanes = sizeof(Lanes) / sizeof(float);
+constexpr size_t kLanes = sizeof(Floats) / sizeof(float);
 
 GRAPEVINE_CLONED void MixFloats(float* x, const std::byte* own, const std::byte* peer, size_t n,
                                 MixResult* sums) {
   size_t i = 0;
   while (i + 2 * kLanes <= n) {
     const size_t stop = std::min(n, i + kSumRun);
-    Lanes distance[2] = {}, norm[2] = {};
+    Floats distance[2] = {}, norm[2] = {};
     for (; i + 2 * kLanes <= stop; i += 2 * kLanes) {
       for (size_t half_row = 0; half_row < 2; ++half_row) {
         const size_t at = i + half_row * kLanes;
-        Lanes to, mine, theirs;
+        Floats to, mine, theirs;
         std::memcpy(&to, x + at, sizeof to);
         std::memcpy(&mine, own + at * sizeof(float), sizeof mine);
         std::memcpy(&theirs, peer + at * sizeof(float), sizeof theirs);
         // Halved before the subtraction: exact, and it cannot overflow.
-        const Lanes half = theirs * 0.5f - mine * 0.5f;
-        const Lanes doubt = half * 0.0f;  // NaN unless `half` is finite
-        to += doubt == 0.0f ? half : Lanes{};
+        const Floats half = theirs * 0.5f - mine * 0.5f;
+        const Floats doubt = half * 0.0f;  // NaN unless `half` is finite
+        to += doubt == 0.0f ? half : Floats{};
         distance[half_row] += half * half + doubt;
         norm[half_row] += mine * mine;
         std::memcpy(x + at, &to, sizeof to);
       }
     }
-    const Lanes distances = distance[0] + distance[1], norms = norm[0] + norm[1];
+    const Floats distances = distance[0] + distance[1], norms = norm[0] + norm[1];
     for (size_t lane = 0; lane < kLanes; ++lane) {
       sums->distance_sq += 4 * static_cast<double>(distances[lane]);
       sums->norm_sq += static_cast<double>(norms[lane]);

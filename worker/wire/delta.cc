@@ -11,7 +11,6 @@
 namespace grapevine::wire {
 namespace {
 
-typedef float Floats __attribute__((vector_size(32)));
 typedef int32_t Integers __attribute__((vector_size(32)));
 typedef uint32_t Words __attribute__((vector_size(32)));
 constexpr uint32_t kColumns = sizeof(Words) / sizeof(uint32_t);

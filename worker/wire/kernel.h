@@ -19,6 +19,10 @@
 
 namespace grapevine::wire {
 
+// As wide as an AVX2 register. Compilers split wider vectors badly for CPUs without wider
+// registers, and CPUs that have them are limited by memory anyway.
+typedef float Floats __attribute__((vector_size(32)));
+
 // 1.5 * 2^23: adding it leaves the rounded integer in the low bits of a small float.
 inline constexpr float kRoundingMagic = 12582912.0f;
 
