@@ -26,14 +26,13 @@ json Number(std::optional<double> value) {
 }
 
 json Exchanges(const coordinator::ExchangeTotals& totals) {
-  return {{"completed", totals.completed},
-          {"busy", totals.busy},
-          {"refused", totals.refused},
-          {"timed_out", totals.timed_out},
-          {"torn", totals.torn},
-          {"seconds_p50", api::ExchangeQuantileSeconds(totals.seconds, 0.5)},
-          {"seconds_p99", api::ExchangeQuantileSeconds(totals.seconds, 0.99)},
-          {"seconds_max", totals.seconds_max}};
+  const auto quantile = [&](double share) {  // an estimate from buckets
+    return std::min(api::ExchangeQuantileSeconds(totals.seconds, share), totals.seconds_max);
+  };
+  return {{"completed", totals.completed}, {"busy", totals.busy},
+          {"refused", totals.refused},     {"timed_out", totals.timed_out},
+          {"torn", totals.torn},           {"seconds_p50", quantile(0.5)},
+          {"seconds_p99", quantile(0.99)}, {"seconds_max", totals.seconds_max}};
 }
 
 json SettledBy(const std::optional<api::Meeting>& meeting) {
