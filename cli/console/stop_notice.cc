@@ -23,7 +23,8 @@ std::string Awaited(const coordinator::JobStats& stats) {
     return chief + " to finish its step, evaluate the model and save it";
   }
   if (alive == 0) return "the workers to exit";
-  return (alive == 1 ? last : Counted(alive, "worker")) + " to finish the current step";
+  if (alive == 1) return last + " to finish the current step";
+  return Counted(alive, "worker") + " to finish the current step and the final average";
 }
 
 }  // namespace

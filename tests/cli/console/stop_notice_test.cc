@@ -20,8 +20,8 @@ TEST(StopNotice, SaysNowAndThenWhatASlowStopWaitsFor) {
   EXPECT_EQ(after(0s), "");
   EXPECT_EQ(after(4s), "");
   EXPECT_EQ(after(1s),
-            "still stopping: waiting for 2 workers to finish the current step; a second Ctrl-C "
-            "ends the run at once, without a final checkpoint");
+            "still stopping: waiting for 2 workers to finish the current step and the final "
+            "average; a second Ctrl-C ends the run at once, without a final checkpoint");
   EXPECT_EQ(after(59s), "");
   stats.stage = coordinator::Stage::kFinalizing;
   EXPECT_THAT(after(1s), testing::HasSubstr("waiting for worker b to finish its step, evaluate"));
