@@ -112,7 +112,7 @@ std::string Bottleneck(const ExchangeCosts& costs) {
   }
   return fmt::format(
       "copy: copying the weights to the sidecar and back blocks the script for {}, and a step "
-      "takes {}. Train fewer parameters, or leave enough GPU memory free for a copy of them",
+      "takes {}. Train fewer parameters. On a GPU, leave enough memory free for a copy of them",
       Seconds(costs.copy), Seconds(costs.step));
 }
 
@@ -170,11 +170,10 @@ double LeastStepsApart(const ExchangeCosts& costs) {
 
 std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps, double late) {
   return fmt::format(
-      "exchanges are {:.0f} steps apart for each weight, and their changes are about {:.1f} steps "
-      "old. "
-      "In our benchmark of training from scratch, 4 workers then learned as much as {} of "
-      "DistributedDataParallel. The bottleneck is the {}. Longer steps help too: a larger batch, "
-      "or gradient accumulation",
+      "in a recent measurement, two exchanges of the same weight were {:.0f} steps apart, and the "
+      "changes that they brought were about {:.1f} steps old. In our benchmark, a small GPT with "
+      "AdamW, 4 workers then learned as much as {} of DistributedDataParallel. The bottleneck is "
+      "the {}. Longer steps help too: a larger batch, or gradient accumulation",
       std::ceil(steps), late, EffectiveWorkers(steps, late), Bottleneck(costs));
 }
 
