@@ -20,6 +20,7 @@ struct Meeting {
   Way way = Way::kNone;
   double seconds = 0;              // from the end of training until exchanges stopped
   std::vector<std::string> apart;  // pods whose models did not agree with their neighbours'
+  std::vector<std::string> left;   // pods that left the job before their part in it was done
 
   bool met() const { return apart.empty(); }
 };

@@ -236,6 +236,11 @@ void RunSession::ReportChanges(Time now) {
                  ? output::kAveragedByTree(meeting->seconds)
                  : output::kAveragedByExchanges(meeting->seconds));
   }
+  if (meeting && !meeting_reported_ && !meeting->left.empty()) {
+    Add(now, output::Info(fmt::format("{} left during the final average, so the final model may "
+                                      "lack steps that were not yet exchanged",
+                                      absl::StrJoin(meeting->left, ", "))));
+  }
   meeting_reported_ = meeting.has_value();
   if (stats_.stage != stage_reported_) {
     stage_reported_ = stats_.stage;

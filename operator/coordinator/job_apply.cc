@@ -108,6 +108,7 @@ RosterChange Job::Depart(const membership::Removal& removal, bool lost, Time now
   health_.Leave(removal.id);
   if (JustTakenOver(now)) left_early_.insert(removal.id);
   if (dispatcher_) dispatcher_->RemoveMember(removal.id);
+  ending_.OnDeparted(*member);
   GiveUpOn(removal.id, now);
   SendView(*member);  // without neighbours, so that it offers no more exchanges to them
   if (member->sink && now - member->rules.last_report >= membership::kSilence) {

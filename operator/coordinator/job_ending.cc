@@ -52,6 +52,7 @@ void Ending::Cancel() {
   state_.idle = false;
   state_.meeting.reset();
   received_.clear();
+  left_.clear();
   offer_.reset();
   ForgetFinalize();
   state_.final_result.reset();
@@ -85,6 +86,10 @@ void Ending::OnLeave(const Registrant& registrant, bool script_left) {
   }
 }
 
+void Ending::OnDeparted(const Registrant& member) {
+  if (state_.finish_since && !state_.meeting && !member.settled) left_.push_back(member.rules.pod);
+}
+
 void Ending::SendIdle() {
   if (std::exchange(state_.idle, true)) return;
   for (auto& [id, registrant] : registrants_.by_id) {
@@ -93,7 +98,8 @@ void Ending::SendIdle() {
 }
 
 void Ending::SetSettled(bool settled, Time now) {
-  api::Meeting meeting{.seconds = ToSeconds(now - state_.finish_since.value_or(now))};
+  api::Meeting meeting{.seconds = ToSeconds(now - state_.finish_since.value_or(now)),
+                       .left = left_};
   size_t members = 0;
   bool by_tree = true;
   for (const auto& [id, registrant] : registrants_.by_id) {

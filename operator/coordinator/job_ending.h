@@ -43,6 +43,7 @@ class Ending {
   void SetSettled(bool settled, Time now);
   void OnRegister(const topology::v1::Register& registration);
   void OnLeave(const Registrant& registrant, bool script_left);
+  void OnDeparted(const Registrant& member);
   void ReleaseScript(const std::string& pod) { state_.scripts_released.insert(pod); }
   void AskToFinalize(const Directives::ToMember& asked, Time now);
   bool OnFinalized(const Registrant& registrant, const topology::v1::Finalized& finalized,
@@ -89,6 +90,7 @@ class Ending {
   const std::function<double()> data_epochs_;
   EndState state_;
   std::map<MemberId, Received> received_;
+  std::vector<std::string> left_;  // see api::Meeting
   HubMessage finalize_;
   std::string path_;                                 // of the final checkpoint; empty for none
   std::optional<FinalEvaluation> final_evaluation_;  // once finalize_ is answered

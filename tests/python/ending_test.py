@@ -2,16 +2,12 @@
 """Tests how the members of a script's job meet at its end."""
 
 import os
-import subprocess
 import unittest
-from unittest import mock
 
 import torch
 
 import grapevine
 import runs
-
-OWN_NETWORK = ["unshare", "--map-root-user", "--net"]
 
 
 class Test(runs.RunTest):
@@ -20,20 +16,14 @@ class Test(runs.RunTest):
 
     def run_shaped(self, how, tbf):
         """With a model of 8 MB, on a network of its own, which gets the filter `tbf` when training has ended."""
-        probe = "tc qdisc add dev lo root tbf " + tbf
-        if subprocess.run(" ".join([*OWN_NETWORK, probe]), shell=True, capture_output=True).returncode != 0:
-            self.skipTest("needs unshare, tc and the right to make a network namespace")
-        program = self.folder / "grapevine"
-        program.write_text(f"#!/bin/sh\nexec {' '.join(OWN_NETWORK)} sh -c 'ip link set lo up && exec \"$@\"' sh "
-                           f"'{runs.GRAPEVINE}' \"$@\"\n")
-        program.chmod(0o755)
-        with mock.patch.object(runs, "GRAPEVINE", program):
+        with self.own_network():
             return self.run_three(how, "--set", "exchange.transport=GRPC", TBF=tbf, BALLAST="2000000")
 
     def expect_mean_of_all_steps(self, report):
         steps = sum(file.stat().st_size for file in (self.folder / "trained").iterdir())
         self.assertAlmostEqual(3 * report["metrics"]["mean"], steps, delta=0.01)
         self.assertEqual((report["settled"], report["settled_by"], report["warning"]), (True, "tree", ""))
+        self.assertNotIn("left during the final average", (self.folder / "output").read_text())
         self.assertIsInstance(report["settling_seconds"], float)
         self.assertIn("the members have met after", (self.folder / "output").read_text())
 
@@ -49,6 +39,7 @@ class Test(runs.RunTest):
     def test_the_others_meet_if_a_member_is_killed_during_the_average(self):
         report = self.run_shaped("killed", "rate 80mbit burst 256kb limit 1mb")
         self.assertEqual((report["settled"], report["members"]["lost"], report["warning"]), (True, 1, ""))
+        self.assertEqual((self.folder / "output").read_text().count("left during the final average"), 1)
 
     def test_members_that_cannot_meet_are_told(self):
         report = self.run_shaped("late", "rate 1gbit burst 4kb limit 1mb")  # drops larger packets

@@ -10,6 +10,7 @@ import sys
 import tempfile
 import time
 import unittest
+from unittest import mock
 
 SCRIPTS = pathlib.Path(__file__).parent / "scripts"
 QUICK = pathlib.Path(__file__).parent / "quick"
@@ -49,6 +50,18 @@ class RunTest(unittest.TestCase):
             time.sleep(0.1)
         self.assertEqual(left, [])
         return json.loads((self.folder / "report.json").read_text())
+
+    def own_network(self, mtu=65536):
+        """Within this context, a run has a network of its own, whose device `lo` its scripts may slow down."""
+        unshare = "unshare --map-root-user --net"
+        probe = f"{unshare} tc qdisc add dev lo root tbf rate 1mbit burst 32kb latency 1s"
+        if subprocess.run(probe, shell=True, capture_output=True).returncode != 0:
+            self.skipTest("needs unshare, tc and the right to make a network namespace")
+        program = self.folder / "grapevine"
+        program.write_text(f"#!/bin/sh\nexec {unshare} sh -c 'ip link set lo mtu {mtu} up && exec \"$@\"' sh "
+                           f"'{GRAPEVINE}' \"$@\"\n")
+        program.chmod(0o755)
+        return mock.patch.dict(globals(), GRAPEVINE=program)
 
     def run_sizes(self, sizes, *options, script="sharded.py", arguments=(), through=(), **more):
         """A job with a member of each size: see sizes.py."""
