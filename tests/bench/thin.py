@@ -67,6 +67,7 @@ def arguments():
     parser.add_argument("--steps", type=int, default=1600, help="of all members together")
     parser.add_argument("--width", type=int, default=264)
     parser.add_argument("--layers", type=int, default=6)
+    parser.add_argument("--no-wait", action="store_true", help="train before all members have joined")
     parser.add_argument("run", nargs="*", help=argparse.SUPPRESS)
     return parser.parse_args()
 
@@ -102,7 +103,7 @@ def train(options):
         0.55 + 0.45 * math.cos(math.pi * step / options.steps)))
     grapevine.join(model, optimizer, schedule)
     for _ in grapevine.epochs(1):
-        while grapevine.status().members < options.members:
+        while grapevine.status().members < options.members and not options.no_wait:
             time.sleep(0.05)
         began = time.monotonic()
         for pieces in loader:

@@ -138,6 +138,15 @@ class StateTest(unittest.TestCase):
         joiner.transfer.load(donor.transfer.save(False).map)
         self.assertEqual(joiner.transfer.carry[0].get_scale(), 8)
 
+    def test_a_joiner_with_the_initial_weights_gets_the_rate_but_keeps_its_optimizer_state(self):
+        donor, joiner = self.pair()
+        (optimizer,) = joiner.replica.optimizers
+        rate = optimizer.param_groups[0]["lr"] = torch.tensor(1.0)
+        donor.replica.optimizers[0].param_groups[0].update(lr=0.25, k=7)
+        joiner.transfer.load(donor.transfer.save(False, untrained=True).map)
+        self.assertIs(optimizer.param_groups[0]["lr"], rate)
+        self.assertEqual((rate.item(), optimizer.state, optimizer.param_groups[0].get("k")), (0.25, {}, None))
+
     def test_a_joiner_keeps_its_choice_of_kernels(self):
         donor, joiner = self.pair()
         (optimizer,) = joiner.replica.optimizers

@@ -26,6 +26,16 @@ class Test(RunTest):
             self.assertLess(statistics.median(late), 8, late)
         self.assertEqual(report["exchange"]["encoding"], "Float32")
 
+    def test_a_late_worker_starts_with_the_initial_weights_only_if_they_are_its_own_and_recent(self):
+        for how in ("equal", "other weights", "sets weights", "sets a buffer", "half done"):
+            with self.subTest(how), self.own_network(mtu=1500):
+                report = self.run_script("late_joiner.py", "--workers", "2", "--set", "exchange.transport=GRPC",
+                                         "--set", f"checkpoint.path=checkpoints/{how.replace(' ', '-')}", HOW=how)
+                (self.folder / "stepped").unlink()
+                self.assertEqual(json.loads((self.folder / "start.json").read_text()),
+                                 {"trained": how != "equal", "frozen": 3, "lr": 0.5})
+                self.assertAlmostEqual(report["metrics"]["weight"], 1, places=3)
+
     def run_behind(self, megabits, *options, job=("--members", "2", "--width", "96", "--steps", "600")):
         probe = "ip link add bridge0 type bridge && ip link add port0 type veth && " \
                 "tc qdisc add dev port0 root tbf rate 1mbit burst 32kb latency 1s"

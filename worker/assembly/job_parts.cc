@@ -247,10 +247,12 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
   if (job.script) {
     driver.script = gossip::ScriptState{
         .initial_weights = job.script->weights(),
+        .initial_digest = [&job] { return job.script_trainer->initial().digest(); },
+        .initial_offer = [&job] { return job.script_trainer->initial().offer(); },
         .frozen = [&job] { return job.script_trainer->states().frozen(); },
         .read =
-            [&job](const gossip::Digests& has) {
-              return job.script_trainer->states().ForJoiner(has);
+            [&job](const gossip::Digests& has, bool untrained) {
+              return job.script_trainer->states().ForJoiner(has, untrained);
             },
         .allocate = [&job](size_t bytes) { return job.script_trainer->AllocateState(bytes); },
         .check =

@@ -56,7 +56,8 @@ void StateDriver::Copy(Time now, std::vector<Neighbour> donors, store::Parameter
   copy_into_ = into;
   donor_.SetOpen(false);
   Effects effects;
-  joiner_.Start(now, member_, std::move(donors), effects);
+  joiner_.Start(now, member_, std::move(donors), effects,
+                script_ && into != nullptr ? script_->initial_digest() : 0);
   Do(now, effects);
 }
 
@@ -154,7 +155,10 @@ void StateDriver::Do(Time now, const Effects& effects, const transport::Payload&
 bool StateDriver::Open(Time now, MemberId joiner, const transport::Frame& frame, Effects& effects) {
   Header header = frame.header;
   if (!script_) return donor_.OnFrame(now, joiner, header, effects);
-  if (header.chunk == wire::kHasFrozen) {
+  const InitialOffer* offer = script_->initial_offer();
+  const bool initial = offer != nullptr && header.payload_bytes == 0 && header.crc32c != 0 &&
+                       header.crc32c == offer->digest;
+  if (header.chunk == wire::kHasFrozen && !initial) {
     header = {.kind = Kind::kStateRefuse, .chunk = wire::kHasFrozen, .exchange = header.exchange};
     transport_.Send(joiner, {.header = header, .payload = {}});
     return true;
@@ -169,12 +173,15 @@ bool StateDriver::Open(Time now, MemberId joiner, const transport::Frame& frame,
     wire::Gather(frame.payload.pieces, bytes);
     header.payload_bytes = 0;
   }
-  std::optional<SharedBytes> state = script_->read(has);
+  std::optional<SharedBytes> state = script_->read(initial ? offer->frozen : has, initial);
   donor_.SetScriptState(state ? std::optional(state->bytes.size()) : std::nullopt);
   if (!donor_.OnFrame(now, joiner, header, effects)) return false;
-  if (effects.list.back().header.kind == Kind::kStateAccept) {
-    script_states_[joiner] = *std::move(state);
-  }
+  Header& answer = effects.list.back().header;
+  if (answer.kind != Kind::kStateAccept) return true;
+  script_states_[joiner] = {.state = *std::move(state), .initial = initial ? offer : nullptr};
+  if (initial) LogInfo("member {} starts with the initial weights: a transfer is slow", joiner);
+  if (offer != nullptr && transport_.VersionOf(joiner) >= wire::kSlowLinksVersion)
+    answer.crc32c = offer->digest;
   return true;
 }
 
@@ -233,9 +240,13 @@ void StateDriver::NoteReceived(size_t bytes) {
 void StateDriver::SendChunk(MemberId joiner, Header header, const transport::Payload& digest) {
   SharedBytes chunk;
   if (IsOfScript(header)) {
-    chunk = script_states_[joiner];
+    chunk = script_states_[joiner].state;
     chunk.bytes = chunk.bytes.subspan((header.chunk - grid_.chunks()) * wire::kChunkBytes,
                                       header.payload_bytes);
+  } else if (script_ && script_states_[joiner].initial != nullptr) {
+    header.crc32c = script_states_[joiner].initial->checksums[header.chunk];
+    header.payload_bytes = 0;
+    return transport_.Send(joiner, {.header = header, .payload = {}});
   } else {
     std::shared_ptr<store::ChunkPool::Block> block = snapshots_.Take();
     // The joiner has more requests in flight than allowed. It gets no answer and times out.

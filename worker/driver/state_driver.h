@@ -42,6 +42,11 @@ class StateDriver {
   int64_t rejected() const { return rejected_; }  // frames
 
  private:
+  struct Served {
+    SharedBytes state;
+    const InitialOffer* initial = nullptr;  // null if the joiner gets the current weights
+  };
+
   // `arrived`: the payload of the frame that caused the effects.
   void Do(Time now, const Effects& effects, const transport::Payload& arrived = {});
   bool Open(Time now, MemberId joiner, const transport::Frame& frame, Effects& effects);
@@ -69,7 +74,7 @@ class StateDriver {
 
   Donor donor_{grid_};
   store::ChunkPool snapshots_;  // not those of exchanges, which joiners could otherwise starve
-  std::map<MemberId, SharedBytes> script_states_;  // being served, by joiner
+  std::map<MemberId, Served> script_states_;  // by joiner
 
   Joiner joiner_{grid_};
   std::function<void(absl::Status)> copy_done_;

@@ -7,7 +7,8 @@
 
 namespace grapevine::gossip {
 
-void Joiner::Start(Time now, MemberId self, std::vector<Neighbour> donors, Effects& effects) {
+void Joiner::Start(Time now, MemberId self, std::vector<Neighbour> donors, Effects& effects,
+                   uint32_t initial) {
   GRAPEVINE_CHECK(!active());
   donors_ = std::move(donors);
   next_donor_ = 0;
@@ -15,6 +16,8 @@ void Joiner::Start(Time now, MemberId self, std::vector<Neighbour> donors, Effec
   pause_ = kFirstPause;
   last_round_ = now + kRounds;
   id_.active = self;
+  initial_ = initial;
+  is_slow_ = false;
   AskNext(now, effects);
 }
 
@@ -26,6 +29,7 @@ bool Joiner::OnFrame(Time now, MemberId donor, const Header& header, Effects& ef
       state_ = State::kCopying;
       deadline_ = now + silence_;
       chunks_ = grid_.chunks() + (header.chunk == 0 ? grid_.chunks() : header.chunk);
+      if (initial_ != 0 && header.crc32c == initial_ && !is_slow_) trial_ends_ = now + kTrial;
       while (requested_ < std::min(kAhead, chunks_)) Request(effects);
       return true;
     case Kind::kStateRefuse:
@@ -52,7 +56,10 @@ bool Joiner::OnFrame(Time now, MemberId donor, const Header& header, Effects& ef
 
 void Joiner::OnLoaded(Time now, bool sound, Effects& effects) {
   GRAPEVINE_CHECK(state_ == State::kCopying);
-  if (!sound) return GiveUpDonor(now, effects);
+  if (!sound) {
+    initial_ = 0;  // equal digests do not prove that the weights are equal
+    return GiveUpDonor(now, effects);
+  }
   deadline_ = now + silence_;
   if (++loaded_ < chunks_) {
     if (requested_ < chunks_) Request(effects);
@@ -76,7 +83,19 @@ void Joiner::OnTime(Time now, Effects& effects) {
   if (active() && deadline_ <= now) {
     state_ == State::kPausing ? AskNext(now, effects) : GiveUpDonor(now, effects);
   }
-  if (active()) effects.wake_at = std::min(effects.wake_at, deadline_);
+  if (active() && trial_ends_ <= now) EndTrial(now, effects);
+  if (active()) effects.wake_at = std::min({effects.wake_at, deadline_, trial_ends_});
+}
+
+void Joiner::EndTrial(Time now, Effects& effects) {
+  trial_ends_ = Time::max();
+  if (loaded_ * kSlowCopy >= chunks_ * kTrial) return;
+  is_slow_ = true;
+  silence_ = kLongestSilence;
+  effects.list.push_back(
+      {.kind = Effect::Kind::kForget, .peer = donor(), .header = {}, .address = {}});
+  --next_donor_;
+  AskNext(now, effects);
 }
 
 bool Joiner::IsAt(MemberId donor) const {
@@ -88,6 +107,7 @@ bool Joiner::Concerns(MemberId donor, const Header& header) const {
 }
 
 void Joiner::AskNext(Time now, Effects& effects) {
+  trial_ends_ = Time::max();
   if (next_donor_ == donors_.size()) return EndRound(now, effects);
   const Neighbour& next = donors_[next_donor_++];
   state_ = State::kAsking;
@@ -100,6 +120,7 @@ void Joiner::AskNext(Time now, Effects& effects) {
                           .header = {},
                           .address = next.address});
   Send(Kind::kStateOpen, 0, effects);
+  if (is_slow_) effects.list.back().header.crc32c = initial_;
 }
 
 void Joiner::EndRound(Time now, Effects& effects) {

@@ -17,6 +17,9 @@ namespace grapevine::gossip {
 // pause that doubles from kFirstPause to kLongestPause; no such round begins later than kRounds
 // after Start.
 //
+// A donor may offer that the joiner starts with the initial weights, if both have built the same.
+// Trained weights are better, so the joiner accepts that only if the copy turns out slow.
+//
 // clang-format off
 //   state    what happens                         next
 //   -------  -----------------------------------  ------------------------------------------------
@@ -24,6 +27,8 @@ namespace grapevine::gossip {
 //   Asking   StateAccept                          Copying; the first kAhead chunks are requested
 //   Copying  StateChunk, the next in order        Copying; load it, and then request one more
 //   Copying  the last chunk is loaded             Idle and kCopied; StateClose
+//   Copying  after kTrial, the copy is slow and   Asking the same donor, accepting its offer; a
+//            the donor has made such an offer     kForget before that drops the chunks in flight
 //   both     StateRefuse, deadline, lost,         Asking the next donor, Pausing, or Idle and
 //            garbage, a chunk that is not sound   kCopyFailed; StateClose to the one given up
 //   Pausing  the pause is over                    Asking the first donor
@@ -43,6 +48,9 @@ class Joiner {
   static constexpr Duration kFirstPause = 100ms;
   static constexpr Duration kLongestPause = 2s;
   static constexpr Duration kRounds = 30s;
+  // A copy is slow if it would take longer than this, judged by the chunks loaded within kTrial.
+  static constexpr Duration kSlowCopy = 30s;
+  static constexpr Duration kTrial = 1s;
   // The longest script state that is accepted: a donor cannot make this member use more memory.
   static constexpr uint32_t kMostScriptChunks = 1 << 16;
 
@@ -55,8 +63,9 @@ class Joiner {
   // Whether the frame belongs to the copy from the present donor.
   bool Concerns(MemberId donor, const Header& header) const;
 
-  // REQUIRES: !active().
-  void Start(Time now, MemberId self, std::vector<Neighbour> donors, Effects& effects);
+  // `initial`: see ScriptState::initial_digest. REQUIRES: !active().
+  void Start(Time now, MemberId self, std::vector<Neighbour> donors, Effects& effects,
+             uint32_t initial = 0);
 
   // Handles a kState* frame sent to a joiner. False if it is invalid. After a kLoad effect,
   // OnLoaded must be the next call.
@@ -78,6 +87,7 @@ class Joiner {
   MemberId donor() const { return donors_[next_donor_ - 1].member; }
   bool IsAt(MemberId donor) const;
   void AskNext(Time now, Effects& effects);
+  void EndTrial(Time now, Effects& effects);
   void EndRound(Time now, Effects& effects);
   void End(Effect::Kind outcome, Effects& effects);
   void GiveUpDonor(Time now, Effects& effects);
@@ -94,7 +104,10 @@ class Joiner {
   Duration silence_ = kSilence;
   ExchangeId id_;
   Time deadline_;
-  uint32_t chunks_ = 0;  // of this donor's state
+  uint32_t initial_ = 0;
+  bool is_slow_ = false;           // a copy since Start was slow
+  Time trial_ends_ = Time::max();  // only while it copies from a donor with a matching offer
+  uint32_t chunks_ = 0;            // of this donor's state
   uint32_t requested_ = 0;
   uint32_t loaded_ = 0;
 };

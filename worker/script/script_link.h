@@ -29,7 +29,9 @@ namespace grapevine::script {
 //   activity         sidecar  memory: see ScriptActivity
 //   buffer           sidecar  hands back the buffer: add, members, plan;    weights, after a step
 //                             discarded: the update was; memory: a state;
-//                             changes, next_part: ranges, unless all
+//                             changes, next_part: ranges, unless all;
+//                             initial: InitialWeights are offered
+//   initialized      script   it has set weights, which ends that offer
 //   weights          script   hands over the buffer: steps, step_seconds,   buffer
 //                             learning_rate, loss; copy_seconds; due: as
 //                             planned, so exchanges follow; waits: for
@@ -51,8 +53,8 @@ namespace grapevine::script {
 //   summary          script   text: see ScriptNotices
 //   warning          script   reason, text: the same
 //   state            sidecar  whole: with the weights; stored: see          state: whole, frozen;
-//                             ScriptStates; memory: digests to leave out    memory: see SavedState;
-//                                                                           resets: of optimisers.
+//                             ScriptStates; memory: digests to leave out;   memory: see SavedState;
+//                             untrained: see gossip::ScriptState::read      resets: of optimisers.
 //                                                                           Or: error.
 //   frozen           script   memory: its digests, which have changed
 //   load             sidecar  memory: such a state                          loaded

@@ -56,18 +56,20 @@ gossip::Digests ScriptStates::frozen() const {
   return frozen_;
 }
 
-std::optional<gossip::SharedBytes> ScriptStates::ForJoiner(const gossip::Digests& has) {
+std::optional<gossip::SharedBytes> ScriptStates::ForJoiner(const gossip::Digests& has,
+                                                           bool untrained) {
   DropOld();
   gossip::Digests common;
   {
     MutexLock lock(mutex_);
     if (offered_) return offered_;
     common = Common(frozen_, has);
-    if (const auto found = recent_.find(common); found != recent_.end()) return found->second.state;
+    const auto found = recent_.find({common, untrained});
+    if (found != recent_.end()) return found->second.state;
     if (asked_) return std::nullopt;
-    asked_ = common;
+    asked_.emplace(common, untrained);
   }
-  link_.Send({{"kind", "state"}, {"whole", false}}, FileOf(common));
+  link_.Send({{"kind", "state"}, {"whole", false}, {"untrained", untrained}}, FileOf(common));
   return std::nullopt;
 }
 
@@ -100,13 +102,14 @@ void ScriptStates::Save(std::optional<std::vector<std::string>> stored, Saved do
 void ScriptStates::OnState(const Message& message) {
   if (message.body.value("whole", json(false)) == true) return OnSaved(message);
   MutexLock lock(mutex_);
-  const std::optional<gossip::Digests> asked = std::exchange(asked_, std::nullopt);
+  const std::optional<LeftOut> asked = std::exchange(asked_, std::nullopt);
   if (!asked) return;
   if (const auto error = ErrorIn(message))
     return LogError("cannot serve a state transfer: {}", *error);
   if (!HasFiles(message)) return LogError("cannot serve a state transfer: {}", kNoMemory);
   // The script has reported before this which tensors have changed, and they are in the state.
-  recent_[Common(frozen_, *asked)] = {.state = BytesOf(message.files[0]), .at = clock_.Now()};
+  recent_[{Common(frozen_, asked->first), asked->second}] = {.state = BytesOf(message.files[0]),
+                                                             .at = clock_.Now()};
 }
 
 void ScriptStates::OnSaved(const Message& message) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -38,7 +39,8 @@ class ScriptStates {
 
   // The state that the script keeps beside the weights, without the frozen tensors that the joiner
   // `has`. nullopt if there is no recent one; the script is then asked for it.
-  std::optional<gossip::SharedBytes> ForJoiner(const gossip::Digests& has);
+  // `untrained`: see gossip::ScriptState::read.
+  std::optional<gossip::SharedBytes> ForJoiner(const gossip::Digests& has, bool untrained = false);
   // Until EndOffer, ForJoiner returns this whole state, so that another worker can write it.
   void Offer(gossip::SharedBytes state);
   bool EndOffer();  // false if there was none
@@ -61,6 +63,7 @@ class ScriptStates {
   void Stop();
 
  private:
+  using LeftOut = std::pair<gossip::Digests, bool>;  // frozen tensors; the optimisers' state
   struct Recent {
     gossip::SharedBytes state;
     Time at;
@@ -79,8 +82,8 @@ class ScriptStates {
   mutable Mutex mutex_;
   gossip::Digests frozen_ ABSL_GUARDED_BY(mutex_);
   // By the tensors that they leave out, so that joiners with the same ones share a state.
-  std::map<gossip::Digests, Recent> recent_ ABSL_GUARDED_BY(mutex_);
-  std::optional<gossip::Digests> asked_ ABSL_GUARDED_BY(mutex_);
+  std::map<LeftOut, Recent> recent_ ABSL_GUARDED_BY(mutex_);
+  std::optional<LeftOut> asked_ ABSL_GUARDED_BY(mutex_);
   std::optional<gossip::SharedBytes> offered_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -131,6 +131,7 @@ void ScriptTrainer::NoteSaved() {
 
 void ScriptTrainer::SetProgress(uint32_t members, double epochs) {
   states_.DropOld();
+  initial_.OnProgress(epochs / model_->total_epochs());
   MutexLock lock(mutex_);
   progress_meter_.SetProgress(members, epochs);
 }
@@ -298,6 +299,8 @@ void ScriptTrainer::On(const Message& message) {
     OnLoaded();
   } else if (kind == "state") {
     states_.OnState(message);
+  } else if (kind == "initialized") {
+    initial_.Withdraw();
   } else if (kind == "frozen") {
     states_.OnFrozen(message);
   } else if (kind == "status") {
@@ -475,7 +478,10 @@ void ScriptTrainer::SendWeights(bool discarded) {
   BeginHandBack();
   predictor_.Clear();
   buffer_.WriteWeights();
-  SendBuffer(discarded ? json{{"add", false}, {"discarded", true}} : json{{"add", false}});
+  json message{{"add", false}};
+  if (discarded) message["discarded"] = true;
+  if (initial_.OnWeights()) message["initial"] = true;
+  SendBuffer(std::move(message));
 }
 
 void ScriptTrainer::SendBuffer(json message) {

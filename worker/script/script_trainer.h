@@ -14,6 +14,7 @@
 #include "worker/script/exchange_planner.h"
 #include "worker/script/hand_over_state.h"
 #include "worker/script/idle_cores.h"
+#include "worker/script/initial_weights.h"
 #include "worker/script/message_fields.h"
 #include "worker/script/predictor.h"
 #include "worker/script/script_activity.h"
@@ -121,6 +122,7 @@ class ScriptTrainer final : public train::Trainer {
   const ScriptActivity& activity() const { return activity_; }
   const ScriptNotices& notices() const { return notices_; }
   ScriptStates& states() { return states_; }
+  const InitialWeights& initial() const { return initial_; }
   // See gossip::ScriptState. The script gets a donor's state with the next weights. All from one
   // thread.
   std::span<std::byte> AllocateState(size_t bytes);
@@ -190,6 +192,7 @@ class ScriptTrainer final : public train::Trainer {
   ScriptActivity activity_;
   ScriptNotices notices_;
   ScriptStates states_{link_, clock_, model_->frozen};
+  InitialWeights initial_{model_->weights(), store_.grid(), model_->frozen, clock_};
 
   std::shared_ptr<MappedFile> donor_buffer_;  // used only on the thread that copies a donor's state
   double exchange_cpu_seconds_ = 0;  // of the gossip thread, at the end of its last exchange

@@ -22,6 +22,8 @@ using api::MemberId;
 //   StateChunk, of which the joiner keeps a few in flight; at the end StateClose. The payload of a
 //   StateRequest may be the digest of the joiner's own weights in that chunk (FNV-1a, a
 //   little-endian u64). If the donor's are equal, its StateChunk has their checksum and no payload.
+//   The checksum of a StateAccept may be the digest of the donor's gossip::InitialOffer. A joiner
+//   accepts it by a new StateOpen with this checksum and no payload, and then gets no weights.
 //
 // To bypass the transport, the passive side sends its Location. The active side reaches the weights
 // there, or else sends an Invitation to a link between the two.
@@ -79,7 +81,7 @@ inline bool IsForTransport(Kind kind) {
 }
 
 // From this version of the protocol on, members know short chunks (kInParts), Fragment,
-// Progress, and the digest in a StateRequest.
+// Progress, and the digests in a StateRequest and a StateAccept.
 inline constexpr uint32_t kSlowLinksVersion = 4;
 
 // Identifies an exchange within a job: the active member and the number of its offer.
@@ -103,7 +105,7 @@ struct Header {
   uint32_t chunk = 0;
   ExchangeId exchange;
   uint32_t payload_bytes = 0;
-  uint32_t crc32c = 0;  // of the payload of a chunk or of Scales, else 0
+  uint32_t crc32c = 0;  // of the payload of a chunk or of Scales; else 0, or see Kind
 
   bool operator==(const Header&) const = default;
 };

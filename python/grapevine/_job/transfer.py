@@ -25,12 +25,14 @@ from .._weights.state import (
     parameter_names,
     parameter_types,
     read_state,
+    settings_for,
     write_state,
 )
 from .._weights.tensors import Slot, model_tensors, slots
 from .schedules import follow
 
 _LEAST_FILE_BYTES = 16 << 20  # with fewer frozen tensors, each checkpoint has them itself
+_SCHEDULED = ("momentum", "betas", "weight_decay")  # besides the learning rates
 
 
 @dataclass
@@ -103,7 +105,7 @@ class StateTransfer:
                 left_out, answer["frozen"] = self._frozen.digests, self._frozen.file_name()
                 if answer["frozen"] not in message["stored"]:
                     files.append(write_state({}, tensors, self._group))
-        self._hand_over(answer, [self.save(message["whole"], left_out), *files])
+        self._hand_over(answer, [self.save(message["whole"], left_out, message.get("untrained", False)), *files])
 
     def load_attached(self, message: Message) -> None:
         if "file" in message:
@@ -121,19 +123,24 @@ class StateTransfer:
         """Of a scheduler that counts steps. It differs between workers with different numbers of ranks."""
         return self._batches.plan.steps or self._batches.plan.batches
 
-    def save(self, with_weights: bool, left_out: dict[str, int] | None = None) -> Memory:
-        """`with_weights`: including the tensors that workers average. `left_out`: frozen ones, with their digests."""
+    def save(self, with_weights: bool, left_out: dict[str, int] | None = None, untrained: bool = False) -> Memory:
+        """`with_weights`: including the tensors that workers average. `left_out`: frozen ones, with their digests.
+
+        `untrained`: for a worker that starts with the initial weights, and so keeps its optimisers' state.
+        """
         replica, batches, outer = self._replica, self._batches, self._replica.sync.outer
-        objects = {"optimizers": [each.state_dict() for each in replica.optimizers],
+        objects = {"optimizers": [_scheduled(each) if untrained else each.state_dict() for each in replica.optimizers],
                    "carry": [each.state_dict() for each in self.carry], "data_epoch": batches.epoch,
                    "before": self.epochs.schedulers or self.epochs.loaded_schedulers,  # before its first epoch
                    "set_rate": self.epochs.set_rate,
-                   "outer": outer.state_dict() if outer is not None else None,
+                   "outer": outer.state_dict() if outer is not None and not untrained else None,
                    "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
-                   "optimizer_weights": replica.optimizer_weights.state_dict(with_weights),
+                   "optimizer_weights": None if untrained else replica.optimizer_weights.state_dict(with_weights),
                    "parameter_types": [parameter_types(each) for each in replica.optimizers],
                    "parameter_names": self._names,
                    "rates": self._rates, "dataset": batches.plan.dataset, "turn": self.epochs.turn}
+        if untrained:
+            objects["untrained"] = True
         if batches.stream is not None:
             objects["stream_places"] = batches.stream.state_dict()
         objects["extras"] = {name: each.state_dict() for name, each in self.extras.items()}
@@ -163,12 +170,7 @@ class StateTransfer:
         if objects.get("dataset", batches.plan.dataset) != batches.plan.dataset:
             self._warn("DatasetResized", f"the training set has {batches.plan.dataset} samples, but the job began with "
                        f"{objects['dataset']}; some samples will be repeated and others skipped")
-        with replica.optimizer_weights.loading(objects.get("optimizer_weights")):
-            types = objects.get("parameter_types", [None] * len(replica.optimizers))
-            saved = zip(objects["optimizers"], types, objects.get("parameter_names", self._names), strict=True)
-            for optimizer, own_names, each in zip(replica.optimizers, self._names, saved, strict=True):
-                load_optimizer(optimizer, *in_own_order(*each, own_names),
-                               replica.optimizer_weights.has_masters_in_state(optimizer))
+        self._load_optimizers(objects)
         for own, state in zip(self.carry, objects["carry"], strict=True):
             if any(own is each for each in kept):
                 follow(own, min(state["last_epoch"], objects["data_epoch"]))  # right for one that counts epochs
@@ -188,6 +190,20 @@ class StateTransfer:
         self.epochs.loaded_schedulers = objects.get("before") if alike else None
         self._on_load()
 
+    def _load_optimizers(self, objects: dict[str, Any]) -> None:
+        replica = self._replica
+        if objects.get("untrained"):
+            for optimizer, state in zip(replica.optimizers, objects["optimizers"], strict=True):
+                for own, group in zip(optimizer.param_groups, copy.deepcopy(state["param_groups"]), strict=True):
+                    own.update(settings_for(own, group))
+            return
+        with replica.optimizer_weights.loading(objects.get("optimizer_weights")):
+            types = objects.get("parameter_types", [None] * len(replica.optimizers))
+            saved = zip(objects["optimizers"], types, objects.get("parameter_names", self._names), strict=True)
+            for optimizer, own_names, each in zip(replica.optimizers, self._names, saved, strict=True):
+                load_optimizer(optimizer, *in_own_order(*each, own_names),
+                               replica.optimizer_weights.has_masters_in_state(optimizer))
+
     def _keep_rates(self, objects: dict[str, Any], schedulers: list[Any]) -> None:
         """Puts this script's learning rates into the state of a worker of another size.
 
@@ -202,6 +218,12 @@ class StateTransfer:
                     group.update({name: value for name, value in own.items() if name.endswith("lr")})
                 elif rate > 0:
                     group["lr"] = group["lr"] * (own_rate / rate)
+
+
+def _scheduled(optimizer: torch.optim.Optimizer) -> dict[str, Any]:
+    """The part of its state that schedules set."""
+    return {"param_groups": [{name: value for name, value in group.items() if name.endswith("lr") or name in _SCHEDULED}
+                             for group in optimizer.param_groups]}
 
 
 def _not_averaged(tensors: dict[str, torch.Tensor], averaged: list[Slot]) -> dict[str, torch.Tensor]:

@@ -26,6 +26,7 @@ from .assigned_gpus import check_assigned_gpus
 from .clock import Clock, Steps
 from .ending import Ending
 from .epoch_loop import EpochLoop
+from .initial_weights import InitialWeights
 from .loop_checks import AccumulationCheck, RateCheck, WatchedStatus
 from .new_schedulers import NewSchedulers
 from .other_optimizers import OtherOptimizers
@@ -53,6 +54,7 @@ class Worker:
         self.batches = Batches(self.connection, self.replica, self._end_iteration)
         self.transfer = StateTransfer(self.connection, self.replica, self.batches, self._on_load)
         self.recovery = Recovery(self.connection, self.replica, self.transfer)
+        self._initial = InitialWeights(self.connection, self.replica)
         self._saves = SaveCheck(self.connection)
         self.ending = Ending(self.connection, self.replica, self.batches, self.recovery, self._saves)
         self.connection.on("buffer", self._on_buffer)
@@ -95,6 +97,7 @@ class Worker:
     def _with_gradients(self) -> None:
         if not is_capturing():
             self.replica.note_gradients(self.batches.job_has_trained)
+            self._initial.note_step()
 
     def _before_step(self, optimizer: torch.optim.Optimizer) -> None:
         if self._rates is not None:
@@ -113,6 +116,7 @@ class Worker:
         self._count_step()
 
     def stepped(self) -> None:
+        self._initial.note_step()
         self._count_step()
         self.replica.end_iteration()
 
@@ -138,6 +142,7 @@ class Worker:
         self.transfer.load_attached(message)  # a donor's state, whose weights are in the buffer
         self.replica.receive(message)
         self.recovery.after_weights(message)
+        self._initial.note_buffer(message)
 
     def _on_load(self) -> None:
         self.recovery.note_healthy()

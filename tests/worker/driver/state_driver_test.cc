@@ -140,7 +140,7 @@ struct ScriptMember {
                     },
                 .script = ScriptState{.frozen = [frozen] { return frozen; },
                                       .read =
-                                          [this](const Digests& has) {
+                                          [this](const Digests& has, bool) {
                                             joiner_has = has;
                                             return SharedBytes{.bytes = std::span(state).first(1)};
                                           },

@@ -10,9 +10,10 @@ namespace {
 
 constexpr wire::ChunkGrid kJoinerGrid{.elements = 25, .chunk_elements = 10};
 constexpr MemberId kJoiner = 9;
+constexpr uint32_t kDigest = 77;
 
 struct Copy {
-  Copy() { joiner.Start(kNow, kJoiner, {{1, "a"}, {2, "b"}}, effects); }
+  Copy() { joiner.Start(kNow, kJoiner, {{1, "a"}, {2, "b"}}, effects, kDigest); }
 
   bool Frame(MemberId donor, Kind kind, uint32_t chunk = 0, uint32_t bytes = 0) {
     effects = {};
@@ -20,7 +21,8 @@ struct Copy {
                           {.kind = kind,
                            .chunk = chunk,
                            .exchange = {.active = kJoiner, .counter = counter},
-                           .payload_bytes = bytes},
+                           .payload_bytes = bytes,
+                           .crc32c = offered},
                           effects);
   }
   // Each donor of the round answers that it is busy.
@@ -49,6 +51,7 @@ struct Copy {
   Effects effects;
   Time now = kNow;
   uint64_t counter = 1;
+  uint32_t offered = 0;
 };
 
 TEST(Joiner, CopiesAllChunksInOrderWithAFewRequestsOut) {
@@ -68,6 +71,41 @@ TEST(Joiner, CopiesAllChunksInOrderWithAFewRequestsOut) {
   EXPECT_EQ(copy.Count(Effect::Kind::kCopied), 1u);
   EXPECT_EQ(copy.Count(Effect::Kind::kForget), 2u);
   EXPECT_FALSE(copy.joiner.active());
+}
+
+TEST(Joiner, AcceptsTheInitialWeightsOnlyIfTheyMatchAndTheCopyIsSlow) {
+  for (const uint32_t offered : {0u, kDigest, kDigest + 1}) {
+    for (const bool slow : {false, true}) {
+      Copy copy;
+      EXPECT_EQ(copy.effects.list.back().header.crc32c, 0u);
+      copy.offered = offered;
+      copy.Frame(1, Kind::kStateAccept);
+      if (!slow) {
+        copy.Frame(1, Kind::kStateChunk, 0, 40);
+        copy.joiner.OnLoaded(kNow, true, copy.effects);
+      }
+      copy.joiner.OnTime(kNow + Joiner::kTrial, copy.effects);
+      const bool asks = slow && offered == kDigest;
+      EXPECT_EQ(copy.Asked(1), asks);
+      EXPECT_EQ(copy.Count(Effect::Kind::kForget), asks ? 1u : 0u);
+      EXPECT_EQ(copy.effects.list.back().header.crc32c, asks ? kDigest : 0);
+    }
+  }
+}
+
+TEST(Joiner, BeginsAgainOnlyOnceAndGivesUpInitialWeightsThatDoNotFit) {
+  Copy copy;
+  copy.offered = kDigest;
+  for (const bool asks : {true, false}) {
+    copy.Frame(1, Kind::kStateAccept);
+    copy.joiner.OnTime(copy.now += Joiner::kTrial, copy.effects);
+    EXPECT_EQ(copy.Asked(1), asks);
+    copy.counter = 2;
+  }
+  copy.Frame(1, Kind::kStateChunk, 0, 40);
+  copy.joiner.OnLoaded(copy.now, false, copy.effects);
+  EXPECT_TRUE(copy.Asked(2));
+  EXPECT_EQ(copy.effects.list.back().header.crc32c, 0u);
 }
 
 TEST(Joiner, StaysWithItsDonorWhileAChunkMakesProgress) {

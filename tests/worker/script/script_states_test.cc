@@ -46,6 +46,13 @@ TEST_F(ScriptStatesTest, JoinersShareAStateOnlyIfTheyLackTheSameTensors) {
   EXPECT_EQ(For({1, 2, 8}), 0u);
 }
 
+TEST_F(ScriptStatesTest, AStateWithoutTheOptimisersGoesOnlyToJoinersThatAskForIt) {
+  EXPECT_FALSE(states_.ForJoiner({}, /*untrained=*/true));
+  Answer("rates");
+  EXPECT_TRUE(states_.ForJoiner({}, /*untrained=*/true));
+  EXPECT_EQ(For({}), 0u);
+}
+
 TEST_F(ScriptStatesTest, AStateFromBeforeTheFirstStepIsNotReusedAfterIt) {
   For({});
   Answer("0");
