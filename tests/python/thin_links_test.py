@@ -27,7 +27,7 @@ class Test(RunTest):
         self.assertEqual(report["exchange"]["encoding"], "Float32")
 
     def test_a_late_worker_starts_with_the_initial_weights_only_if_they_are_its_own_and_recent(self):
-        for how in ("equal", "other weights", "sets weights", "sets a buffer", "half done"):
+        for how in ("equal", "other weights", "sets weights", "sets a buffer", "sets a flag", "half done"):
             with self.subTest(how), self.own_network(mtu=1500):
                 report = self.run_script("late_joiner.py", "--workers", "2", "--set", "exchange.transport=GRPC",
                                          "--set", f"checkpoint.path=checkpoints/{how.replace(' ', '-')}", HOW=how)

@@ -49,7 +49,7 @@ bool InitialWeights::OnWeights() {
   const bool offers = digest() != 0 && ChecksumsOf(buffer_, grid_) == built_.checksums;
   MutexLock lock(mutex_);
   overwritten_ = true;
-  // Until then they are no older than copied weights are when a slow copy ends.
+  // A slow copy would lack at least as much of this member's training when it ends.
   offer_ends_ = offers ? clock_.Now() + gossip::Joiner::kSlowCopy : Time::min();
   return offers;
 }

@@ -1,39 +1,50 @@
 """Tells the sidecar if new workers must not start with the initial weights: see worker/script/initial_weights.h."""
 
-from .._compat.torch import keeps_statistics
+import torch
+
+from .._compat.torch import own_tensors
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Message
 from .._weights.changes import FirstEdit
 from .._weights.replica import Replica
+from .._weights.tensors import Slot, modules
+
+_STATISTICS = ("running_mean", "running_var")  # of BatchNorm, which training keeps renewing
 
 
 class InitialWeights:
-    """They would dilute what the script sets from its data: weights before its first step, and buffers at any time.
+    """A worker with the initial weights would dilute the averaged tensors that this script has set by itself.
 
+    Trained ones can be watched only until the first step. A boolean buffer that changes may mark a later edit.
     All ranks call each method.
     """
 
     def __init__(self, connection: Connection, replica: Replica) -> None:
         self._group, self._replica = connection.group, replica
-        self._weights: FirstEdit | None = None
-        self._buffers: FirstEdit | None = None
-        connection.on("state", lambda _: self._check(self._buffers))
+        self._trained: FirstEdit | None = None
+        self._others: FirstEdit | None = None
+        connection.on("state", lambda _: self._check(self._others))
 
     def note_buffer(self, message: Message) -> None:
         if not message.get("initial"):
             return
-        slots = [each for each in self._replica.sync.buffer.slots if each.trained or not keeps_statistics(each.module)]
-        self._weights = FirstEdit([each for each in slots if each.trained], int)
-        self._buffers = FirstEdit([each for each in slots if not each.trained and each.is_averaged], int)
-        self._weights.note_batch()
-        self._buffers.note_batch()
+        slots = [each for each in self._replica.sync.buffer.slots if each.is_averaged]
+        others = [each for each in slots if not (each.full().requires_grad or each.key in _STATISTICS
+                                                 and hasattr(each.module, "track_running_stats"))]
+        flags = [Slot(prefix + key, module, key, trained=False) for prefix, module in modules(self._replica.models)
+                 for key, each in own_tensors(module, parameters=False).items()
+                 if each is not None and each.dtype == torch.bool and each.numel() == 1]
+        self._trained = FirstEdit([each for each in slots if each.full().requires_grad], int)
+        self._others = FirstEdit([*others, *flags], int)
+        self._trained.note_batch()
+        self._others.note_batch()
 
     def note_step(self) -> None:
         """Before the step, if possible: afterwards its update may count as set by the script."""
-        self._check(self._weights)
-        self._weights = None
+        self._check(self._trained)
+        self._trained = None
 
     def _check(self, edit: FirstEdit | None) -> None:
-        if edit is not None and not self._group.meet(not edit.find()):
-            self._weights = self._buffers = None
+        if edit is not None and not self._group.meet(not edit.find(slightly=True)):
+            self._trained = self._others = None
             self._group.send({"kind": "initialized"})

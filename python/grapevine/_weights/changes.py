@@ -265,10 +265,11 @@ class FirstEdit:
         if not self._samples:
             self._samples, self._sampled_at = {each: _sample(each) for each in self._slots}, self._uses()
 
-    def find(self) -> list[str]:
-        """The names of those that it has set. Waits for a GPU."""
+    def find(self, slightly: bool = False) -> list[str]:
+        """The names of those that it has set, or also changed `slightly`. Waits for a GPU."""
+        share = _CHANGED if slightly else _REPLACED
         return [slot.name for slot, first in self._samples.items()
-                if self._uses() == self._sampled_at and _differ(first, _sample(slot), _REPLACED)]
+                if self._uses() == self._sampled_at and _differ(first, _sample(slot), share)]
 
 
 class Loads:

@@ -18,6 +18,8 @@ model.weight.data.zero_()
 model.ballast = torch.nn.Parameter(torch.randn(250_000))
 model.frozen = torch.nn.Parameter(torch.zeros(1000), requires_grad=False)
 model.register_buffer("scale", torch.ones(1))
+model.register_buffer("flag", torch.tensor(False))
+model.norm = torch.nn.BatchNorm1d(1)
 optimizer = torch.optim.SGD(model.parameters(), lr=1, momentum=0.5)
 grapevine.join(model, optimizer)
 while is_late and not STEPPED.exists():
@@ -31,7 +33,9 @@ for own, _ in enumerate(grapevine.steps(1000)):
         model.ballast.data.normal_()
     if not is_late and own == 5:
         model.frozen.fill_(3)
-        model.scale.fill_(2 if HOW == "sets a buffer" else 1)
+        model.scale.fill_(1.1 if HOW == "sets a buffer" else 1)
+        model.flag.fill_(HOW == "sets a flag")
+        model.norm(torch.randn(4, 1))
         optimizer.param_groups[0]["lr"] = 0.5
     optimizer.zero_grad()
     (model.weight - 1).square().sum().mul(0.1).backward()
