@@ -83,7 +83,7 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
         exchange_frozen: Whether to average frozen parameters too. Set it if you change or unfreeze them later. The
             job's spec can override it.
         outer: An outer optimizer for rare exchanges. It makes one step after `every` optimizer steps (50 by default),
-            which an exchange follows. `outer` is kept for older scripts; new ones learn more with nothing set.
+            which an exchange follows. `outer` is kept for older scripts; the defaults train better without it.
         local_buffers: Buffers that are not averaged, such as queues and memory banks: their names in `state_dict`, in
             which `*` matches any text. The job's spec can add others.
     """

@@ -170,9 +170,9 @@ double LeastStepsApart(const ExchangeCosts& costs) {
 
 std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps, double late) {
   return fmt::format(
-      "in a recent measurement, two exchanges of the same weight were {:.0f} steps apart, and the "
-      "changes that they brought were about {:.1f} steps old. In our benchmark, a small GPT with "
-      "AdamW, 4 workers then learned as much as {} of DistributedDataParallel. The bottleneck is "
+      "two exchanges of the same weight were measured to be {:.0f} steps apart, and the changes "
+      "that they brought were about {:.1f} steps old. In our benchmark (a small GPT with AdamW), "
+      "4 workers then learned as much as {} of DistributedDataParallel. The bottleneck is "
       "the {}. Longer steps help too: a larger batch, or gradient accumulation",
       std::ceil(steps), late, EffectiveWorkers(steps, late), Bottleneck(costs));
 }
