@@ -122,18 +122,19 @@ def gpt_effective_workers(training: Training, loss: float) -> float:
 
 
 def measure_gpt(options: argparse.Namespace) -> None:
-    for workers in options.workers:
+    for name, workers, checkout in itertools.product(options.tasks or ["gpt"], options.workers,
+                                                     [None, *options.beside]):
+        title = f"{learning_gpt.TASKS[name]}, {checkout.name if checkout else 'Grapevine'}, {workers} workers"
         found = []
         for seed in options.seeds:
-            training = Training(workers, options.steps, seed, SLEEP)
-            result = by_gossip(training, *options.set)
+            training = Training(workers, options.steps, seed, SLEEP, task=name)
+            result = by_gossip(training, *options.set, checkout=checkout)
             found.append(gpt_effective_workers(training, result.loss))
             exchanges = 2 * result.report["exchanges"]["completed"] / (workers * options.steps)
-            print(f"GPT, {workers} workers, seed {seed}: loss {result.loss:.4f}, DDP "
-                  f"{gpt_ddp_loss(options.steps, seed, workers, task=training.task):.4f}; "
-                  f"{found[-1]:.2f} effective workers; "
+            print(f"{title}, seed {seed}: loss {result.loss:.4f}, DDP "
+                  f"{gpt_ddp_loss(options.steps, seed, workers, task=name):.4f}; {found[-1]:.2f} effective workers; "
                   f"{exchanges:.1f} exchanges in a worker's step of {result.seconds / options.steps:.3f} s")
-        print(f"GPT, {workers} workers: {statistics.mean(found):.2f} effective workers")
+        print(f"{title}: {statistics.mean(found):.2f} effective workers")
 
 
 def time_to(loss: float, training: Training, settings: Sequence[str]) -> tuple[float, Result]:
@@ -180,7 +181,7 @@ def measure_links(options: argparse.Namespace) -> None:
                 f"({', '.join(f'{each:.2f}' for each in found)})")
 
     plotted: dict[str, dict[str, dict[float, list[float]]]] = {}
-    for name in options.tasks:
+    for name in options.tasks or ["gpt", "muon", "cnn"]:
         title = learning_gpt.TASKS[name]
         trainings = [Training(LINK_WORKERS, options.steps, seed, task=name) for seed in options.seeds]
         control = [learning_gpt.loss_in_one_process(each, lookahead=True) for each in trainings]
@@ -264,11 +265,11 @@ def main() -> None:
     parser.add_argument("--workers", type=int, nargs="+", default=[8, 4, 2], help="`settings` takes the most")
     parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3],
                         help="`time` and `settings` take the first")
-    parser.add_argument("--tasks", nargs="+", choices=learning_gpt.TASKS, default=["gpt", "muon", "cnn"],
-                        help="for `links`")
+    parser.add_argument("--tasks", nargs="+", choices=learning_gpt.TASKS,
+                        help="for `gpt` (default: gpt) and `links` (default: gpt muon cnn)")
     parser.add_argument("--link-steps", type=float, nargs="+", default=[1, 4, 16, 64], metavar="K", help="for `links`")
     parser.add_argument("--beside", type=lambda path: pathlib.Path(path).resolve(), action="append", default=[],
-                        metavar="CHECKOUT", help="`links` and `finetune` also measure its release build")
+                        metavar="CHECKOUT", help="`gpt`, `links` and `finetune` also measure its release build")
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")
