@@ -58,10 +58,12 @@ class Result(NamedTuple):
     victims: Sequence[str] = ()
     unhealthy: Sequence[dict[str, Any]] = ()  # from the report of `grapevine run`
     failure: str = ""
+    in_parts: float = 0  # the share of the hand-overs
 
     def __str__(self) -> str:
         named = "".join(f"; {each['pod']} {each['reason']} ({each['state']})" for each in self.unhealthy)
-        return f"FAILED: {self.failure}" if self.failure else f"loss {self.loss:.4f}{named}"
+        parts = f"; {self.in_parts:.0%} of the hand-overs were parts" if self.in_parts else ""
+        return f"FAILED: {self.failure}" if self.failure else f"loss {self.loss:.4f}{named}{parts}"
 
 
 class Job:
@@ -110,8 +112,10 @@ def run_grapevine(job: Job, settings: Sequence[str]) -> Result:
         raise ChildProcessError(f"exit status {status}")
     report = json.loads((job.folder / "report.json").read_text())
     samples = (job.folder / "useful").stat().st_size * BATCH
+    hand_overs = (job.folder / "hand-overs").read_text()
     return Result(samples / job.plan.seconds if job.plan.seconds else 0,
-                  math.nan if report["loss"] is None else report["loss"], unhealthy=report.get("unhealthy_workers", ()))
+                  math.nan if report["loss"] is None else report["loss"], unhealthy=report.get("unhealthy_workers", ()),
+                  in_parts=hand_overs.count("p") / len(hand_overs))
 
 
 def run_torchrun(job: Job) -> Result:
@@ -210,7 +214,7 @@ def measure_single(options: argparse.Namespace) -> None:
             slot = None if kind == "hang-evaluation" else number % options.workers
             plan = Plan("grapevine", options.workers, options.steps, seed, SINGLE_SLEEP,
                         stall_seconds=options.stall_seconds if kind.startswith("hang") else 0,
-                        faults=(Fault(kind, 0.5, slot),) if kind in REASONS else ())
+                        faults=(Fault(kind, 0.5, slot),) if kind in REASONS else (), padding=int(options.padding))
             results.append(train(options, f"{kind}-{seed}", plan))
             missing = "; the fault did not happen" if plan.faults and not results[-1].victims else ""
             print(f"  {kind}, seed {seed}: {results[-1]}{missing}")
@@ -270,6 +274,8 @@ def main() -> None:
     single = parser.add_argument_group("single")
     single.add_argument("--faults", nargs="+", choices=REASONS, default=list(REASONS))
     single.add_argument("--steps", type=int, default=300, help="of each worker")
+    single.add_argument("--padding", type=float, default=0, metavar="WEIGHTS",
+                        help="adds unused weights to the model; with 12e6 it is handed over in parts")
     overhead = parser.add_argument_group("overhead")
     overhead.add_argument("--pairs", type=int, default=4, help="of jobs, one with and one without the check")
     overhead.add_argument("--overhead-seconds", type=float, default=10, help="for which each job trains")

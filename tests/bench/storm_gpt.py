@@ -21,11 +21,13 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
+from unittest import mock
 
 import torch
 from torch.distributed import PrefixStore, TCPStore  # type: ignore[attr-defined]
 
 import grapevine
+from grapevine._weights.buffer import SharedBuffer
 from learning_gpt import BATCH, RATE, Learner, Training, held_out_loss, rate_factor
 
 TOO_LONG = 1000
@@ -49,6 +51,7 @@ class Plan:
     seconds: float = 0  # if set, the job trains for so long, and the learning rate follows the clock
     stall_seconds: int = 0  # after which a hung worker is ended; 0: never
     faults: tuple[Fault, ...] = ()
+    padding: int = 0  # weights without a gradient between the GPT's tensors
 
 
 def record(name: str, value: object) -> bool:
@@ -77,10 +80,21 @@ class Worker:
         self.plan, self.slot, self.name = plan, slot, name
         self.learner = Learner(Training(plan.workers, plan.steps, plan.seed), plan.workers * plan.steps)
         self.model, self.optimizer = self.learner.model, self.learner.optimizers[0]
+        if plan.padding:
+            self._pad()
         self._began = math.inf
         self._noisy = False
         self._before: list[torch.Tensor] = []  # the weights before a step that goes wrong
         self.optimizer.register_step_post_hook(self._corrupt)  # runs before the hook of grapevine.join
+
+    def _pad(self) -> None:
+        layers = [each for each in self.model.modules() if hasattr(each, "weight")]
+        for layer in layers:
+            layer.register_parameter("unused", torch.nn.Parameter(torch.zeros(self.plan.padding // len(layers))))
+        # With a rate, they would raise the length that Adam can reach, up to which no update is rejected.
+        self.optimizer.add_param_group({"params": [layer.unused for layer in layers], "lr": 0.0})
+        factor = self.learner.schedules[0].lr_lambdas[0]
+        self.learner.schedules = [torch.optim.lr_scheduler.LambdaLR(self.optimizer, factor)]
 
     def wait_for_start_up(self) -> None:
         record(f"started-{self.slot}", self.name)
@@ -177,12 +191,24 @@ class Worker:
         record("result", json.dumps({"rate": batches * BATCH / seconds, **self.evaluate()}))
 
 
+def record_hand_overs() -> None:
+    """The file `hand-overs` gets a `p` for each part, and a `w` for each whole model."""
+    file, put = os.open("hand-overs", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644), SharedBuffer.put
+
+    def record_and_put(*arguments: Any, **options: Any) -> object:
+        os.write(file, b"p" if options.get("ranges") else b"w")
+        return put(*arguments, **options)
+
+    mock.patch.object(SharedBuffer, "put", record_and_put).start()
+
+
 def train_with_grapevine(plan: Plan) -> None:
     """The script does not skip a gradient that is not finite: that is left to Grapevine.
 
     The file `useful` gets a byte for each useful step. The job's own count includes the samples that `finish` skips.
     """
     useful = os.open("useful", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+    record_hand_overs()
     pod = os.environ["GRAPEVINE_POD"]
     worker = Worker(plan, int(pod.split("-")[-2]), pod)
     worker.wait_for_start_up()
