@@ -517,12 +517,14 @@ void ScriptTrainer::Merge() {
 bool ScriptTrainer::Accepts(const UpdateNorms& norms) {
   using Verdict = train::UpdateGuard::Verdict;
   const Part& part = buffer_.update().part;
+  if (part && updates_.has_large_steps()) return false;
   const train::Update update = updates_.Measure(part, norms);
   MutexLock lock(mutex_);
   const train::UpdateGuard& guard = progress_meter_.guard;
   if (part && !(guard.IsHealthy(update) && guard.IsHealthy(updates_.MeasureAlone(part, norms)))) {
     return false;
   }
+  if (update.length <= 2 * guard.Scale().length) updates_.AcceptLargeSteps();
   if (!updates_.Take(part, norms)) return true;
   const Verdict verdict = progress_meter_.Judge(update);
   edited_ =

@@ -30,6 +30,17 @@ void UpdateMeter::Add(const Steps& steps) {
   // Without an estimate, any length may be that of the steps.
   if (!known.length && known.count > 0) known.length = std::numeric_limits<double>::infinity();
   for (Steps& each : unmerged_) each.Add(known);
+  if (!step_guard_ || !steps.length) return;
+  const train::Update estimate{.length = *steps.length,
+                               .rate = steps.rate,
+                               .harmless = std::max(steps.bound, harmless_size_ * steps.rate)};
+  if (!step_guard_->IsHealthy(estimate)) large_.Add(steps);
+  step_guard_->Judge(estimate);
+}
+
+void UpdateMeter::AcceptLargeSteps() {
+  if (!has_large_steps()) return;
+  harmless_size_ = std::max(harmless_size_, 2 * large_.length.value_or(0) / large_.rate);
 }
 
 UpdateMeter::Sum UpdateMeter::With(const Sum& before, const Part& part,
@@ -57,6 +68,11 @@ train::Update UpdateMeter::ForWholeModel(Sum sum) const {
   const double to_whole = std::sqrt(static_cast<double>(unmerged_.size()) /
                                     static_cast<double>(std::max<size_t>(sum.chunks, 1)));
   sum.norms = {.update = to_whole * sum.norms.update, .weights = to_whole * sum.norms.weights};
+  if (has_large_steps()) {
+    // The usual update of n hand-overs may be only sqrt(n) times as long as that of one.
+    sum.steps.rate = std::sqrt(large_.rate * sum.steps.rate);
+    sum.steps.bound = large_.bound;
+  }
   const double decay = sum.steps.decay * sum.norms.weights;
   return {.length = sum.norms.update,
           .rate = sum.steps.rate,
@@ -70,8 +86,10 @@ bool UpdateMeter::Take(const Part& part, const UpdateNorms& norms) {
   sum_ = With(sum_, part, norms);
   if (part) {
     for (const uint32_t chunk : *part) unmerged_[chunk] = {};
+    if (!step_guard_) step_guard_.emplace();
   } else {
     std::ranges::fill(unmerged_, Steps());
+    large_ = {};
   }
   if (sum_.chunks < unmerged_.size()) return false;
   sum_ = {};

@@ -24,6 +24,10 @@ struct Steps {
 // much to be compared with each other, so they are added up until they are as large as the model.
 // The guard is asked about that sum and about the part alone before each part is merged.
 //
+// A part has the steps of many hand-overs, among which a single large step would not stand out. So
+// the estimated lengths of each hand-over's steps are compared with each other too. If some are
+// large, the measured update of the whole model is attributed to those steps.
+//
 // Pure. Thread-compatible.
 class UpdateMeter {
  public:
@@ -31,6 +35,11 @@ class UpdateMeter {
 
   // The script has made these since its last hand-over.
   void Add(const Steps& steps);
+  // While this holds, no part may be merged. It ends when the whole model is taken.
+  bool has_large_steps() const { return large_.rate > 0; }
+  // The update was as usual, so such estimates are no longer large. They come from a sample of the
+  // weights, which may be rows of an embedding that few batches use.
+  void AcceptLargeSteps();
   // The update of the whole model, or an estimate of it from a part and the parts before that.
   train::Update Measure(const Part& part, const UpdateNorms& norms) const;
   // An estimate from this part alone, which healthy parts before it cannot lower.
@@ -50,6 +59,9 @@ class UpdateMeter {
 
   std::vector<Steps> unmerged_;  // for each chunk
   Sum sum_;
+  std::optional<train::UpdateGuard> step_guard_;  // from the first part on
+  Steps large_;
+  double harmless_size_ = 0;  // of an estimate: its length divided by its rate
 };
 
 }  // namespace grapevine::script

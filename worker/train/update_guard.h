@@ -75,6 +75,7 @@ class UpdateGuard {
   Verdict Judge(const Update& update);
   // Whether it is finite and not large. It is not counted.
   bool IsHealthy(const Update& update) const;
+  UpdateScale Scale() const;
 
   // While this holds, the coordinator replaces a worker whose updates keep being discarded.
   // Otherwise one whose updates are never finite has to give up by itself.
@@ -82,7 +83,6 @@ class UpdateGuard {
   const UpdateCounts& counts() const { return counts_; }
 
  private:
-  UpdateScale Scale() const;
   double RatioOf(const Update& update) const;  // of its size to the scale's; 0: not comparable
   void Remember(const Update& update);
 

@@ -238,20 +238,25 @@ class PartsScriptTrainerTest : public ScriptTrainerTest {
     return message.value(name, std::vector<std::pair<size_t, size_t>>{{0, kElements}});
   }
   // Adds `update` to all weights, hands over what is wanted, and takes the answer.
-  void Step(float update) {
+  // `estimate`: the script's, of the step's length; 0: none.
+  void Step(float update, double estimate = 0) {
     const std::span<float> buffer = model_->weights();
     std::ranges::fill(buffer, NAN);
     for (float& weight : weights_) weight += update;
+    double copied = 0;
     for (const auto& [first, end] : Ranges(answer_, "next_part")) {
       std::copy_n(&weights_[first], end - first, &buffer[first]);
+      copied += static_cast<double>(end - first) / kElements;
     }
-    answer_ = Ask({{"kind", "weights"},
-                   {"due", true},
-                   {"part", answer_.contains("next_part")},
-                   {"steps", 1},
-                   {"rate_sum", 1},
-                   {"step_seconds", 100},
-                   {"copy_seconds", 1000}});
+    json message{{"kind", "weights"},
+                 {"due", true},
+                 {"part", answer_.contains("next_part")},
+                 {"steps", 1},
+                 {"rate_sum", 1},
+                 {"step_seconds", 100},
+                 {"copy_seconds", 1000 * copied}};
+    if (estimate > 0) message["step_length"] = estimate;
+    answer_ = Ask(message);
     if (answer_["add"] == false) std::ranges::fill(weights_, 0.0f);
     for (const auto& [first, end] : Ranges(answer_, "changes")) {
       for (size_t i = first; i < end; ++i) weights_[i] += buffer[i];
@@ -308,6 +313,31 @@ TEST_F(PartsScriptTrainerTest, NoPeerSeesAPartThatIsTooLargeOrNotFinite) {
   }
   EXPECT_EQ(trainer_->counts().updates.rejected, 1);
   EXPECT_EQ(trainer_->counts().skipped_steps, 1);
+}
+
+TEST_F(PartsScriptTrainerTest, HealthyStepsDoNotHideALargeOne) {
+  const double length = std::sqrt(kElements);
+  for (int i = 0; i < 12; ++i) Step(1, length);
+  const std::vector<float> before = Store();
+  Step(600, 600 * length);
+  Step(1, length);
+  EXPECT_EQ(answer_["discarded"], true);
+  EXPECT_TRUE(Store() == before && weights_ == before);
+  EXPECT_EQ(trainer_->counts().updates.rejected, 1);
+}
+
+TEST_F(PartsScriptTrainerTest, AWrongEstimateCostsOneWholeHandOverAndNoStep) {
+  const double length = std::sqrt(kElements);
+  trainer_->SetGuard({.rejects = true, .peers = {.length = 14 * length, .size = length}});
+  for (int i = 0; i < 12; ++i) Step(1, length);
+  Step(1, 1000 * length);
+  EXPECT_FALSE(answer_.contains("next_part"));
+  Step(1, length);
+  EXPECT_EQ(std::ranges::count(Store(), 16), kElements);
+  ASSERT_TRUE(answer_.contains("next_part"));
+  Step(1, 1000 * length);
+  EXPECT_TRUE(answer_.contains("next_part"));
+  EXPECT_EQ(trainer_->counts().updates.rejected, 0);
 }
 
 TEST_F(ScriptTrainerTest, TellsTheScriptWhatTheJobOverrides) {

@@ -29,6 +29,21 @@ TEST(UpdateMeter, HealthyPartsDoNotHideALargeOne) {
   EXPECT_EQ(meter.MeasureAlone(Chunks{15}, {.update = 200}).length, 800);
 }
 
+TEST(UpdateMeter, StepsAreLargeOnlyBeyondTheOptimisersBound) {
+  UpdateMeter meter(2);
+  meter.Take(Chunks{0}, {});
+  for (int i = 0; i < 20; ++i) meter.Add({.count = 1, .rate = 1, .bound = 500, .length = 1});
+  meter.Add({.count = 1, .rate = 1, .bound = 500, .length = 500});
+  meter.Add({.count = 1, .rate = 1, .bound = 500});
+  EXPECT_FALSE(meter.has_large_steps());
+  meter.Add({.count = 1, .rate = 2, .bound = 500, .length = 501});
+  EXPECT_TRUE(meter.has_large_steps());
+  EXPECT_EQ(meter.Measure(std::nullopt, {}).rate, std::sqrt(2.0 * 24));
+  EXPECT_EQ(meter.Measure(std::nullopt, {}).harmless, 500);
+  meter.Take(std::nullopt, {});
+  EXPECT_FALSE(meter.has_large_steps());
+}
+
 TEST(UpdateMeter, RecognisesAnEditAfterManyHandOvers) {
   UpdateMeter meter(2);
   for (int i = 0; i < 400; ++i) meter.Add({.count = 1, .rate = 1, .length = 1});
