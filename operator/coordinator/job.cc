@@ -1,56 +1,23 @@
 #include "operator/coordinator/job.h"
 
 #include <algorithm>
-#include <cmath>
-#include <functional>
+#include <map>
 #include <utility>
+#include <vector>
 
-#include "absl/strings/ascii.h"
-#include "api/versions.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "fmt/format.h"
 #include "operator/coordinator/plan.h"
-#include "operator/graph/star.h"
+#include "operator/coordinator/registration.h"
+#include "operator/coordinator/worker_start.h"
 
 namespace grapevine::coordinator {
 namespace {
 
-constexpr Duration kProgressInterval = 1s;
-constexpr Duration kRateInterval = 1s;
-// Ids and epochs count up by one, so none that was issued is above this, and later ones do not
-// overflow.
-constexpr uint64_t kMostClaimed = uint64_t{1} << 62;
-constexpr size_t kLongestReason = 64;
 constexpr size_t kLongestMessage = 4096;
-constexpr size_t kLongestWarning = 1000;
-constexpr size_t kMostWarnings = 24;
-constexpr size_t kLongestAddress = 300;  // a host name and a port
 constexpr size_t kLongestDevice = 200;
-constexpr const char* kFinalLossWarning =
-    "the final loss is not finite, although the final weights are; look for batches without "
-    "targets in the evaluation";
-
-// True if the API server accepts `text` as the reason of a condition.
-bool IsReason(const std::string& text) {
-  return !text.empty() && text.size() <= kLongestReason &&
-         std::ranges::all_of(text, absl::ascii_isalpha);
-}
-
-membership::Holds HoldsAfter(topology::v1::Start::From from) {
-  switch (from) {
-    case topology::v1::Start::FROM_SEED:
-      return membership::Holds::kSeed;
-    case topology::v1::Start::FROM_CHECKPOINT:
-      return membership::Holds::kCheckpoint;
-    case topology::v1::Start::FROM_COPY:
-      return membership::Holds::kCopy;
-    case topology::v1::Start::FROM_HELD:
-      return membership::Holds::kState;
-    default:
-      return membership::Holds::kNothing;
-  }
-}
+constexpr char kJobIsOver[] = "the job is over";
 
 HubMessage RefusedMessage(std::string reason) {
   HubMessage message;
@@ -58,101 +25,59 @@ HubMessage RefusedMessage(std::string reason) {
   return message;
 }
 
-std::string Describe(const topology::v1::Transfer& transfer) {
-  const double seconds = transfer.remaining_seconds();
-  return fmt::format(
-      "{:.0f} of {:.0f} MB, about {} left", static_cast<double>(transfer.bytes_received()) / 1e6,
-      static_cast<double>(transfer.bytes()) / 1e6,
-      seconds < 120 ? fmt::format("{:.0f} s", seconds) : fmt::format("{:.0f} min", seconds / 60));
+HubMessage StopMessage(const std::string& reason) {
+  HubMessage message;
+  message.mutable_stop()->set_reason(reason);
+  return message;
 }
 
-// The version to use with a worker.
-absl::StatusOr<uint32_t> VersionWith(const topology::v1::Register& registration) {
-  return api::CommonVersion({.lowest = std::max(1u, registration.lowest_version()),
-                             .highest = std::max(1u, registration.highest_version())},
-                            api::kTopologyVersions);
-}
-
-// Workers of 0.2 can average over a tree, but would not wait for their script's last step.
-bool AveragesAtOnce(const topology::v1::Register& registration, const JobConfig& config) {
-  return registration.averages_at_once() && (!config.scripted || registration.awaits_script());
-}
-
-const std::string& SpecFor(const Registrant& registrant, const JobConfig& config) {
-  const std::string& older =
-      registrant.knows_deltas ? config.spec_json_for_0_3 : config.spec_json_for_0_2;
-  return registrant.plans_exchanges || older.empty() ? config.spec_json : older;
-}
-
-absl::Status CheckClaims(const topology::v1::Register& registration) {
-  if (auto version = VersionWith(registration); !version.ok()) return version.status();
-  if (registration.address().size() > kLongestAddress) {
-    return absl::InvalidArgumentError(
-        fmt::format("register.address must have at most {} bytes, got {}", kLongestAddress,
-                    registration.address().size()));
+void AddRegistrants(const std::map<MemberId, Registrant>& registrants, const HealthLog& health,
+                    Snapshot& snapshot) {
+  for (const auto& [id, registrant] : registrants) {
+    if (!registrant.built) continue;
+    const bool departed = registrant.standing == Standing::kDeparted;
+    RegistrantView& view = (departed ? snapshot.departed : snapshot.registrants).emplace_back();
+    view.rules = registrant.rules;
+    view.rules.id = id;
+    view.rules.member = registrant.standing == Standing::kMember;
+    view.rules.dials_only = registrant.address.empty();
+    view.awaited = registrant.awaited;
+    view.pod_uid = registrant.pod_uid;
+    view.address = registrant.address;
+    view.connected = registrant.sink != nullptr;
+    view.settled = registrant.settled;
+    view.suspect = health.IsSuspect(id);
+    view.stalled = registrant.stalled;
+    if (registrant.standing == Standing::kWaiting) view.transfer = registrant.transfer;
   }
-  const std::pair<const char*, uint64_t> claims[] = {{"member", registration.member()},
-                                                     {"view.epoch", registration.view().epoch()}};
-  const auto refuse = [](const char* field, uint64_t claimed) {
-    return absl::InvalidArgumentError(
-        fmt::format("register.{} must be from 0 to {}, got {}", field, kMostClaimed, claimed));
-  };
-  for (const auto& [field, claimed] : claims) {
-    if (claimed > kMostClaimed) return refuse(field, claimed);
-  }
-  for (const topology::v1::LeaseClaim& claim : registration.leases()) {
-    if (claim.lease() > kMostClaimed) return refuse("leases", claim.lease());
-  }
-  return absl::OkStatus();
-}
-
-// Whether `registration` comes from `member`, back on a new stream. `job_uid`: that of this job.
-bool MayResume(const Registrant& member, const topology::v1::Register& registration,
-               const std::string& job_uid) {
-  if (member.awaited && !registration.has_built()) return false;  // a member has built its model
-  return member.standing == Standing::kMember && registration.job_uid() == job_uid &&
-         registration.pod() == member.rules.pod &&
-         (registration.pod_uid() == member.pod_uid || member.awaited) &&
-         registration.address() == member.address;
 }
 
 }  // namespace
 
-topology::v1::Start::From FromOf(membership::Role role) {
-  switch (role) {
-    case membership::Role::kSeed:
-      return topology::v1::Start::FROM_SEED;
-    case membership::Role::kCheckpoint:
-      return topology::v1::Start::FROM_CHECKPOINT;
-    case membership::Role::kKeep:
-      return topology::v1::Start::FROM_HELD;
-    case membership::Role::kCopy:
-      return topology::v1::Start::FROM_COPY;
-    case membership::Role::kUnassigned:
-      break;
-  }
-  return topology::v1::Start::FROM_UNSPECIFIED;
-}
-
 Job::Job(const JobConfig& config, const JobRecord& before, uint64_t first_request, Time now)
     : config_(config),
       registrants_{.next_request = first_request},
-      graph_(std::make_shared<const graph::Graph>()),
-      made_at_(now) {
-  TakeOver(before, now);
+      takeover_(registrants_, aggregator_, before, now),
+      views_(config_, registrants_, before),
+      leasing_(config_, registrants_, views_, before),
+      broadcast_(registrants_, chief_, [this](topology::v1::Progress& progress, Time at) {
+        health_.Fill(progress);
+        leasing_.Fill(progress);
+        progress.set_awaits_checkpoint(ending_.AwaitsCheckpoint(at));
+      }) {
+  if (registrants_.members > 0) training_since_ = takeover_.at();
+  if (registrants_.members > 0 || before.incomplete) had_members_at_ = takeover_.at();
   UpdateChief();
 }
 
 void Job::SetConfig(const JobConfig& config) {
   const bool changed = config.spec_json != config_.spec_json;
   config_ = config;
-  if (!changed || stopped_) return;
-  for (auto& [id, registrant] : registrants_.by_id) {
-    HubMessage message;
-    message.mutable_spec_changed()->set_spec_json(SpecFor(registrant, config_));
-    Send(registrant, message);
-  }
+  if (!changed || stage_ == Stage::kDone) return;
+  for (auto& [id, registrant] : registrants_.by_id) SendSpec(registrant, config_);
 }
+
+// --- from the streams ---
 
 absl::StatusOr<MemberId> Job::OnRegister(const topology::v1::Register& registration,
                                          std::shared_ptr<Sink> sink, Time now) {
@@ -161,12 +86,13 @@ absl::StatusOr<MemberId> Job::OnRegister(const topology::v1::Register& registrat
     return status;
   }
   if (registration.job_uid() == config_.uid) {
-    next_member_ = std::max(next_member_, registration.member() + 1);
-    epoch_ = std::max(epoch_, registration.view().epoch());
-    record_is_old_ |= registration.view().epoch() > epoch_before_ && taken_over_at_;
+    registrants_.next_member = std::max(registrants_.next_member, registration.member() + 1);
+    views_.NoteEpoch(registration.view().epoch());
+    takeover_.NoteEpoch(registration.view().epoch());
+    const bool added = stage_ != Stage::kDone && takeover_.AddIfUnrecorded(registration, now);
+    if (added && !training_since_) training_since_ = now;
   }
   ending_.OnRegister(registration);
-  if (IsNewerThanRecord(registration, now)) AddMissing(registration, now);
   if (Registrant* known = registrants_.Find(registration.member())) {
     if (MayResume(*known, registration, config_.uid)) {
       if (known->sink) known->sink->Close();
@@ -178,61 +104,40 @@ absl::StatusOr<MemberId> Job::OnRegister(const topology::v1::Register& registrat
       Erase(known->id, now);
     }
   }
-  const MemberId id = next_member_++;
+  const MemberId id = registrants_.next_member++;
   Registrant& registrant = registrants_.by_id[id];
   registrant.id = id;
   registrant.pod_uid = registration.pod_uid();
   registrant.address = registration.address();
   registrant.sink = std::move(sink);
-  registrant.averages_at_once = AveragesAtOnce(registration, config_);
   registrant.rules.pod = registration.pod();
   registrant.rules.last_report = now;
   if (registration.holds_state() && registration.job_uid() == config_.uid) {
     registrant.rules.holds = membership::Holds::kState;
   }
-  if (stopped_) {
-    HubMessage message;
-    message.mutable_stop()->set_reason("the job is over");
-    Send(registrant, message);
+  if (stage_ == Stage::kDone) {
+    Send(registrant, StopMessage(kJobIsOver));
     return id;
   }
-  SendAssign(registrant, registration);
+  SendAssign(registrant, registration, config_);
   return id;
-}
-
-void Job::SendAssign(Registrant& registrant, const topology::v1::Register& registration) {
-  HubMessage message;
-  topology::v1::Assign& assign = *message.mutable_assign();
-  assign.set_member(registrant.id);
-  assign.set_job_uid(config_.uid);
-  registrant.knows_deltas = registration.knows_deltas();
-  registrant.plans_exchanges = registration.plans_exchanges();
-  registrant.reads_frozen_files = registration.reads_frozen_files();
-  registrant.copies_final_state = registration.copies_final_state();
-  registrant.rules.lacks_checkpoints = registration.lacks_checkpoints();
-  assign.set_spec_json(SpecFor(registrant, config_));
-  assign.set_version(*VersionWith(registration));
-  assign.set_replicas(static_cast<uint32_t>(config_.replicas));
-  Send(registrant, message);
 }
 
 absl::Status Job::Resume(Registrant& member, const topology::v1::Register& registration, Time now) {
   const bool awaited = std::exchange(member.awaited, false);
   if (awaited) {
-    --awaited_;
+    --registrants_.awaited;
     member.pod_uid = registration.pod_uid();
     LogInfo("member {} of pod {} has reconnected", member.id, member.rules.pod);
-    if (absl::Status status = TakeBuilt(member, registration.built()); !status.ok()) return status;
-    if (dispatcher_) dispatcher_->Adopt(member.id, registration);
+    if (absl::Status status = OnBuilt(member, registration.built()); !status.ok()) return status;
     chief_.Inherit(registration.chief());
   }
-  member.averages_at_once = AveragesAtOnce(registration, config_);
   member.has_heard = false;
   member.rules.broken_since.reset();
   member.rules.last_report = now;
-  SendAssign(member, registration);
-  SendView(member);
-  if (dispatcher_) dispatcher_->OnResume(member.id, registration, now);
+  SendAssign(member, registration, config_);
+  views_.SendView(member);
+  leasing_.OnResume(member.id, registration, /*adopt=*/awaited, now);
   SendPending(member);
   return absl::OkStatus();
 }
@@ -240,14 +145,10 @@ absl::Status Job::Resume(Registrant& member, const topology::v1::Register& regis
 // Requests may have been lost with the old stream, so they are sent again. The worker recognises
 // the ids of those that it has done.
 void Job::SendPending(Registrant& member) {
-  if (stopped_) {  // while it was disconnected
-    HubMessage message;
-    message.mutable_stop()->set_reason("the job is over");
-    return Send(member, message);
-  }
-  if (ending_.state().finish_since) Send(member, tree_.FinishMessage(member.id));
+  if (stage_ == Stage::kDone) return Send(member, StopMessage(kJobIsOver));
+  if (stage_ == Stage::kFinishing) views_.SendFinish(member);
   ending_.SendPending(member.id);
-  if (IsAsked(evaluation_.request, member.id)) Send(member, evaluate_);
+  evaluations_.SendPending(member.id);
   saving_.SendPending(member.id);
 }
 
@@ -256,7 +157,7 @@ bool Job::OnBroken(MemberId id, const Sink* sink, Time now) {
   if (registrant == nullptr || registrant->sink.get() != sink) return false;
   registrant->sink.reset();
   registrant->rules.broken_since = now;
-  if (dispatcher_) dispatcher_->RemoveMember(id);
+  leasing_.RemoveMember(id);
   if (registrant->standing == Standing::kDeparted ||
       (registrant->standing == Standing::kWaiting && !registrant->built)) {
     Erase(id, now);
@@ -271,13 +172,12 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
   registrant->rules.last_report = now;
   switch (message.kind_case()) {
     case WorkerMessage::kBuilt:
-      if (absl::Status status = TakeBuilt(*registrant, message.built()); !status.ok())
-        return status;
+      if (absl::Status status = OnBuilt(*registrant, message.built()); !status.ok()) return status;
       return true;
     case WorkerMessage::kUnfit:
       return OnUnfit(*registrant, message.unfit());
     case WorkerMessage::kReady:
-      return OnReady(*registrant, message.ready(), now);
+      return NoteReady(*registrant, message.ready(), now);
     case WorkerMessage::kUnreadable:
       if (!saving_.OnUnreadable(*registrant, message.unreadable())) return false;
       saving_.GiveUpUnreadable(unfit_);
@@ -285,10 +185,9 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
     case WorkerMessage::kReport:
       return OnReport(*registrant, message.report(), now);
     case WorkerMessage::kLeaseReturn:
-      if (dispatcher_) dispatcher_->OnReturn(id, message.lease_return(), now);
-      return ProgressChanged();
+      return leasing_.OnReturn(id, message.lease_return(), now);
     case WorkerMessage::kEvaluated:
-      return OnEvaluated(*registrant, message.evaluated(), now);
+      return evaluations_.OnEvaluated(id, message.evaluated(), now);
     case WorkerMessage::kCheckpointWritten: {
       const auto path = saving_.OnWritten(id, message.checkpoint_written(), now);
       if (path)
@@ -297,9 +196,7 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
     }
     case WorkerMessage::kFinalized:
       if (!ending_.OnFinalized(*registrant, message.finalized(), now)) return false;
-      if (!std::isfinite(message.finalized().result().loss())) {
-        warnings_["FinalLossNotFinite"] = {registrant->id, kFinalLossWarning};
-      }
+      health_.NoteFinalLoss(id, message.finalized().result().loss());
       return true;
     case WorkerMessage::kSliceEvaluated:
       return ending_.OnSliceEvaluated(*registrant, message.slice_evaluated(), now);
@@ -316,63 +213,25 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
   return absl::InvalidArgumentError("the coordinator does not expect this message");
 }
 
-std::string Job::WhyUnlike(const topology::v1::Built& built) const {
-  if (config_.scripted && !built.has_script()) {
-    return "this worker trains a built-in model, but the job runs a script";
-  }
-  if (!config_.scripted && built.has_script()) {
-    return "this worker runs a script, but the job's spec.training names a built-in model";
-  }
-  if (layout_hash_ && built.layout_hash() != *layout_hash_) {
-    if (built.parameters() == parameters_) {
-      return "the model's tensors differ from the job's in names or shapes";
-    }
-    return fmt::format("the model has {} parameters, the job's has {}", built.parameters(),
-                       parameters_);
-  }
-  return coordinator::WhyUnlike(built, dispatcher_ ? &dispatcher_->ledger().options() : nullptr);
-}
-
-absl::Status Job::TakeBuilt(Registrant& registrant, const topology::v1::Built& built) {
-  if (const std::string refusal = WhyUnlike(built); !refusal.empty()) {
+absl::Status Job::OnBuilt(Registrant& registrant, const topology::v1::Built& built) {
+  if (const std::string refusal = leasing_.WhyUnlike(built); !refusal.empty()) {
     LogWarn("member {} of pod {} is refused: {}", registrant.id, registrant.rules.pod, refusal);
     Send(registrant, RefusedMessage(refusal));
     return absl::FailedPreconditionError(refusal);
   }
   registrant.device = Beginning(built.device(), kLongestDevice);
   aggregator_.SetDevice(registrant.id, registrant.device);  // for one that was taken over
-  if (!dispatcher_) {
-    layout_hash_ = built.layout_hash();
-    parameters_ = built.parameters();
-    const progress::LedgerOptions plan =
-        PlanOf(config_, built, progress_before_ ? progress_before_->batching : api::Batching());
-    if (plan.batch_size > 0) StartDispatcher(plan);
-  }
-  if (dispatcher_) {
-    dispatcher_->SetStep(registrant.id, built.script().step_samples());
-    registrant.batches_before =
-        PlanOf(config_, built, dispatcher_->ledger().options().batching()).batches_before;
-  }
+  if (leasing_.OnBuilt(registrant, built)) evaluations_.CountFromNow();
   saving_.Note(built.checkpoint());
   registrant.built = true;
   return absl::OkStatus();
-}
-
-void Job::StartDispatcher(const progress::LedgerOptions& plan) {
-  dispatcher_ = std::make_unique<LeaseDispatcher>(
-      plan,
-      [this](MemberId member, const HubMessage& message) { registrants_.Send(member, message); });
-  TakeOverProgress();
-  if (config_.has_centre) dispatcher_->SetCentre(graph::CentreOf(*graph_), Time{});
-  // The dispatcher has no members yet, so this grants nothing.
-  dispatcher_->SetGranting(granting_, Time{});
 }
 
 absl::StatusOr<bool> Job::OnUnfit(Registrant& registrant, const topology::v1::Unfit& unfit) {
   if (!IsReason(unfit.reason())) {
     return absl::InvalidArgumentError("unfit.reason must contain only letters");
   }
-  if (members_ > 0) {
+  if (registrants_.members > 0) {
     // The members have what this worker lacks, so the fault is in its pod, which ends and is
     // replaced.
     const std::string why = fmt::format("{}: {}", unfit.reason(), unfit.message());
@@ -387,115 +246,248 @@ absl::StatusOr<bool> Job::OnUnfit(Registrant& registrant, const topology::v1::Un
   return true;
 }
 
-absl::StatusOr<bool> Job::OnReady(Registrant& registrant, const topology::v1::Ready& ready,
-                                  Time now) {
-  if (!registrant.built || registrant.rules.assigned == membership::Role::kUnassigned) {
-    return absl::InvalidArgumentError("the worker reported ready before it was told how to start");
-  }
-  // An answer to an earlier Start; the one to the current Start is still to come.
-  if (registrant.standing != Standing::kWaiting ||
-      ready.from() != FromOf(registrant.rules.assigned)) {
-    return false;
-  }
-  registrant.rules.holds = HoldsAfter(ready.from());
-  registrant.rules.held_checkpoint = registrant.rules.assigned_checkpoint;
-  registrant.rules.ready_since = now;
-  registrant.copy_seconds = ready.copy_seconds();
-  return true;
-}
-
 bool Job::OnReport(Registrant& registrant, const topology::v1::Report& report, Time now) {
   bool changed = false;
-  for (const topology::v1::Warning& warning : report.warnings())
-    changed |= NoteWarning(registrant.id, warning);
-  if (registrant.standing == Standing::kWaiting) {
-    const std::string transfer = report.has_transfer() ? Describe(report.transfer()) : "";
-    return std::exchange(registrant.transfer, transfer) != transfer || changed;
+  for (const topology::v1::Warning& warning : report.warnings()) {
+    changed |= health_.NoteWarning(registrant.id, warning);
   }
+  if (registrant.standing == Standing::kWaiting) return NoteTransfer(registrant, report) || changed;
   aggregator_.Report(registrant.id, report);
-  if (dispatcher_) dispatcher_->OnReport(registrant.id, report, now);
-  registrant.last_report = report.number();
-  changed |= ProgressChanged();
-  if (registrant.standing == Standing::kMember) {
-    changed |= update_monitor_.OnReport(registrant.id, registrant.rules.pod, report,
-                                        config_.failure_policy.reject_large_updates, now);
-  }
-  changed |= NoteActivity(registrant, report, now);
-  if (ending_.state().finish_since && registrant.standing == Standing::kMember) {
-    const bool equal = report.equal_members() == 0 || report.equal_members() >= members_;
-    changed |= report.settled() && equal && !registrant.settled;
-    registrant.settled = report.settled() && equal;
-    registrant.settled_by_tree = report.equal_members() > 0;
-    ending_.NoteReceived(registrant.id, report.bytes_received(), parameters_, now);
+  changed |= leasing_.OnReport(registrant, report, now);
+  if (registrant.standing == Standing::kDeparted) return changed;
+  changed |= health_.JudgeUpdates(registrant, report, now);
+  if (stage_ != Stage::kDone) changed |= NoteActivity(registrant, report, now);
+  if (stage_ == Stage::kFinishing) {
+    changed |= ending_.OnReport(registrant, report, leasing_.parameters(), now);
   }
   return changed;
 }
 
-// Each reason is taken from one member only: others would repeat it in other words each second.
-bool Job::NoteWarning(MemberId id, const topology::v1::Warning& warning) {
-  if (!IsReason(warning.reason())) return false;
-  const auto known = warnings_.find(warning.reason());
-  const bool fresh = known == warnings_.end();
-  if (fresh ? warnings_.size() >= kMostWarnings : known->second.member != id) return false;
-  std::string message(Beginning(warning.message(), kLongestWarning));
-  if (!fresh && known->second.message == message) return false;
-  warnings_[warning.reason()] = {id, std::move(message)};
+bool Job::NoteActivity(Registrant& member, const topology::v1::Report& report, Time now) {
+  const bool stall_changed = health_.JudgeStall(member, report, now);
+  if (member.id == chief_.chief()) broadcast_.OnChiefReport(report, now);
+  const bool resigned = chief_.OnResigned(member.id, report.resigned());
+  if (resigned)
+    LogInfo("member {} has resigned; the chief is member {}", member.id, chief_.chief());
+  if (!stall_changed && !resigned) return false;
+  UpdateChief();
+  broadcast_.SendToAll(now);
   return true;
 }
 
-bool Job::ProgressChanged() {
-  if (!dispatcher_) return false;
-  const bool used_up = dispatcher_->ledger().Finished();
-  const int64_t done = dispatcher_->ledger().data_epochs_done();
-  const bool all_recalled = leases_recalled_since_ && dispatcher_->ledger().leases_out() == 0;
-  const bool changed = used_up != notified_used_up_ || done != notified_data_epochs_ ||
-                       all_recalled != notified_all_recalled_;
-  notified_used_up_ = used_up;
-  notified_data_epochs_ = done;
-  notified_all_recalled_ = all_recalled;
-  return changed;
+void Job::StopEveryone(const std::string& reason) {
+  stage_ = Stage::kDone;
+  for (auto& [id, registrant] : registrants_.by_id) Send(registrant, StopMessage(reason));
 }
 
-bool Job::OnEvaluated(const Registrant& registrant, const topology::v1::Evaluated& evaluated,
-                      Time now) {
-  if (!IsAsked(evaluation_.request, registrant.id) || evaluate_.evaluate().id() != evaluated.id()) {
-    return false;
+// --- from the reconciler ---
+
+Snapshot Job::Observe() const {
+  Snapshot snapshot{.known = true,
+                    .had_registrants = registrants_.next_member > 1,
+                    .chief = chief_.chief(),
+                    .chief_resigns = chief_.resigns(),
+                    .taken_over_at = takeover_.at(),
+                    .record_is_old = takeover_.record_is_old(),
+                    .unfit = unfit_,
+                    .summary = broadcast_.summary(),
+                    .exchanges_completed = aggregator_.exchanges_completed(),
+                    .exchanges_failed = aggregator_.exchanges_failed(),
+                    .exchange = aggregator_.Exchange(),
+                    .ending = ending_.state(),
+                    .evaluation = evaluations_.state(),
+                    .saving = saving_.state(),
+                    .training_since = training_since_,
+                    .stopped = stage_ == Stage::kDone};
+  AddRegistrants(registrants_.by_id, health_.log(), snapshot);
+  views_.Fill(snapshot);
+  leasing_.Fill(snapshot);
+  rates_.Fill(snapshot);
+  health_.Fill(snapshot);
+  if (snapshot.ending.finish_since) snapshot.pods_that_left = pods_that_left_;
+  int64_t saved = 0;
+  if (!saving_.checkpoints().empty()) {
+    snapshot.checkpoint = saving_.checkpoints().back().path();
+    saved = saving_.checkpoints().back().progress().samples();
   }
-  const Pending asked = *std::exchange(evaluation_.request, std::nullopt);
-  evaluation_.ended_at = now;
-  if (!evaluated.error().empty()) {
-    LogError("member {} could not evaluate: {}", registrant.id, evaluated.error());
-    return true;
-  }
-  evaluation_.took = now - asked.since;
-  evaluations_.push_back({.member = registrant.id,
-                          .data_epochs = evaluate_at_,
-                          .loss = evaluated.loss(),
-                          .accuracy = evaluated.accuracy(),
-                          .samples = evaluated.samples(),
-                          .at = now});
-  if (evaluations_.size() > JobStats::kMaxEvaluations) evaluations_.pop_front();
-  return true;
+  if (snapshot.samples > saved) snapshot.unsaved_at = had_members_at_;
+  return snapshot;
 }
 
-void Job::Tick(Time now) {
-  AwaitMembers(now);
-  if (members_ > 0) had_members_at_ = now;
-  if (dispatcher_) dispatcher_->Tick(now);
-  if (!rates_noted_ || now - *rates_noted_ >= kRateInterval) {
-    rates_noted_ = now;
-    if (dispatcher_) samples_rate_.Note(now, dispatcher_->ledger().samples_done());
-    if (JustTakenOver(now)) exchanges_rate_.Clear();  // members report their totals
-    exchanges_rate_.Note(
-        now, config_.averages_at_once ? aggregator_.averages() : aggregator_.exchanges_completed());
-    if (dispatcher_) {
-      loss_monitor_.Note(aggregator_.Loss(), config_.guessing_loss,
-                         dispatcher_->ledger().samples_done());
+uint64_t Job::Apply(const Directives& directives, const Clock& clock) {
+  const Time now = clock.Now();
+  if (directives.leave_finish) {
+    ending_.Cancel();
+    if (stage_ == Stage::kFinishing) stage_ = Stage::kTraining;
+  }
+  if (directives.start != membership::Start::kNone) Begin(directives, now);
+  if (directives.publish) Publish(*directives.publish, clock);
+  for (const membership::Removal& removal : directives.forget) {
+    Registrant* registrant = registrants_.Find(removal.id);
+    if (registrant == nullptr || registrant->standing == Standing::kMember) continue;
+    LogInfo("waiting worker {} is removed: {}", removal.id, removal.reason);
+    if (registrant->sink) registrant->sink->Close();
+    Erase(removal.id, now);
+  }
+  for (const membership::Assignment& assignment : directives.assign) Assign(assignment);
+  for (MemberId id : directives.stop_members) {
+    if (Registrant* registrant = registrants_.Find(id)) {
+      ending_.ReleaseScript(registrant->rules.pod);
+      Send(*registrant, StopMessage("the job needs no new workers"));
     }
   }
-  if (UpdateChief() || !progress_told_ || now - *progress_told_ >= kProgressInterval) {
-    BroadcastProgress(now);
+  if (directives.grant_leases) leasing_.SetGranting(*directives.grant_leases, now);
+  if (directives.recall_leases && leasing_.RecallAll(now)) saving_.ResetTries();
+  if (directives.finish && stage_ == Stage::kTraining) Finish(now);
+  if (directives.idle) ending_.SendIdle();
+  if (directives.settled) ending_.SetSettled(*directives.settled, now);
+  if (directives.finalize) AskToFinalize(*directives.finalize, now);
+  if (directives.evaluate) evaluations_.Ask(*directives.evaluate, now);
+  if (directives.write_checkpoint) AskToSave(*directives.write_checkpoint, now);
+  if (directives.stop) StopEveryone(*directives.stop);
+  return views_.epoch();
+}
+
+void Job::Begin(const Directives& directives, Time now) {
+  LogInfo("no worker is ready, so the job starts from {}",
+          directives.start == membership::Start::kSeed         ? "the seed"
+          : directives.start == membership::Start::kCheckpoint ? directives.start_checkpoint
+                                                               : "the state of a surviving worker");
+  const bool first = !training_since_;
+  if (first) training_since_ = now;
+  if (leasing_.ledger() == nullptr || directives.start == membership::Start::kSurvivor) return;
+  leasing_.SetBack(directives, saving_.checkpoints(), first);
+  rates_.OnSetBack();
+  evaluations_.CountFromNow();
+}
+
+void Job::Publish(const Publication& publication, const Clock& clock) {
+  const std::set<MemberId> lost(publication.lost.begin(), publication.lost.end());
+  const Time now = clock.Now();
+  const std::set<MemberId> changed = views_.SetGraph(publication);
+  std::vector<RosterChange> changes;
+  changes.reserve(publication.removed.size());
+  for (const membership::Removal& removal : publication.removed) {
+    changes.push_back(Depart(removal, lost.contains(removal.id), now));
   }
+  for (const graph::Member& member : views_.graph().members()) {
+    if (auto change = Admit(member.id)) changes.push_back(*std::move(change));
+  }
+  for (MemberId id : changed) {
+    if (Registrant* member = registrants_.Find(id)) views_.SendView(*member);
+  }
+  const Time published = clock.Now();
+  views_.NotePublished(publication, published);
+  UpdateChief();
+  broadcast_.SendToAll(published);
+  leasing_.UpdateCentre(published);
+  // Leases are sent after the views, because exchanges need views but no leases.
+  for (RosterChange& change : changes) {
+    Registrant* registrant = registrants_.Find(change.member);
+    if (registrant == nullptr) continue;
+    if (change.joined && registrant->sink) leasing_.AddMember(change.member, published);
+    if (!change.joined && !registrant->sink) Erase(change.member, published);
+  }
+  for (RosterChange& change : changes) {
+    change.noticed = publication.noticed;
+    change.published = published;
+    aggregator_.AddChange(std::move(change));
+  }
+}
+
+RosterChange Job::Depart(const membership::Removal& removal, bool lost, Time now) {
+  RosterChange change{.member = removal.id, .lost = lost, .reason = removal.reason};
+  Registrant* member = registrants_.Find(removal.id);
+  if (member == nullptr || member->standing != Standing::kMember) return change;
+  LogInfo("member {} left: {}", removal.id, removal.reason);
+  change.pod = member->rules.pod;
+  pods_that_left_.insert(change.pod);
+  member->standing = Standing::kDeparted;
+  --registrants_.members;
+  aggregator_.Leave(removal.id, lost);
+  health_.OnDeparted(removal.id);
+  takeover_.OnDeparted(removal.id, now);
+  leasing_.RemoveMember(removal.id);
+  ending_.OnDeparted(*member);
+  ending_.OnGone(removal.id, now);
+  evaluations_.OnGone(removal.id, now);
+  if (IsAsked(saving_.state().request, removal.id)) saving_.Drop();
+  views_.SendView(*member);  // without neighbours, so that it offers no more exchanges to them
+  if (member->sink && now - member->rules.last_report >= membership::kSilence) {
+    member->sink->Close();
+    member->sink.reset();
+  }
+  return change;
+}
+
+std::optional<RosterChange> Job::Admit(MemberId id) {
+  Registrant* registrant = registrants_.Find(id);
+  if (registrant == nullptr || registrant->standing != Standing::kWaiting) return std::nullopt;
+  registrant->standing = Standing::kMember;
+  ++registrants_.members;
+  if (!broadcast_.has_chief_state()) chief_.OnAdmitted(id);
+  aggregator_.Admit(id, registrant->rules.pod, registrant->copy_seconds);
+  aggregator_.SetDevice(id, registrant->device);
+  health_.OnAdmitted(id);
+  std::string how(membership::RoleName(registrant->rules.assigned));
+  LogInfo("member {} of pod {} joined (start: {})", id, registrant->rules.pod, how);
+  return RosterChange{
+      .member = id, .pod = registrant->rules.pod, .joined = true, .reason = std::move(how)};
+}
+
+void Job::Erase(MemberId id, Time now) {
+  if (const Registrant* registrant = registrants_.Find(id); registrant && registrant->awaited)
+    --registrants_.awaited;
+  registrants_.by_id.erase(id);
+  leasing_.RemoveMember(id);
+  leasing_.Release(id, now);
+  saving_.GiveUpUnreadable(unfit_);  // it may have been the last one still loading the checkpoint
+}
+
+void Job::Assign(const membership::Assignment& assignment) {
+  topology::v1::Start start;
+  start.set_never_trained(views_.epoch() == 0 && !takeover_.record_is_old());
+  if (const progress::Ledger* ledger = leasing_.ledger(); ledger != nullptr && config_.scripted) {
+    *start.mutable_batching() = ToProto(ledger->options().batching());
+  }
+  SendStart(assignment, std::move(start), health_.log(), registrants_);
+}
+
+void Job::Finish(Time now) {
+  stage_ = Stage::kFinishing;
+  ending_.Begin(now);
+  saving_.ResetTries();
+  views_.PlanFinalAverage();
+  broadcast_.SendToAll(now);  // so that a script knows how much was trained, also after a stop
+  for (auto& [id, registrant] : registrants_.by_id) {
+    registrant.settled = false;
+    if (registrant.standing == Standing::kMember) views_.SendFinish(registrant);
+  }
+}
+
+void Job::AskToFinalize(const Directives::ToMember& asked, Time now) {
+  const std::optional<Pending>& before = ending_.state().finalize;
+  if (before && config_.scripted) ending_.OnGone(before->member, now);  // the chief has resigned
+  if (before && !saving_.state().request) evaluations_.NoteUnanswered(*before, now);
+  ending_.AskToFinalize(asked, now);
+}
+
+void Job::AskToSave(const Directives::ToMember& asked, Time now) {
+  const std::optional<Pending>& before = saving_.state().request;
+  const Registrant* late = before ? registrants_.Find(before->member) : nullptr;
+  if (late != nullptr && late->stalled) saving_.Drop();  // its volume is not the cause
+  ending_.StopCopying();
+  saving_.Ask(asked, /*is_final=*/false, now);
+}
+
+// --- from time ---
+
+void Job::Tick(Time now) {
+  takeover_.Tick(now);
+  if (registrants_.members > 0) had_members_at_ = now;
+  leasing_.Tick(now);
+  rates_.Tick(takeover_.IsRecent(now), now);
+  if (UpdateChief() || broadcast_.IsDue(now)) broadcast_.SendToAll(now);
 }
 
 void Job::Forgive(Duration pause) {
@@ -504,12 +496,48 @@ void Job::Forgive(Duration pause) {
     registrant.stalls.Forgive(pause);
     if (registrant.rules.broken_since) *registrant.rules.broken_since += pause;
   }
-  Postpone(evaluation_.request, pause);
+  evaluations_.Forgive(pause);
   saving_.Forgive(pause);
   ending_.Forgive(pause);
-  if (taken_over_at_) *taken_over_at_ += pause;
+  takeover_.Forgive(pause);
   if (had_members_at_) *had_members_at_ += pause;
-  if (dispatcher_) dispatcher_->Forgive(pause);
+  leasing_.Forgive(pause);
+}
+
+Stage Job::DetailedStage() const {
+  const EndState& end = ending_.state();
+  const bool result = end.final_result && end.final_result->error.empty();
+  // A script keeps running after it has reported its result.
+  if (stage_ == Stage::kDone || (result && !config_.scripted)) return Stage::kDone;
+  if (end.finalize || result) return Stage::kFinalizing;
+  return stage_ == Stage::kTraining && registrants_.members == 0 ? Stage::kWaiting : stage_;
+}
+
+JobStats Job::Stats() const {
+  JobStats stats{.stage = DetailedStage()};
+  aggregator_.Fill(stats);
+  views_.Fill(stats);
+  leasing_.Fill(stats);
+  rates_.Fill(stats);
+  health_.Fill(stats);
+  stats.summary = broadcast_.summary();
+  stats.evaluations.assign(evaluations_.results().begin(), evaluations_.results().end());
+  const EndState& end = ending_.state();
+  stats.result = ending_.result();
+  stats.chief = end.finalize   ? end.finalize->member
+                : stats.result ? stats.result->member
+                               : chief_.chief();
+  if (end.final_result) stats.final_checkpoint = end.final_result->checkpoint;
+  stats.meeting = end.meeting;
+  return stats;
+}
+
+// --- for a later coordinator ---
+
+JobRecord Job::Record() {
+  JobRecord record{.last_member = registrants_.next_member - 1, .progress = leasing_.Record()};
+  views_.Fill(record);
+  return record;
 }
 
 }  // namespace grapevine::coordinator

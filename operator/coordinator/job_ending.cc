@@ -58,6 +58,15 @@ void Ending::Cancel() {
   state_.final_result.reset();
 }
 
+bool Ending::OnReport(Registrant& member, const topology::v1::Report& report, int64_t parameters,
+                      Time now) {
+  const bool equal = report.equal_members() == 0 || report.equal_members() >= registrants_.members;
+  const bool was_settled = std::exchange(member.settled, report.settled() && equal);
+  member.settled_by_tree = report.equal_members() > 0;
+  NoteReceived(member.id, report.bytes_received(), parameters, now);
+  return member.settled && !was_settled;
+}
+
 void Ending::NoteReceived(MemberId member, int64_t bytes, int64_t parameters, Time now) {
   const auto total = static_cast<double>(bytes);
   Received& received = received_.try_emplace(member, Received{total, total}).first->second;

@@ -37,8 +37,9 @@ class Ending {
 
   void Begin(Time now) { state_.finish_since = now; }
   void Cancel();  // training goes on
-  // Notes whether weights move since Begin. `bytes`: the member's total, as it reports it.
-  void NoteReceived(MemberId member, int64_t bytes, int64_t parameters, Time now);
+  // Notes whether the member has the final average. REQUIRES: Begin was called.
+  bool OnReport(Registrant& member, const topology::v1::Report& report, int64_t parameters,
+                Time now);
   void SendIdle();
   void SetSettled(bool settled, Time now);
   void OnRegister(const topology::v1::Register& registration);
@@ -73,6 +74,8 @@ class Ending {
     std::vector<MemberId> asked;
   };
 
+  // Notes whether weights move since Begin. `bytes`: the member's total, as it reports it.
+  void NoteReceived(MemberId member, int64_t bytes, int64_t parameters, Time now);
   // REQUIRES: offer_, which ends if nobody is left to ask.
   void AskForCopy(Time now);
   bool TakeScriptResult(const Registrant& registrant, const topology::v1::ScriptResult& result,

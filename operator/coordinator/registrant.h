@@ -93,6 +93,9 @@ struct Registrants {
   }
 
   std::map<MemberId, Registrant> by_id;
+  size_t members = 0;  // those whose standing is kMember
+  size_t awaited = 0;  // those that are `awaited`
+  MemberId next_member = 1;
   uint64_t next_request = 0;  // the id of the next request to any of them
 };
 

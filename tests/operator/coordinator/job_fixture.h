@@ -139,6 +139,4 @@ class JobTest : public ::testing::Test {
   std::optional<Job> job_;
 };
 
-// --- registration ---
-
 }  // namespace grapevine::coordinator

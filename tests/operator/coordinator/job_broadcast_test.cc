@@ -33,10 +33,10 @@ struct Member {
   }
 };
 
-class SpeakerTest : public ::testing::Test {
+class BroadcastTest : public ::testing::Test {
  protected:
   // Three members of a script's job.
-  SpeakerTest() : job_({.uid = "u", .scripted = true}, {}, /*first_request=*/1, clock_.Now()) {
+  BroadcastTest() : job_({.uid = "u", .scripted = true}, {}, /*first_request=*/1, clock_.Now()) {
     for (Member& member : members_) {
       topology::v1::Register registration;
       registration.set_pod(std::string(1, static_cast<char>('a' + (&member - members_.data()))));
@@ -73,7 +73,7 @@ class SpeakerTest : public ::testing::Test {
   std::vector<Member> members_{3};
 };
 
-TEST_F(SpeakerTest, TheFirstMemberSpeaksAndAllHearIt) {
+TEST_F(BroadcastTest, TheFirstMemberSpeaksAndAllHearIt) {
   for (const Member& member : members_) {
     EXPECT_EQ(member.progress().speaker(), members_[0].id);
   }
@@ -82,7 +82,7 @@ TEST_F(SpeakerTest, TheFirstMemberSpeaksAndAllHearIt) {
   for (const Member& member : members_) EXPECT_EQ(member.said(), "loss 1");
 }
 
-TEST_F(SpeakerTest, ASpeakerThatIsLostHasASuccessorAtOnce) {
+TEST_F(BroadcastTest, ASpeakerThatIsLostHasASuccessorAtOnce) {
   Say(members_[0], "loss 1");
   Publish({1, 2}, {{.id = members_[0].id, .reason = "lost"}});
   EXPECT_EQ(members_[2].progress().speaker(), members_[1].id);
@@ -92,13 +92,13 @@ TEST_F(SpeakerTest, ASpeakerThatIsLostHasASuccessorAtOnce) {
   EXPECT_EQ(members_[2].said(), "loss 0.5");
 }
 
-TEST_F(SpeakerTest, TheTurnOfALostMemberIsInherited) {
+TEST_F(BroadcastTest, TheTurnOfALostMemberIsInherited) {
   EXPECT_EQ(members_[1].progress().inherited_turn(), 0);
   Publish({1, 2}, {{.id = members_[0].id, .reason = "lost"}});  // it had the first batch
   EXPECT_EQ(members_[1].progress().inherited_turn(), 1);
 }
 
-TEST_F(SpeakerTest, AJobThatHasLostAllMembersBeginsWhereTheScriptOfTheNextOneDoes) {
+TEST_F(BroadcastTest, AJobThatHasLostAllMembersBeginsWhereTheScriptOfTheNextOneDoes) {
   const auto add = [this](int64_t batch_size, int64_t batches_before) {
     Member& member = members_.emplace_back();
     topology::v1::Register registration;

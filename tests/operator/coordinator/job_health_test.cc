@@ -12,7 +12,7 @@ using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 using topology::v1::Activity;
 
-class JobProgressTest : public JobTest {
+class JobHealthTest : public JobTest {
  protected:
   void Start(std::optional<int32_t> stall_seconds = {}) {
     Make({.uid = "u1", .scripted = true, .failure_policy = {.stall_seconds = stall_seconds}});
@@ -74,7 +74,7 @@ class JobProgressTest : public JobTest {
   uint64_t count_ = 0;
 };
 
-TEST_F(JobProgressTest, AStalledMemberIsNamedUntilItGoesOn) {
+TEST_F(JobHealthTest, AStalledMemberIsNamedUntilItGoesOn) {
   Start();
   hung_[2] = Activity::PLACE_LOADER;
   Run(30s);
@@ -92,7 +92,7 @@ TEST_F(JobProgressTest, AStalledMemberIsNamedUntilItGoesOn) {
   EXPECT_FALSE(ProgressOf(2).stalled());
 }
 
-TEST_F(JobProgressTest, AStalledChiefHasASuccessorOnceItHasResignedAndDoesNotGetTheRoleBack) {
+TEST_F(JobHealthTest, AStalledChiefHasASuccessorOnceItHasResignedAndDoesNotGetTheRoleBack) {
   Start();
   hung_[1] = Activity::PLACE_STEP;
   answers_ = false;
@@ -110,7 +110,7 @@ TEST_F(JobProgressTest, AStalledChiefHasASuccessorOnceItHasResignedAndDoesNotGet
   EXPECT_EQ(ProgressOf(2).resign(), 0u);
 }
 
-TEST_F(JobProgressTest, AChiefThatEvaluatesKeepsItsRole) {
+TEST_F(JobHealthTest, AChiefThatEvaluatesKeepsItsRole) {
   Start();
   hung_[1] = Activity::PLACE_EVALUATION;
   Run(300s);
@@ -120,7 +120,7 @@ TEST_F(JobProgressTest, AChiefThatEvaluatesKeepsItsRole) {
   EXPECT_EQ(ProgressOf(1).resign(), 0u);
 }
 
-TEST_F(JobProgressTest, StallSecondsReplacesAMemberWhereverItHasWork) {
+TEST_F(JobHealthTest, StallSecondsReplacesAMemberWhereverItHasWork) {
   Start(/*stall_seconds=*/5);
   hung_ = {{1, Activity::PLACE_EVALUATION}, {2, Activity::PLACE_WAITING}};
   Run(5s);
@@ -131,7 +131,7 @@ TEST_F(JobProgressTest, StallSecondsReplacesAMemberWhereverItHasWork) {
   EXPECT_TRUE(ProgressOf(1).stalled());
 }
 
-TEST_F(JobProgressTest, StalledMembersAreDonorsOnlyIfThereIsNoOther) {
+TEST_F(JobHealthTest, StalledMembersAreDonorsOnlyIfThereIsNoOther) {
   Start();
   hung_ = {{1, Activity::PLACE_STEP}, {3, Activity::PLACE_STEP}};
   Run(31s);
@@ -142,7 +142,7 @@ TEST_F(JobProgressTest, StalledMembersAreDonorsOnlyIfThereIsNoOther) {
   EXPECT_EQ(job_->Observe().chief, 2u);
 }
 
-TEST_F(JobProgressTest, ANewCoordinatorKeepsTheChief) {
+TEST_F(JobHealthTest, ANewCoordinatorKeepsTheChief) {
   Start();
   Make({.uid = "u1", .scripted = true}, job_->Record());
   topology::v1::Register registration = Registration("a");
@@ -155,7 +155,7 @@ TEST_F(JobProgressTest, ANewCoordinatorKeepsTheChief) {
   EXPECT_EQ(ProgressOf(1).speaker(), 2u);
 }
 
-TEST_F(JobProgressTest, ALateMemberWithALowerIdOnlyReplacesAChiefThatHasNotBegun) {
+TEST_F(JobHealthTest, ALateMemberWithALowerIdOnlyReplacesAChiefThatHasNotBegun) {
   Make({.uid = "u1", .scripted = true});
   for (const char* pod : {"a", "b", "c"}) members_.push_back(BuildScript(pod));
   Publish({members_[2]});

@@ -1,0 +1,218 @@
+#include "operator/coordinator/job_leasing.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "fmt/format.h"
+#include "operator/coordinator/plan.h"
+#include "operator/graph/star.h"
+
+namespace grapevine::coordinator {
+
+topology::v1::JobProgress Leasing::Progress() const {
+  return dispatcher_ ? dispatcher_->Progress() : topology::v1::JobProgress();
+}
+
+std::string Leasing::WhyUnlike(const topology::v1::Built& built) const {
+  if (config_.scripted && !built.has_script()) {
+    return "this worker trains a built-in model, but the job runs a script";
+  }
+  if (!config_.scripted && built.has_script()) {
+    return "this worker runs a script, but the job's spec.training names a built-in model";
+  }
+  if (layout_hash_ && built.layout_hash() != *layout_hash_) {
+    if (built.parameters() == parameters_) {
+      return "the model's tensors differ from the job's in names or shapes";
+    }
+    return fmt::format("the model has {} parameters, the job's has {}", built.parameters(),
+                       parameters_);
+  }
+  return coordinator::WhyUnlike(built, dispatcher_ ? &dispatcher_->ledger().options() : nullptr);
+}
+
+bool Leasing::OnBuilt(Registrant& registrant, const topology::v1::Built& built) {
+  bool restored = false;
+  if (!dispatcher_) {
+    layout_hash_ = built.layout_hash();
+    parameters_ = built.parameters();
+    const progress::LedgerOptions plan =
+        PlanOf(config_, built, progress_before_ ? progress_before_->batching : api::Batching());
+    if (plan.batch_size <= 0) return false;
+    dispatcher_.emplace(plan, [this](MemberId member, const HubMessage& message) {
+      registrants_.Send(member, message);
+    });
+    restored = RestoreRecord();
+    // The dispatcher has no members yet, so these two send nothing.
+    UpdateCentre(Time{});
+    dispatcher_->SetGranting(granting_, Time{});
+  }
+  dispatcher_->SetStep(registrant.id, built.script().step_samples());
+  registrant.batches_before =
+      PlanOf(config_, built, dispatcher_->ledger().options().batching()).batches_before;
+  return restored;
+}
+
+bool Leasing::RestoreRecord() {
+  const auto before = std::exchange(progress_before_, std::nullopt);
+  if (!before) return false;
+  if (const absl::Status status = dispatcher_->Restore(*before); !status.ok()) {
+    LogError("the recorded progress cannot be used and starts at zero: {}", status.ToString());
+    return false;
+  }
+  samples_before_ = dispatcher_->ledger().samples_done();
+  used_up_recorded_ = dispatcher_->ledger().Finished();
+  return true;
+}
+
+// Finds it by path: a newer checkpoint may have been reported since the decision.
+bool Leasing::RestoreCheckpoint(const std::string& path,
+                                const std::vector<topology::v1::Checkpoint>& checkpoints) {
+  const auto loaded = std::ranges::find(checkpoints, path, &topology::v1::Checkpoint::path);
+  const absl::Status status = loaded == checkpoints.end()
+                                  ? absl::NotFoundError("no worker has reported it recently")
+                                  : dispatcher_->Restore(loaded->progress());
+  if (!status.ok()) {
+    LogError("progress of {} cannot be used and starts at zero: {}", path, status.ToString());
+  }
+  return status.ok();
+}
+
+void Leasing::SetBack(const Directives& directives,
+                      const std::vector<topology::v1::Checkpoint>& checkpoints, bool first_roster) {
+  used_up_recorded_ = false;
+  recorded_.reset();
+  if (directives.start != membership::Start::kCheckpoint ||
+      !RestoreCheckpoint(directives.start_checkpoint, checkpoints)) {
+    // The roster has this member's weights, which its script may have loaded from its own file.
+    const bool publishes = directives.publish && !directives.publish->graph.members().empty();
+    const Registrant* const first =
+        publishes ? registrants_.Find(directives.publish->graph.members().front().id) : nullptr;
+    dispatcher_->Reset(first != nullptr ? first->batches_before : 0);
+  }
+  if (first_roster) samples_before_ = dispatcher_->ledger().samples_done();
+}
+
+void Leasing::AddMember(MemberId member, Time now) {
+  if (dispatcher_) dispatcher_->AddMember(member, now);
+}
+
+void Leasing::RemoveMember(MemberId member) {
+  if (dispatcher_) dispatcher_->RemoveMember(member);
+}
+
+void Leasing::Release(MemberId member, Time now) {
+  if (dispatcher_) dispatcher_->Release(member, now);
+}
+
+void Leasing::OnResume(MemberId member, const topology::v1::Register& registration, bool adopt,
+                       Time now) {
+  if (!dispatcher_) return;
+  if (adopt) dispatcher_->Adopt(member, registration);
+  dispatcher_->OnResume(member, registration, now);
+}
+
+void Leasing::UpdateCentre(Time now) {
+  if (!dispatcher_ || !config_.has_centre) return;
+  dispatcher_->SetCentre(graph::CentreOf(views_.graph()), now);
+}
+
+void Leasing::SetGranting(bool granting, Time now) {
+  granting_ = granting;
+  if (granting) recalled_since_.reset();
+  if (dispatcher_) dispatcher_->SetGranting(granting, now);
+}
+
+bool Leasing::RecallAll(Time now) {
+  const bool first = !recalled_since_;
+  if (first) recalled_since_ = now;
+  if (dispatcher_) dispatcher_->RecallAll(now);
+  return first;
+}
+
+void Leasing::Tick(Time now) {
+  if (dispatcher_) dispatcher_->Tick(now);
+}
+
+void Leasing::Forgive(Duration pause) {
+  if (dispatcher_) dispatcher_->Forgive(pause);
+}
+
+bool Leasing::OnReport(Registrant& registrant, const topology::v1::Report& report, Time now) {
+  registrant.last_report = report.number();
+  if (!dispatcher_) return false;
+  dispatcher_->OnReport(registrant.id, report, now);
+  return MilestonesChanged();
+}
+
+bool Leasing::OnReturn(MemberId member, const topology::v1::LeaseReturn& answer, Time now) {
+  if (!dispatcher_) return false;
+  dispatcher_->OnReturn(member, answer, now);
+  return MilestonesChanged();
+}
+
+bool Leasing::MilestonesChanged() {
+  const progress::Ledger& counts = dispatcher_->ledger();
+  const Milestones current{.used_up = counts.Finished(),
+                           .data_epochs = counts.data_epochs_done(),
+                           .all_recalled = recalled_since_ && counts.leases_out() == 0};
+  return std::exchange(notified_, current) != current;
+}
+
+std::optional<progress::Progress> Leasing::Record() {
+  recorded_ =
+      Recorded{.used_up = dispatcher_ && dispatcher_->ledger().Finished(), .last_reports = {}};
+  for (const auto& [id, registrant] : registrants_.by_id) {
+    recorded_->last_reports[id] = registrant.last_report;
+  }
+  return dispatcher_ ? dispatcher_->ledger().Snapshot() : progress_before_;
+}
+
+bool Leasing::NoteRecorded() {
+  const auto recorded = std::exchange(recorded_, std::nullopt);
+  if (!recorded) return false;
+  for (const auto& [id, report] : recorded->last_reports) {
+    if (Registrant* registrant = registrants_.Find(id)) registrant->recorded_report = report;
+  }
+  return recorded->used_up && !std::exchange(used_up_recorded_, true);
+}
+
+void Leasing::Fill(Snapshot& snapshot) const {
+  snapshot.used_up_recorded = used_up_recorded_;
+  snapshot.leases_recalled_since = recalled_since_;
+  if (!dispatcher_) return;
+  const progress::Ledger& counts = dispatcher_->ledger();
+  snapshot.samples = counts.samples_done();
+  snapshot.samples_total = counts.samples_total();
+  snapshot.data_epochs_done = counts.data_epochs_done();
+  snapshot.samples_used_up = counts.Finished();
+  snapshot.fraction = counts.percent() / 100;
+  snapshot.data_epochs = counts.ScheduleFraction();
+  snapshot.leases_out = counts.leases_out() > 0;
+}
+
+void Leasing::Fill(JobStats& stats) const {
+  stats.total_data_epochs = config_.data_epochs;
+  if (!dispatcher_) return;
+  const progress::Ledger& counts = dispatcher_->ledger();
+  stats.samples = counts.samples_done();
+  stats.samples_before = samples_before_;
+  stats.samples_total = counts.samples_total();
+  stats.data_epochs = counts.ScheduleFraction();
+  stats.total_data_epochs = counts.options().data_epochs;
+  stats.fraction = counts.percent() / 100;
+}
+
+void Leasing::Fill(topology::v1::Progress& progress) const {
+  if (!dispatcher_) return;
+  progress.set_data_epochs(dispatcher_->ledger().ScheduleFraction());
+  progress.set_fraction(dispatcher_->ledger().percent() / 100);
+  if (const auto epochs = dispatcher_->stopped_at()) progress.set_stopped_at(*epochs);
+  // For workers of 0.3, where the first batch of a data epoch brings the turn.
+  const auto [opener, data_epoch] = dispatcher_->opened();
+  const Registrant* const has_turn = registrants_.Find(opener);
+  const bool lost = has_turn == nullptr || has_turn->standing != Standing::kMember;
+  if (config_.scripted && opener != 0 && lost) progress.set_inherited_turn(data_epoch + 1);
+}
+
+}  // namespace grapevine::coordinator

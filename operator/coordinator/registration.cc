@@ -1,0 +1,92 @@
+#include "operator/coordinator/registration.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "api/versions.h"
+#include "fmt/format.h"
+
+namespace grapevine::coordinator {
+namespace {
+
+// Ids and epochs count up by one, so none that was issued is above this, and later ones do not
+// overflow.
+constexpr uint64_t kMostClaimed = uint64_t{1} << 62;
+constexpr size_t kLongestAddress = 300;  // a host name and a port
+
+// The version to use with a worker.
+absl::StatusOr<uint32_t> VersionWith(const topology::v1::Register& registration) {
+  return api::CommonVersion({.lowest = std::max(1u, registration.lowest_version()),
+                             .highest = std::max(1u, registration.highest_version())},
+                            api::kTopologyVersions);
+}
+
+// Workers of 0.2 can average over a tree, but would not wait for their script's last step.
+bool AveragesAtOnce(const topology::v1::Register& registration, const JobConfig& config) {
+  return registration.averages_at_once() && (!config.scripted || registration.awaits_script());
+}
+
+const std::string& SpecFor(const Registrant& registrant, const JobConfig& config) {
+  const std::string& older =
+      registrant.knows_deltas ? config.spec_json_for_0_3 : config.spec_json_for_0_2;
+  return registrant.plans_exchanges || older.empty() ? config.spec_json : older;
+}
+
+}  // namespace
+
+absl::Status CheckClaims(const topology::v1::Register& registration) {
+  if (auto version = VersionWith(registration); !version.ok()) return version.status();
+  if (registration.address().size() > kLongestAddress) {
+    return absl::InvalidArgumentError(
+        fmt::format("register.address must have at most {} bytes, got {}", kLongestAddress,
+                    registration.address().size()));
+  }
+  const std::pair<const char*, uint64_t> claims[] = {{"member", registration.member()},
+                                                     {"view.epoch", registration.view().epoch()}};
+  const auto refuse = [](const char* field, uint64_t claimed) {
+    return absl::InvalidArgumentError(
+        fmt::format("register.{} must be from 0 to {}, got {}", field, kMostClaimed, claimed));
+  };
+  for (const auto& [field, claimed] : claims) {
+    if (claimed > kMostClaimed) return refuse(field, claimed);
+  }
+  for (const topology::v1::LeaseClaim& claim : registration.leases()) {
+    if (claim.lease() > kMostClaimed) return refuse("leases", claim.lease());
+  }
+  return absl::OkStatus();
+}
+
+bool MayResume(const Registrant& member, const topology::v1::Register& registration,
+               const std::string& job_uid) {
+  if (member.awaited && !registration.has_built()) return false;  // a member has built its model
+  return member.standing == Standing::kMember && registration.job_uid() == job_uid &&
+         registration.pod() == member.rules.pod &&
+         (registration.pod_uid() == member.pod_uid || member.awaited) &&
+         registration.address() == member.address;
+}
+
+void SendAssign(Registrant& registrant, const topology::v1::Register& registration,
+                const JobConfig& config) {
+  HubMessage message;
+  topology::v1::Assign& assign = *message.mutable_assign();
+  assign.set_member(registrant.id);
+  assign.set_job_uid(config.uid);
+  registrant.averages_at_once = AveragesAtOnce(registration, config);
+  registrant.knows_deltas = registration.knows_deltas();
+  registrant.plans_exchanges = registration.plans_exchanges();
+  registrant.reads_frozen_files = registration.reads_frozen_files();
+  registrant.copies_final_state = registration.copies_final_state();
+  registrant.rules.lacks_checkpoints = registration.lacks_checkpoints();
+  assign.set_spec_json(SpecFor(registrant, config));
+  assign.set_version(*VersionWith(registration));
+  assign.set_replicas(static_cast<uint32_t>(config.replicas));
+  Send(registrant, message);
+}
+
+void SendSpec(Registrant& registrant, const JobConfig& config) {
+  HubMessage message;
+  message.mutable_spec_changed()->set_spec_json(SpecFor(registrant, config));
+  Send(registrant, message);
+}
+
+}  // namespace grapevine::coordinator

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "operator/coordinator/job_config.h"
+#include "operator/coordinator/registrant.h"
+
+namespace grapevine::coordinator {
+
+// An error if the worker speaks no common version, or claims an id, epoch or lease that cannot have
+// been issued.
+absl::Status CheckClaims(const topology::v1::Register& registration);
+
+// Whether `registration` comes from `member`, back on a new stream. `job_uid`: that of this job.
+bool MayResume(const Registrant& member, const topology::v1::Register& registration,
+               const std::string& job_uid);
+
+// Notes what the worker supports, and tells it its id and the spec. REQUIRES: CheckClaims is ok.
+void SendAssign(Registrant& registrant, const topology::v1::Register& registration,
+                const JobConfig& config);
+void SendSpec(Registrant& registrant, const JobConfig& config);
+
+}  // namespace grapevine::coordinator
