@@ -29,6 +29,8 @@ inline constexpr char kLeaderLabel[] = "grapevine.dev/leader";
 inline constexpr char kStopRequestedAnnotation[] = "grapevine.dev/stop-requested";
 // On a TrainingJob of `grapevine run`: the user has not set checkpoint.path.
 inline constexpr char kDefaultCheckpointPathAnnotation[] = "grapevine.dev/default-checkpoint-path";
+// On a TrainingJob of `grapevine run`: it ends early if all its scripts fail at their start.
+inline constexpr char kEndIfStartFailsAnnotation[] = "grapevine.dev/end-if-start-fails";
 // On a pod: the hash of the template that it was made from.
 inline constexpr char kTemplateHashAnnotation[] = "grapevine.dev/template-hash";
 

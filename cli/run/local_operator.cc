@@ -17,7 +17,6 @@
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/apply.h"
-#include "operator/training_job/pods/pod_reader.h"
 
 namespace grapevine::cli {
 namespace {
@@ -198,17 +197,6 @@ absl::StatusOr<api::TrainingJob> LocalOperator::Job() {
     job->status = api::StatusFromJson((*object)["status"]);
   }
   return job;
-}
-
-std::vector<training_job::WorkerPod> LocalOperator::Pods(const api::TrainingJob& job) {
-  std::vector<training_job::WorkerPod> pods;
-  auto list = server_.List(controller::kPods, key_.name_space, {});
-  if (!list.ok()) return pods;
-  for (const nlohmann::json& object : (*list)["items"]) {
-    auto pod = training_job::ReadWorkerPod(object, job.metadata.uid);
-    if (pod) pods.push_back(*std::move(pod));
-  }
-  return pods;
 }
 
 std::vector<output::Message> LocalOperator::Tick(const output::Message& progress,

@@ -25,7 +25,6 @@
 #include "nlohmann/json.hpp"
 #include "operator/assembly/job_engine.h"
 #include "operator/metrics/operator_metrics.h"
-#include "operator/training_job/observed.h"
 
 namespace grapevine::cli {
 
@@ -66,8 +65,6 @@ class LocalOperator {
   // Call this several times a second. Returns the messages about the web UI, pods, checkpoints and
   // other nodes since the last call. `progress` and the chief's pod are sent to the other nodes.
   std::vector<output::Message> Tick(const output::Message& progress, const std::string& chief = "");
-  // The job's pods, as the operator reads them.
-  std::vector<training_job::WorkerPod> Pods(const api::TrainingJob& job);
   console::JobControls Controls();
   std::string Url() const;  // of the web UI; the metrics are below it
   // Url() with the token, which must not get into a log. Empty if the buttons need none.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "api/labels.h"
 #include "api/object_fields.h"
 #include "api/training_job.h"
 #include "base/clock.h"
@@ -28,11 +29,11 @@
 #include "cli/nodes/join.h"
 #include "cli/nodes/worker_files.h"
 #include "cli/output/messages.h"
-#include "cli/run/failed_start.h"
 #include "cli/run/local_operator.h"
 #include "cli/slurm/requeued_run.h"
 #include "cli/slurm/scontrol.h"
 #include "fmt/format.h"
+#include "operator/training_job/policy/failure_policy.h"
 
 namespace grapevine::cli {
 namespace {
@@ -204,21 +205,21 @@ api::TrainingJobStatus StatusOf(const absl::StatusOr<api::TrainingJob>& job) {
   return status;
 }
 
-// A head without workers waits for other nodes, and a job that sets maxRestarts asks for restarts.
-bool EndsIfStartFails(const Plan& plan) {
+// The job for the operator. It ends if its scripts fail at their start, unless it sets maxRestarts
+// or the head has no workers, and so waits for other nodes.
+nlohmann::json JobObject(const Plan& plan) {
+  nlohmann::json object = plan.file.object;
   const nlohmann::json& policy = api::Child(api::Child(plan.file.object, "spec"), "failurePolicy");
-  return plan.pods.scripted && plan.own_workers && api::Child(policy, "maxRestarts").is_null();
+  if (plan.pods.scripted && plan.own_workers && api::Child(policy, "maxRestarts").is_null()) {
+    object["metadata"]["annotations"][api::kEndIfStartFailsAnnotation] = "true";
+  }
+  return object;
 }
 
-// Waits until the operator has seen a failure, because it may know a more exact reason.
-void FailIfStartFailed(LocalOperator& local, api::TrainingJob& job) {
-  if (job.status.workers.restarts == 0) return;
-  const auto failed = FailedStart(local.Pods(job), api::AllReplicas(job.spec));
-  if (!failed) return;
-  const api::Condition* known = api::FindCondition(job.status.conditions, api::kFailed);
-  if (known != nullptr && known->status == "True" && known->reason != failed->reason) return;
-  job.status.conditions = {*failed};
-  local.EndAtOnce();
+// Then the workers that still run are only replacements of failed ones.
+bool HasFailedAtStart(const api::TrainingJobStatus& status) {
+  const api::Condition* failed = api::FindCondition(status.conditions, api::kFailed);
+  return failed != nullptr && failed->message.starts_with(training_job::kFailedStart);
 }
 
 // Slurm and service managers send SIGTERM to the workers too, which would all leave the job before
@@ -230,8 +231,7 @@ void SetStopping(const local::PrivateFile& stop_file, bool stopping) {
 
 // Shows the job until it is over or a second Ctrl-C comes.
 void Watch(LocalOperator& local, console::RunSession& session, console::Display& display,
-           bool listens, bool ends_if_start_fails, local::StopSignals& signals,
-           const local::PrivateFile& stop_file) {
+           bool listens, local::StopSignals& signals, const local::PrivateFile& stop_file) {
   using Request = local::StopSignals::Request;
   const RealClock clock;
   console::StopNotice notice;
@@ -246,10 +246,10 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
     for (const ButtonPress& press : local.TakeButtonPresses()) {
       session.OnKey(press.key, now, press.pod);
     }
-    absl::StatusOr<api::TrainingJob> job = local.Job();
+    const api::TrainingJobStatus status = StatusOf(local.Job());
     const coordinator::JobStats stats = local.Stats();  // if the job is over, these have its result
-    if (ends_if_start_fails && job.ok() && stats.joined == 0) FailIfStartFailed(local, *job);
-    session.Tick(now, stats, StatusOf(job));
+    if (HasFailedAtStart(status)) local.EndAtOnce();
+    session.Tick(now, stats, status);
     const console::RunView view = session.View(now);
     if (view.state == "Stopping") {
       signals.NoteStop(now);
@@ -318,7 +318,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
                        .scripts = scripts.get()});
   const RealClock clock;
   const Time started = clock.Now();
-  if (const absl::Status status = local.Start(plan->file.object); !status.ok()) {
+  if (const absl::Status status = local.Start(JobObject(*plan)); !status.ok()) {
     return Fail(status);
   }
   if (!plan->own_workers) plan->file.job.spec.workers.replicas = 0;
@@ -329,8 +329,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   console::Display display(plan->folder.logs(), local.Url(), local.ButtonsUrl(),
                            *listener ? (*listener)->JoinCommand() : "", scripts.get());
   local::StopSignals stop_signals(signals);
-  Watch(local, session, display, options.listen.has_value(), EndsIfStartFails(*plan), stop_signals,
-        *stop_file);
+  Watch(local, session, display, options.listen.has_value(), stop_signals, *stop_file);
   const files::Outcome outcome = session.MakeOutcome(clock.Now());
   display.Close(session, clock.Now());
   SetStopping(*stop_file, false);  // the workers that are left must obey SIGTERM again

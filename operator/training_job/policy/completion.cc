@@ -63,6 +63,15 @@ std::string Unsaved(const Observed& observed, const api::ResultStatus& result) {
                      problem && !problem->message.empty() ? ": " + problem->message : "");
 }
 
+Ending WorkersFailAlike(const Failures& failures) {
+  const std::string message =
+      failures.failed_start.empty()
+          ? fmt::format("{} failed right after starting, all with the same error; last failure: {}",
+                        Counted(failures.restarts, "pod"), failures.last)
+          : fmt::format("{}; last failure: {}", kFailedStart, failures.failed_start);
+  return {false, "WorkersFailAlike", message};
+}
+
 // Picks another member after an error, since the cause may be the last one's disk.
 MemberId NextFinalizer(const Observed& observed, const std::vector<MemberId>& connected) {
   const coordinator::Snapshot& coordinator = observed.coordinator;
@@ -194,12 +203,7 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
                               observed.job.spec.failure_policy.max_restarts,
                               failures.last.empty() ? "" : "; last failure: ", failures.last)};
   }
-  if (failures.alike) {
-    return Ending{
-        false, "WorkersFailAlike",
-        fmt::format("{} failed right after starting, all with the same error; last failure: {}",
-                    Counted(failures.restarts, "pod"), failures.last)};
-  }
+  if (failures.alike) return WorkersFailAlike(failures);
   if (DeadlineIsOver(observed)) {
     return Ending{false, "DeadlineExceeded",
                   fmt::format("the job ran longer than activeDeadlineSeconds ({})",
@@ -212,6 +216,7 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
   if (StopRequested(observed) && Members(observed).empty() && !script_runs_on) {
     return Ending{false, "Stopped", "stopped by the user"};
   }
+  if (!failures.failed_start.empty()) return WorkersFailAlike(failures);
   return std::nullopt;
 }
 

@@ -6,12 +6,15 @@
 #include <set>
 #include <tuple>
 
+#include "api/labels.h"
 #include "api/leave_reason.h"
 #include "operator/training_job/policy/completion.h"
 #include "operator/training_job/policy/replacement.h"
 
 namespace grapevine::training_job {
 namespace {
+
+constexpr char kHiddenFailure[] = "exit code 0, but ";  // begins its cause
 
 // When the pod ended. If that is unknown, because a kubelet refused the pod, when it was created.
 std::optional<api::WallTime> EndOf(const WorkerPod& pod) {
@@ -105,6 +108,30 @@ void FindCause(const Observed& observed, Failures& failures) {
   if (last != nullptr && !last->cause.empty()) failures.last = last->name + ", " + last->cause;
 }
 
+// Goes only by exit codes, so a script behind a wrapper gets more tries.
+std::string FindFailedStart(const Observed& observed) {
+  if (!observed.job.metadata.annotations.contains(api::kEndIfStartFailsAnnotation) ||
+      observed.coordinator.training_since) {
+    return "";
+  }
+  std::set<GroupSlot> slots;
+  std::set<GroupSlot> failed;
+  bool failed_again = false;
+  const WorkerPod* last = nullptr;
+  for (const WorkerPod& pod : observed.pods) {
+    slots.insert(pod.group_slot());
+    if (pod.state != WorkerPod::State::kFailed || pod.disrupted) continue;
+    if (pod.cause.starts_with(kHiddenFailure)) continue;
+    if (!failed.insert(pod.group_slot()).second) failed_again = true;
+    if (last == nullptr ||
+        std::tie(pod.finished, pod.version) > std::tie(last->finished, last->version)) {
+      last = &pod;
+    }
+  }
+  const bool all = failed == slots && std::ssize(slots) >= api::AllReplicas(observed.job.spec);
+  return failed_again && all ? last->name + ", " + last->cause : "";
+}
+
 // A script that ends this soon after a takeover may have told only the previous leader why.
 constexpr Duration kUnderstood = 30s;
 
@@ -184,7 +211,7 @@ void MarkHiddenFailures(Observed& observed) {
     const std::string failure = HiddenFailure(observed, pod);
     if (failure.empty()) continue;
     pod.state = WorkerPod::State::kFailed;
-    pod.cause = "exit code 0, but " + failure;
+    pod.cause = kHiddenFailure + failure;
   }
 }
 
@@ -207,6 +234,7 @@ Failures JudgeFailures(const Observed& observed) {
     failures.restarts = std::max(failures.restarts, KnownRestarts(observed));
     failures.waits = Waits(observed);
   }
+  if (failures.restarts > 0) failures.failed_start = FindFailedStart(observed);
   failures.too_many = failures.restarts > observed.job.spec.failure_policy.max_restarts;
   return failures;
 }

@@ -13,6 +13,9 @@ inline constexpr Duration kShortLifeOfScript = 300s;  // its imports alone may t
 inline constexpr Duration kLongestWait = 30s;
 inline constexpr int kMostRefused = 3;  // pods of a slot that kubelets refused; older ones go
 
+// Begins the message of a job that ends for Failures::failed_start.
+inline constexpr char kFailedStart[] = "all scripts failed before any worker was ready";
+
 struct Failures {
   int32_t restarts = 0;   // pods that ended by themselves or were unhealthy, so far
   int32_t disrupted = 0;  // pods that the cluster took, so far
@@ -21,6 +24,10 @@ struct Failures {
   std::string last;       // "digits-0-3, exit code 1: loss not finite"; empty when none is known
   // A pod whose script ended without an error, though the job has no result; empty for none.
   std::string ended_early;
+  // The last failure, if the job has kEndIfStartFailsAnnotation, no worker has been ready, a pod
+  // has failed in each slot, and a second one in any. A single failure may be temporary, such as
+  // that of a download. Otherwise empty.
+  std::string failed_start;
   std::map<GroupSlot, Duration> waits;  // time until the slot gets another pod; absent: none
 };
 

@@ -1,8 +1,10 @@
 #include "operator/training_job/policy/failure_policy.h"
 
+#include "api/labels.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/training_job/decide.h"
+#include "operator/training_job/policy/completion.h"
 #include "tests/operator/training_job/observed_job.h"
 
 namespace grapevine::training_job {
@@ -32,6 +34,52 @@ TEST(FailurePolicy, PodsOfAGroupThatMayFailDoNotCount) {
   observed.pods = {Pod(0, 0, WorkerPod::State::kFailed), Pod(0, 0, WorkerPod::State::kFailed)};
   observed.pods[1].group = "lab";
   EXPECT_EQ(JudgeFailures(observed).restarts, 1);
+}
+
+// Both of its workers have failed, and the first one twice.
+Observed JobWhoseStartFailed() {
+  Observed observed = JobOf(2);
+  observed.job.spec.scripted = true;
+  observed.job.metadata.annotations[api::kEndIfStartFailsAnnotation] = "true";
+  observed.pods = {Pod(0, 0, WorkerPod::State::kFailed), Pod(0, 1, WorkerPod::State::kFailed),
+                   Pod(1, 0, WorkerPod::State::kFailed)};
+  observed.pods[1].version = 10;  // it has ended in the same second as the others
+  observed.pods[1].cause = "exit code 1";
+  return observed;
+}
+
+TEST(FailurePolicy, AFailedStartEndsTheJobWithoutWaitingForOtherReplacements) {
+  Observed observed = JobWhoseStartFailed();
+  observed.pods.push_back(Pod(1, 1, WorkerPod::State::kRunning));
+  const Ending ending = JudgeEnding(observed, JudgeFailures(observed)).value();
+  EXPECT_EQ(ending.reason, "WorkersFailAlike");
+  EXPECT_EQ(ending.message, "all scripts failed before any worker was ready; last failure: " +
+                                observed.pods[1].name + ", exit code 1");
+  observed.job.metadata.annotations[api::kStopRequestedAnnotation] = "true";
+  EXPECT_EQ(JudgeEnding(observed, JudgeFailures(observed)).value().reason, "Stopped");
+}
+
+TEST(FailurePolicy, AFailedStartNeedsEachOfItsConditions) {
+  const auto after = [](const auto& change) {
+    Observed observed = JobWhoseStartFailed();
+    change(observed);
+    return JudgeFailures(observed).failed_start;
+  };
+  EXPECT_EQ(after([](Observed& o) { o.job.metadata.annotations.clear(); }), "");
+  EXPECT_EQ(after([](Observed& o) { o.coordinator.training_since = o.now; }), "");
+  EXPECT_EQ(after([](Observed& o) { o.pods.clear(); }), "");
+  EXPECT_EQ(after([](Observed& o) { o.pods.pop_back(); }), "");
+  EXPECT_EQ(after([](Observed& o) { o.pods[1].state = WorkerPod::State::kRunning; }), "");
+  EXPECT_EQ(after([](Observed& o) { o.pods[2].state = WorkerPod::State::kRunning; }), "");
+  EXPECT_EQ(after([](Observed& o) { o.pods[1].group = "spot"; }), "");
+  EXPECT_EQ(after([](Observed& o) { o.pods[1].disrupted = true; }), "");
+  const auto behind_a_wrapper = [](Observed& o) {
+    o.pods[1].state = WorkerPod::State::kSucceeded;
+    o.coordinator.had_registrants = true;
+    MarkHiddenFailures(o);
+    EXPECT_EQ(o.pods[1].state, WorkerPod::State::kFailed);
+  };
+  EXPECT_EQ(after(behind_a_wrapper), "");
 }
 
 TEST(FailurePolicy, NeverForgetsAndNeverCountsTheEndOfAJob) {
