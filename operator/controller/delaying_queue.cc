@@ -70,12 +70,6 @@ void DelayingQueue::ShutDown() {
   changed_.NotifyAll();
 }
 
-void DelayingQueue::ShutDownWithDrain() {
-  ShutDown();
-  MutexLock lock(mutex_);
-  while (queue_.taken() > 0 || queue_.waiting() > 0) changed_.Wait(mutex_);
-}
-
 void DelayingQueue::Wake() {
   MutexLock lock(mutex_);
   changed_.NotifyAll();

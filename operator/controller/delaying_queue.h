@@ -36,15 +36,13 @@ class DelayingQueue {
 
   // Waits for a name; nullopt once the queue is shut down and nothing waits any more.
   std::optional<Taken> Take();
-  // The same without waiting.
+  // The same without waiting, for simulations that have one thread.
   std::optional<Taken> TryTake();
   // REQUIRES: `request` was taken and is not done.
   void Done(const Request& request);
 
   // Ignores additions from now on, and drops delayed ones. Names that wait are still handed out.
   void ShutDown();
-  // The same, but returns only when nothing waits and everything taken is done.
-  void ShutDownWithDrain();
 
   void Wake();
   size_t waiting() const;

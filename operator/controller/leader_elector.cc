@@ -37,14 +37,6 @@ void LeaderElector::Stop() {
   if (thread_.joinable()) thread_.join();
 }
 
-bool LeaderElector::WaitForLead(Time deadline) {
-  MutexLock lock(mutex_);
-  while (!leading_ && !stopped_) {
-    if (!changed_.WaitUntil(mutex_, deadline)) break;
-  }
-  return leading_;
-}
-
 bool LeaderElector::leading() const {
   MutexLock lock(mutex_);
   return leading_ && !OverdueLocked();
@@ -99,7 +91,6 @@ void LeaderElector::Run() {
         MutexLock lock(mutex_);
         leading_ = false;
         lost_ = true;
-        changed_.NotifyAll();
         return;
       }
     }
@@ -149,7 +140,6 @@ void LeaderElector::Write(LeaderState::Step step) {
   LogInfo("{} is now the leader and holds the lease {}/{}", options_.leader.identity,
           options_.name_space, options_.name);
   leading_ = true;
-  changed_.NotifyAll();
 }
 
 absl::StatusOr<json> LeaderElector::Put(const LeaseRecord& record, bool create) {

@@ -36,8 +36,6 @@ class LeaderElector {
   // expires. REQUIRES: the work of the leader has stopped.
   void Stop();
 
-  // Waits until this process leads; false when `deadline` passed first or Stop was called.
-  bool WaitForLead(Time deadline);
   bool leading() const;
   bool lost() const;
   // The leader's identity when the Lease was last read; empty if there was none.

@@ -23,7 +23,6 @@ class Workqueue {
   bool Done(const Request& request);
 
   size_t waiting() const { return order_.size(); }
-  size_t taken() const { return taken_.size(); }
 
  private:
   std::deque<Request> order_;

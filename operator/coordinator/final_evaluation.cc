@@ -58,9 +58,4 @@ void FinalEvaluation::Remove(MemberId member) {
   if (!elsewhere && !done_.contains(slice.first)) free_.push_front(slice);
 }
 
-std::optional<FinalEvaluation::Slice> FinalEvaluation::TakenBy(MemberId member) const {
-  auto it = taken_.find(member);
-  return it == taken_.end() ? std::nullopt : std::optional(it->second);
-}
-
 }  // namespace grapevine::coordinator

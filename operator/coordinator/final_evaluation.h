@@ -47,7 +47,6 @@ class FinalEvaluation {
 
   MemberId finalizer() const { return finalizer_; }
   const std::set<MemberId>& members() const { return members_; }
-  std::optional<Slice> TakenBy(MemberId member) const;
 
   bool finished() const { return evaluated_ == samples_; }
   int64_t samples() const { return samples_; }

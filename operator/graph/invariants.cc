@@ -64,10 +64,4 @@ std::vector<std::string> Violations(const Graph& graph, const Invariants& invari
   return violations;
 }
 
-absl::Status CheckInvariants(const Graph& graph, const Invariants& invariants) {
-  const std::vector<std::string> violations = Violations(graph, invariants);
-  if (violations.empty()) return absl::OkStatus();
-  return absl::InternalError(fmt::format("{}", fmt::join(violations, "; ")));
-}
-
 }  // namespace grapevine::graph

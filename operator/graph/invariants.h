@@ -3,7 +3,6 @@
 #include <string>
 #include <vector>
 
-#include "absl/status/status.h"
 #include "operator/graph/graph.h"
 
 namespace grapevine::graph {
@@ -20,9 +19,6 @@ struct Invariants {
 // differ by more than one, members that cannot reach each other, too many neighbours.
 // O(members + edges); O(members) for a complete graph.
 std::vector<std::string> Violations(const Graph& graph, const Invariants& invariants);
-
-// Ok, or Internal with all violations, which are bugs.
-absl::Status CheckInvariants(const Graph& graph, const Invariants& invariants);
 
 // The number of connected components; 0 for the empty graph.
 size_t CountComponents(const Graph& graph);

@@ -100,8 +100,6 @@ Edge Oriented(const Graph& graph, MemberId a, MemberId b) {
 
 }  // namespace
 
-std::string_view FamilyName(Family family) { return kNames[static_cast<int>(family)].second; }
-
 std::optional<Family> ParseFamily(std::string_view name) {
   for (const auto& [family, family_name] : kNames) {
     if (family_name == name) return family;

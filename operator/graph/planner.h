@@ -13,7 +13,7 @@
 namespace grapevine::graph {
 
 enum class Family : uint8_t { kAuto, kComplete, kRandomRegular, kRing, kExponential, kStar };
-std::string_view FamilyName(Family family);  // as in the resource: "Auto", "Complete", ...
+// `name`: as in the resource, such as "Auto" or "Complete".
 std::optional<Family> ParseFamily(std::string_view name);
 
 struct Policy {

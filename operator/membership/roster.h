@@ -118,8 +118,6 @@ struct Decision {
   bool leave_finish = false;  // all were lost after `finish`: train on from what is left
   // When to decide again even if nothing happens; nullopt for never.
   std::optional<Time> next_check;
-
-  bool changes_roster() const { return !admit.empty() || !remove.empty(); }
 };
 
 // A member leaves at once if its pod is terminating, disrupted, finished or gone, if it says so, or

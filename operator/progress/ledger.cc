@@ -312,15 +312,6 @@ std::optional<Time> Ledger::ExpiryOf(const Holding& holding) const {
   return std::nullopt;
 }
 
-std::optional<Time> Ledger::NextExpiry() const {
-  std::optional<Time> next;
-  for (const auto& [id, holding] : leases_) {
-    const std::optional<Time> expiry = ExpiryOf(holding);
-    if (expiry && (!next || *expiry < *next)) next = expiry;
-  }
-  return next;
-}
-
 void Ledger::Forgive(Duration pause) {
   for (auto& [id, holding] : leases_) {
     if (holding.asked_at) *holding.asked_at += pause;

@@ -127,8 +127,6 @@ class Ledger {
   // returns these leases. The patience doubles each time, so that a job whose batches take minutes
   // also ends.
   std::vector<Lease> Expire(Time now);
-  // When Expire() will next have something to do.
-  std::optional<Time> NextExpiry() const;
   // Nobody read the owners' messages for `pause`: extends all expiries by it.
   void Forgive(Duration pause);
 

@@ -5,6 +5,7 @@
 #include "operator/graph/invariants.h"
 #include "operator/graph/mixing.h"
 #include "operator/graph/planner.h"
+#include "tests/operator/graph/family_name.h"
 #include "tests/scenarios/scenario.h"
 
 namespace grapevine::scenarios {

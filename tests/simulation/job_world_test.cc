@@ -5,6 +5,7 @@
 
 #include "gtest/gtest.h"
 #include "operator/graph/planner.h"
+#include "tests/operator/graph/family_name.h"
 
 namespace grapevine::gossip {
 namespace {

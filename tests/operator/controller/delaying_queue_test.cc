@@ -121,26 +121,6 @@ TEST_F(DelayingQueueTest, ATakenNameAddedBeforeShutDownComesOnceMore) {
   EXPECT_EQ(queue_.Take()->request, kA);
 }
 
-TEST_F(DelayingQueueTest, ShutDownWithDrainWaitsForWhatIsTaken) {
-  queue_.Add(kA);
-  queue_.Add(kB);
-  ASSERT_TRUE(queue_.Take());
-  std::atomic<bool> drained = false;
-  std::thread drainer([&] {
-    queue_.ShutDownWithDrain();
-    drained = true;
-  });
-  while (const std::optional<Taken> taken = queue_.Take()) {
-    EXPECT_FALSE(drained);
-    queue_.Done(taken->request);
-    if (taken->request == kB) break;
-  }
-  EXPECT_FALSE(drained);
-  queue_.Done(kA);
-  drainer.join();
-  EXPECT_TRUE(drained);
-}
-
 TEST_F(DelayingQueueTest, WakesAWaiterForAnEarlierTime) {
   RealClock clock;
   DelayingQueue queue(&clock);
@@ -193,7 +173,7 @@ TEST(DelayingQueueThreadsTest, LosesNothingAndDoublesNothing) {
   for (int name = 0; name < kNames; ++name) {
     queue.Add({"", std::string(1, static_cast<char>('0' + name))});
   }
-  queue.ShutDownWithDrain();
+  queue.ShutDown();
   for (std::thread& worker : workers) worker.join();
   for (int name = 0; name < kNames; ++name) EXPECT_EQ(seen[name], wanted[name]);
 }

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <memory>
+#include <thread>
 
 #include "base/log.h"
 #include "cli/local/api_server.h"
@@ -34,7 +35,6 @@ class LeaderElectorTest : public ::testing::Test {
     return elector;
   }
   json Lease() { return *server_.Get(kLeases, "system", "grapevine"); }
-  Time Soon() const { return clock_.Now() + 60s; }
 
   RealClock clock_;
   local::ApiServer server_;
@@ -42,15 +42,16 @@ class LeaderElectorTest : public ::testing::Test {
 
 TEST_F(LeaderElectorTest, OneOfTwoLeadsAndTheOtherFollowsWhenItLeaves) {
   auto first = Candidate("a");
-  ASSERT_TRUE(first->WaitForLead(Soon()));
+  ASSERT_TRUE(Eventually([&] { return first->leading(); }));
   auto second = Candidate("b");
-  EXPECT_FALSE(second->WaitForLead(clock_.Now() + 50ms));
+  std::this_thread::sleep_for(50ms);
+  EXPECT_FALSE(second->leading());
   EXPECT_TRUE(first->leading());
   EXPECT_EQ(Lease()["spec"]["holderIdentity"], "a");
 
   first->Stop();
   EXPECT_FALSE(first->leading());
-  ASSERT_TRUE(second->WaitForLead(Soon()));
+  ASSERT_TRUE(Eventually([&] { return second->leading(); }));
   EXPECT_EQ(Lease()["spec"]["holderIdentity"], "b");
   // Made, given back, taken.
   EXPECT_EQ(Lease()["spec"]["leaseTransitions"], 1);
@@ -59,14 +60,14 @@ TEST_F(LeaderElectorTest, OneOfTwoLeadsAndTheOtherFollowsWhenItLeaves) {
 
 TEST_F(LeaderElectorTest, WhoWaitsKnowsWhoLeads) {
   auto leader = Candidate("a");
-  ASSERT_TRUE(leader->WaitForLead(Soon()));
+  ASSERT_TRUE(Eventually([&] { return leader->leading(); }));
   auto other = Candidate("b");
   EXPECT_TRUE(Eventually([&] { return other->holder() == "a"; }));
 }
 
 TEST_F(LeaderElectorTest, ALeaderWhoseLeaseAnotherWroteHasLost) {
   auto leader = Candidate("a");
-  ASSERT_TRUE(leader->WaitForLead(Soon()));
+  ASSERT_TRUE(Eventually([&] { return leader->leading(); }));
   ASSERT_TRUE(Eventually([&] {
     json lease = Lease();
     lease["spec"]["holderIdentity"] = "thief";
@@ -78,12 +79,12 @@ TEST_F(LeaderElectorTest, ALeaderWhoseLeaseAnotherWroteHasLost) {
   EXPECT_EQ(Lease()["spec"]["holderIdentity"], "thief");
 }
 
-TEST_F(LeaderElectorTest, WhoNeverLedWaitsNoMoreOnceStopped) {
+TEST_F(LeaderElectorTest, ACandidateThatStopsLeavesTheLeadersLeaseAlone) {
   auto leader = Candidate("a");
-  ASSERT_TRUE(leader->WaitForLead(Soon()));
+  ASSERT_TRUE(Eventually([&] { return leader->leading(); }));
   auto other = Candidate("b");
   other->Stop();
-  EXPECT_FALSE(other->WaitForLead(Soon()));
+  EXPECT_FALSE(other->leading());
   EXPECT_EQ(Lease()["spec"]["holderIdentity"], "a");
 }
 
@@ -110,7 +111,8 @@ TEST_F(LeaderElectorTest, ANamespaceThatIsNotThereIsSaidAndNotAskedForAgainAtOnc
        .wall = [] { return std::chrono::system_clock::now(); }});
   elector.Start();
   EXPECT_TRUE(Eventually([&] { return nowhere.tries > 0; }));
-  EXPECT_FALSE(elector.WaitForLead(clock_.Now() + 50ms));
+  std::this_thread::sleep_for(50ms);
+  EXPECT_FALSE(elector.leading());
   elector.Stop();
   EXPECT_EQ(nowhere.tries, 1);
   EXPECT_THAT(::testing::internal::GetCapturedStderr(),

@@ -111,7 +111,6 @@ TEST(WorkqueueTest, AgreesWithItsTwinOnRandomCalls) {
         taken.erase(taken.begin() + static_cast<ptrdiff_t>(index));
         break;
     }
-    ASSERT_EQ(queue.taken(), taken.size());
   }
 }
 

@@ -1,5 +1,6 @@
 #include "operator/coordinator/final_evaluation.h"
 
+#include <map>
 #include <random>
 #include <vector>
 
@@ -90,9 +91,15 @@ TEST(FinalEvaluation, EverySampleCountsOnceWhoeverIsLost) {
     std::set<MemberId> members;
     for (MemberId id = 1; id <= 1 + random() % 6; ++id) members.insert(id);
     FinalEvaluation evaluation(1, samples, members);
+    std::map<MemberId, int64_t> taken;  // the samples of each unanswered slice
+    const auto take = [&](MemberId id) {
+      const auto slice = evaluation.Take(id);
+      if (slice) taken[id] = slice->end - slice->first;
+      return slice.has_value();
+    };
     const auto answer = [&](MemberId id) {
-      if (auto slice = evaluation.TakenBy(id)) {
-        const auto n = slice->end - slice->first;
+      if (const auto slice = taken.extract(id)) {
+        const int64_t n = slice.mapped();
         ASSERT_TRUE(evaluation.Answer(id, static_cast<double>(n), n));
       }
     };
@@ -100,18 +107,20 @@ TEST(FinalEvaluation, EverySampleCountsOnceWhoeverIsLost) {
       const MemberId id = 1 + random() % members.size();
       switch (random() % 8) {
         case 0:
-          if (id != 1) evaluation.Remove(id);
+          if (id == 1) break;
+          evaluation.Remove(id);
+          taken.erase(id);
           break;
         case 1:
         case 2:
           answer(id);
           break;
         default:
-          evaluation.Take(id);
+          take(id);
       }
     }
     answer(1);
-    while (evaluation.Take(1)) answer(1);
+    while (take(1)) answer(1);
     ASSERT_TRUE(evaluation.finished());
     EXPECT_DOUBLE_EQ(evaluation.accuracy(), 1);
     EXPECT_DOUBLE_EQ(evaluation.loss(), 1);

@@ -11,6 +11,7 @@
 #include "operator/graph/mixing.h"
 #include "operator/graph/planner.h"
 #include "operator/graph/random_regular.h"
+#include "tests/operator/graph/family_name.h"
 #include "tests/operator/graph/members.h"
 
 namespace grapevine::graph {

@@ -23,7 +23,6 @@ TEST(InvariantsTest, NameEveryViolation) {
               ElementsAre("4 active and 2 passive members differ by more than one",
                           "member 1 must have at most 1 neighbours, got 2",
                           "the graph has 4 disconnected components"));
-  EXPECT_EQ(CheckInvariants(graph, {}).code(), absl::StatusCode::kInternal);
 }
 
 TEST(InvariantsTest, CountParts) {

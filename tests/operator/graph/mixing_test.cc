@@ -6,6 +6,7 @@
 #include "gtest/gtest.h"
 #include "operator/graph/planner.h"
 #include "tests/operator/graph/dense_gap.h"
+#include "tests/operator/graph/family_name.h"
 #include "tests/operator/graph/members.h"
 
 namespace grapevine::graph {

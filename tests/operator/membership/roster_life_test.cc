@@ -26,7 +26,9 @@ class Life {
       Examine(decision);
       if (testing::Test::HasFailure()) return;
       Apply(decision);
-      ASSERT_FALSE(Decide(world_, now_).changes_roster()) << "a decision that is applied is final";
+      const auto again = Decide(world_, now_);
+      ASSERT_TRUE(again.admit.empty() && again.remove.empty())
+          << "a decision that is applied is final";
     }
   }
 

@@ -244,10 +244,9 @@ TEST(LedgerTest, NoAnswerInTwoSecondsLosesWhatIsUnreported) {
   ASSERT_TRUE(ledger.Report(1, lease.id, 1, kStart).ok());
   RecallRequest asked;
   while (std::optional<RecallRequest> request = ledger.Recall(2, kStart)) asked = *request;
-  EXPECT_EQ(ledger.NextExpiry(), kStart + 2s);
   EXPECT_TRUE(ledger.Expire(kStart + 1999ms).empty());
   EXPECT_EQ(ledger.Expire(kStart + 2s).size(), 3u);
-  EXPECT_FALSE(ledger.NextExpiry().has_value());
+  EXPECT_EQ(ledger.leases_out(), 0u);
   EXPECT_EQ(ledger.Report(1, lease.id, 2, kStart + 3s).status().code(),
             absl::StatusCode::kNotFound);
   EXPECT_EQ(ledger.samples_done(), 10);
@@ -257,6 +256,10 @@ TEST(LedgerTest, NoAnswerInTwoSecondsLosesWhatIsUnreported) {
   }
   EXPECT_EQ(rest, 30);
   EXPECT_TRUE(ledger.Finished());
+}
+
+bool FirstExpiresAt(Ledger copy, Time at) {
+  return copy.Expire(at - 1ns).empty() && !copy.Expire(at).empty();
 }
 
 TEST(LedgerTest, AMemberThatAnswersButHangsLosesItsBatchAfterTenSeconds) {
@@ -269,7 +272,7 @@ TEST(LedgerTest, AMemberThatAnswersButHangsLosesItsBatchAfterTenSeconds) {
   const Lease again = *ledger.Grant(2, 2);
   ASSERT_TRUE(ledger.Recall(1, kStart + 11s).has_value());
   ASSERT_TRUE(ledger.Return(2, again.id, 0, 1, kStart + 11s).ok());
-  EXPECT_EQ(ledger.NextExpiry(), kStart + 31s) << "patience doubles";
+  EXPECT_TRUE(FirstExpiresAt(ledger, kStart + 31s)) << "patience doubles";
   EXPECT_EQ(*ledger.Report(2, again.id, 1, kStart + 30s), 10);
   EXPECT_TRUE(ledger.Finished());
 }
@@ -279,10 +282,10 @@ TEST(LedgerTest, APauseThatIsForgivenPutsOffWhatExpires) {
   const Lease lease = *ledger.Grant(1, 2);
   ASSERT_TRUE(ledger.Recall(2, kStart).has_value());
   ledger.Forgive(30s);
-  EXPECT_EQ(ledger.NextExpiry(), kStart + 32s);
+  EXPECT_TRUE(FirstExpiresAt(ledger, kStart + 32s));
   ASSERT_TRUE(ledger.Return(1, lease.id, 0, 1, kStart + 31s).ok());
   ledger.Forgive(30s);
-  EXPECT_EQ(ledger.NextExpiry(), kStart + 71s);
+  EXPECT_TRUE(FirstExpiresAt(ledger, kStart + 71s));
 }
 
 TEST(LedgerTest, SuspendedItGrantsNothingButCounts) {
