@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/health_rules.h"
 #include "fmt/format.h"
 
 namespace grapevine::coordinator {
@@ -61,9 +62,11 @@ bool StallDetector::stalled() const {
   if (!activity_) return false;
   const Activity::Place place = activity_->place();
   const bool in_steps = place == Activity::PLACE_LOADER || place == Activity::PLACE_STEP;
-  if (pause_ < (in_steps && steps_ >= kFirstSteps ? kMinimumInSteps : kMinimum)) return false;
+  if (pause_ <
+      (in_steps && steps_ >= api::kCompilingSteps ? api::kLeastStallInSteps : api::kLeastStall))
+    return false;
   const auto longest = longest_.find(place);
-  return longest == longest_.end() || pause_ >= kFactor * longest->second;
+  return longest == longest_.end() || pause_ >= api::kStallFactor * longest->second;
 }
 
 std::string StallDetector::Describe() const {

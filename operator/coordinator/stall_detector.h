@@ -14,13 +14,7 @@ namespace grapevine::coordinator {
 // the member has work and makes no progress. Thread-compatible.
 class StallDetector {
  public:
-  // A member is stalled once its pause is kFactor times as long as its longest earlier one in the
-  // same place, and at least as long as one of the two minimums.
-  static constexpr int kFactor = 5;
-  static constexpr Duration kMinimumInSteps = 30s;  // in its loader or its step
-  static constexpr Duration kMinimum = 120s;        // elsewhere, and in its first steps
-  static constexpr int64_t kFirstSteps = 3;         // that may compile the model
-  static constexpr Duration kReportLasts = 3s;      // for evaluates(); one comes each second
+  static constexpr Duration kReportLasts = 3s;  // for evaluates(); one comes each second
 
   void OnReport(const topology::v1::Report& report, Time now);
   void Forgive(Duration pause) { since_ += pause; }

@@ -16,7 +16,7 @@ namespace {
 using api::MemberId;
 using topology::v1::Updates;
 
-constexpr double kMostExcess = 2 * UpdateMonitor::kPersistent;
+constexpr double kMostExcess = 2 * api::kPersistentBadUpdates;
 constexpr char kRemedy[] = "try a lower learning rate or gradient clipping";
 
 Updates UpdatesOf(const topology::v1::Report& report) {
@@ -82,7 +82,7 @@ bool UpdateMonitor::NoteBadUpdates(MemberId id, const std::string& pod,
   const int64_t bad = not_finite + rejected + accepted;
   healthy_ += healthy;
   if (healthy > 0) member.progressed_at = now;
-  member.excess += static_cast<double>(bad) - static_cast<double>(healthy) / kHealthyForOneBad;
+  member.excess += static_cast<double>(bad) - static_cast<double>(healthy) / api::kHealthyForOneBad;
   member.excess = std::clamp(member.excess, 0.0, kMostExcess);
 
   bool changed = false;
@@ -113,7 +113,8 @@ bool UpdateMonitor::NoteBadUpdates(MemberId id, const std::string& pod,
   }
   // Bad batches reach all members, and a new one would get them too.
   const bool alone_in_it =
-      member.incidents >= 2 && member.incidents > 2 * (incidents_ - member.incidents);
+      member.incidents >= api::kRepeatedSeries &&
+      member.incidents > api::kOverOthersSeries * (incidents_ - member.incidents);
   if (!member.relapsed_at && (member.persistent() || alone_in_it)) member.relapsed_at = now;
   return changed;
 }
@@ -136,7 +137,7 @@ void UpdateMonitor::NoteAgreement(Time now) {
   }
   if (persistent == 0) agreed_ = false;
   const bool others_idle =
-      persistent > 1 && now - std::max(first_relapse, others_progressed) >= kPatience;
+      persistent > 1 && now - std::max(first_relapse, others_progressed) >= api::kPeerPatience;
   if (agreed_ || example == nullptr || (others > 0 && !others_idle)) return;
   agreed_ = true;
   diverged_ = fmt::format(
@@ -154,13 +155,13 @@ bool UpdateMonitor::ReplaceAfterRelapse(MemberId id, const std::string& pod, Tim
   for (const auto& [other_id, other] : members_) {
     if (other_id == id || other.replaced || other.excess >= 1) continue;
     has_peer = true;
-    peer_went_on |= other.progressed_at >= *member.relapsed_at + kReportDelay;
+    peer_went_on |= other.progressed_at >= *member.relapsed_at + api::kReportDelay;
   }
   if (agreed_ || (!has_peer && !member.persistent())) {
     member.relapsed_at.reset();
     return false;
   }
-  if (!peer_went_on && !(has_peer && now - *member.relapsed_at >= kPatience)) return false;
+  if (!peer_went_on && !(has_peer && now - *member.relapsed_at >= api::kPeerPatience)) return false;
   member.replaced = true;
   return log_.Replace(id, pod, member.reason, Cause(member.reason, member.updates));
 }
@@ -172,24 +173,25 @@ bool UpdateMonitor::CompareWithPeers(MemberId id, const std::string& pod, bool e
     lowest_scale_ = std::min(lowest_scale_, scale);
   }
   // Most reports need no pass over all members.
-  const bool near = member.updates.median_size() < kSuspectRatio / 2 * lowest_scale_;
+  const bool near = member.updates.median_size() < api::kSuspectRatio / 2 * lowest_scale_;
   const double peers = near ? lowest_scale_ : PeersMedian(&Updates::scale_size, id);
   const double ratio = enabled && peers > 0 ? member.updates.median_size() / peers : 0;
-  if (!(ratio >= kSuspectRatio)) {
+  if (!(ratio >= api::kSuspectRatio)) {
     member.too_large.reset();
     const bool known = !enabled || (peers > 0 && member.updates.median_size() > 0);
-    return known && ratio < kSuspectRatio / 2 && log_.Recover(id, api::kUpdatesTooLarge);
+    return known && ratio < api::kSuspectRatio / 2 && log_.Recover(id, api::kUpdatesTooLarge);
   }
   const int64_t own = member.updates.healthy();
   const Since current{.at = now, .own = own, .peers = healthy_ - own};
   if (!member.too_large) member.too_large = current;
-  if (now - member.too_large->at < kPatience || own - member.too_large->own < kRecoveryUpdates ||
-      current.peers - member.too_large->peers < kRecoveryUpdates) {
+  if (now - member.too_large->at < api::kPeerPatience ||
+      own - member.too_large->own < api::kRecoveryUpdates ||
+      current.peers - member.too_large->peers < api::kRecoveryUpdates) {
     return false;
   }
   std::string cause =
       fmt::format("its updates are {} as large as those of other workers", Times(ratio));
-  member.replaced = ratio >= kReplaceRatio && !agreed_;
+  member.replaced = ratio >= api::kReplaceRatio && !agreed_;
   return member.replaced ? log_.Replace(id, pod, api::kUpdatesTooLarge, std::move(cause))
                          : log_.Suspect(id, pod, api::kUpdatesTooLarge, std::move(cause));
 }

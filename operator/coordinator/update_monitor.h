@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "api/health_rules.h"
 #include "api/topology.pb.h"
 #include "base/clock.h"
 #include "operator/coordinator/health_log.h"
@@ -25,16 +26,6 @@ namespace grapevine::coordinator {
 // Thread-compatible. Borrows the log, which must outlive it.
 class UpdateMonitor {
  public:
-  static constexpr int64_t kRecoveryUpdates = 32;
-  // A member keeps making bad updates if it has this many that healthy ones have not made up for.
-  static constexpr double kPersistent = 5, kHealthyForOneBad = 4;
-  // After a relapse: by then the reports of others cover later steps; by then they should have
-  // made some.
-  static constexpr Duration kReportDelay = 2s, kPatience = 10s;
-  // A member's median over its peers' scale, from which it is suspect, and from which it is
-  // replaced. It must last for kPatience, and for kRecoveryUpdates of the member and of its peers.
-  static constexpr double kSuspectRatio = 20, kReplaceRatio = 100;
-
   explicit UpdateMonitor(HealthLog& log) : log_(log) {}
 
   // `enabled`: failurePolicy.rejectLargeUpdates. True if the log or diverged() has changed.
@@ -67,8 +58,8 @@ class UpdateMonitor {
     std::optional<Since> too_large;
     bool replaced = false;
 
-    bool persistent() const { return excess >= kPersistent; }
-    bool recovered() const { return updates.healthy() - healthy_when_bad >= kRecoveryUpdates; }
+    bool persistent() const { return excess >= api::kPersistentBadUpdates; }
+    bool recovered() const { return updates.healthy() - healthy_when_bad >= api::kRecoveryUpdates; }
   };
 
   bool NoteBadUpdates(api::MemberId id, const std::string& pod, const topology::v1::Report& report,

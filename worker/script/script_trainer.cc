@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/health_rules.h"
 #include "base/log.h"
 
 namespace grapevine::script {
@@ -12,7 +13,6 @@ using nlohmann::json;
 using Action = HandOverState::Action;
 
 constexpr double kMostThreads = 8;  // more do not get more out of the memory
-constexpr int kMostNotFinite = 20;  // times in a row
 // For so long Chief::evaluates holds. The coordinator repeats it each second.
 constexpr Duration kChiefNewsLast = 3s;
 
@@ -527,9 +527,8 @@ bool ScriptTrainer::Accepts(const UpdateNorms& norms) {
   if (update.length <= 2 * guard.Scale().length) updates_.AcceptLargeSteps();
   if (!updates_.Take(part, norms)) return true;
   const Verdict verdict = progress_meter_.Judge(update);
-  edited_ =
-      train::UpdateGuard::IsEdit(update) &&
-      update.length > train::UpdateGuard::kOverLength * progress_meter_.counts.updates.scale.length;
+  edited_ = train::UpdateGuard::IsEdit(update) &&
+            update.length > api::kOverMedianLength * progress_meter_.counts.updates.scale.length;
   const bool counts = verdict == Verdict::kNotFinite && !guard.rejects();
   not_finite_ = counts ? not_finite_ + 1 : 0;
   return verdict == Verdict::kAccepted;
@@ -546,7 +545,7 @@ void ScriptTrainer::NoteMerged() {
   {
     MutexLock lock(mutex_);
     progress_meter_.counts.staleness_sum += static_cast<double>(staleness);
-    diverged = not_finite_ == kMostNotFinite;
+    diverged = not_finite_ == api::kMostNotFinite;
   }
   state_.OnMerged(buffer_.update().discarded);
   if (!buffer_.update().discarded) return;

@@ -4,12 +4,10 @@
 #include <cmath>
 #include <limits>
 
+#include "api/health_rules.h"
+
 namespace grapevine::script {
 namespace {
-
-// Of the weights' norm. Rounding them to bfloat16 changes them by up to 1/256.
-constexpr double kHarmlessShare = 0.005;
-constexpr double kOverDecay = 1.5;  // an update within this factor of its weight decay is only that
 
 // std::hypot would make the wheel require glibc 2.35.
 double Norm(double a, double b) { return std::sqrt(a * a + b * b); }
@@ -76,8 +74,8 @@ train::Update UpdateMeter::ForWholeModel(Sum sum) const {
   const double decay = sum.steps.decay * sum.norms.weights;
   return {.length = sum.norms.update,
           .rate = sum.steps.rate,
-          .harmless = std::max(kHarmlessShare * sum.norms.weights, sum.steps.bound + decay),
-          .without_signal = kOverDecay * decay,
+          .harmless = std::max(api::kHarmlessShare * sum.norms.weights, sum.steps.bound + decay),
+          .without_signal = api::kOverDecay * decay,
           .of_steps = sum.steps.length.value_or(sum.norms.update),
           .weights = sum.norms.weights};
 }

@@ -4,11 +4,13 @@
 #include <array>
 #include <cmath>
 
+#include "api/health_rules.h"
+
 namespace grapevine::train {
 namespace {
 
 double MedianOf(const std::deque<UpdateScale>& updates, double UpdateScale::*field) {
-  std::array<double, UpdateGuard::kMostUpdates> values{};
+  std::array<double, api::kMostInMedian> values{};
   const auto end = std::ranges::transform(updates, values.begin(), field).out;
   const auto middle = values.begin() + updates.size() / 2;
   std::nth_element(values.begin(), middle, end);
@@ -18,8 +20,8 @@ double MedianOf(const std::deque<UpdateScale>& updates, double UpdateScale::*fie
 }  // namespace
 
 bool UpdateGuard::IsEdit(const Update& update) {
-  return update.length > kOverSteps * update.of_steps &&
-         update.length <= kLongestEdit * update.weights;
+  return update.length > api::kEditOverSteps * update.of_steps &&
+         update.length <= api::kEditOverWeights * update.weights;
 }
 
 void UpdateGuard::Restart() {
@@ -62,21 +64,23 @@ double UpdateGuard::RatioOf(const Update& update) const {
 
 bool UpdateGuard::IsHealthy(const Update& update) const {
   return std::isfinite(update.length) &&
-         (RatioOf(update) <= kLargeRatio || update.length <= kOverLength * Scale().length ||
+         (RatioOf(update) <= api::kOverMedianSize ||
+          update.length <= api::kOverMedianLength * Scale().length ||
           update.length <= update.harmless || IsEdit(update));
 }
 
 void UpdateGuard::Remember(const Update& update) {
-  if (recent_.size() == kMostUpdates) recent_.pop_front();
+  if (recent_.size() == api::kMostInMedian) recent_.pop_front();
   recent_.push_back({.length = update.length, .size = update.length / update.rate});
-  if (recent_.size() < kLeastUpdates) return;
+  if (recent_.size() < api::kLeastInMedian) return;
   counts_.median_size = MedianOf(recent_, &UpdateScale::size);
   // A worker that joins late has not seen the job's highest median. If its peers' scale is far
   // above its own median, it comes from that.
   if (least_size_ == 0 && settings_.peers.size > 2 * counts_.median_size) {
     least_size_ = settings_.peers.size;
   }
-  least_size_ = std::max(least_size_, counts_.median_size * kOverHighest / kLargeRatio);
+  least_size_ =
+      std::max(least_size_, counts_.median_size * api::kOverHighestMedian / api::kOverMedianSize);
   counts_.scale = {.length = MedianOf(recent_, &UpdateScale::length),
                    .size = std::max(counts_.median_size, least_size_)};
 }

@@ -44,13 +44,13 @@ struct UpdateCounts {
 };
 
 // Decides whether a worker's update may change the weights that other workers see. An update is
-// large if all of these hold:
+// large if all of these hold, with the numbers of api/health_rules.h:
 //
-// - Its size is kLargeRatio times the median of the recent ones that were accepted.
-// - Its size is kOverHighest times the highest such median so far. Gradients vanish once a model
-//   fits its data, and return with a batch that it does not fit.
-// - Its length is kOverLength times their median. Not every change shrinks with the learning rate
-//   or with the number of steps.
+// - Its size is kOverMedianSize times the median of the recent ones that were accepted.
+// - Its size is kOverHighestMedian times the highest such median so far. Gradients vanish once a
+//   model fits its data, and return with a batch that it does not fit.
+// - Its length is kOverMedianLength times their median. Not every change shrinks with the learning
+//   rate or with the number of steps.
 // - It is longer than Update::harmless.
 // - It is no edit: see IsEdit.
 //
@@ -59,13 +59,9 @@ class UpdateGuard {
  public:
   enum class Verdict : uint8_t { kAccepted, kRejected, kNotFinite };
 
-  static constexpr double kLargeRatio = 100, kOverHighest = 20, kOverLength = 10;
-  static constexpr size_t kLeastUpdates = 8, kMostUpdates = 32;  // of a median
-
-  static constexpr double kOverSteps = 10, kLongestEdit = 2;
-
   // Whether the script has made it on purpose, as by pruning or by resetting a layer: it is
-  // kOverSteps times as long as the steps in it, and at most kLongestEdit times as the weights.
+  // kEditOverSteps times as long as the steps in it, and at most kEditOverWeights times as the
+  // weights.
   static bool IsEdit(const Update& update);
 
   void Set(const GuardSettings& settings) { settings_ = settings; }

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/health_rules.h"
 #include "base/check.h"
 #include "base/mutex.h"
 #include "worker/builtin/dataset/prefetch.h"
@@ -21,7 +22,6 @@ namespace grapevine::train {
 namespace {
 
 constexpr size_t kLossWindow = 20;
-constexpr int kMaxSkippedInARow = 20;
 // A step is a forward pass and a backward pass, which is twice the work.
 constexpr double kStepOverForward = 3;
 
@@ -354,12 +354,12 @@ class NetworkTrainer::Loop {
       progress_meter_.AddSamples(step.samples, step.draw.leased() ? 0 : step.samples);
       if (finite || progress_meter_.guard.rejects()) return;
     }
-    if (++skipped_in_a_row_ != kMaxSkippedInARow) return;
+    if (++skipped_in_a_row_ != api::kMostNotFinite) return;
     Fail(absl::InternalError(
         fmt::format("training diverged: loss or gradient not finite in {} steps in a row, at "
                     "learning rate {:.4g}; try a lower learningRate, a number for maxGradientNorm, "
                     "learningRateScaling Sqrt or a longer warm-up",
-                    kMaxSkippedInARow, step.learning_rate)));
+                    api::kMostNotFinite, step.learning_rate)));
   }
 
   void Fail(const absl::Status& why) {
