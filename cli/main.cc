@@ -1,4 +1,4 @@
-// The command line of `grapevine`. docs/cli.md is generated from the help texts in this file.
+// The command line of `grapevine`. docs/reference/cli.md is generated from its help texts.
 
 #include <fcntl.h>
 #include <signal.h>

@@ -1,4 +1,4 @@
-"""Trains a ResNet-18 on CIFAR-10, alone or by gossip: see docs/pytorch.md.
+"""Trains a ResNet-18 on CIFAR-10, alone or by gossip: see docs/guides/own-loop.md.
 
 usage: cifar10.py [FOLDER]  CIFAR-10 is downloaded into FOLDER unless it is there; the default is ./data
 """

@@ -22,7 +22,8 @@ struct JobNow {
   std::optional<std::set<std::string>> slowed;
 };
 
-// Described in docs/monitoring.md. What is not known is left out; numbers have four digits. Pure.
+// Described in docs/reference/metrics.md. What is not known is left out; numbers have four digits.
+// Pure.
 nlohmann::json SummaryJson(const JobNow& now);  // a line in the list of jobs
 nlohmann::json JobJson(const JobNow& now);      // the same, with its members and graph
 

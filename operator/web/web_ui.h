@@ -39,7 +39,7 @@ struct WebUiOptions {
 // True if `address`, a host with or without a port, can only be this machine.
 bool IsLoopback(std::string_view address);
 
-// The web UI and its JSON API, which docs/monitoring.md describes:
+// The web UI and its JSON API, which docs/reference/metrics.md describes:
 //
 //   GET /                                  the page
 //   GET /api/jobs                          all jobs

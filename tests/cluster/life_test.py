@@ -45,7 +45,7 @@ class LifeTest(JobTest):
             answer = json.loads(kubectl("apply", "--dry-run=server", "-o", "json", "-f", "-", given=text))
             return answer.get("items", [answer])
 
-        for page in sorted((ROOT / "docs").glob("*.md")):
+        for page in sorted((ROOT / "docs").rglob("*.md")):
             for block in re.findall(r"^```yaml\n(.*?)^```", page.read_text(), re.M | re.S):
                 with self.subTest(page=page.name, block=block):
                     jobs = [each for each in taken(block) if each["kind"] == "TrainingJob"]

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints docs/api-reference.md: each field of the kinds in crds/, as their schemas say it."""
+"""Prints docs/reference/api-reference.md: each field of the kinds in crds/, as their schemas say it."""
 
 import json
 import pathlib
@@ -11,7 +11,8 @@ KINDS = "trainingjobs", "communicationgraphs"
 INTRODUCTION = """\
 # API reference
 
-All fields of Grapevine's kinds, made from [crds/](../crds) by [api_reference.py](../tests/docs/api_reference.py).
+All fields of Grapevine's kinds, made from [crds/](../../crds) by
+[api_reference.py](../../tests/docs/api_reference.py).
 `kubectl explain tj.spec.training` says the same on a cluster. A number is written as an integer or, with a fraction, in
 quotes: `2`, `"0.025"`."""
 MANY = "9007199254740991"  # what JSON can count to: no bound that anybody meets

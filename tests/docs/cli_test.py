@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests that docs/cli.md is what the programs' --help says. usage: cli_test.py [PROGRAMS]"""
+"""Tests that docs/reference/cli.md is what the programs' --help says. usage: cli_test.py [PROGRAMS]"""
 
 import re
 import sys
@@ -15,7 +15,7 @@ class CliTest(unittest.TestCase):
     maxDiff = None
 
     def test_the_reference_is_current(self):
-        self.assertEqual((generate.ROOT / "docs/cli.md").read_text(), cli_reference.reference(PROGRAMS),
+        self.assertEqual((generate.ROOT / "docs/reference/cli.md").read_text(), cli_reference.reference(PROGRAMS),
                          generate.OUT_OF_DATE)
 
     def test_the_reference_has_each_command(self):

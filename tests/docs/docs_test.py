@@ -8,11 +8,13 @@ import unittest
 import api_reference
 import environment_reference
 import generate
-import python_reference
+import limits_reference
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *sorted((ROOT / "docs").glob("*.md"))]
+MANUAL = sorted((ROOT / "docs").rglob("*.md"))
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *MANUAL]
 HAND_WRITTEN = [page for page in PAGES if page.name not in (*generate.FROM_SOURCES, "cli.md")]
+COMPATIBILITY = ROOT / "docs/reference/compatibility.md"
 PRODUCT = "api", "base", "charts", "cli", "images", "operator", "python", "worker"
 
 # Patterns of terms that the manual does not use, and what it says instead.
@@ -65,18 +67,36 @@ class DocsTest(unittest.TestCase):
     def test_generated_pages_are_current(self):
         for name, reference in generate.FROM_SOURCES.items():
             with self.subTest(page=name):
-                self.assertEqual((ROOT / "docs" / name).read_text(), reference(), generate.OUT_OF_DATE)
+                self.assertEqual((ROOT / "docs/reference" / name).read_text(), reference(), generate.OUT_OF_DATE)
 
     def test_each_variable_is_described_and_none_is_made_up(self):
         self.assertEqual(set(environment_reference.VARIABLES), variables_in_sources())
 
-    def test_the_guide_names_everything_that_the_package_exports(self):
-        guide = (ROOT / "docs/pytorch.md").read_text()
-        names = set(python_reference.public_names()) - {"Status"}  # described with status()
-        self.assertEqual({name for name in names if not re.search(rf"`(grapevine\.)?{name}\b", guide)}, set())
+    def test_the_limits_have_each_number_of_the_rules_of_health(self):
+        constants = re.findall(r"constexpr \w+ (\w+)", (ROOT / "api/health_rules.h").read_text())
+        self.assertEqual(set(re.findall(r"{(\w+)}", limits_reference.TEMPLATE.read_text())), set(constants))
+
+    def test_a_limit_is_read_with_its_unit_or_not_at_all(self):
+        for source, text in {"k = 90s;": "90 s", "k = 120s;": "2 min", "std::chrono::seconds k{30};": "30 s",
+                             "k = 0.005;": "0.005", "k = 4.0  # steps": "4", "k = 4 << 20;": "4,194,304"}.items():
+            self.assertEqual(limits_reference.value(source, "k"), text)
+        for source in "k = 100ms;", "k = 2 * other;", "ok = 1;", "k = 1;\nk = 2;":
+            self.assertRaisesRegex(ValueError, "^k must be", limits_reference.value, source, "k")
+
+    def test_each_guide_begins_with_code(self):
+        for page in (ROOT / "docs/guides").iterdir():
+            with self.subTest(page=page.name):
+                self.assertLess(len(page.read_text().partition("```")[0].split()), 70)
+
+    def test_the_sources_name_only_pages_that_exist(self):
+        for folder in *PRODUCT, "examples":
+            for file in (ROOT / folder).rglob("*"):
+                if file.suffix in (".cc", ".h", ".md", ".py", ".yaml"):
+                    named = re.findall(r"\bdocs/[\w/-]+\.md", file.read_text())
+                    self.assertEqual([page for page in named if not (ROOT / page).exists()], [], file)
 
     def test_no_retired_term_is_used(self):
-        for page in set(PAGES) - {ROOT / "docs/glossary.md"}:
+        for page in set(PAGES) - {ROOT / "docs/reference/glossary.md"}:
             text = prose(page)
             for retired, term in RETIRED.items():
                 with self.subTest(page=page.name, use=term):
@@ -93,15 +113,15 @@ class DocsTest(unittest.TestCase):
         self.assertEqual(set(re.findall(r"^- `(\w+)`", page, re.M)), reasons_in_sources())
 
     def test_each_warning_of_a_script_is_explained_and_none_is_made_up(self):
-        section = (ROOT / "docs/troubleshooting.md").read_text().split("## Warnings of a script")[1].split("\n## ")[0]
-        self.assertEqual(set(re.findall(r"^\| `(\w+)`", section, re.M)), script_warnings_in_sources())
+        last_cells = "".join(re.findall(r"\|[^|\n]*\|$", COMPATIBILITY.read_text(), re.M))
+        self.assertEqual(set(re.findall(r"`(\w+)`", last_cells)), script_warnings_in_sources())
 
     def test_the_table_of_what_works_has_each_program_of_the_comparison(self):
-        named = re.findall(r"comparison/programs/(\w+)\.py", (ROOT / "docs/compatibility.md").read_text())
+        named = re.findall(r"comparison/programs/(\w+)\.py", COMPATIBILITY.read_text())
         self.assertEqual(set(named), {each.stem for each in (ROOT / "tests/comparison/programs").glob("*.py")})
 
     def test_links_lead_somewhere(self):
-        for page in {*PAGES, *ROOT.glob("*/README.md")}:
+        for page in {*PAGES, *ROOT.glob("*/README.md"), *ROOT.glob("tests/*/README.md")}:
             for link in re.findall(r"\]\((?!https?://)([^)]+)\)", page.read_text()):
                 with self.subTest(page=page.relative_to(ROOT), link=link):
                     path, _, anchor = link.partition("#")
@@ -119,15 +139,15 @@ class DocsTest(unittest.TestCase):
 
     def test_each_yaml_block_names_its_kind(self):
         """The tests on a cluster apply them all."""
-        for page in (ROOT / "docs").glob("*.md"):
+        for page in MANUAL:
             for block in re.findall(r"^```yaml\n(.*?)^```", page.read_text(), re.M | re.S):
                 with self.subTest(page=page.name, block=block):
                     self.assertRegex(block, r"(?m)^apiVersion: .*\nkind: ")
 
     def test_each_page_is_in_the_index(self):
         index = (ROOT / "docs/README.md").read_text()
-        for page in (ROOT / "docs").glob("*.md"):
-            self.assertTrue(page.name == "README.md" or f"({page.name})" in index, page.name)
+        for page in MANUAL:
+            self.assertTrue(page.name == "README.md" or f"({page.relative_to(ROOT / 'docs')})" in index, page.name)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Generates docs/python-api.md from the package's docstrings. It parses the sources, so it does not need PyTorch."""
+"""Generates docs/reference/python-api.md from the docstrings. It parses the sources, so it needs no PyTorch."""
 
 import ast
 import itertools
@@ -14,8 +14,8 @@ CALLBACK_MODULES = "transformers", "lightning"
 INTRODUCTION = """\
 # Python API reference
 
-Generated from the docstrings by [python_reference.py](../tests/docs/python_reference.py). For a guide, see
-[pytorch.md](pytorch.md)."""
+Generated from the docstrings by [python_reference.py](../../tests/docs/python_reference.py). For a guide, see
+[pytorch.md](../pytorch.md)."""
 
 Definition = ast.FunctionDef | ast.ClassDef
 

@@ -1,4 +1,4 @@
-"""The scripts of docs/slurm.md on a real Slurm, whose nodes are machines of lab.py with made-up GPUs."""
+"""The scripts of docs/guides/slurm.md on a real Slurm, whose nodes are machines of lab.py with made-up GPUs."""
 
 import json
 import os
@@ -9,7 +9,7 @@ import subprocess
 
 from lab import ROOT, WORK, LabTest, sh, until
 
-ONE_JOB, ARRAY = re.findall(r"^```bash\n(.*?)^```", (ROOT / "docs/slurm.md").read_text(), re.M | re.S)
+ONE_JOB, ARRAY = re.findall(r"^```bash\n(.*?)^```", (ROOT / "docs/guides/slurm.md").read_text(), re.M | re.S)
 SMALL_JOB = ONE_JOB.replace("--listen", "--listen --workers 1 --set checkpoint.everySeconds=2")
 
 CONFIG = f"""

@@ -136,7 +136,8 @@ def reasons(tree):
     """Of conditions and events: the capitalised words that the programs have in quotes, and that the manual names."""
     sources = "\n".join(path.read_text() for folder in ("api", "operator", "worker")
                         for path in (tree / folder).rglob("*") if path.suffix in (".cc", ".h"))
-    manual = (tree / "docs/troubleshooting.md").read_text()
+    manual = "".join(page.read_text() for name in ("troubleshooting.md", "compatibility.md")
+                     for page in (tree / "docs").rglob(name))
     return named(set(REASON.findall(sources)) & set(re.findall(r"`(\w+)`", manual)))
 
 

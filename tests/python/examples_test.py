@@ -48,12 +48,17 @@ class Test(RunTest):
         self.assertEqual((last["epoch"], last["scheduler"]["last_epoch"], last["best"]), (3, 4, best["best"]))
 
     def test_the_diff_in_the_docs_makes_the_example(self):
-        page = (ROOT / "docs/pytorch.md").read_text()
+        page = (ROOT / "docs/guides/own-loop.md").read_text()
         diff = re.search(r"```diff\n(.*?)```", page, re.DOTALL)[1]
         added = [line[1:] for line in diff.splitlines() if line.startswith("+")]
         self.assertEqual(len(added), 5)
         example = (EXAMPLES / "cifar10.py").read_text().replace("EPOCHS", "30").splitlines()
         self.assertEqual([line for line in added if line not in example], [])
+
+    def test_the_lines_for_ddp_in_the_docs_are_those_of_the_example(self):
+        block = re.search(r"```python\n(.*?)```", (ROOT / "docs/guides/own-loop.md").read_text(), re.DOTALL)[1]
+        example = (EXAMPLES / "ddp.py").read_text()
+        self.assertEqual([line for line in block.splitlines() if line not in example], ["    ..."])
 
 
 if __name__ == "__main__":

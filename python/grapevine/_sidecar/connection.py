@@ -105,7 +105,7 @@ class Connection:
     def warn(self, reason: str, text: str) -> None:
         """For what concerns the job's result: it reaches this worker's log, the job's status and its report.
 
-        Each text counts once, and only that of rank 0. docs/troubleshooting.md lists the reasons.
+        Each text counts once, and only that of rank 0. docs/reference/compatibility.md lists the reasons.
         """
         if self.log_once(text):
             self._tell({"kind": "warning", "reason": reason, "text": text[:_MOST_WARNING]})

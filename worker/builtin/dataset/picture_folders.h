@@ -39,8 +39,9 @@ struct PictureFolders {
   std::vector<Warning> warnings;  // classes without pictures, files that are left out
 };
 
-// Finds the JPEG and PNG files of a data set, by their names only, in any layout that docs/data.md
-// lists. Ignores names that begin with a dot and folders that operating systems create.
+// Finds the JPEG and PNG files of a data set, by their names only, in any layout that
+// docs/reference/built-in-models.md lists. Ignores names that begin with a dot and folders that
+// operating systems create.
 //
 // NotFound if a folder is missing. InvalidArgument if there are no samples, fewer than two classes,
 // a class with only pictures of other formats, or a class in val that train lacks.

@@ -1,0 +1,111 @@
+# labels: slow each_change two_cores
+"""Follows docs/tutorial.md on a terminal, and looks for each line of output that it shows."""
+
+import contextlib
+import fcntl
+import os
+import pathlib
+import pty
+import re
+import select
+import struct
+import subprocess
+import sys
+import termios
+
+import torch
+from safetensors.torch import load_file
+
+from runs import GRAPEVINE, RunTest
+
+ROOT = pathlib.Path(__file__).parents[2]
+SECTIONS = dict(each.split("\n", 1) for each in (ROOT / "docs/tutorial.md").read_text().split("\n## "))
+UID = r"[0-9a-f]{8}-[0-9a-f-]{27}"
+
+
+def block(section, language):
+    return re.search(rf"```{language}\n(.*?)```", SECTIONS[section], re.S)[1]
+
+
+def pattern(line):
+    """For a line of output with any numbers, ids and spaces."""
+    parts = re.split(rf"{UID}|\d[\d.]*", line.strip())
+    return r"[\da-f.-]+".join(" +".join(map(re.escape, re.split(" +", part))) for part in parts)
+
+
+class Command:
+    """A command of the tutorial, with a terminal of its own."""
+
+    def __init__(self, test, line):
+        self.terminal, theirs = pty.openpty()
+        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 40, 160, 0, 0))
+        path = f"{GRAPEVINE.parent}:{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}"
+        self.process = subprocess.Popen(["setsid", "--ctty", *line.split()], cwd=test.folder, stdin=theirs,
+                                        stdout=theirs, stderr=theirs, env={**os.environ, "PATH": path, "TERM": "xterm"})
+        os.close(theirs)
+        test.addCleanup(os.close, self.terminal)
+        test.addCleanup(self.process.wait)
+        test.addCleanup(self.process.kill)
+        self.received = b""
+
+    def output(self):
+        return re.sub(r"\x1b\[[\d;?]*[a-zA-Z]", "", self.received.decode(errors="replace"))
+
+    def read(self):
+        """False once the command has ended, or is silent for minutes."""
+        with contextlib.suppress(OSError):
+            if select.select([self.terminal], [], [], 300)[0]:
+                self.received += (more := os.read(self.terminal, 1 << 16))
+                return bool(more)
+        return False
+
+    def expect(self, *patterns):
+        for each in patterns:
+            while not re.search(each, self.output()):
+                assert self.read(), f"no line matches {each}:\n{self.output()}"
+
+    def expect_section(self, section):
+        self.expect(*map(pattern, block(section, "text").splitlines()))
+
+    def press(self, key):
+        self.received = b""
+        os.write(self.terminal, key)
+
+    def wait(self):
+        while self.read():
+            pass
+        return self.process.wait(60)
+
+
+class Test(RunTest):
+    def test_it_installs_as_the_readme_does(self):
+        """wheel_test installs that wheel."""
+        for line in block("Install", "sh").splitlines():
+            self.assertIn(line.partition("#")[0].strip(), (ROOT / "README.md").read_text())
+
+    def test_train_kill_stop_resume_and_load(self):
+        (self.folder / "train.py").write_text(block("Write the script", "python"))
+        job = Command(self, block("Train", "sh"))
+        job.expect_section("Train")
+        job.expect("workers 4/4")
+        job.press(b"k")
+        job.expect_section("Kill a worker")
+        job.press(b"\x03")
+        job.expect_section("Stop")
+        self.assertEqual(job.wait(), 130)
+
+        uid = re.search(rf"--resume ({UID})", job.output())[1]
+        job = Command(self, block("Resume", "sh").replace("UID", uid))
+        job.expect_section("Resume")
+        self.assertEqual(job.wait(), 0)
+        self.assertNotIn("epoch 0:", job.output())
+        self.assertNotIn("warning", job.output())
+
+        (self.folder / "load.py").write_text(block("Load the model", "python"))
+        line = block("Load the model", "sh").replace("UID", uid)
+        load = Command(self, line)
+        load.expect_section("Load the model")
+        self.assertEqual(load.wait(), 0)
+        self.assertGreater(float(load.output().split()[-1]), 0.95)  # of 0.5 by guessing
+        saved, checkpoint = torch.load(self.folder / "model.pt"), load_file(self.folder / line.split()[-1])
+        self.assertEqual([name for name, tensor in saved.items() if not tensor.equal(checkpoint[name])], [])
