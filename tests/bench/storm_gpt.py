@@ -21,13 +21,11 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
-from unittest import mock
 
 import torch
 from torch.distributed import PrefixStore, TCPStore  # type: ignore[attr-defined]
 
 import grapevine
-from grapevine._weights.buffer import SharedBuffer
 from learning_gpt import BATCH, RATE, Learner, Training, held_out_loss, rate_factor
 
 TOO_LONG = 1000
@@ -193,6 +191,11 @@ class Worker:
 
 def record_hand_overs() -> None:
     """The file `hand-overs` gets a `p` for each part, and a `w` for each whole model."""
+    # Imported here, so that the restarts of torchrun and torchft take no longer.
+    from unittest import mock
+
+    from grapevine._weights.buffer import SharedBuffer
+
     file, put = os.open("hand-overs", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644), SharedBuffer.put
 
     def record_and_put(*arguments: Any, **options: Any) -> object:
