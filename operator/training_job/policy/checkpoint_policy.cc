@@ -168,6 +168,10 @@ std::optional<CheckpointProblem> LastCheckpointProblem(const Observed& observed)
   const coordinator::Snapshot& coordinator = observed.coordinator;
   const api::TrainingJob& job = observed.job;
   if (job.spec.checkpoint.path.empty()) return CheckpointProblem{};
+  // No checkpoint follows the final one, so its writer may leave before the others.
+  const auto& result = coordinator.ending.final_result;
+  if (result && !result->checkpoint.empty() && LastIsWritten(coordinator))
+    return CheckpointProblem{};
   const std::string folder = fmt::format("{}/{}", job.spec.checkpoint.path, job.metadata.uid);
   const std::vector<MemberId> members = ConnectedMembers(coordinator);
   if (!members.empty() && CheckpointWriters(coordinator, members).empty()) {

@@ -279,6 +279,16 @@ TEST(CheckpointPolicy, OnlyMembersThatSeeTheFolderAreAsked) {
   EXPECT_THAT(LastCheckpointProblem(observed)->message, HasSubstr("no checkpoint is written"));
 }
 
+TEST(CheckpointPolicy, NobodyNeedsTheFolderOnceTheFinalCheckpointIsWritten) {
+  Observed observed = Saving({5});
+  observed.coordinator.registrants[0].rules.lacks_checkpoints = true;
+  observed.coordinator.saving = {.written_at = observed.now, .tried_at = observed.now};
+  observed.coordinator.ending.final_result = coordinator::EndState::Final{};
+  EXPECT_EQ(LastCheckpointProblem(observed)->reason, "VolumeGone");
+  observed.coordinator.ending.final_result->checkpoint = "/c/u/final";
+  EXPECT_EQ(LastCheckpointProblem(observed)->reason, "");
+}
+
 TEST(CheckpointPolicy, AMemberThatSeesTheFolderFinalizesIfThereIsOne) {
   Observed observed = Saving({3, 5});
   observed.coordinator.ending = {.finish_since = observed.now, .idle = true};
