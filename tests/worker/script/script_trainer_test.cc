@@ -317,7 +317,11 @@ TEST_F(PartsScriptTrainerTest, NoPeerSeesAPartThatIsTooLargeOrNotFinite) {
 
 TEST_F(PartsScriptTrainerTest, HealthyStepsDoNotHideALargeOne) {
   const double length = std::sqrt(kElements);
-  for (int i = 0; i < 12; ++i) Step(1, length);
+  // Parts follow the exchange, so each has the steps of a whole cycle.
+  for (uint32_t i = 0; i < 2 * store_.chunks() + 3; ++i) {
+    Mix(i % store_.chunks());
+    Step(1, length);
+  }
   const std::vector<float> before = Store();
   Step(600, 600 * length);
   Step(1, length);
