@@ -13,6 +13,7 @@ from torch.utils.data import DataLoader, DistributedSampler
 
 from . import _checks as checks
 from ._compat import force, shards, subclass
+from ._compat.torch import wait_for_gloo
 from ._compat.wrappers import accelerate_runs, intercepted_skipping, redirect, unwrap
 from ._data.loader import share
 from ._optimizers.hooks import StepHooks, is_capturing
@@ -185,6 +186,8 @@ class Standalone:
         check_local_buffers(self._models, self._options.local_buffers)
         self._began = True
         atexit.register(self._warn_unless_finished)
+        if ranks().size > 1:
+            atexit.register(wait_for_gloo)
         frozen = slots(self._models, frozen=True) if self._options.exchange_frozen else ()
         try:
             kept = OptimizerWeights(self._models, self._optimizers if self._options.outer is not None else ())

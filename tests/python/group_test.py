@@ -77,6 +77,10 @@ class Test(ShardedTest):
         self.assertEqual(self.trained(3), 3 * SAMPLES * [1])
         self.assertEqual(output.count("accuracy 0."), 1)
 
+    def test_without_a_job_ranks_may_exit_right_after_a_collective(self):
+        self.torchrun(2, SCRIPTS / "last_collective.py", SAVED=str(self.folder / "saved"))
+        self.assertEqual(sorted(self.saved()), ["0", "1"])
+
     def test_each_way_to_shard_fits_the_buffer_and_the_state(self):
         self.torchrun(4, SCRIPTS / "parts.py", GRAPEVINE_WORKER="true", GRAPEVINE_POD=str(self.folder))
 

@@ -267,9 +267,9 @@ def around_saves(around: Callable[[str], contextlib.AbstractContextManager[None]
 def wait_for_gloo() -> None:
     """For `atexit`: gloo aborts the process if it frees the tensors of the last collective while Python shuts down.
 
-    The pod would fail after its script has ended, and another worker would repeat that end. `destroy_process_group`
-    does not wait for gloo's threads, which have no name in older versions, so this waits until no other thread is
-    runnable, for at most 5 seconds.
+    The script would fail after it has ended, and in a job another worker would repeat that end.
+    `destroy_process_group` does not wait for gloo's threads, which have no name in older versions, so this waits until
+    no other thread is runnable, for at most 5 seconds.
     """
     for _ in range(500):
         time.sleep(0.01)

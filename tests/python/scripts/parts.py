@@ -11,6 +11,7 @@ from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, 
 
 import grapevine
 from grapevine._compat import shards
+from grapevine._compat.torch import wait_for_gloo
 from grapevine._optimizers.optimizer_weights import OptimizerWeights
 from grapevine._sidecar import group as _group
 from grapevine._weights import buffer, frozen, state
@@ -160,3 +161,4 @@ for kind in KINDS:
     with unittest.TestCase().assertRaises(grapevine.Unsupported) if "tp" in kind else contextlib.nullcontext():
         shards.check_data_parallel([network(kind)])
 torch.distributed.destroy_process_group()
+wait_for_gloo()  # as a worker does at its exit
