@@ -271,7 +271,8 @@ def wait_for_gloo() -> None:
     `destroy_process_group` does not wait for gloo's threads, which have no name in older versions, so this waits until
     no other thread is runnable, for at most 5 seconds.
     """
-    for _ in range(500):
+    deadline = time.monotonic() + 5
+    while time.monotonic() < deadline:
         time.sleep(0.01)
         with contextlib.suppress(OSError):  # a thread has ended
             if sum(b") R " in each.read_bytes() for each in pathlib.Path("/proc/self/task").glob("*/stat")) <= 1:
