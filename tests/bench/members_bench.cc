@@ -269,7 +269,8 @@ class Bench {
     return found;
   }
 
-  // Streams follow the pods; each reports once a second.
+  // Streams follow the pods; each reports once a second. A call opens at most one: opening all
+  // takes seconds, and the coordinator would remove the first workers for not reporting meanwhile.
   void LookAfterStreams() {
     if (!streaming_) return;
     std::map<controller::Request, std::string> running;
@@ -284,6 +285,7 @@ class Bench {
       if (!channel) channel = MakeChannel();
       streams_[pod] = std::make_shared<Streamed>(
           channel, ImitatedWorker::Pod{name_space_, JobOf(pod.name), pod.name, uid});
+      break;
     }
     // Those of this millisecond.
     const auto turn = static_cast<size_t>(
