@@ -138,13 +138,16 @@ class Bench {
     return 0;
   }
 
+  // Deletes the pods in pages, since the server ends a request after a minute.
   void Clear(const std::string& name_space) {
-    for (const char* path : {"/apis/grapevine.dev/v1alpha1/namespaces/{}/trainingjobs",
-                             "/api/v1/namespaces/{}/pods"}) {
-      const auto cleared =
-          plane_.Kubectl({"delete", "--raw", fmt::format(fmt::runtime(path), name_space)});
-      GRAPEVINE_CHECK(cleared.ok());
+    Delete("/apis/grapevine.dev/v1alpha1/namespaces/" + name_space + "/trainingjobs");
+    while (CountPods(name_space) > 0) {
+      Delete("/api/v1/namespaces/" + name_space + "/pods?limit=1000");
     }
+  }
+
+  void Delete(const std::string& path) {
+    GRAPEVINE_CHECK(plane_.Kubectl({"delete", "--raw", path}).ok());
   }
 
   cluster::ControlPlane& plane_;
