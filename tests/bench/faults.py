@@ -43,6 +43,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 POLL_SECONDS = 0.1
 PATIENCE_SECONDS = 60
+ENDING_SECONDS = 600  # a slowed worker may get the final evaluation, for which the coordinator waits this long
 START_UP_SECONDS = 3  # from the first step of the last worker: caches and the first exchanges
 COMPLETED = 'exchanges_total{result="completed"}'
 BROKEN_OFF = 'exchanges_total{result="timed_out"}', 'exchanges_total{result="torn"}'
@@ -224,7 +225,7 @@ class Run:
     def end(self):
         """Stops the run and returns its report."""
         self.process.send_signal(signal.SIGINT)
-        status = self.process.wait(timeout=PATIENCE_SECONDS)
+        status = self.process.wait(timeout=ENDING_SECONDS)
         if status != 130:
             sys.exit(f"grapevine run ended with {status}:\n{self.log.read_text()}")
         return json.loads((self.folder / "report.json").read_text())
