@@ -7,6 +7,13 @@ option(GRAPEVINE_GRPC "Build what links gRPC; off under ThreadSanitizer, which c
 option(GRAPEVINE_CUDA "Build what trains on NVIDIA GPUs" OFF)
 set(GRAPEVINE_SANITIZE "" CACHE STRING "Value for -fsanitize, for example address,undefined")
 
+# The presets set these to the folders into which ./dev installs.
+set(GRAPEVINE_CUDA_ROOT "" CACHE PATH "A CUDA toolkit to prefer to the system's")
+set(GRAPEVINE_KUBERNETES "" CACHE PATH "For tests: the programs of Kubernetes and Helm")
+set(GRAPEVINE_PROMETHEUS "" CACHE PATH "For tests: the programs of Prometheus")
+set(GRAPEVINE_GRAFANA_TYPES "" CACHE PATH "For tests: the package with Grafana's types")
+set(GRAPEVINE_PYTHON "" CACHE PATH "For tests: a Python environment with PyTorch")
+
 include(cmake/dependencies.cmake)
 include(cmake/targets.cmake)
 if(GRAPEVINE_CUDA)
