@@ -9,7 +9,7 @@ namespace grapevine::cluster {
 
 // Runs a program, found in PATH, to its end with this process's environment and `environment`
 // (NAME=value) on top. What it wrote to standard output and error; Internal, with that text, when
-// its exit status is not 0, DeadlineExceeded when it takes longer than a minute.
+// its exit status is not 0, DeadlineExceeded when it takes longer than 210 s.
 absl::StatusOr<std::string> RunProgram(const std::vector<std::string>& arguments,
                                        const std::vector<std::string>& environment = {});
 
