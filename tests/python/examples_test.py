@@ -27,7 +27,7 @@ class Test(RunTest):
         """On two images, and on the unchanged PyTorch: see quick/sitecustomize.py."""
         report = self.run_script("example.py", "--workers", "2", arguments=[EXAMPLES / "cifar10.py"], compiler=True)
         self.assertEqual((report["state"], report["data_epochs"], report["samples"]), ("Succeeded", 30, 60))
-        self.assertIn(report["accuracy"], (0.5, 1))  # of 0.1 by guessing
+        self.assertEqual(report["accuracy"], 1)  # of 0.1 by guessing
         saved = self.load_final_model(report, "resnet18.pt")
         self.assertEqual(saved["bn1.num_batches_tracked"], 1)  # estimated again, from the only batch
 

@@ -1,4 +1,4 @@
-"""Runs a script of examples/ as it is, with a few images in place of CIFAR-10.
+"""Runs a script of examples/ as it is, with two images in place of CIFAR-10.
 
 usage: example.py SCRIPT ARGS...
 """
@@ -6,16 +6,25 @@ usage: example.py SCRIPT ARGS...
 import runpy
 import sys
 
+import PIL.Image
 import torch
 import torchvision
 
 
-class FewImages(torchvision.datasets.FakeData):
+class TwoImages(torch.utils.data.Dataset):
+    """Each has one colour, and is always cropped alike: with random crops, training on two images is unstable."""
+
     def __init__(self, folder, train, download, transform):
-        super().__init__(2, (3, 32, 32), 10, transform)
+        self.images = [transform(PIL.Image.new("RGB", (32, 32), colour)) for colour in ("red", "cyan")]
+
+    def __len__(self):
+        return len(self.images)
+
+    def __getitem__(self, index):
+        return self.images[index], index
 
 
-torchvision.datasets.CIFAR10 = FewImages
+torchvision.datasets.CIFAR10 = TwoImages
 torch.manual_seed(1)
 del sys.argv[0]
 runpy.run_path(sys.argv[0], run_name="__main__")
