@@ -48,6 +48,7 @@ void AddRegistrants(const std::map<MemberId, Registrant>& registrants, const Hea
     view.settled = registrant.settled;
     view.suspect = health.IsSuspect(id);
     view.stalled = registrant.stalled;
+    view.resumes = registrant.batches_before > 0;
     if (registrant.standing == Standing::kWaiting) view.transfer = registrant.transfer;
   }
 }

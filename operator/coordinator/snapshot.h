@@ -29,6 +29,7 @@ struct RegistrantView {
   bool awaited = false;  // an earlier leader's member that has not come back yet
   bool suspect = false;  // see HealthLog::IsSuspect
   bool stalled = false;  // it makes no progress, so it is also suspect
+  bool resumes = false;  // its script starts from a checkpoint of its own
   std::string transfer;  // the progress of a long state transfer to it, as text; empty for none
 };
 

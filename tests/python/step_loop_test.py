@@ -76,6 +76,7 @@ class Test(RunTest):
         self.assertLess(report["loss"], 1e-4)
 
         _, saved = self.train(600, 3)
+        self.assertNotIn("from the beginning", (self.folder / "output").read_text())
         made = self.made()
         self.assertEqual((saved, len(made), min(made), max(made)), (list(range(400, 601, 50)), 200, 400, 599))
         self.assertEqual((dict(rows(self.folder / "steps"))[599], self.best()), (self.alone(600, "steps")[599], 100))

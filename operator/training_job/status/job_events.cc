@@ -25,6 +25,16 @@ std::string Without(const std::string& word, std::string text) {
   return text;
 }
 
+// Whether the first member that is admitted, whose weights the job takes, has loaded a checkpoint
+// in its script.
+bool ScriptResumes(const Observed& observed, const coordinator::Directives& directives) {
+  if (!directives.publish || directives.publish->graph.members().empty()) return false;
+  const MemberId first = directives.publish->graph.members().front().id;
+  return std::ranges::any_of(observed.coordinator.registrants, [first](const auto& view) {
+    return view.rules.id == first && view.resumes;
+  });
+}
+
 std::string FolderOf(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
 }  // namespace
@@ -216,7 +226,8 @@ void JobEvents::NoteLife(const Observed& observed, const Decision& decision) {
   if (!std::exchange(gives_way_, observed.gives_way_to.has_value()) && gives_way_) {
     Add({false, kGivingWay, DescribeGivingWay(observed)});
   }
-  if (directives.start == membership::Start::kSeed && observed.coordinator.samples > 0) {
+  if (directives.start == membership::Start::kSeed && observed.coordinator.samples > 0 &&
+      !ScriptResumes(observed, directives)) {
     Add({true, "StartedAnew",
          "no worker has the model and there is no checkpoint: training restarts from the "
          "beginning"});

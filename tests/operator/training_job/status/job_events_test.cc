@@ -168,6 +168,21 @@ TEST(JobEvents, BeginningAgainFromTheSeedIsAWarningOnceThereWasSomethingToLose) 
                                         "checkpoint: training restarts from the beginning"));
 }
 
+TEST(JobEvents, AScriptThatResumesFromItsOwnCheckpointDoesNotStartAnew) {
+  JobEvents events;
+  Observed observed = ObservedJob({1, 2});
+  observed.coordinator.samples = 320;
+  observed.coordinator.registrants[0].resumes = true;
+  Decision decision;
+  decision.directives.start = membership::Start::kSeed;
+  decision.directives.publish = coordinator::Publication{.graph = Complete({1})};
+  events.Note(observed, decision);
+  EXPECT_THAT(Told(events), ElementsAre("MemberJoined: job-1-0 joined: 1 ready"));
+  decision.directives.publish = coordinator::Publication{.graph = Complete({2})};
+  events.Note(observed, decision);
+  EXPECT_THAT(Told(events), ::testing::Contains(::testing::StartsWith("! StartedAnew: ")));
+}
+
 TEST(JobEvents, ResumingLoadingAndFinishingAreTold) {
   JobEvents events;
   Observed observed = ObservedJob();
