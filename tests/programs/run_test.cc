@@ -304,6 +304,19 @@ TEST(Run, GoesOnWhileWorkersJoinDieAndStandStill) {
   }
 }
 
+TEST(Run, SaysOnceWhenTrainingRestartsFromTheBeginning) {
+  RunProcess run(Digits(1, 2000) + std::vector<std::string>{"--set", "checkpoint.everySeconds=3600",
+                                                            "--events", "1%:kill=1"});
+  const std::string message =
+      "no worker has the model and there is no checkpoint: training restarts from the beginning";
+  ASSERT_TRUE(run.WaitForOutput(message)) << run.Output();
+  run.Signal(SIGINT);
+  run.Wait();
+  const std::string output = run.Output();
+  EXPECT_GT(output.find(message), output.find(" lost: ")) << output;
+  EXPECT_EQ(output.find(message), output.rfind(message)) << output;
+}
+
 TEST(Run, AnEventThatNeverCameDueIsListedAndMakesExitOne) {
   RunProcess run(Digits(1, 1) + std::vector<std::string>{"--events", "9999s:kill=1"});
   EXPECT_EQ(run.Wait(), 1) << run.Output();
