@@ -63,7 +63,9 @@ class LifeTest(JobTest):
         self.start("mnist", "mnist-lenet5.yaml", workers={"replicas": 3, "minReplicas": 1, "template": {"spec": {
             "volumes": [{"name": "mnist", "persistentVolumeClaim": {"claimName": "mnist"}}], "containers": [worker]}}})
         for replicas in (3, 5, 2):
-            kubectl("-n", self.namespace, "scale", "trainingjob/mnist", f"--replicas={replicas}")
+            # Training pauses below minReplicas, so the job does not end while a pod is slow to start.
+            kubectl("-n", self.namespace, "patch", "trainingjob", "mnist", "--type=merge", "-p",
+                    json.dumps({"spec": {"workers": {"replicas": replicas, "minReplicas": replicas}}}))
             self.await_members("mnist", replicas)
         job = self.await_success("mnist")
         self.assertGreater(float(job["status"]["result"]["accuracy"]), 0.97)
