@@ -29,7 +29,7 @@ def grapevine() -> NoReturn:
     if sys.argv[1:2] == ["submit"]:
         from .submit.main import main
 
-        sys.exit(main(sys.argv[2:]))
+        main(sys.argv[2:])
     _run("grapevine")
 
 

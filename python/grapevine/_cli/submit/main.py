@@ -1,17 +1,33 @@
-"""The entry point of `grapevine submit`: checks its dependencies, handles signals and returns the exit status."""
+"""The entry point of `grapevine submit`: checks its dependencies, handles signals and sets the exit status."""
 
+import argparse
 import importlib.util
 import io
-import os
 import signal
 import sys
 from collections.abc import Sequence
+from typing import NoReturn
 
 from .arguments import parse
+from .process_exit import run_and_exit
 from .terminal import STOPPED, Problem, say
 
 
-def main(arguments: Sequence[str]) -> int:
+def _run(options: argparse.Namespace) -> int:
+    try:
+        if not all(map(importlib.util.find_spec, ("certifi", "urllib3", "yaml"))):
+            raise Problem(f"submit needs these packages: {sys.executable} -m pip install certifi PyYAML urllib3")
+        from .submit import submit  # it imports these packages
+
+        return submit(options)
+    except Problem as problem:
+        say(str(problem))
+        return problem.exit_status
+    except (KeyboardInterrupt, BrokenPipeError):
+        return STOPPED
+
+
+def main(arguments: Sequence[str]) -> NoReturn:
     options = parse(arguments)
     # SIGTERM and SIGHUP are handled like Ctrl-C, so that no job is left without its folder.
     for number in (signal.SIGTERM, signal.SIGHUP):
@@ -19,17 +35,4 @@ def main(arguments: Sequence[str]) -> int:
             signal.signal(number, signal.default_int_handler)
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")  # logs may have characters that the terminal's encoding lacks
-    try:
-        if not all(map(importlib.util.find_spec, ("certifi", "urllib3", "yaml"))):
-            raise Problem(f"submit needs these packages: {sys.executable} -m pip install certifi PyYAML urllib3")
-        from .submit import submit  # it imports these packages
-
-        status = submit(options)
-    except Problem as problem:
-        say(str(problem))
-        status = problem.exit_status
-    except (KeyboardInterrupt, BrokenPipeError):
-        status = STOPPED
-    # All output is flushed. After a broken pipe, Python would flush again at exit and print an error.
-    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-    return status
+    run_and_exit(lambda: _run(options))

@@ -12,6 +12,7 @@ from typing import Any
 import yaml
 
 from ..job import at
+from ..process_exit import TEMPORARY_FILES
 from ..terminal import Problem, say
 from . import proxy
 from .fields import Fields, has_control_characters, read_file
@@ -108,7 +109,8 @@ class Oidc:
         tokens = _refresh(config, tokens["refresh-token"])
         self._unsaved.clear()
         try:
-            _save(config, tokens)
+            with TEMPORARY_FILES:
+                _save(config, tokens)
         except (OSError, Problem) as error:
             self._unsaved[in_file["refresh-token"]] = tokens
             say(f"warning: the renewed tokens were not saved in {config.file}, so you may have to log in again for "

@@ -15,6 +15,7 @@ from typing import Any
 import certifi
 import urllib3
 
+from ..process_exit import TEMPORARY_FILES
 from ..terminal import Problem
 from . import proxy
 from .fields import Pem
@@ -66,7 +67,8 @@ def _tls_context(host: str | None, authority: Pem | None, with_machine: bool) ->
 
 
 def _load_certificate(context: ssl.SSLContext, certificate: Pem, key: Pem) -> None:
-    with tempfile.TemporaryDirectory() as folder:  # only its owner can read it; ssl takes keys only from files
+    # ssl takes keys only from files. Only the folder's owner can read it.
+    with TEMPORARY_FILES, tempfile.TemporaryDirectory() as folder:
         files = pathlib.Path(folder, "certificate"), pathlib.Path(folder, "key")
         files[0].write_bytes(certificate.text)
         files[1].write_bytes(key.text)
