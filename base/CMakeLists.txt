@@ -10,7 +10,7 @@ grapevine_library(base_metrics
   PRIVATE_DEPS base fmt::fmt)
 # Keys, certificates and encrypted links.
 grapevine_library(base_tls
-  SOURCES certificate.cc pem.cc secret.cc
+  SOURCES certificate.cc openssl_cleanup.cc pem.cc secret.cc
   DEPS absl::status absl::statusor
   PRIVATE_DEPS fmt::fmt OpenSSL::Crypto)
 if(GRAPEVINE_GRPC)

@@ -10,8 +10,8 @@ if(GRAPEVINE_GRPC)
   add_subdirectory(run)
 
   add_executable(grapevine main.cc wait.cc)
-  target_link_libraries(grapevine PRIVATE base cli_output cli_run cli_slurm operator_assembly absl::strings
-    fmt::fmt CLI11::CLI11)
+  target_link_libraries(grapevine PRIVATE base base_tls cli_output cli_run cli_slurm operator_assembly
+    absl::strings fmt::fmt CLI11::CLI11)
   target_compile_definitions(grapevine PRIVATE GRAPEVINE_VERSION="${PROJECT_VERSION}")
   set_target_properties(grapevine PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
   install(TARGETS grapevine RUNTIME COMPONENT grapevine)

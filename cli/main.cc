@@ -16,6 +16,7 @@
 #include "CLI/CLI.hpp"
 #include "base/log.h"
 #include "base/open_files.h"
+#include "base/openssl_cleanup.h"
 #include "base/program_exit.h"
 #include "base/resource_limits.h"
 #include "cli/nodes/join.h"
@@ -344,6 +345,7 @@ int main(int argc, char** argv) {
   using namespace grapevine;
   OpenClosedStreams();
   ExplainResourceFailures();
+  DisableOpenSslCleanup();
   // A parent may ignore SIGCHLD, and its children inherit that: then no child's end can be seen.
   signal(SIGCHLD, SIG_DFL);
   // Blocked before there are other threads, so in every thread: the main thread waits for them.

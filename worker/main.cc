@@ -12,6 +12,7 @@
 #include "CLI/CLI.hpp"
 #include "base/log.h"
 #include "base/open_files.h"
+#include "base/openssl_cleanup.h"
 #include "base/resource_limits.h"
 #include "worker/assembly/package_program.h"
 #include "worker/assembly/work.h"
@@ -21,6 +22,7 @@ int main(int argc, char** argv) {
   // Before any thread is started, so that only the main thread gets them.
   const sigset_t signals = worker::BlockSignals();
   ExplainResourceFailures();
+  DisableOpenSslCleanup();
   CLI::App app(
       "A Grapevine worker: trains one replica of a model, or runs as the sidecar of a training "
       "script, and averages the model with other workers.",
