@@ -51,6 +51,12 @@ struct Directives {
   std::optional<MemberId> evaluate;
   std::optional<ToMember> write_checkpoint;
   std::optional<std::string> stop;  // the reason, sent to everyone and to whoever registers later
+
+  // The first member of the published graph. A job that restarts an empty roster takes its weights.
+  std::optional<MemberId> FirstMember() const {
+    if (!publish || publish->graph.members().empty()) return std::nullopt;
+    return publish->graph.members().front().id;
+  }
 };
 
 }  // namespace grapevine::coordinator

@@ -85,9 +85,8 @@ void Leasing::SetBack(const Directives& directives,
   if (directives.start != membership::Start::kCheckpoint ||
       !RestoreCheckpoint(directives.start_checkpoint, checkpoints)) {
     // The roster has this member's weights, which its script may have loaded from its own file.
-    const bool publishes = directives.publish && !directives.publish->graph.members().empty();
-    const Registrant* const first =
-        publishes ? registrants_.Find(directives.publish->graph.members().front().id) : nullptr;
+    const std::optional<MemberId> id = directives.FirstMember();
+    const Registrant* const first = id ? registrants_.Find(*id) : nullptr;
     dispatcher_->Reset(first != nullptr ? first->batches_before : 0);
   }
   if (first_roster) samples_before_ = dispatcher_->ledger().samples_done();

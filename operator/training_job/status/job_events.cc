@@ -28,8 +28,7 @@ std::string Without(const std::string& word, std::string text) {
 // Whether the first member that is admitted, whose weights the job takes, has loaded a checkpoint
 // in its script.
 bool ScriptResumes(const Observed& observed, const coordinator::Directives& directives) {
-  if (!directives.publish || directives.publish->graph.members().empty()) return false;
-  const MemberId first = directives.publish->graph.members().front().id;
+  const std::optional<MemberId> first = directives.FirstMember();
   return std::ranges::any_of(observed.coordinator.registrants, [first](const auto& view) {
     return view.rules.id == first && view.resumes;
   });
