@@ -596,18 +596,15 @@ TEST(Run, TellsOfASampleThatCouldNotBeRead) {
 }
 
 TEST(Run, AMalformedDatasetIsBadInput) {
-  const std::filesystem::path folder =
-      std::filesystem::path(testing::TempDir()) / "grapevine_malformed_mnist";
-  std::filesystem::create_directories(folder);
+  const TemporaryFolder folder;
   for (const char* file : {"train-images-idx3-ubyte", "train-labels-idx1-ubyte",
                            "t10k-images-idx3-ubyte", "t10k-labels-idx1-ubyte"}) {
-    std::ofstream(folder / file) << "no images here";
+    folder.Write(file, "no images here");
   }
-  RunProcess run({GRAPEVINE_SOURCE_DIR "/examples/mnist-lenet5.yaml", "--dataset-path", folder,
-                  "--workers", "2"});
+  RunProcess run({GRAPEVINE_SOURCE_DIR "/examples/mnist-lenet5.yaml", "--dataset-path",
+                  folder.path(), "--workers", "2"});
   EXPECT_EQ(run.Wait(), 2) << run.Output();
   EXPECT_THAT(run.Output(), HasSubstr("train-images-idx3-ubyte"));
-  std::filesystem::remove_all(folder);
 }
 
 }  // namespace

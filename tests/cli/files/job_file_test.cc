@@ -7,6 +7,7 @@
 #include "api/validation.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/temporary_folder.h"
 
 namespace grapevine::files {
 namespace {
@@ -27,16 +28,14 @@ spec:
 
 class JobFileTest : public ::testing::Test {
  protected:
-  ~JobFileTest() override { std::filesystem::remove(path_); }
-
   absl::StatusOr<JobFile> Load(const std::string& text, JobFileOptions options = {}) {
     std::ofstream(path_) << text;
     options.file = path_;
     return LoadJobFile(options, kWorker);
   }
 
-  const std::string path_ = testing::TempDir() + "/job_file_" +
-                            testing::UnitTest::GetInstance()->current_test_info()->name() + ".yaml";
+  const TemporaryFolder temporary_;
+  const std::string path_ = temporary_.path() + "/job_file.yaml";
 };
 
 TEST_F(JobFileTest, FillsInWhatARunNeeds) {

@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "gtest/gtest.h"
+#include "tests/temporary_folder.h"
 
 namespace grapevine::files {
 namespace {
@@ -145,19 +146,20 @@ TEST(Report, WritesNumbersThatAreNoneAsNull) {
 }
 
 TEST(WriteReport, ReplacesTheFileOrSaysWhyNot) {
-  const auto path = std::filesystem::path(testing::TempDir()) / "grapevine_report_test.json";
+  const TemporaryFolder folder;
+  const auto path = std::filesystem::path(folder.path()) / "report.json";
   ASSERT_TRUE(WriteReport(path, {{"state", "Failed"}}).ok());
   ASSERT_TRUE(WriteReport(path, {{"state", "Succeeded"}}).ok());
   std::ifstream file(path);
   EXPECT_EQ(nlohmann::json::parse(file)["state"], "Succeeded");
-  std::filesystem::remove(path);
   const absl::Status status = WriteReport("/nonexistent/report.json", {});
   EXPECT_FALSE(status.ok());
   EXPECT_NE(status.message().find("/nonexistent/report.json"), std::string::npos);
 }
 
 TEST(CheckReportPath, RefusesWhatCannotBeWrittenAndLeavesNothingBehind) {
-  const auto path = std::filesystem::path(testing::TempDir()) / "grapevine_report_path_test.json";
+  const TemporaryFolder folder;
+  const auto path = std::filesystem::path(folder.path()) / "report.json";
   EXPECT_TRUE(CheckReportPath(path).ok());
   EXPECT_FALSE(std::filesystem::exists(path));
   EXPECT_FALSE(std::filesystem::exists(path.string() + ".part"));

@@ -6,6 +6,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/temporary_folder.h"
 
 namespace grapevine::files {
 namespace {
@@ -14,11 +15,8 @@ using ::testing::HasSubstr;
 
 class RunFolderTest : public ::testing::Test {
  protected:
-  RunFolderTest() { std::filesystem::create_directories(checkpoints_); }
-  ~RunFolderTest() override { std::filesystem::remove_all(checkpoints_); }
-
-  const std::string checkpoints_ = testing::TempDir() + "/run_folder_" +
-                                   testing::UnitTest::GetInstance()->current_test_info()->name();
+  const TemporaryFolder temporary_;
+  const std::string checkpoints_ = temporary_.path();
 };
 
 TEST_F(RunFolderTest, EachRunHasAUidAndAFolderForLogs) {

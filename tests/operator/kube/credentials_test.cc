@@ -1,7 +1,6 @@
 #include "operator/kube/credentials.h"
 
 #include <filesystem>
-#include <fstream>
 #include <random>
 #include <string>
 
@@ -11,6 +10,7 @@
 #include "gtest/gtest.h"
 #include "nlohmann/json.hpp"
 #include "tests/manual_clock.h"
+#include "tests/temporary_folder.h"
 
 namespace grapevine::kube {
 namespace {
@@ -19,18 +19,13 @@ using ::testing::HasSubstr;
 
 class CredentialsTest : public ::testing::Test {
  protected:
-  ~CredentialsTest() override { std::filesystem::remove_all(folder_); }
-
   std::string Write(const std::string& name, const std::string& text) {
-    std::filesystem::create_directories(folder_);
-    std::string path = folder_ + "/" + name;
-    std::ofstream(path, std::ios::trunc) << text;
-    return path;
+    return temporary_.Write(name, text);
   }
 
   ManualClock clock_;
-  const std::string folder_ = ::testing::TempDir() + "/credentials-" +
-                              ::testing::UnitTest::GetInstance()->current_test_info()->name();
+  const TemporaryFolder temporary_;
+  const std::string folder_ = temporary_.path();
 };
 
 TEST_F(CredentialsTest, ATokenFileIsReadAgainAndOutlivesAMissingOne) {

@@ -6,6 +6,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/temporary_folder.h"
 
 namespace grapevine::kube {
 namespace {
@@ -179,8 +180,8 @@ TEST(Kubeconfig, AnErrorIsShortHoweverLongTheNamesAre) {
 }
 
 TEST(Kubeconfig, APodFindsItsServerInItsEnvironmentAndItsAccountInAFolder) {
-  const std::string folder = ::testing::TempDir() + "/account";
-  std::filesystem::create_directories(folder);
+  const TemporaryFolder account;
+  const std::string& folder = account.path();
   EXPECT_EQ(InClusterAccess("10.0.0.1", "443", folder).status().code(),
             absl::StatusCode::kNotFound);
   std::ofstream(folder + "/token") << "t";
@@ -193,7 +194,6 @@ TEST(Kubeconfig, APodFindsItsServerInItsEnvironmentAndItsAccountInAFolder) {
   EXPECT_EQ(v6->server, "https://[fd00::1]:443");
   EXPECT_EQ(v4->name_space, "ml");
   EXPECT_EQ(v4->token.file, folder + "/token");
-  std::filesystem::remove_all(folder);
 }
 
 TEST(Kubeconfig, AnAuthProviderBesideAnotherWayToLogInIsPassedOver) {
@@ -203,9 +203,9 @@ TEST(Kubeconfig, AnAuthProviderBesideAnotherWayToLogInIsPassedOver) {
 }
 
 TEST(Kubeconfig, TheEnvironmentNamesAProxyWhereTheFileDoesNot) {
-  const std::string path = ::testing::TempDir() + "/proxied";
+  const TemporaryFolder folder;
   const auto found = [&](const std::string& text, const char* proxy, const char* exceptions) {
-    std::ofstream(path) << text;
+    const std::string path = folder.Write("config", text);
     setenv("HTTPS_PROXY", proxy, 1);
     setenv("NO_PROXY", exceptions, 1);
     const auto access = FindAccess({.kubeconfig = path});
@@ -218,17 +218,15 @@ TEST(Kubeconfig, TheEnvironmentNamesAProxyWhereTheFileDoesNot) {
   EXPECT_EQ(found(silent, "other:1", ""), "http://other:1");
   EXPECT_EQ(found(silent, "http://other:1", "west"), "");
   EXPECT_EQ(found(silent, "socks5://other:1", ""), "");
-  std::filesystem::remove(path);
 }
 
 TEST(Kubeconfig, OfFilesThatAreNamedSomeMayBeMissingButNotAll) {
-  const std::string there = ::testing::TempDir() + "/kubeconfig";
-  std::ofstream(there) << kWhole;
+  const TemporaryFolder folder;
+  const std::string there = folder.Write("config", kWhole);
   EXPECT_TRUE(FindAccess({.kubeconfig = "/not/there:" + there}).ok());
   const auto missing = FindAccess({.kubeconfig = "/not/there"});
   EXPECT_EQ(missing.status().code(), absl::StatusCode::kNotFound);
   EXPECT_THAT(std::string(missing.status().message()), HasSubstr("/not/there"));
-  std::filesystem::remove(there);
 }
 
 }  // namespace
