@@ -46,6 +46,8 @@ class Clock:
         self._batches, self.steps, self.step = batches, steps, step
         self.loads = 0  # of a state since the loop began; the job may have gone back to a checkpoint with each
         self._rewound_at = 0
+        # `reported`, plus the own steps that it lacks: those made while the coordinator's last message was on its way.
+        self._counted = 0
 
     @property
     def reported(self) -> int:
@@ -93,6 +95,7 @@ class Clock:
         if self._rewound_at == self.loads:
             return False
         self._rewound_at, self.step = self.loads, self.reported - 1
+        self._counted = self.step
         return True
 
     def follow(self, own: int, alone: bool) -> None:
@@ -104,7 +107,9 @@ class Clock:
         in_order = self.steps.made_by(draw.epoch * plan.batches + draw.position // (plan.batch_size * plan.parts) + 1)
         is_current = own and draw.leased and not self.loads  # a batch may have been drawn before the job went back
         step = max(self.reported, self.step + own, at_least(in_order, total) if is_current else 0)
-        self.step = max(self.step, min(step, total if alone and self.reported == total else total - 1))
+        self._counted = max(self.reported, self._counted + (own if draw.leased else 0))
+        is_last = self.reported == total or self._counted == in_order == total
+        self.step = max(self.step, min(step, total if alone and is_last else total - 1))
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         """Updates `step` after `own` steps of this worker.
