@@ -9,19 +9,18 @@ import os
 import pathlib
 import shutil
 import sys
-import tempfile
 import time
 import unittest
 from unittest import mock
 
 import yaml
 
-import api_servers
-from api_servers import JOB, ApiServer, jwt
+from api_servers import JOB, jwt
 from grapevine._cli.submit.cluster import ApiError, Cluster
 from grapevine._cli.submit.connection import kubeconfig as kubeconfigs
 from grapevine._cli.submit.connection import proxy
 from grapevine._cli.submit.terminal import Problem
+from logging_in import LoginTest
 from submitting import kubeconfig
 
 PLUGIN = pathlib.Path(__file__).resolve().parent / "scripts/credential_plugin.py"
@@ -33,32 +32,16 @@ def plugin(*arguments):
                      "command": sys.executable, "args": ["-S", str(PLUGIN), *arguments]}}
 
 
-class ConnectionTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.certificates = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        api_servers.make_certificates(cls.certificates)
-
+class ConnectionTest(LoginTest):
     def setUp(self):
-        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.file, self.authority = self.home / "config", str(self.certificates / "ca.crt")
-        self.server = self.enterContext(ApiServer(self.certificates, "server"))
+        super().setUp()
         self.enterContext(mock.patch.dict(os.environ, {"HOME": str(self.home)}, clear=True))
         self.said = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
         self.sleep = self.enterContext(mock.patch("grapevine._cli.submit.cluster.time")).sleep
 
-    def write(self, url=None, **users):
-        cluster = {"server": url or self.server.url, "certificate-authority": self.authority}
-        self.file.write_text(kubeconfig(cluster, users, "team"))
-
     def connect(self, user):
         self.write(ann=user)
         return Cluster(str(self.file), None, None)
-
-    def oidc(self, token):
-        return {"auth-provider": {"name": "oidc", "config": {
-            "idp-issuer-url": f"{self.server.url}/issuer", "idp-certificate-authority": self.authority,
-            "client-id": "cli", "client-secret": "secret", "id-token": token, "refresh-token": "refresh-0"}}}
 
     def tokens(self):
         return [each["authorization"].removeprefix("Bearer ") for each in self.server.seen]

@@ -2,15 +2,13 @@
 
 import contextlib
 import os
-import pathlib
 import subprocess
 import sys
-import tempfile
 import unittest
 
-import api_servers
-from api_servers import ApiServer, jwt
-from submitting import COMMAND, PATIENCE, kubeconfig
+from api_servers import jwt
+from logging_in import LoginTest
+from submitting import COMMAND, PATIENCE
 
 # OpenSSL's exit handler crashes the process only if a thread uses OpenSSL at that moment. This one always does.
 CRASHING_HANDLER = "import ctypes; c = ctypes.CDLL(None); c.__cxa_atexit(c.abort, None, None)\n"
@@ -42,21 +40,10 @@ run_and_exit(command)
 """
 
 
-class ExitTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.certificates = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        api_servers.make_certificates(cls.certificates)
-
-    def setUp(self):
-        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.file, self.authority = self.home / "config", str(self.certificates / "ca.crt")
-        self.server = self.enterContext(ApiServer(self.certificates, "server"))
-
+class ExitTest(LoginTest):
     def run_python(self, code, user, status):
         """Checks that it leaves no file beside the kubeconfig, which is also where temporary files go."""
-        self.file.write_text(kubeconfig({"server": self.server.url, "certificate-authority": self.authority},
-                                        {"ann": user}, "team"))
+        self.write(ann=user)
         ended = subprocess.run(
             [sys.executable, "-B", "-c", code, "submit", "--attach", "job", "--kubeconfig", self.file],
             env={"PYTHONPATH": os.environ["PYTHONPATH"], "TMPDIR": str(self.home)}, capture_output=True, text=True,
@@ -96,9 +83,7 @@ class ExitTest(unittest.TestCase):
                                             "client-key": str(self.certificates / "ann.key")}, 7)
 
     def test_renewed_tokens_are_saved_and_the_kubeconfig_is_unlocked(self):
-        self.run_python(INTERRUPTED_LOGIN, {"auth-provider": {"name": "oidc", "config": {
-            "idp-issuer-url": f"{self.server.url}/issuer", "idp-certificate-authority": self.authority,
-            "client-id": "public", "id-token": jwt("ann", 1), "refresh-token": "refresh-0"}}}, 7)
+        self.run_python(INTERRUPTED_LOGIN, self.oidc(jwt("ann", 1)), 7)
         self.assertIn("refresh-1", self.file.read_text())
 
 
