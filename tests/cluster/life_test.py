@@ -64,8 +64,7 @@ class LifeTest(JobTest):
             "volumes": [{"name": "mnist", "persistentVolumeClaim": {"claimName": "mnist"}}], "containers": [worker]}}})
         for replicas in (3, 5, 2):
             # Training pauses below minReplicas, so the job does not end while a pod is slow to start.
-            kubectl("-n", self.namespace, "patch", "trainingjob", "mnist", "--type=merge", "-p",
-                    json.dumps({"spec": {"workers": {"replicas": replicas, "minReplicas": replicas}}}))
+            self.patch("mnist", workers={"replicas": replicas, "minReplicas": replicas})
             self.await_members("mnist", replicas)
         job = self.await_success("mnist")
         self.assertGreater(float(job["status"]["result"]["accuracy"]), 0.97)
@@ -94,18 +93,17 @@ class LifeTest(JobTest):
                 "containers": [worker]}}})
         self.await_members("pausing", 2)
         eventually(lambda: self.assertGreater(self.progress("pausing", "percent"), 4))
-        self.suspend("pausing", True)
+        self.patch("pausing", suspend=True)
         eventually(lambda: self.assertEqual(self.pods("pausing"), []))
         self.assertEqual(self.condition("pausing", "Suspended")["status"], "True")
         before = self.progress("pausing", "samples")
-        self.suspend("pausing", False)
+        self.patch("pausing", suspend=False)
         self.await_members("pausing", 2)
         self.await_event("pausing", "CheckpointLoaded", "training resumes from /checkpoints/")
         self.assertGreaterEqual(self.progress("pausing", "samples"), before)
 
-    def suspend(self, name, whether):
-        kubectl("-n", self.namespace, "patch", "trainingjob", name, "--type=merge", "-p",
-                json.dumps({"spec": {"suspend": whether}}))
+    def patch(self, name, **spec):
+        kubectl("-n", self.namespace, "patch", "trainingjob", name, "--type=merge", "-p", json.dumps({"spec": spec}))
 
 
 class ReleaseTest(JobTest):
