@@ -40,6 +40,5 @@ jobs:
     steps: # no cache: each part must install what it needs
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the part `released` takes earlier releases from the history
           persist-credentials: false
       - run: .ci/run "$PART"

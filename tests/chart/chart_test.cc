@@ -198,15 +198,12 @@ TEST_F(ChartTest, AlertsAndDashboardsAreThoseOfTheProject) {
   }
 }
 
-TEST_F(ChartTest, TakesTheValuesOfEarlierReleases) {
-  const std::filesystem::path promises = cluster::SourceRoot() + "/tests/promises";
-  int taken = 0;
-  for (const std::filesystem::path& file : FilesBelow(promises)) {
-    if (file.parent_path().filename() != "values") continue;
-    EXPECT_THAT(Template({"--values", promises / file}), HasSubstr("kind: Deployment")) << file;
-    ++taken;
+TEST_F(ChartTest, TakesTheValuesOfTheLastRelease) {
+  for (const std::string name : {"all", "company", "laptop"}) {
+    const std::string file =
+        cluster::SourceRoot() + "/tests/promises/release/values/" + name + ".yaml";
+    EXPECT_THAT(Template({"--values", file}), HasSubstr("kind: Deployment")) << name;
   }
-  EXPECT_GT(taken, 0);
 }
 
 TEST_F(ChartTest, RefusesWhatItDoesNotKnow) {

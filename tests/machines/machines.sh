@@ -4,11 +4,6 @@
 machines() {
   local kind=test
   [[ $* != bench ]] || { kind=bench && shift; }
-  on_machines python3 -m unittest discover -v -s tests/machines -p "*_$kind.py" "${@/#/-k}"
-}
-
-# on_machines COMMAND...: runs it in namespaces of its own, where it may simulate nodes.
-on_machines() {
   require_packages iproute2 iptables munge procps slurm-client slurmctld slurmd
   dependencies "$(preset_of_programs)"
   compile "$(preset_of_programs)" grapevine grapevine-worker
@@ -17,5 +12,5 @@ on_machines() {
   as_root unshare --net --pid --mount-proc --kill-child \
     env PATH="$root/build/release:$python/bin:/usr/sbin:$PATH" PYTHONPATH="$root/python" \
     PYTHONDONTWRITEBYTECODE=1 GRAPEVINE_MNIST="${GRAPEVINE_MNIST:-}" GRAPEVINE_CIFAR10="${GRAPEVINE_CIFAR10:-}" \
-    sh -ec 'mount -t tmpfs none /run; "$@"' sh "$@"
+    sh -ec 'mount -t tmpfs none /run; "$@"' sh python3 -m unittest discover -v -s tests/machines -p "*_$kind.py" "${@/#/-k}"
 }

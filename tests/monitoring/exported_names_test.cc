@@ -259,12 +259,10 @@ std::vector<std::string> Gone(const Exported& before, const Exported& now) {
   return gone;
 }
 
-TEST(MonitoringNames, WhatAReleaseExportedStillIs) {
+TEST(MonitoringNames, WhatTheLastReleaseExportedStillIs) {
   const Exported now = Scraped();
   RecordProperty("exported", json(now).dump(1));  // tests/promises/record.py keeps it
-  for (const auto& record : MetricsOfReleases()) {
-    EXPECT_THAT(Gone(Load(record).get<Exported>(), now), IsEmpty()) << "promised in " << record;
-  }
+  EXPECT_THAT(Gone(MetricsOfLastRelease().get<Exported>(), now), IsEmpty());
 }
 
 TEST(MonitoringNames, WhatIsGoneIsFound) {

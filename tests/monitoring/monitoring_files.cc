@@ -23,19 +23,14 @@ std::vector<std::filesystem::path> FilesOf(const std::string& folder, const std:
   return files;
 }
 
-std::vector<std::filesystem::path> MetricsOfReleases() {
-  std::vector<std::filesystem::path> files;
-  for (const auto& entry : std::filesystem::directory_iterator(kRoot / "tests/promises")) {
-    if (const auto file = entry.path() / "metrics.json"; exists(file)) files.push_back(file);
-  }
-  EXPECT_FALSE(files.empty());
-  return files;
-}
-
 nlohmann::json Load(const std::filesystem::path& path) {
   auto read = api::ParseYaml(ReadFile(path));  // of which JSON is a part
   EXPECT_TRUE(read.ok()) << path << read.status();
   return read.ok() ? *std::move(read) : nlohmann::json();
+}
+
+nlohmann::json MetricsOfLastRelease() {
+  return Load(kRoot / "tests/promises/release/metrics.json");
 }
 
 nlohmann::json ScrapeConfiguration() { return Load(kRoot / "monitoring/prometheus.yaml"); }

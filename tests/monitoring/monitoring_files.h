@@ -12,8 +12,8 @@ namespace grapevine::monitoring {
 // none.
 std::vector<std::filesystem::path> FilesOf(const std::string& folder, const std::string& kind);
 
-// What each earlier release exported: the records in tests/promises.
-std::vector<std::filesystem::path> MetricsOfReleases();
+// The series that the last release exported, with their labels.
+nlohmann::json MetricsOfLastRelease();
 
 // A JSON or YAML file. Null, and the test has failed, for one that cannot be read.
 nlohmann::json Load(const std::filesystem::path& path);

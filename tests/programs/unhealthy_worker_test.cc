@@ -4,6 +4,7 @@
 
 #include "api/identity.h"
 #include "api/object_fields.h"
+#include "api/yaml.h"
 #include "base/tls_link.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -13,6 +14,7 @@
 #include "tests/eventually.h"
 #include "tests/programs/cluster_fixture.h"
 #include "tests/programs/streamed_worker.h"
+#include "tests/read_file.h"
 
 namespace grapevine::programs {
 namespace {
@@ -106,10 +108,13 @@ class OutdatedCrdTest : public UnhealthyWorkerTest {
 
   // Returns once the server uses it.
   void InstallCrd(bool outdated) {
-    const std::string folder =
-        cluster::SourceRoot() + (outdated ? "/tests/promises/0.3.0" : "/crds");
-    const auto applied =
-        plane_.Kubectl({"apply", "--server-side", "-f", folder + "/trainingjobs.yaml"});
+    json crd = *api::ParseYaml(ReadFile(cluster::SourceRoot() + "/crds/trainingjobs.yaml"));
+    if (outdated) {
+      json& fields = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"];
+      fields["spec"]["properties"]["failurePolicy"]["properties"].erase("stallSeconds");
+      fields["status"]["properties"].erase("unhealthyWorkers");
+    }
+    const auto applied = plane_.Kubectl({"apply", "--server-side", "-f", "-"}, crd.dump());
     ASSERT_TRUE(applied.ok()) << applied.status();
     json job = Example("digits.yaml");
     job["spec"]["failurePolicy"]["stallSeconds"] = 60;

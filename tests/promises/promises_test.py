@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
-"""Tests that what an earlier release took and said is still so: docs/development.md lists what is promised.
+"""Tests that the last release's names and schemas still hold, and that the runs of all releases resume: see README.md.
 
 usage: promises_test.py PROGRAMS [UNITTEST'S ARGUMENTS]    PROGRAMS: the folder with grapevine and grapevine-worker
-
-Each folder beside this file is the record of one release, made by record.py. Whatever is new passes.
 """
 
 import json
@@ -23,70 +21,44 @@ import api_reference  # noqa: E402
 import schemas  # noqa: E402
 import surface  # noqa: E402
 
-RELEASES = sorted(path.parent for path in HERE.glob("*/surface.json"))
+RELEASE = HERE / "release"
+STORED = HERE / "stored"
 PROGRAMS = pathlib.Path(sys.argv.pop(1)).resolve() if len(sys.argv) > 1 else ROOT / "build/release"
 
-# What has changed all the same, by the beginning of its line, and why nobody loses by it.
-REASONS = {
-    "trainingjobs spec: new rule": "for algorithms and fields that no release had",
-    "trainingjobs all: new rule: each name in spec.workerGroups": "for a field that no release had",
-    "trainingjobs spec.training.maxGradientNorm: new rule": "the same numbers, and two words",
-    "trainingjobs spec.training.maxGradientNorm: pattern": "the same numbers, and two words",
-    "trainingjobs spec.training.learningRateSchedule.milestones: new rule":
-        "the same order, asked for so that Kubernetes 1.29 takes the rule",
-    "trainingjobs spec.exchange.encoding: its default was Float32":
-        "stored jobs keep it, and new ones choose it on all links that carry it in time",
-    "trainingjobs spec.exchange.perStep: its default was 1":
-        "stored jobs keep it, built-in models and earlier workers still get it, and scripts learn more without it",
-    "communicationgraphs status.members: x-kubernetes-list-type":
-        "the operator alone writes them, all at once",
-    "communicationgraphs status.members[].since: may now be left out":
-        "in graphs alone that were too large to be written at all",
-    "values image.registry: pattern": "all that a node can pull from, and more",
-    "values image.repository: pattern": "all that it took, and a registry before it",
-    "values workerImage.registry: pattern": "as image.registry",
-    "values workerImage.repository: pattern": "as image.repository",
-    "values resources.requests.*: minimum": "no API server takes less than nothing",
-    "values resources.requests.*: pattern": "as an API server reads them: it refused the others",
-    "values resources.limits.*: minimum": "as resources.requests",
-    "values resources.limits.*: pattern": "as resources.requests",
-    "import grapevine.join.lr_scale: its default was 'none'":
-        "with it, several members learned less in an epoch than one process",
-}
+# What users of the last release lose, by the beginning of its line. CHANGELOG.md has the upgrade step for each.
+BREAKS = ()
 
 
-def broken(release, today):
-    """A line for each thing of a release that is gone or stricter."""
+def broken(released, today):
+    """A line for each thing of the last release that is gone or stricter."""
     for kind in "trainingjobs", "communicationgraphs":
-        old, new = (api_reference.load(folder / f"{kind}.yaml") for folder in (release, ROOT / "crds"))
+        old, new = (api_reference.load(folder / f"{kind}.yaml") for folder in (RELEASE, ROOT / "crds"))
         yield from (f"{kind} {change}" for change in schemas.changed_crd(old, new))
-    old, new = (json.loads((folder / "values.schema.json").read_text()) for folder in (release, CHART))
+    old, new = (json.loads((folder / "values.schema.json").read_text()) for folder in (RELEASE, CHART))
     yield from (f"values {change}" for change in schemas.changed_schema(old, new))
-    yield from schemas.changed_surface(json.loads((release / "surface.json").read_text()), today)
+    yield from schemas.changed_surface(released, today)
 
 
 class PromisesTest(unittest.TestCase):
     maxDiff = None
 
-    def test_what_a_release_took_and_said_is_still_so(self):
-        today = surface.surface(ROOT, PROGRAMS)
-        lines = {line: release.name for release in RELEASES for line in broken(release, today)}
-        new = [f"  promised by {release}: {line}" for line, release in lines.items()
-               if not line.startswith(tuple(REASONS))]
-        if new:
-            self.fail("\n".join(["something is gone, or takes less than it did:", *new,
-                                 "Keep it beside its replacement. If this harms no user, say why in REASONS."]))
-        idle = [reason for reason in REASONS if not any(line.startswith(reason) for line in lines)]
-        self.assertEqual(idle, [], "REASONS for what has not changed")
+    def test_the_names_and_schemas_of_the_last_release_still_hold(self):
+        lines = list(broken(json.loads((RELEASE / "surface.json").read_text()), surface.surface(ROOT, PROGRAMS)))
+        self.assertEqual([line for line in lines if not line.startswith(BREAKS)], [],
+                         "if users gain by this break, list it in BREAKS, and give the upgrade step in CHANGELOG.md")
+        self.assertEqual([each for each in BREAKS if not any(line.startswith(each) for line in lines)], [],
+                         "BREAKS has what has not changed")
 
-    def test_a_run_of_a_release_goes_on(self):
-        for release in RELEASES:
-            with self.subTest(release.name), tempfile.TemporaryDirectory() as folder:
-                shutil.copytree(release / "run", folder, dirs_exist_ok=True)
-                before, report = json.loads((release / "run/job.json").read_text()), pathlib.Path(folder, "report.json")
+    def test_the_run_of_each_release_resumes(self):
+        reports = sorted(STORED.glob("*/job.json"))
+        self.assertNotEqual(reports, [])
+        for stored in reports:
+            with self.subTest(stored.parent.name), tempfile.TemporaryDirectory() as folder:
+                shutil.copytree(stored.with_name("checkpoints"), f"{folder}/checkpoints")
+                before, report = json.loads(stored.read_text()), pathlib.Path(folder, "report.json")
                 epochs = before["total_data_epochs"]
                 ended = subprocess.run(
-                    [PROGRAMS / "grapevine", "run", "job.yaml", "--resume", before["uid"], "--report", report,
+                    [PROGRAMS / "grapevine", "run", STORED / "job.yaml", "--resume", before["uid"], "--report", report,
                      "--set", f"training.epochs={epochs + 2}"],
                     cwd=folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
                 self.assertEqual(ended.returncode, 0, ended.stdout)

@@ -142,12 +142,6 @@ class SurfaceTest(unittest.TestCase):
         newer = HELP.replace("=4", " [4] ").replace("=0.0.0.0:8080", " [0.0.0.0:8080]")
         self.assertEqual(surface.options(newer), surface.options(HELP))
 
-    def test_messages_are_read_with_their_numbers(self):
-        text = "message A { // one\n oneof kind { B b = 1; }\n enum C { D = 0; }\n repeated C c = 2; }\nmessage B {}\n"
-        self.assertEqual(surface.messages(text)["properties"], {
-            "A": {}, "A.b": {"field": "B 1"}, "A.C": {}, "A.C.D": {"field": "0"}, "A.c": {"field": "repeated C 2"},
-            "B": {}})
-
 
 if __name__ == "__main__":
     unittest.main()

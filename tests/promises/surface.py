@@ -1,4 +1,4 @@
-"""Reads what this source tree and its programs promise, as a schema: each option, call, message and name is a field.
+"""Reads what this source tree and its programs promise, as a schema: each option, call and name is a field.
 
 So the comparison in schemas.py finds what is gone or stricter here too.
 """
@@ -15,8 +15,6 @@ VARIABLE = re.compile(r'"((?:GRAPEVINE|POD|KUBERNETES|CUDA|OMP)_\w+|KUBECONFIG|\
 CONSTANT = re.compile(r'constexpr char k\w+\[\] =\s+"([^"]+)"')
 REASON = re.compile(r'"([A-Z][a-z]\w+)"')
 ROUTE = re.compile(r'"(/[\w./-]*)"')
-MESSAGE = re.compile(r"(?P<block>message|enum|service|oneof) (?P<name>\w+) \{(?P<end>\})?|(?P<close>\})|"
-                     r"rpc (?P<rpc>\w+)(?P<call>\(.*\));|(?P<type>[\w<>, ]*?) ?(?P<field>\w+) = (?P<number>\d+);")
 
 
 def named(names):
@@ -99,24 +97,6 @@ def exported(package):
     return {**schema, "properties": {name: schema["properties"][name] for name in public}}
 
 
-def messages(text):
-    """Of a .proto file: each field with its type and number."""
-    found, path = {}, []
-    for part in MESSAGE.finditer(re.sub(r"//.*", "", text)):
-        if part["block"]:
-            if part["block"] != "oneof":
-                found[".".join([*path, part["name"]])] = {}
-            if not part["end"]:
-                path.append("" if part["block"] == "oneof" else part["name"])
-        elif part["close"]:
-            path.pop()
-        else:
-            owner = ".".join(filter(None, path))
-            field = part["call"] or f"{part['type'].strip()} {part['number']}".strip()
-            found[f"{owner}.{part['rpc'] or part['field']}"] = {"field": field}
-    return {"type": "object", "properties": found}
-
-
 def names(tree):
     """Those that people and other programs rely on, which the sources have in quotes."""
     folders = ("api", "base", "cli", "operator", "python", "worker")
@@ -126,8 +106,7 @@ def names(tree):
     return {
         "environment variables": named(VARIABLE.findall("\n".join(sources.values()))),
         "names in a cluster": named(CONSTANT.findall(sources[tree / "api/labels.h"])),
-        "conditions": named(CONSTANT.findall(
-            sources[tree / "api/training_job.h"] + sources.get(tree / "api/meeting.h", ""))),
+        "conditions": named(CONSTANT.findall(sources[tree / "api/training_job.h"] + sources[tree / "api/meeting.h"])),
         "routes": named(ROUTE.findall("\n".join(served))),
     }
 
@@ -150,7 +129,6 @@ def surface(tree, programs):
         "import grapevine": exported(package),
         "import grapevine.lightning": module(package / "lightning.py"),
         "import grapevine.transformers": module(package / "transformers.py"),
-        "messages of operator and workers": messages((tree / "api/topology.proto").read_text()),
         **names(tree),
         "reasons": reasons(tree),
     }

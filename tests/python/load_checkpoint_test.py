@@ -21,7 +21,7 @@ FROZEN = "0123456789abcdef"
 
 
 def network(outputs=1):
-    """That of tests/promises/*/run/train.py."""
+    """That of tests/promises/stored/train.py."""
     return nn.Sequential(nn.Linear(4, 8), nn.BatchNorm1d(8), nn.ReLU(), nn.Linear(8, outputs))
 
 
@@ -92,8 +92,8 @@ class LoadCheckpointTest(unittest.TestCase):
         self.assertTrue(loads.are_in_model())
 
     def test_loads_the_checkpoints_of_releases(self):
-        for release in ("0.2.0", "0.3.0", "0.4.0"):
-            run = pathlib.Path(__file__).parents[1] / "promises" / release / "run"
+        for release in ("0.2.0", "0.3.0", "0.4.0", "0.5.0"):
+            run = pathlib.Path(__file__).parents[1] / "promises/stored" / release
             uid = json.loads((run / "script.json").read_text())["uid"]
             grapevine.load_checkpoint(model := network(), max(run.glob(f"checkpoints/{uid}/*.safetensors")))
             self.assertTrue(model[1].running_mean.any())

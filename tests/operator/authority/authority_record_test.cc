@@ -70,8 +70,8 @@ TEST(AuthorityRecordTest, OpensWhatEachReleaseHasWritten) {
       .current = First().current, .next = First().current, .previous = First().current.certificate};
   RecordProperty("written", ToSecretData(record).dump(1));  // tests/promises/record.py keeps it
   int releases = 0;
-  const std::string promises = std::string(GRAPEVINE_SOURCE_ROOT) + "/tests/promises";
-  for (const auto& release : std::filesystem::directory_iterator(promises)) {
+  const std::string stored = GRAPEVINE_SOURCE_ROOT "/tests/promises/stored";
+  for (const auto& release : std::filesystem::directory_iterator(stored)) {
     const std::filesystem::path file = release.path() / "authority.json";
     if (!exists(file)) continue;
     ++releases;
