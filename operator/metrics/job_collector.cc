@@ -40,9 +40,6 @@ constexpr JobMetric kMetrics[] = {
     {"grapevine_job_graph_version", "Version of the membership and the communication graph",
      MetricType::Gauge,
      [](const JobSample& job) { return static_cast<double>(job.stats.graph_epoch); }},
-    {"grapevine_job_epoch", "The same value as grapevine_job_graph_version; not the training epoch",
-     MetricType::Gauge,
-     [](const JobSample& job) { return static_cast<double>(job.stats.graph_epoch); }},
     {"grapevine_job_spectral_gap",
      "Spectral gap of the graph: the higher, the faster averages spread", MetricType::Gauge,
      [](const JobSample& job) {

@@ -153,8 +153,6 @@ const std::set<std::string> kLeftOut = {
     "grapevine_workers_refused_total",
     // Of members with a GPU; its own exporter, where there is one, says more.
     "grapevine_worker_device_memory_bytes", "grapevine_worker_device_memory_free_bytes",
-    // The earlier name of grapevine_job_graph_version.
-    "grapevine_job_epoch",
     // One operator talks to one API server.
     "label host",
     // Stock dashboards for processes and controllers look for them; here others say the same:
@@ -262,7 +260,9 @@ std::vector<std::string> Gone(const Exported& before, const Exported& now) {
 TEST(MonitoringNames, WhatTheLastReleaseExportedStillIs) {
   const Exported now = Scraped();
   RecordProperty("exported", json(now).dump(1));  // tests/promises/record.py keeps it
-  EXPECT_THAT(Gone(MetricsOfLastRelease().get<Exported>(), now), IsEmpty());
+  // CHANGELOG.md has the upgrade step for each.
+  EXPECT_THAT(Gone(MetricsOfLastRelease().get<Exported>(), now),
+              ElementsAre("grapevine_job_epoch"));
 }
 
 TEST(MonitoringNames, WhatIsGoneIsFound) {

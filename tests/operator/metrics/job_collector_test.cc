@@ -50,11 +50,10 @@ TEST(JobCollector, OfANewJobWhatIsCountedIsZeroAndWhatIsUnknownIsNotANumber) {
   EXPECT_THAT(zero, ElementsAre("grapevine_graph_changes_total", "grapevine_graph_edits",
                                 "grapevine_graph_publish_seconds", "grapevine_job_condition",
                                 "grapevine_job_desired_workers", "grapevine_job_diverged",
-                                "grapevine_job_epoch", "grapevine_job_graph_version",
-                                "grapevine_job_guessing_loss", "grapevine_job_joined_total",
-                                "grapevine_job_left_total", "grapevine_job_lost_total",
-                                "grapevine_job_members", "grapevine_job_min_workers",
-                                "grapevine_job_samples_total"));
+                                "grapevine_job_graph_version", "grapevine_job_guessing_loss",
+                                "grapevine_job_joined_total", "grapevine_job_left_total",
+                                "grapevine_job_lost_total", "grapevine_job_members",
+                                "grapevine_job_min_workers", "grapevine_job_samples_total"));
   EXPECT_THAT(unknown,
               ElementsAre("grapevine_job_consensus_distance", "grapevine_job_exchanges_per_second",
                           "grapevine_job_loss", "grapevine_job_progress_ratio",
@@ -69,7 +68,6 @@ TEST(JobCollector, TheGraphVersionIsExportedUnderBothNames) {
   const JobCollector collector([&] { return std::vector{job}; });
   const auto families = collector.Collect();
   EXPECT_EQ(Find(families, "grapevine_job_graph_version").metric.at(0).gauge.value, 7);
-  EXPECT_EQ(Find(families, "grapevine_job_epoch").metric.at(0).gauge.value, 7);
 }
 
 TEST(JobCollector, TheAlgorithmIsALabel) {
