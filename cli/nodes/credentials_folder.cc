@@ -43,7 +43,7 @@ absl::StatusOr<std::string> CredentialsFolder::Create() const {
     return absl::UnavailableError(
         fmt::format("cannot create {}: {}", folder, std::strerror(error)));
   }
-  chmod(folder.c_str(), S_IRWXU);  // earlier releases created it with the umask
+  chmod(folder.c_str(), S_IRWXU);  // it may have existed with another mode
   return folder;
 }
 
@@ -57,19 +57,12 @@ absl::StatusOr<std::string> CredentialsFolder::Publish(const PublishedHead& head
   return file;
 }
 
-absl::Status CredentialsFolder::PublishAsNewest(const PublishedHead& head,
-                                                std::string_view key) const {
-  return WritePrivately(fmt::format("{}/{}", path(), HashText(key, kKeyHashLength)),
-                        ToArguments(head.credentials) + "\n");
-}
-
 void CredentialsFolder::Withdraw(const PublishedHead& head) const {
   std::error_code ignored;
   for (const Entry& entry : List()) {
-    if (entry.uid != head.uid) continue;
-    for (const auto& file : {entry.file, entry.file.parent_path() / entry.key_hash}) {
-      // A copy of the job's folder may have been resumed elsewhere, with the same UID.
-      if (ReadCredentials(file) == head.credentials) std::filesystem::remove(file, ignored);
+    // A copy of the job's folder may have been resumed elsewhere, with the same UID.
+    if (entry.uid == head.uid && ReadCredentials(entry.file) == head.credentials) {
+      std::filesystem::remove(entry.file, ignored);
     }
   }
 }

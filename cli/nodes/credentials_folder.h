@@ -33,9 +33,6 @@ class CredentialsFolder {
   absl::StatusOr<std::string> Create() const;
   // Returns the file, which has the text of ToArguments.
   absl::StatusOr<std::string> Publish(const PublishedHead& head, std::string_view key) const;
-  // After Publish, writes the same to a file whose name depends only on `key`, in place of any
-  // other head's. Users' programs know that name from 0.3.0.
-  absl::Status PublishAsNewest(const PublishedHead& head, std::string_view key) const;
   // Removes the head's files under all keys.
   void Withdraw(const PublishedHead& head) const;
 

@@ -248,9 +248,6 @@ std::string Listener::WriteCredentials() {
     }
     if (first.empty()) first = *file;
   }
-  if (const absl::Status status = folder.PublishAsNewest(head, keys.front()); !status.ok()) {
-    messages_.Put(output::Warning(std::string(status.message())));
-  }
   return first;
 }
 

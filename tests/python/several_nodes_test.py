@@ -149,7 +149,6 @@ class ChoiceOfHeadTest(NodesTest):
         (self.folder / "token").write_text(head.token + "\n")
         self.assert_joins(head, self.start("join", head.address, "--token-file", "token", GRAPEVINE_JOIN_TOKEN="x"))
         self.assert_joins(head, self.start("join", "--token-file", head.token_file))
-        self.assert_joins(head, self.start("join", "--token-file", head.token_file.removesuffix(f"-{head.uid}")))
         node = self.start("join", head.address, "--output", "all", GRAPEVINE_JOIN_TOKEN=head.token)
         node.prints("GRAPEVINE_HUB=")
         self.assert_joins(head, node)

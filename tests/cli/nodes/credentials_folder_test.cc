@@ -43,20 +43,6 @@ TEST_F(CredentialsFolderTest, JobsOfOneFolderKeepTheirOwnFiles) {
   EXPECT_EQ(folder_.FindByRun("8"), Heads());
 }
 
-TEST_F(CredentialsFolderTest, TheNewestHeadHasAFileWithoutItsUid) {
-  std::string file;
-  for (const PublishedHead& head : {a_, b_}) {
-    file = Publish(head, "/work");
-    ASSERT_TRUE(folder_.PublishAsNewest(head, "/work").ok());
-  }
-  file.erase(file.rfind("-uid-b"));
-  EXPECT_EQ(folder_.FindByKey("/work"), (Heads{b_, a_}));
-  folder_.Withdraw(a_);
-  EXPECT_EQ(ReadCredentials(file), b_.credentials);
-  folder_.Withdraw(b_);
-  EXPECT_TRUE(std::filesystem::is_empty(home_.path() + "/.grapevine"));
-}
-
 TEST_F(CredentialsFolderTest, FindsARunByItsWholeUidOrSlurmJob) {
   Publish(a_, "/work");
   Publish(a_, KeyOfSlurmJob("71"));
