@@ -2,11 +2,7 @@
 // where the coordinator is; everything else comes with the coordinator's answer, so one command
 // line serves every job.
 
-#include <unistd.h>
-
-#include <cerrno>
 #include <csignal>
-#include <cstring>
 #include <string>
 
 #include "CLI/CLI.hpp"
@@ -14,7 +10,6 @@
 #include "base/open_files.h"
 #include "base/openssl_cleanup.h"
 #include "base/resource_limits.h"
-#include "worker/assembly/package_program.h"
 #include "worker/assembly/work.h"
 
 int main(int argc, char** argv) {
@@ -42,17 +37,6 @@ int main(int argc, char** argv) {
                  "Release of that Python package, which must be the same as this program's");
   CLI11_PARSE(app, argc, argv);
   if (format == "json") options.log_format = LogFormat::kJson;
-  if (options.script_socket >= 0 && options.package_release.empty()) {
-    // A package of 0.4 or earlier needs its own program. Without that, Work reports the mismatch.
-    signal(SIGCHLD, SIG_DFL);
-    const std::string program = worker::FindPackageProgram(options.script_socket);
-    if (!program.empty()) {
-      StartLog({.format = options.log_format}).IgnoreError();
-      LogInfo("the Python package is of an earlier release, so its sidecar is {}", program);
-      execv(program.c_str(), argv);
-      LogError("cannot start {}: {}", program, std::strerror(errno));
-    }
-  }
   options.release = GRAPEVINE_VERSION;
   RaiseOpenFilesLimit();
   return worker::Work(options, signals);

@@ -1,6 +1,6 @@
 grapevine_library(worker_assembly
   SOURCES compute_choice.cc environment.cc job_parts.cc job_state.cc member_credentials.cc member_report.cc
-    package_program.cc slice_evaluator.cc spec_options.cc work.cc worker.cc
+    slice_evaluator.cc spec_options.cc work.cc worker.cc
   DEPS worker_builtin_backend worker_checkpoint worker_control worker_builtin_dataset worker_gossip worker_driver
        worker_script worker_links worker_metrics worker_builtin_nn worker_store worker_builtin_train worker_transport worker_wire api api_proto
        base base_tls_link

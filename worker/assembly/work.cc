@@ -58,7 +58,7 @@ absl::Status CheckRelease(const WorkOptions& options) {
       fmt::format("grapevine-worker is of release {}, but the Python package of {}; install the "
                   "same release for both, or set GRAPEVINE_WORKER to the package's own program",
                   options.release,
-                  options.package_release.empty() ? "0.4 or earlier" : options.package_release));
+                  options.package_release.empty() ? "an earlier one" : options.package_release));
 }
 
 // The signals that end this process. If it has a script, those that a terminal or a kubelet sends

@@ -16,7 +16,7 @@ struct WorkOptions {
   LogFormat log_format = LogFormat::kText;
   std::string profile;          // a file; empty: none
   int script_socket = -1;       // to the script that started this process; -1: none did
-  std::string package_release;  // of that script's package; releases up to 0.4 name none
+  std::string package_release;  // of that script's package
   std::string release;          // of this program
 };
 

@@ -51,7 +51,7 @@ class Connection:
         self.member = 0  # this worker's id, once the job has assigned one
         self.job = ""  # its uid
         self.settings: dict[str, Any] = {}  # what the job sets in place of the script's options; it comes with the id
-        self.replicas = 1  # the workers that the job asked for at that time; 0 from an operator of 0.4
+        self.replicas = 1  # the workers that the job asked for at that time
         self.workers = 1  # that train now
         self.had_peers = False  # at any time since this worker joined
         self.chief_evaluates = False  # or saves, and is not stalled

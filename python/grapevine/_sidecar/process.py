@@ -60,16 +60,6 @@ def _program() -> str:
     return found
 
 
-def _release_of(program: str) -> str:
-    """Empty if it does not say."""
-    with contextlib.suppress(OSError, subprocess.SubprocessError):
-        text = subprocess.run([program, "--version"], stdin=subprocess.DEVNULL, capture_output=True, errors="replace",
-                              timeout=_EXIT_SECONDS).stdout
-        if text.startswith("grapevine-worker "):
-            return text.partition(" ")[2].strip()
-    return ""
-
-
 class Sidecar:
     """The process and the socket to it. Tests replace this class by a fake."""
 
@@ -127,10 +117,6 @@ class Sidecar:
             status = self._process.wait(_EXIT_SECONDS)
         except subprocess.TimeoutExpired:
             return Error("grapevine-worker has closed its socket but does not exit")
-        # Releases up to 0.4 exit since they do not know --package-release. Later ones compare it themselves.
-        if self._log is None and (release := _release_of(self._program)) not in ("", __version__):
-            return Error(f"grapevine-worker is of release {release}, but the Python package of {__version__}; install "
-                         "the same release for both, or set GRAPEVINE_WORKER to the package's own program")
         how = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
         last = self._log[:].split(b"\0")[0].decode(errors="replace") if self._log else ""
         return Error(f"grapevine-worker {how}; " + (f"the last line of its log: {last}" if last else "see its log"))
