@@ -15,16 +15,12 @@ inline constexpr char kTopologyAudience[] = "grapevine.dev/topology";
 // The DNS name in the coordinator's certificate, whatever address workers reach it at.
 inline constexpr char kTopologyName[] = "topology.grapevine.dev";
 
-// The beginning of MemberUri for all members of a job. No other URI begins like this.
-inline std::string MemberUriPrefix(const std::string& name_space, const std::string& job_uid) {
-  return std::string("spiffe://") + kGroup + "/ns/" + name_space + "/job/" + job_uid + "/member/";
-}
-
 // The URI in a member's certificate, in SPIFFE form. It has the job's uid, since a later job may
 // have the same name.
 inline std::string MemberUri(const std::string& name_space, const std::string& job_uid,
                              uint64_t member) {
-  return MemberUriPrefix(name_space, job_uid) + std::to_string(member);
+  return std::string("spiffe://") + kGroup + "/ns/" + name_space + "/job/" + job_uid + "/member/" +
+         std::to_string(member);
 }
 
 }  // namespace grapevine::api

@@ -65,13 +65,8 @@ void CheckHelloBytes(const Bytes& bytes) {
     return CheckError(hello.status());
   }
   const absl::Status welcome = transport::CheckHello(*hello, kSelf);
-  if (hello->version <= transport::kPeerVersions.highest) {
-    Require(transport::EncodeHello(*hello) == bytes, "a Hello that is written otherwise");
-  } else {
-    Require(!welcome.ok(), "a later version is welcome");
-  }
-  const Hello good{.version = hello->version,
-                   .sender = {kSelf.job_uid, hello->sender.member, kLayoutHash},
+  Require(transport::EncodeHello(*hello) == bytes, "a Hello that is written otherwise");
+  const Hello good{.sender = {kSelf.job_uid, hello->sender.member, kLayoutHash},
                    .receiver = kSelf.member};
   const bool other = hello->sender.member != 0 && hello->sender.member != kSelf.member;
   Require(welcome.ok() == (*hello == good && other), "somebody else's Hello");

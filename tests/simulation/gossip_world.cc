@@ -13,9 +13,6 @@ namespace grapevine::gossip {
 GossipWorld::GossipWorld(const Options& options)
     : options_(options), random_(options.seed), expected_sums_(options.grid.elements) {
   for (MemberId id = 1; id <= options.members; ++id) {
-    const auto version_of = [earlier = options.earlier, id](MemberId peer) {
-      return earlier.contains(id) || earlier.contains(peer) ? 3 : wire::kSlowLinksVersion;
-    };
     const auto on_exchange = [tell = options.on_exchange, id](const Exchange& each, Time) {
       tell(id, each);
     };
@@ -23,7 +20,6 @@ GossipWorld::GossipWorld(const Options& options)
                                     .policy = options.policy,
                                     .grid = options.grid,
                                     .trained = options.trained,
-                                    .version_of = version_of,
                                     .on_exchange = on_exchange}),
                   .store = std::make_unique<store::HostStore>(options.grid.elements,
                                                               options.grid.chunk_elements),
@@ -184,7 +180,7 @@ void GossipWorld::Send(MemberId from, MemberId to, std::optional<Wire> wire) {
   Link& link = LinkOf(from, to);
   const auto spread = static_cast<uint64_t>((options_.most_delay - options_.least_delay).count());
   Time& last = link.last.try_emplace(to, Time{}).first->second;
-  const size_t bytes = wire ? wire::kHeaderBytes + wire->payload.size() : 0;
+  const size_t bytes = wire ? wire::HeaderBytes(wire->header.kind) + wire->payload.size() : 0;
   bytes_sent_ += static_cast<int64_t>(bytes);
   Time& free = link.free[to];
   free = std::max(free, now_) + FromSeconds(static_cast<double>(bytes) / link.bytes_per_second);
@@ -241,7 +237,7 @@ void GossipWorld::Step(MemberId id, const GossipEvent& event, const Wire* wire) 
       case Effect::Kind::kSendChunk: {
         const std::optional<transport::Frame> frame = member.mixer->Snapshot(effect);
         if (!frame) return Fail("no snapshot");
-        const uint32_t window = member.engine.exchange()->in_parts() ? 64 : Exchange::kWindow;
+        const uint32_t window = member.engine.exchange()->terms().in_parts ? 64 : Exchange::kWindow;
         member.kept.push(now_);
         if (member.kept.size() > window) Fail("more snapshots than the window");
         SendFrame(id, effect.peer, *frame);

@@ -36,9 +36,8 @@ class GossipWorld {
     Duration least_delay = 50us;
     Duration most_delay = 2ms;
     size_t trained = SIZE_MAX;
-    float spread = 1;            // of the initial weights
-    int threads = 1;             // of each store
-    std::set<MemberId> earlier;  // members that speak the protocol of release 0.4
+    float spread = 1;  // of the initial weights
+    int threads = 1;   // of each store
     // Called when an exchange of a member ends.
     std::function<void(MemberId, const Exchange&)> on_exchange = [](MemberId, const Exchange&) {};
   };

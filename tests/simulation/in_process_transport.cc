@@ -60,7 +60,8 @@ void InProcessTransport::Forget(MemberId peer) {
 }
 
 void InProcessTransport::Send(MemberId peer, Frame frame) {
-  const auto bytes = static_cast<int64_t>(wire::kHeaderBytes + frame.payload.size());
+  const auto bytes =
+      static_cast<int64_t>(wire::HeaderBytes(frame.header.kind) + frame.payload.size());
   MutexLock lock(network_.mutex_);
   GRAPEVINE_CHECK(identity_.has_value());
   const auto link = links_.find(peer);

@@ -55,7 +55,6 @@ class InProcessTransport final : public Transport {
   void Send(MemberId peer, Frame frame) override;
   void Poll(Time deadline, std::vector<Event>& events) override;
   void Wake() override;
-  uint32_t VersionOf(MemberId) const override { return wire::kSlowLinksVersion; }
   Traffic traffic() const override;
 
  private:

@@ -21,7 +21,6 @@ struct Network {
   size_t members = 4;
   double steps = 4;  // that the model takes on each link, in Delta3
   Duration delay = 1ms;
-  std::set<MemberId> earlier;
 };
 
 // The members with odd ids are active. The counts begin once the links are measured.
@@ -34,7 +33,6 @@ struct SlowJob {
                .least_delay = network.delay,
                .most_delay = network.delay + 1ms,
                .spread = 0.01f,
-               .earlier = network.earlier,
                .on_exchange = [this](MemberId id, const Exchange& each) { Note(id, each); }}) {
     const auto bytes = static_cast<double>(wire::PayloadBytes(Encoding::kDelta3, kGrid.elements));
     for (MemberId id = 1; id <= network.members; ++id)
@@ -68,7 +66,6 @@ struct SlowJob {
       ++turns[id][i];
     }
     models[{id, exchange.terms().peer}] += static_cast<double>(mixed.elements) / kGrid.elements;
-    if (exchange.chunk_elements() < Exchange::kSmallChunk) got_short_chunks.insert(id);
   }
 
   int LeastTurns(MemberId id) const {
@@ -89,7 +86,6 @@ struct SlowJob {
   std::vector<MemberId> active, passive;
   std::map<MemberId, std::vector<int>> turns;  // of every thousandth weight
   std::map<std::pair<MemberId, MemberId>, double> models;
-  std::set<MemberId> got_short_chunks;
   GossipWorld world;
 };
 
@@ -114,14 +110,6 @@ TEST(LongExchanges, ALongRoundTripLeavesTheLinkBusy) {
 TEST(LongExchanges, ALongRoundTripDoesNotMakeAFastLinkThin) {
   const SlowJob job({.members = 2, .steps = 0.003, .delay = 25ms});
   EXPECT_EQ(job.world.engine(1).counts().link.value().bytes_per_second, 0);
-}
-
-TEST(LongExchanges, MembersOfTheEarlierProtocolTakePartWithLongChunks) {
-  SlowJob job({.steps = 1, .earlier = {1, 4}});
-  job.Run(100);
-  EXPECT_EQ(job.got_short_chunks, (std::set<MemberId>{2, 3}));
-  for (const MemberId id : {1, 2, 3, 4}) EXPECT_GE(job.LeastTurns(id), 60) << "of 100";
-  EXPECT_LT(job.WorstSum(), 1e-6);
 }
 
 TEST(LongExchanges, PartnersChangeAndEachWeightOfEachMemberHasItsTurn) {
@@ -152,18 +140,6 @@ TEST(LongExchanges, AMemberThatLeavesDoesNotWaitForItsTurn) {
     job.Run(150);
     EXPECT_TRUE(job.world.engine(leaver).counts().parted) << leaver;
   }
-}
-
-TEST(LongExchanges, ARequestOfTheEarlierProtocolEndsAPause) {
-  SlowJob job({.members = 2, .steps = 0.01, .earlier = {2}});
-  job.world.Tell(1, HandedOver{.step = kStep, .cycle = 100s});
-  job.Run(20);
-  const double before = job.models[{1, 2}];
-  job.Run(20);
-  ASSERT_EQ((job.models[{1, 2}]), before);
-  job.world.Tell(2, HandedOver{.exchanges = 1, .within = kStep, .step = kStep});
-  job.Run(5);
-  EXPECT_GT((job.models[{1, 2}]), before);
 }
 
 // Scripts that hand over in parts, on fast links.

@@ -138,7 +138,7 @@ TEST(ThinLinks, AMemberThatLeavesExchangesItsWholeModel) {
 
 TEST(ThinLinks, DeltasKeepModelsTogetherWithATenthOfTheBytes) {
   GossipWorld world = Pair(1e6, Encoding::kDelta3);
-  world.Tell(1, StepsMade{1});  // in BFloat16, since the peer may be of an earlier release
+  world.Tell(1, StepsMade{1});  // the first is in BFloat16
   world.RunFor(1s);
   const int64_t before = world.bytes_sent();
   for (int i = 0; i < 20; ++i) {

@@ -43,7 +43,6 @@ class Driver::Thread {
                  .has_small_chunks = !store.prefers_whole_chunks(),
                  .mixes_momentum = store.mixes_momentum(),
                  .round_trip = [&transport](MemberId peer) { return transport.RoundTrip(peer); },
-                 .version_of = [&transport](MemberId peer) { return transport.VersionOf(peer); },
                  .on_exchange = options.on_exchange}),
         state_(transport, store, options.script, options.on_transfer,
                [this](const Effect& effect) { Do(effect); }),

@@ -82,10 +82,6 @@ bool StateDriver::OnFrame(Time now, MemberId peer, const transport::Frame& arriv
   }
   transport::Frame frame = arrived;
   const Header& header = frame.header;
-  if (header.kind == Kind::kStateRefuse && header.chunk == wire::kHasFrozen && script_) {
-    if (joiner_.Concerns(peer, header)) SendDigests(peer, header.exchange);
-    return true;
-  }
   if (header.kind == Kind::kStateChunk && joiner_.Concerns(peer, header)) {
     if (header.payload_bytes > 0) {
       may_be_equal_ = false;
@@ -102,7 +98,7 @@ bool StateDriver::OnFrame(Time now, MemberId peer, const transport::Frame& arriv
                         : joiner_.OnFrame(now, peer, header, effects);
   if (!fine) ++rejected_;
   if (fine && header.kind == Kind::kStateAccept && joiner_.Concerns(peer, header)) {
-    may_be_equal_ = copy_into_ != nullptr && transport_.VersionOf(peer) >= wire::kSlowLinksVersion;
+    may_be_equal_ = copy_into_ != nullptr;
     received_ = 0;
     NoteReceived(0);
   }
@@ -156,13 +152,8 @@ bool StateDriver::Open(Time now, MemberId joiner, const transport::Frame& frame,
   Header header = frame.header;
   if (!script_) return donor_.OnFrame(now, joiner, header, effects);
   const InitialOffer* offer = script_->initial_offer();
-  const bool initial = offer != nullptr && header.payload_bytes == 0 && header.crc32c != 0 &&
-                       header.crc32c == offer->digest;
-  if (header.chunk == wire::kHasFrozen && !initial) {
-    header = {.kind = Kind::kStateRefuse, .chunk = wire::kHasFrozen, .exchange = header.exchange};
-    transport_.Send(joiner, {.header = header, .payload = {}});
-    return true;
-  }
+  const bool initial =
+      offer != nullptr && header.initial_digest != 0 && header.initial_digest == offer->digest;
   Digests has(frame.payload.size() / sizeof(uint64_t));
   if (!has.empty()) {
     const std::span<std::byte> bytes = std::as_writable_bytes(std::span(has));
@@ -180,26 +171,21 @@ bool StateDriver::Open(Time now, MemberId joiner, const transport::Frame& frame,
   if (answer.kind != Kind::kStateAccept) return true;
   script_states_[joiner] = {.state = *std::move(state), .initial = initial ? offer : nullptr};
   if (initial) LogInfo("member {} starts with the initial weights: a transfer is slow", joiner);
-  if (offer != nullptr && transport_.VersionOf(joiner) >= wire::kSlowLinksVersion)
-    answer.crc32c = offer->digest;
+  if (offer != nullptr) answer.initial_digest = offer->digest;
   return true;
 }
 
-void StateDriver::SendOpen(Effect open) {
-  if (script_ && !script_->frozen().empty()) open.header.chunk = wire::kHasFrozen;
-  pass_on_(open);
-}
-
-void StateDriver::SendDigests(MemberId donor, const wire::ExchangeId& id) {
-  auto digests = std::make_shared<Digests>(script_->frozen());
+void StateDriver::SendOpen(const Effect& open) {
+  auto digests = std::make_shared<Digests>(script_ ? script_->frozen() : Digests());
+  if (digests->empty()) return pass_on_(open);
   // The tensors whose digests do not fit are transferred.
   digests->resize(std::min(digests->size(), wire::kMaxPayloadBytes / sizeof(uint64_t)));
   const std::span<const std::byte> bytes = std::as_bytes(std::span(*digests));
-  transport_.Send(donor, {.header = {.kind = Kind::kStateOpen,
-                                     .exchange = id,
-                                     .payload_bytes = static_cast<uint32_t>(bytes.size()),
-                                     .crc32c = wire::Crc32c(bytes)},
-                          .payload = {.pieces = {bytes}, .owner = std::move(digests)}});
+  Header header = open.header;
+  header.payload_bytes = static_cast<uint32_t>(bytes.size());
+  header.crc32c = wire::Crc32c(bytes);
+  transport_.Send(open.peer,
+                  {.header = header, .payload = {.pieces = {bytes}, .owner = std::move(digests)}});
 }
 
 void StateDriver::SendRequest(const Effect& request) {

@@ -50,8 +50,7 @@ class StateDriver {
   // `arrived`: the payload of the frame that caused the effects.
   void Do(Time now, const Effects& effects, const transport::Payload& arrived = {});
   bool Open(Time now, MemberId joiner, const transport::Frame& frame, Effects& effects);
-  void SendOpen(Effect open);
-  void SendDigests(MemberId donor, const wire::ExchangeId& id);
+  void SendOpen(const Effect& open);
   void SendRequest(const Effect& request);
   bool OnRequest(Time now, MemberId joiner, const transport::Frame& frame, Effects& effects);
   // A chunk of the weights that the copy replaces.

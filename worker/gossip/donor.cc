@@ -45,7 +45,7 @@ bool Donor::OnFrame(Time now, MemberId joiner, const Header& header, Effects& ef
       if (!accepted) return true;
       joiners_[joiner] = {
           .id = header.exchange, .deadline = now + kIdle, .script_bytes = *script_bytes_};
-      effects.list.back().header.chunk =
+      effects.list.back().header.script_chunks =
           static_cast<uint32_t>((*script_bytes_ + wire::kChunkBytes - 1) / wire::kChunkBytes);
       return true;
     }

@@ -47,7 +47,6 @@ Engine::Engine(const EngineOptions& options)
       trainer_waits_(options.trainer_waits),
       has_small_chunks_(options.has_small_chunks && options.grid.chunk_elements % kSmallChunk == 0),
       round_trip_(options.round_trip),
-      version_of_(options.version_of),
       on_exchange_(options.on_exchange),
       sampler_(options.seed),
       fitter_(options.grid, options.least_timeout),
@@ -109,12 +108,10 @@ void Engine::AskForOffer(Time now, Effects& effects) {
   const MemberId* const peer = std::get_if<MemberId>(&pick);
   if (peer == nullptr) return;
   Send(*peer, Kind::kAccept, {.exchange = accepted_.at(*peer)}, effects);
-  if (leaves_since_) effects.list.back().header.chunk = wire::kLeaves;
+  effects.list.back().header.leaves = leaves_since_.has_value();
 }
 
 bool Engine::MayPairWith(Time now, MemberId peer) const {
-  // A peer of an earlier release does not say whether it asks because it leaves.
-  if (askers_.contains(peer) && version_of_(peer) < wire::kSlowLinksVersion) return true;
   return finishing_ || leaves_since_ || pairing_.Allows(now, peer);
 }
 
@@ -218,7 +215,7 @@ void Engine::On(Time now, const LeaveBegun&, Effects& effects) {
   for (const Neighbour& neighbour : view_.neighbours) {
     if (cycle_ == Duration()) break;  // their exchanges are hardly throttled either
     Send(neighbour.member, Kind::kReady, {.exchange = {.active = member_}}, effects);
-    effects.list.back().header.chunk = wire::kLeaves;
+    effects.list.back().header.leaves = true;
   }
   if (view_.side == Side::kPassive && !exchange_) AskForOffer(now, effects);
 }
@@ -239,7 +236,7 @@ void Engine::On(Time, const StopBegun&, Effects&) { stopping_ = true; }
 void Engine::On(Time now, const FrameArrived& event, Effects& effects) {
   const Kind kind = event.header.kind;
   if (kind == Kind::kReady) {
-    if (!round_ && event.header.chunk == wire::kLeaves) pairing_.OnLeaves(event.peer);
+    if (!round_ && event.header.leaves) pairing_.OnLeaves(event.peer);
     return round_ ? round_->OnReady(now, event.peer, event.header, effects)
                   : sampler_.OnFree(event.peer);
   }
@@ -267,16 +264,15 @@ Exchange::Terms Engine::TermsOf(const FrameArrived& offer) const {
   Exchange::Terms terms{.id = header.exchange,
                         .peer = offer.peer,
                         .encoding = header.encoding,
-                        .momentum = (header.chunk & wire::kWithMomentum) != 0,
+                        .momentum = header.momentum,
                         .window_bytes = WindowOf(round_trip_(offer.peer)),
-                        .in_parts = (header.chunk & wire::kInParts) != 0,
+                        .in_parts = header.in_parts,
                         .period = policy_.Period(sampler_.step_took()),
                         .cycle = cycle_,
-                        .predicts = version_of_(offer.peer) >= wire::kSlowLinksVersion,
                         .trained = trained_};
   if (header.kind == Kind::kOfferInPlace) terms.way = Exchange::Way::kInPlace;
   if (header.kind == Kind::kOfferTogether) terms.way = Exchange::Way::kTogether;
-  const size_t size = header.chunk & ~(wire::kWithMomentum | wire::kInParts);
+  const size_t size = header.chunk_elements;
   if (terms.in_parts || (has_small_chunks_ && size == kSmallChunk)) terms.chunk_elements = size;
   if (header.payload_bytes == sizeof offer.part) terms.part = offer.part;
   return terms;
@@ -308,11 +304,6 @@ void Engine::JudgeOffer(Time now, const FrameArrived& event, Effects& effects) {
     return Send(event.peer, Kind::kBusy, offer, effects);
   }
   if (!willing) return Send(event.peer, Kind::kRefuse, offer, effects);
-  // The peer has not measured the link yet, and may not have known this member's version.
-  if (terms.in_parts && !terms.part && policy_.adapts() &&
-      version_of_(event.peer) >= wire::kSlowLinksVersion) {
-    terms.chunk_elements = Exchange::ProbeSize(grid_);
-  }
   exchange_.emplace(terms, grid_, now, TimeoutFor(event.peer), effects);
 }
 
@@ -324,7 +315,7 @@ void Engine::JudgeStray(const FrameArrived& event, Effects& effects) {
   const bool mine = id.active == member_ && id.counter <= offers_;
   if (mine && !round_ && event.header.kind == Kind::kAccept) {
     askers_.insert(event.peer);
-    if (event.header.chunk == wire::kLeaves) pairing_.OnLeaves(event.peer);
+    if (event.header.leaves) pairing_.OnLeaves(event.peer);
   }
   if (theirs || mine) return;
   ++counts_.rejected;
@@ -554,7 +545,6 @@ Time Engine::TryOffer(Time now, Effects& effects) {
                         .momentum = round_ && !whole && round_->SharesMomentum(peer),
                         .period = policy_.Period(sampler_.step_took()),
                         .cycle = cycle_,
-                        .predicts = version_of_(peer) >= wire::kSlowLinksVersion,
                         .trained = trained_};
   const auto answer = takes_small_chunks_.find(peer);
   const bool asked = answer != takes_small_chunks_.end();
@@ -564,7 +554,7 @@ Time Engine::TryOffer(Time now, Effects& effects) {
     terms.chunk_elements = kSmallChunk;
     terms.ahead &= asked;  // what is sent ahead must be what the peer takes
   }
-  if (!whole) fitter_.Fit(policy_, sampler_.step_took(), version_of_(peer), terms);
+  if (!whole) fitter_.Fit(policy_, sampler_.step_took(), terms);
   exchange_.emplace(terms, grid_, now,
                     way == Exchange::Way::kInPlace ? least_timeout_ : TimeoutFor(peer), effects);
   return exchange_->deadline();

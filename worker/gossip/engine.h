@@ -101,8 +101,6 @@ struct EngineOptions {
   std::function<std::optional<Duration>(MemberId)> round_trip = [](MemberId) {
     return std::nullopt;
   };
-  // The version of the protocol with a peer; 0 until it is connected.
-  std::function<uint32_t(MemberId)> version_of = [](MemberId) { return 0; };
   // Called when an exchange ends. Exchanges never overlap.
   std::function<void(const Exchange&, Time ended)> on_exchange = [](const Exchange&, Time) {};
 };
@@ -207,7 +205,6 @@ class Engine {
   const bool trainer_waits_;
   const bool has_small_chunks_;
   const std::function<std::optional<Duration>(MemberId)> round_trip_;
-  const std::function<uint32_t(MemberId)> version_of_;
   const std::function<void(const Exchange&, Time ended)> on_exchange_;
   MemberId member_ = 0;
   bool starved_ = false;

@@ -76,7 +76,6 @@ Exchange::Exchange(const Terms& terms, const wire::ChunkGrid& grid, Time now, Du
       timeout_(timeout),
       state_(terms.begun_here ? State::kOffered : State::kStreaming),
       deadline_(now + timeout),
-      in_parts_(terms.in_parts),
       first_(terms.part ? terms.part->first : 0),
       awaits_scales_(wire::IsDelta(terms.encoding)) {
   if (terms.chunk_elements != 0) grid_.chunk_elements = terms.chunk_elements;
@@ -131,7 +130,7 @@ bool Exchange::OnFrame(Time now, const Header& header, const MixResult& sums, Ef
       (CarriesPayload(header.kind) || header.payload_bytes == 0)) {
     switch (header.kind) {
       case Kind::kAccept:
-        if (state_ != State::kOffered || !Agree(header.chunk)) break;
+        if (state_ != State::kOffered || !Agree(header.chunk_elements)) break;
         OnAccept(now, effects);
         return true;
       case Kind::kBusy:
@@ -184,10 +183,11 @@ bool Exchange::OnChunk(Time now, const Header& header, Effects& effects) {
     return true;
   }
   if (terms_.way != Way::kByChunks || state_ != State::kStreaming || awaits_scales_) return false;
-  const bool may_cut = in_parts_ && !terms_.begun_here && !terms_.momentum;
-  const bool last = may_cut && header.chunk == (mixed_ | wire::kLastChunk);
-  if ((header.chunk != mixed_ && !last) || header.payload_bytes != BytesOf(mixed_)) return false;
-  if (last) end_ = mixed_ + 1;
+  if (header.chunk != mixed_ || header.payload_bytes != BytesOf(mixed_)) return false;
+  if (header.last) {
+    if (!terms_.in_parts || terms_.begun_here || terms_.momentum) return false;
+    end_ = mixed_ + 1;
+  }
   NoteFlow(now);
   if (mixed_ == first_) first_wait_ = flowed_;
   bytes_ += header.payload_bytes;
@@ -206,21 +206,11 @@ bool Exchange::OnChunk(Time now, const Header& header, Effects& effects) {
   return true;
 }
 
-// Whether both ends have the same terms now. A size of 0: an older member, which only knows the
-// store's.
-bool Exchange::Agree(uint32_t answer) {
-  const bool in_parts = (answer & wire::kInParts) != 0;
-  if (in_parts ? !in_parts_ : terms_.part.has_value()) return false;
-  in_parts_ = in_parts;
-  const size_t named = answer & ~wire::kInParts;
-  const size_t agreed = named == 0 ? store_grid_.chunk_elements : named;
-  if (agreed == grid_.chunk_elements) return true;
-  if (in_parts) {
-    if (terms_.part || terms_.momentum || !IsPartSize(agreed, store_grid_)) return false;
-  } else if (agreed != store_grid_.chunk_elements || sent_ > 0) {
-    return false;
-  }
-  grid_.chunk_elements = agreed;
+// Whether both ends have the same size of chunks now.
+bool Exchange::Agree(size_t chunk_elements) {
+  if (chunk_elements == grid_.chunk_elements) return true;
+  if (terms_.in_parts || chunk_elements != store_grid_.chunk_elements || sent_ > 0) return false;
+  grid_.chunk_elements = chunk_elements;
   end_ = Chunks();
   return true;
 }
@@ -238,16 +228,16 @@ uint32_t Exchange::BatchFrom(uint32_t chunk) const {
 wire::Range Exchange::RangeOf(uint32_t chunk) const {
   wire::Range range = grid_.RangeOf(chunk % grid_.chunks());
   range.of_momentum = chunk >= grid_.chunks();
-  range.predicted = terms_.predicts && terms_.part && !terms_.momentum;
+  range.predicted = terms_.part && !terms_.momentum;
   return range;
 }
 
 uint32_t Exchange::Window() const {
-  if (terms_.window_bytes == 0 && !in_parts_) return kWindow;
+  if (terms_.window_bytes == 0 && !terms_.in_parts) return kWindow;
   const auto bytes = wire::PayloadBytes(terms_.encoding, grid_.chunk_elements);
   const int64_t window_bytes = terms_.window_bytes == 0 ? kMostBytes : terms_.window_bytes;
   const auto most = std::max<uint32_t>(2, static_cast<uint32_t>(window_bytes / bytes));
-  if (!in_parts_) return most;
+  if (!terms_.in_parts) return most;
   const Duration round_trip = std::max(first_wait_, answered_after());
   const Duration queue = terms_.period == Duration()
                              ? kMostQueueTime
@@ -326,13 +316,14 @@ bool Exchange::MaySend() const {
 }
 
 void Exchange::SendChunk(Effects& effects) {
-  cut_ = in_parts_ && flowed_ > terms_.longest && sent_ + 1 < end_;
+  cut_ = terms_.in_parts && flowed_ > terms_.longest && sent_ + 1 < end_;
   if (cut_) end_ = sent_ + 1;
   const Header header{.kind = Kind::kChunk,
                       .encoding = terms_.encoding,
-                      .chunk = sent_ | (cut_ ? wire::kLastChunk : 0),
+                      .chunk = sent_,
                       .exchange = terms_.id,
-                      .payload_bytes = BytesOf(sent_)};
+                      .payload_bytes = BytesOf(sent_),
+                      .last = cut_};
   effects.list.push_back({.kind = Effect::Kind::kSendChunk,
                           .peer = terms_.peer,
                           .header = header,
@@ -345,7 +336,7 @@ void Exchange::SendChunk(Effects& effects) {
 void Exchange::Progress(Time now) {
   // The timeout knows nothing of a new link, on which one lost packet may take several chunks'
   // time.
-  const Duration for_link = in_parts_ ? 4 * longest_gap_ : Duration();
+  const Duration for_link = terms_.in_parts ? 4 * longest_gap_ : Duration();
   deadline_ = now + std::max(timeout_, std::min(for_link, AdaptiveTimeout::kMost));
 }
 
@@ -365,17 +356,18 @@ void Exchange::Send(Kind kind, Effects& effects) const {
   const bool with_sums = kind == Kind::kDone && terms_.way == Way::kInPlace && terms_.begun_here;
   uint32_t payload_bytes = with_sums ? sizeof(MixResult) : 0;
   if (kind == Kind::kOffer && terms_.part) payload_bytes = sizeof(wire::Part);
-  const bool names_size = kind == Kind::kOffer || kind == Kind::kAccept;
-  uint32_t chunk = names_size ? static_cast<uint32_t>(grid_.chunk_elements) : 0;
-  if (names_size && in_parts_) chunk |= wire::kInParts;
-  if (terms_.momentum && kind == OfferOf(terms_.way)) chunk |= wire::kWithMomentum;
+  Header header{.kind = kind,
+                .encoding = terms_.encoding,
+                .exchange = terms_.id,
+                .payload_bytes = payload_bytes,
+                .momentum = terms_.momentum && kind == OfferOf(terms_.way),
+                .in_parts = terms_.in_parts && kind == Kind::kOffer};
+  if (kind == Kind::kOffer || kind == Kind::kAccept) {
+    header.chunk_elements = static_cast<uint32_t>(grid_.chunk_elements);
+  }
   effects.list.push_back({.kind = Effect::Kind::kSend,
                           .peer = terms_.peer,
-                          .header = {.kind = kind,
-                                     .encoding = terms_.encoding,
-                                     .chunk = chunk,
-                                     .exchange = terms_.id,
-                                     .payload_bytes = payload_bytes},
+                          .header = header,
                           .address = {},
                           .sums = sums_,
                           .part = {first_, end_}});

@@ -102,21 +102,20 @@ class Exchange {
     bool momentum = false;      // averaged after the weights; REQUIRES: not in place
     size_t chunk_elements = 0;  // the proposed size of chunks; 0: the store's
     int64_t window_bytes = 0;   // in flight, but at least two chunks; 0: kWindow chunks
-    // See wire::kInParts. REQUIRES: by chunks, not ahead, and IsPartSize(chunk_elements).
+    // See Header::in_parts. REQUIRES: by chunks, not ahead, and IsPartSize(chunk_elements).
     bool in_parts = false;
     std::optional<wire::Part> part;  // nullopt: all chunks; REQUIRES: in parts, and Fits
     // In parts: it ends early after this time. REQUIRES: begun here, and no momentum.
     Duration longest = Duration::max();
     Duration period{};          // between two exchanges that are owed, usually a step; 0: not known
     Duration cycle{};           // see HandedOver
-    bool predicts = false;      // a part is sent with the prediction, since the peer's is too
     size_t trained = SIZE_MAX;  // see wire::CodedIn
   };
 
   // The longest chunks of exchanges in parts, for a store with this grid.
   static wire::ChunkGrid PartGrid(const wire::ChunkGrid& grid);
   // Whether an exchange in parts can have chunks of this size: that of PartGrid, or whole blocks of
-  // a Delta that divide it. These are short chunks, for which see wire::kSlowLinksVersion.
+  // a Delta that divide it.
   static bool IsPartSize(size_t chunk_elements, const wire::ChunkGrid& grid);
   // The size of the chunks with which a link is measured first. A few of them are a small share of
   // the model, and all of them cost a fast link little.
@@ -141,9 +140,7 @@ class Exchange {
   const MixResult& sums() const { return sums_; }
   // The size of the chunks, once an offer is accepted.
   size_t chunk_elements() const { return grid_.chunk_elements; }
-  // Whether the peer has accepted it, and whether in parts.
   bool accepted() const { return flows_since_.has_value(); }
-  bool in_parts() const { return in_parts_; }
   // The chunks that are mixed so far, and the weights in them.
   wire::Part mixed() const { return {first_, mixed_}; }
   wire::Range MixedRange() const;
@@ -184,7 +181,7 @@ class Exchange {
   bool CarriesPayload(Kind kind) const;
   bool OnScales(Time now, const Header& header, Effects& effects);
   bool OnChunk(Time now, const Header& header, Effects& effects);
-  bool Agree(uint32_t answer);
+  bool Agree(size_t chunk_elements);
   void Flow(Time now, Effects& effects);
   Effect ScalesEffect(Effect::Kind kind) const;
   uint32_t BytesOf(uint32_t chunk) const;
@@ -211,7 +208,6 @@ class Exchange {
   State state_;
   Outcome outcome_ = Outcome::kNone;
   Time deadline_;
-  bool in_parts_;
   const uint32_t first_;
   uint32_t end_ = 0;
   uint32_t sent_ = first_;  // the next chunk to send

@@ -25,11 +25,14 @@ bool Joiner::OnFrame(Time now, MemberId donor, const Header& header, Effects& ef
   if (!Concerns(donor, header)) return header.exchange.active == id_.active;
   switch (header.kind) {
     case Kind::kStateAccept:
-      if (state_ != State::kAsking || header.chunk > kMostScriptChunks) break;
+      if (state_ != State::kAsking || header.script_chunks > kMostScriptChunks) break;
       state_ = State::kCopying;
       deadline_ = now + silence_;
-      chunks_ = grid_.chunks() + (header.chunk == 0 ? grid_.chunks() : header.chunk);
-      if (initial_ != 0 && header.crc32c == initial_ && !is_slow_) trial_ends_ = now + kTrial;
+      chunks_ =
+          grid_.chunks() + (header.script_chunks == 0 ? grid_.chunks() : header.script_chunks);
+      if (initial_ != 0 && header.initial_digest == initial_ && !is_slow_) {
+        trial_ends_ = now + kTrial;
+      }
       while (requested_ < std::min(kAhead, chunks_)) Request(effects);
       return true;
     case Kind::kStateRefuse:
@@ -120,7 +123,7 @@ void Joiner::AskNext(Time now, Effects& effects) {
                           .header = {},
                           .address = next.address});
   Send(Kind::kStateOpen, 0, effects);
-  if (is_slow_) effects.list.back().header.crc32c = initial_;
+  if (is_slow_) effects.list.back().header.initial_digest = initial_;
 }
 
 void Joiner::EndRound(Time now, Effects& effects) {

@@ -29,22 +29,20 @@ bool LinkFitter::Peer::NeedsFullSpeed(const wire::ExchangePolicy& policy, Reason
   return !speed.fast() || (!policy.encoding && floats.get() == Duration());
 }
 
-void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t version,
-                     Exchange::Terms& terms) {
+void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, Exchange::Terms& terms) {
   reason_ = Reason::kOther;
   const auto found = peers_.find(terms.peer);
   const Peer peer = found == peers_.end() ? Peer() : found->second;
   const bool adapts = policy.adapts();
   const bool by_chunks = terms.way == Exchange::Way::kByChunks;
-  const bool knows_parts = by_chunks && peer.knows_parts.value_or(false);
-  const bool thin = adapts && knows_parts && peer.speed.thin();
+  const bool thin = adapts && by_chunks && peer.speed.thin();
   const Duration period = policy.Period(step);
 
   Encoding encoding = policy.encoding.value_or(Encoding::kFloat32);
   if (thin && !policy.encoding && !peer.measures()) {
     encoding = ChooseOnThinLink(peer.speed, period);
   }
-  if (adapts && knows_parts && peer.speed.fast() && !policy.encoding) {
+  if (adapts && by_chunks && peer.speed.fast() && !policy.encoding) {
     reason_ = ChooseOnFastLink(peer, std::max(step, period));
     if (reason_ == Reason::kFloatsAreLate) encoding = Encoding::kDelta4;
   }
@@ -54,13 +52,13 @@ void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t
   const bool wants_delta = wire::IsDelta(encoding);
   const uint32_t chunks = grid_.chunks() * (terms.momentum ? 2 : 1);
   const bool fits = adapts || chunks <= Exchange::MostDeltaChunks(grid_.chunk_elements);
-  terms.encoding = wants_delta && !(knows_parts && fits) ? Encoding::kBFloat16 : encoding;
-  terms.in_parts = by_chunks && peer.knows_parts.value_or(true) &&
-                   ((wants_delta && fits) || measures_part || (adapts && !peer.speed.fast()));
+  terms.encoding =
+      wants_delta && !(by_chunks && fits && peer.exchanges > 0) ? Encoding::kBFloat16 : encoding;
+  terms.in_parts =
+      by_chunks && ((wants_delta && fits) || measures_part || (adapts && !peer.speed.fast()));
   if (!terms.in_parts) return;
 
-  const bool sets_size =
-      adapts && version >= wire::kSlowLinksVersion && !peer.speed.fast() && peer.latest_rate > 0;
+  const bool sets_size = adapts && !peer.speed.fast() && peer.latest_rate > 0;
   // Short chunks need more round trips, which could make a fast link seem thin.
   const bool shortens = sets_size && (thin || !peer.got_all);
   terms.chunk_elements =
@@ -72,6 +70,7 @@ void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t
                         : wire::Part{0, chunks};
   }
   if (measures_part) terms.part = PartToMeasure(peer);
+  if (adapts && !terms.part) terms.chunk_elements = Exchange::ProbeSize(store_grid_);
   if (measures_part || (adapts && !peer.speed.fast())) {
     terms.longest = thin ? 2 * kPartTime : stall_ / 2;
   }
@@ -176,7 +175,6 @@ void LinkFitter::OnEnded(const Exchange& exchange) {
   if (!exchange.accepted()) return;
   const Exchange::Terms& terms = exchange.terms();
   Peer& peer = peers_[terms.peer];
-  if (terms.in_parts) peer.knows_parts = exchange.in_parts();
   if (!exchange.throttle().has_limited()) Measure(exchange, reason, peer);
   const bool completed = exchange.outcome() == Exchange::Outcome::kCompleted;
   const bool only_measured =
@@ -188,7 +186,7 @@ void LinkFitter::OnEnded(const Exchange& exchange) {
 
   const size_t elements = exchange.MixedElements();
   const size_t first = exchange.MixedRange().offset, end = first + elements;
-  const bool is_part = exchange.in_parts() && elements < grid_.elements;
+  const bool is_part = terms.in_parts && elements < grid_.elements;
   if (is_part && first <= next_element_ && next_element_ < end) {
     next_element_ = end % grid_.elements;
   }

@@ -35,7 +35,8 @@ namespace grapevine::gossip {
 // again as often where it was no faster.
 //
 // Members that wait for others, and those of a star, exchange whole models and choose nothing. A
-// peer that does not know parts, or has not answered yet, gets BFloat16 in place of a Delta.
+// link that bypasses the transport gets BFloat16 in place of a Delta. So does the first exchange
+// with a peer: it measures the link, and the two models may be too far apart for codes.
 //
 // Thread-compatible.
 class LinkFitter {
@@ -47,10 +48,8 @@ class LinkFitter {
       : store_grid_(grid), grid_(Exchange::PartGrid(grid)), stall_(stall) {}
 
   // Sets the encoding of an offer, and its part if it has one. `step`: the time of one; 0 if it is
-  // not known. `version`: of the protocol with the peer; 0 if that is not known. REQUIRES: not in
-  // place.
-  void Fit(const wire::ExchangePolicy& policy, Duration step, uint32_t version,
-           Exchange::Terms& terms);
+  // not known. REQUIRES: not in place.
+  void Fit(const wire::ExchangePolicy& policy, Duration step, Exchange::Terms& terms);
   // An exchange that this member began has ended.
   void OnEnded(const Exchange& exchange);
 
@@ -70,7 +69,6 @@ class LinkFitter {
   };
 
   struct Peer {
-    std::optional<bool> knows_parts;
     LinkSpeed speed;
     double latest_rate = 0;            // bytes per second, also before the speed is known
     bool got_all = false;              // the last exchange has covered the whole model

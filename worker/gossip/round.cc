@@ -85,8 +85,8 @@ void Round::Tell(MemberId peer, Effects& effects) const {
       {.kind = Effect::Kind::kSend,
        .peer = peer,
        .header = {.kind = Kind::kReady,
-                  .chunk = momentum_ ? wire::kWithMomentum : 0,
-                  .exchange = {.active = member_, .counter = known.owed ? number_ : 0}},
+                  .exchange = {.active = member_, .counter = known.owed ? number_ : 0},
+                  .momentum = momentum_},
        .address = {}});
 }
 
@@ -97,7 +97,7 @@ void Round::OnReady(Time now, MemberId peer, const Header& header, Effects& effe
   Peer& known = found->second;
   known.met = true;
   known.away = false;
-  known.momentum = (header.chunk & wire::kWithMomentum) != 0;
+  known.momentum = header.momentum;
   if (side_ == Side::kPassive) return Tell(peer, effects);
   known.theirs = header.exchange.counter > 0 ? Theirs::kOwes : Theirs::kRests;
   Advance(now, effects);

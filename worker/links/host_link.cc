@@ -27,8 +27,6 @@ constexpr uint32_t kPiecesAtOnce = 64;
 // How long to wait for an end that is slightly behind.
 constexpr Duration kTimeout = 1ms;
 
-constexpr char kInitialUserNamespace[] = "user:[4026531837]";  // fixed in Linux
-
 // Counts pieces since the link was opened. Both ends number them alike.
 class Counter {
  public:
@@ -172,12 +170,9 @@ std::string BootId() {
 std::string HostLinkMaker::Location() const {
   std::error_code ignored;
   const auto processes = std::filesystem::read_symlink("/proc/self/ns/pid", ignored);
-  std::string location = fmt::format("host {} {}", BootId(), processes.string());
   // A process cannot open the memory of one in another user namespace, such as another container.
-  // The initial namespace is left out, so that the location equals that of earlier releases.
-  const std::string users = std::filesystem::read_symlink("/proc/self/ns/user", ignored);
-  if (!users.empty() && users != kInitialUserNamespace) location += " " + users;
-  return location;
+  const auto users = std::filesystem::read_symlink("/proc/self/ns/user", ignored);
+  return fmt::format("host {} {} {}", BootId(), processes.string(), users.string());
 }
 
 std::unique_ptr<Link> HostLinkMaker::Invite(std::string_view location, std::string& invitation) {

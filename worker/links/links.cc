@@ -42,10 +42,7 @@ void Links::OnOffer(Time now, MemberId peer, const wire::Header& offer) {
   if (given_up) CloseLink(peer);
   if (!by_chunks && known.link == nullptr) known.told = false;
   const bool none = choice_ == api::Transport::kGrpc;
-  // An older member, which does not name the size of chunks, would invite this end to a TCP
-  // connection for weights only.
-  const bool old = by_chunks && offer.chunk == 0;
-  if (known.told || known.link != nullptr || (none && by_chunks) || old) return;
+  if (known.told || known.link != nullptr || (none && by_chunks)) return;
   known.told = true;
   // An empty location tells a peer that still uses a link that this end may not use one any more.
   const std::string location = none ? std::string() : maker_.Location();

@@ -12,7 +12,7 @@ namespace grapevine::script {
 // Exchanges go through the model in ascending order and at a steady speed (gossip::Throttle), so
 // both ends choose the same chunks without a message. A wrong choice only makes a change older.
 //
-// If the peer drives exchanges much faster, as one of release 0.4 may, the chunks take turns.
+// If the peer drives exchanges much faster, the chunks take turns.
 //
 // Pure. Thread-compatible.
 class PartSchedule {

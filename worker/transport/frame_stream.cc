@@ -1,14 +1,13 @@
 #include "worker/transport/frame_stream.h"
 
+#include <algorithm>
 #include <span>
 
 namespace grapevine::transport {
 
 void FrameStream::Send(Frame frame) {
   frame.header.payload_bytes = static_cast<uint32_t>(frame.payload.size());
-  Outgoing& outgoing = queue_.emplace_back();
-  wire::EncodeHeader(frame.header, outgoing.header);
-  outgoing.payload = std::move(frame.payload);
+  queue_.push_back({wire::EncodeHeader(frame.header), std::move(frame.payload)});
   if (queue_.size() == 1) Flush();
 }
 
@@ -34,18 +33,24 @@ void FrameStream::Flush() {
   }
 }
 
+size_t FrameStream::HeaderBytes() const {
+  return received_ == 0 ? wire::kLeastHeaderBytes
+                        : wire::HeaderBytes(static_cast<wire::Kind>(header_[0]));
+}
+
 absl::StatusOr<std::optional<Frame>> FrameStream::Receive() {
   may_have_more_ = false;
   while (true) {
-    const bool in_header = received_ < header_.size();
-    const size_t due = in_header ? header_.size() : header_.size() + coming_.payload_bytes;
+    const size_t header_bytes = HeaderBytes();
+    const bool in_header = received_ < header_bytes;
+    const size_t due = in_header ? header_bytes : header_bytes + coming_.payload_bytes;
     std::byte* const to =
-        in_header ? header_.data() + received_ : payload_.get() + received_ - header_.size();
+        in_header ? header_.data() + received_ : payload_.get() + received_ - header_bytes;
     if (received_ < due) {
       const size_t received = connection_->Receive({to, due - received_});
       if (received == 0) break;
       received_ += received;
-      if (received_ < due) continue;
+      if (received_ < std::max(due, HeaderBytes())) continue;
     }
     if (in_header) {
       auto header = wire::DecodeHeader(header_);

@@ -47,10 +47,11 @@ class FrameStream {
   }
 
  private:
-  using Header = std::array<std::byte, wire::kHeaderBytes>;
+  // Of the next frame; the least until its kind is here.
+  size_t HeaderBytes() const;
 
   struct Outgoing {
-    Header header;
+    absl::InlinedVector<std::byte, wire::kMostHeaderBytes> header;
     Payload payload;
   };
 
@@ -58,7 +59,7 @@ class FrameStream {
   std::deque<Outgoing> queue_;
   size_t sent_ = 0;  // bytes of the first one
 
-  Header header_;
+  std::array<std::byte, wire::kMostHeaderBytes> header_{};
   size_t received_ = 0;  // bytes of the next one, header and payload
   wire::Header coming_;
   std::shared_ptr<std::byte[]> payload_;

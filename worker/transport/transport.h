@@ -107,9 +107,6 @@ class Transport {
   // of their own: few large frames are then faster than many small ones.
   virtual std::optional<Duration> RoundTrip(MemberId /*peer*/) const { return std::nullopt; }
 
-  // The version of the protocol that is used with `peer`; 0 until a stream to it is open.
-  virtual uint32_t VersionOf(MemberId /*peer*/) const { return 0; }
-
   // The peers with which a slow frame has made progress since the last call, in either direction.
   // Poll returns for that a few times a second. Deadlines restart then, as they do for a frame.
   virtual std::set<MemberId> TakeProgress() { return {}; }

@@ -1,4 +1,4 @@
 grapevine_library(worker_wire
   SOURCES average.cc delta.cc message.cc
-  DEPS api absl::status absl::statusor
+  DEPS api absl::inlined_vector absl::status absl::statusor
   PRIVATE_DEPS base fmt::fmt PkgConfig::ISAL)

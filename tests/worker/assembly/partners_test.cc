@@ -14,7 +14,7 @@ Exchange EndedExchange(gossip::MemberId peer, wire::Kind answer) {
   gossip::Effects effects;
   Exchange exchange({.peer = peer, .begun_here = true, .way = Exchange::Way::kInPlace}, {},
                     Time(0s), 1s, effects);
-  exchange.OnFrame(Time(0s), {.kind = answer}, {}, effects);
+  exchange.OnFrame(Time(0s), {.kind = answer, .chunk_elements = 1}, {}, effects);
   if (!exchange.ended()) {
     exchange.OnMixed({}, effects);
     exchange.OnFrame(Time(0s), {.kind = wire::Kind::kDone}, {}, effects);

@@ -100,7 +100,6 @@ TEST(Pacer, NoStepPassesBeforeAnExchangeWithEachNeighbour) {
   for (auto& member : members) member->driver.Stop(RealNow() + 10s);
 }
 
-// A member without `momentum` sends and reads the same frames as one of release 0.2.
 TEST(Neighbours, AverageTheirMomentumIfBothCan) {
   for (const auto choice : {api::Transport::kGrpc, api::Transport::kAuto}) {
     for (const MemberId unable : {0, 1, 2}) {

@@ -33,9 +33,9 @@ struct Bench {
   Effects Tell(const GossipEvent& event) { return last = engine.Step(now, event); }
   Effects Frame(Kind kind, const ExchangeId& id, uint32_t chunk = 0, uint32_t bytes = 0,
                 MemberId from = kPeer) {
-    return Tell(FrameArrived{
-        .peer = from,
-        .header = {.kind = kind, .chunk = chunk, .exchange = id, .payload_bytes = bytes}});
+    Header header{.kind = kind, .chunk = chunk, .exchange = id, .payload_bytes = bytes};
+    if (kind == Kind::kAccept) header.chunk_elements = 10;
+    return Tell(FrameArrived{.peer = from, .header = header});
   }
   // The kinds of frames sent by the last step.
   std::vector<Kind> Sent() const {
@@ -73,7 +73,7 @@ TEST(Engine, APassiveMemberAcceptsAFreeNeighbourAndAnswersTheRestAtOnce) {
 
 TEST(Engine, RejectsAnOfferOfMomentumThatItCannotMix) {
   Bench b(Side::kPassive);
-  b.Frame(Kind::kOffer, kTheirs, wire::kWithMomentum);
+  b.Tell(FrameArrived{kPeer, {.kind = Kind::kOffer, .exchange = kTheirs, .momentum = true}});
   EXPECT_THAT(b.Sent(), ElementsAre(Kind::kAbort));
   EXPECT_EQ(b.engine.counts().rejected, 1);
 }
@@ -462,17 +462,18 @@ Engine EngineWithSmallChunks(Side side) {
 }
 
 TEST(Engine, TheActiveSideSendsChunksOfTheSizeThatIsAccepted) {
-  for (const uint32_t accepted : {kSmall, kWhole, 0u}) {  // 0: by an older member
+  for (const uint32_t accepted : {kSmall, kWhole}) {
     Engine engine = EngineWithSmallChunks(Side::kActive);
     const bool small = accepted == kSmall;
     for (uint64_t counter = 1; counter <= 3; ++counter) {
       const Time now = Time{} + counter * 10s;
       const Effects offer = engine.Step(now, StepsMade{1});
       ASSERT_EQ(offer.list.at(0).header.kind, Kind::kOffer);
-      EXPECT_EQ(offer.list[0].header.chunk, small || counter == 1 ? kSmall : kWhole);
+      EXPECT_EQ(offer.list[0].header.chunk_elements, small || counter == 1 ? kSmall : kWhole);
       const ExchangeId id = offer.list[0].header.exchange;
       const Effects sent = engine.Step(
-          now, FrameArrived{kPeer, {.kind = Kind::kAccept, .chunk = accepted, .exchange = id}});
+          now,
+          FrameArrived{kPeer, {.kind = Kind::kAccept, .exchange = id, .chunk_elements = accepted}});
       // The next ones go ahead of the answer.
       const Effect& chunk = counter == 1 ? sent.list.at(0) : offer.list.at(1);
       EXPECT_EQ(chunk.kind, EffectKind::kSendChunk);
@@ -495,10 +496,11 @@ TEST(Engine, ThePassiveSideAcceptsChunksOfTheSizeThatIsOffered) {
   for (const uint32_t offered : {kSmall, kWhole, 0u, 7u}) {
     Engine engine = EngineWithSmallChunks(Side::kPassive);
     const Effects accept = engine.Step(
-        {}, FrameArrived{kPeer, {.kind = Kind::kOffer, .chunk = offered, .exchange = kTheirs}});
+        {}, FrameArrived{kPeer,
+                         {.kind = Kind::kOffer, .exchange = kTheirs, .chunk_elements = offered}});
     ASSERT_EQ(accept.list.at(0).header.kind, Kind::kAccept);
     const uint32_t accepted = offered == kSmall ? offered : kWhole;
-    EXPECT_EQ(accept.list[0].header.chunk, accepted);
+    EXPECT_EQ(accept.list[0].header.chunk_elements, accepted);
     EXPECT_EQ(accept.list.at(1).range.elements, accepted);
   }
 }

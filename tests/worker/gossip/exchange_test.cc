@@ -16,6 +16,10 @@ Header Of(const Exchange& exchange, Kind kind, uint32_t chunk = 0, uint32_t byte
   return {.kind = kind, .chunk = chunk, .exchange = exchange.terms().id, .payload_bytes = bytes};
 }
 
+Header AcceptOf(const Exchange& exchange, uint32_t chunk_elements = kGrid.chunk_elements) {
+  return {.kind = Kind::kAccept, .exchange = exchange.terms().id, .chunk_elements = chunk_elements};
+}
+
 TEST(Exchange, TheAnswersToAnOfferEndOrBeginIt) {
   for (const auto& [kind, outcome] :
        {std::pair(Kind::kBusy, Outcome::kBusy), std::pair(Kind::kRefuse, Outcome::kRefused),
@@ -29,7 +33,7 @@ TEST(Exchange, TheAnswersToAnOfferEndOrBeginIt) {
   }
   Effects effects;
   Exchange exchange(kOffered, kGrid, kNow, 1s, effects);
-  EXPECT_TRUE(exchange.OnFrame(kNow + 500ms, Of(exchange, Kind::kAccept), {}, effects));
+  EXPECT_TRUE(exchange.OnFrame(kNow + 500ms, AcceptOf(exchange), {}, effects));
   EXPECT_TRUE(exchange.MaySend());
   EXPECT_EQ(exchange.deadline(), kNow + 1500ms);
 }
@@ -47,7 +51,7 @@ TEST(Exchange, AChunkSentAheadIsPartOfTheExchangeOnceThatIsAccepted) {
   EXPECT_EQ(refused.outcome(), Outcome::kRefused);
   lost.OnLost();
   EXPECT_EQ(lost.outcome(), Outcome::kTorn);  // the peer may have mixed it
-  EXPECT_TRUE(exchange.OnFrame(kNow, Of(exchange, Kind::kAccept), {}, effects));
+  EXPECT_TRUE(exchange.OnFrame(kNow, AcceptOf(exchange), {}, effects));
   effects.list.clear();
   EXPECT_TRUE(exchange.OnFrame(kNow, Of(exchange, Kind::kChunk, 0, 40), {}, effects));
   ASSERT_EQ(effects.list.size(), 1u);  // ours is not sent again
@@ -64,11 +68,11 @@ TEST(Exchange, TheSizeOfChunksIsFixedOnceOneIsSent) {
   Exchange exchange(terms, kGrid, kNow, 1s, effects);
   Exchange ahead = exchange;
   ahead.SendChunk(effects);
-  EXPECT_FALSE(ahead.OnFrame(kNow, Of(ahead, Kind::kAccept, 10), {}, effects));
+  EXPECT_FALSE(ahead.OnFrame(kNow, AcceptOf(ahead, 10), {}, effects));
   EXPECT_EQ(ahead.outcome(), Outcome::kTorn);
   Exchange other = exchange;
-  EXPECT_FALSE(other.OnFrame(kNow, Of(other, Kind::kAccept, 4), {}, effects));
-  EXPECT_TRUE(exchange.OnFrame(kNow, Of(exchange, Kind::kAccept, 10), {}, effects));
+  EXPECT_FALSE(other.OnFrame(kNow, AcceptOf(other, 4), {}, effects));
+  EXPECT_TRUE(exchange.OnFrame(kNow, AcceptOf(exchange, 10), {}, effects));
   EXPECT_EQ(exchange.chunk_elements(), 10u);
 }
 
@@ -135,7 +139,7 @@ TEST(Exchange, InPlaceTheActiveSideAveragesAndTellsWhatItHasMeasured) {
   Exchange exchange(terms, kGrid, kNow, 1s, effects);
   EXPECT_EQ(effects.list.at(0).header.kind, Kind::kOfferInPlace);
   effects.list.clear();
-  ASSERT_TRUE(exchange.OnFrame(kNow, Of(exchange, Kind::kAccept), {}, effects));
+  ASSERT_TRUE(exchange.OnFrame(kNow, AcceptOf(exchange), {}, effects));
   ASSERT_EQ(effects.list.size(), 1u);
   EXPECT_EQ(effects.list[0].kind, Effect::Kind::kAverage);
   EXPECT_FALSE(exchange.MaySend());
@@ -156,7 +160,7 @@ TEST(Exchange, InPlaceALateAcceptChangesNothing) {
   Effects effects;
   Exchange exchange(terms, kGrid, kNow, 1s, effects);
   effects.list.clear();
-  EXPECT_TRUE(exchange.OnFrame(kNow + 1s, Of(exchange, Kind::kAccept), {}, effects));
+  EXPECT_TRUE(exchange.OnFrame(kNow + 1s, AcceptOf(exchange), {}, effects));
   EXPECT_EQ(exchange.outcome(), Outcome::kTimedOut);
   ASSERT_EQ(effects.list.size(), 1u);
   EXPECT_EQ(effects.list[0].header.kind, Kind::kAbort);
@@ -170,7 +174,7 @@ TEST(Exchange, TogetherBothSidesAverageAndEitherMayBeDoneFirst) {
       Exchange exchange(terms, kGrid, kNow, 1s, effects);
       if (terms.begun_here) {
         EXPECT_EQ(effects.list.at(0).header.kind, Kind::kOfferTogether);
-        ASSERT_TRUE(exchange.OnFrame(kNow, Of(exchange, Kind::kAccept), {}, effects));
+        ASSERT_TRUE(exchange.OnFrame(kNow, AcceptOf(exchange), {}, effects));
       }
       EXPECT_EQ(effects.list.back().kind, Effect::Kind::kAverage);
       EXPECT_FALSE(exchange.MaySend());

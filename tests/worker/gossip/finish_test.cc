@@ -89,7 +89,6 @@ TEST_F(FinishTest, StopsWaitingForALateScriptButNotForTheExchange) {
   EXPECT_TRUE(finish_.script_is_late());
 }
 
-// An operator of 0.2 sends no tree to a script's members.
 TEST_F(FinishTest, ExchangesWithoutATreeDoNotWaitForTheScript) {
   finish_ = Finish(/*scripted=*/true);
   finish_.Begin({}, false);

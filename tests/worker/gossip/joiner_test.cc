@@ -22,7 +22,7 @@ struct Copy {
                            .chunk = chunk,
                            .exchange = {.active = kJoiner, .counter = counter},
                            .payload_bytes = bytes,
-                           .crc32c = offered},
+                           .initial_digest = offered},
                           effects);
   }
   // Each donor of the round answers that it is busy.
@@ -77,7 +77,7 @@ TEST(Joiner, AcceptsTheInitialWeightsOnlyIfTheyMatchAndTheCopyIsSlow) {
   for (const uint32_t offered : {0u, kDigest, kDigest + 1}) {
     for (const bool slow : {false, true}) {
       Copy copy;
-      EXPECT_EQ(copy.effects.list.back().header.crc32c, 0u);
+      EXPECT_EQ(copy.effects.list.back().header.initial_digest, 0u);
       copy.offered = offered;
       copy.Frame(1, Kind::kStateAccept);
       if (!slow) {
@@ -88,7 +88,7 @@ TEST(Joiner, AcceptsTheInitialWeightsOnlyIfTheyMatchAndTheCopyIsSlow) {
       const bool asks = slow && offered == kDigest;
       EXPECT_EQ(copy.Asked(1), asks);
       EXPECT_EQ(copy.Count(Effect::Kind::kForget), asks ? 1u : 0u);
-      EXPECT_EQ(copy.effects.list.back().header.crc32c, asks ? kDigest : 0);
+      EXPECT_EQ(copy.effects.list.back().header.initial_digest, asks ? kDigest : 0);
     }
   }
 }
@@ -105,7 +105,7 @@ TEST(Joiner, BeginsAgainOnlyOnceAndGivesUpInitialWeightsThatDoNotFit) {
   copy.Frame(1, Kind::kStateChunk, 0, 40);
   copy.joiner.OnLoaded(copy.now, false, copy.effects);
   EXPECT_TRUE(copy.Asked(2));
-  EXPECT_EQ(copy.effects.list.back().header.crc32c, 0u);
+  EXPECT_EQ(copy.effects.list.back().header.initial_digest, 0u);
 }
 
 TEST(Joiner, StaysWithItsDonorWhileAChunkMakesProgress) {

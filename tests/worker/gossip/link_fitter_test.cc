@@ -14,92 +14,88 @@ namespace {
 
 // One end of exchanges in parts, of a model with 8 chunks of 256 weights.
 struct PartsEnd {
-  explicit PartsEnd(Side side, std::optional<Encoding> encoding = Encoding::kDelta3)
-      : engine(
-            {.policy = {.encoding = encoding}, .grid = {.elements = 2048, .chunk_elements = 256}}) {
+  explicit PartsEnd(Side side)
+      : engine({.policy = {.encoding = Encoding::kDelta3},
+                .grid = {.elements = 2048, .chunk_elements = 256}}) {
     engine.Step(now, IdentityChanged{kSelf});
     engine.Step(now, ViewChanged{{.epoch = 1, .side = side, .neighbours = {{kPeer, "a"}}}});
   }
 
-  Effects Arrive(Kind kind, uint32_t chunk, uint32_t bytes = 0, wire::Part part = {}) {
+  Effects Arrive(Kind kind, uint32_t chunk, uint32_t bytes = 0, bool last = false) {
     const Header header{.kind = kind,
                         .encoding = offer.encoding,
                         .chunk = chunk,
                         .exchange = offer.exchange,
-                        .payload_bytes = bytes};
-    return engine.Step(now, FrameArrived{.peer = kPeer, .header = header, .part = part});
+                        .payload_bytes = bytes,
+                        .last = last};
+    return engine.Step(now, FrameArrived{.peer = kPeer, .header = header});
   }
-  // A whole exchange in BFloat16 or Float32, of which each chunk takes `each`.
-  void Complete(uint32_t answer, Duration each) {
-    offer = engine.Step(now, StepsMade{1}).list.at(0).header;
-    Arrive(Kind::kAccept, answer);
-    for (uint32_t chunk = 0; chunk < 8; ++chunk) {
-      now += each;
-      Arrive(Kind::kChunk, chunk, wire::PayloadBytes(offer.encoding, 256));
-      engine.Step(now, ChunkMixed{});
-    }
-    Arrive(Kind::kDone, 0);
+  void Accept(uint32_t chunk_elements) {
+    const Header header{.kind = Kind::kAccept,
+                        .encoding = offer.encoding,
+                        .exchange = offer.exchange,
+                        .chunk_elements = chunk_elements};
+    engine.Step(now, FrameArrived{kPeer, header});
+  }
+  Effects Offer(wire::Part part) {
+    return engine.Step(now, FrameArrived{.peer = kPeer, .header = offer, .part = part});
   }
 
   Time now = kNow;
   Engine engine;
-  Header offer{.encoding = Encoding::kDelta3, .exchange = {.active = kPeer, .counter = 1}};
+  Header offer{.kind = Kind::kOffer,
+               .encoding = Encoding::kDelta3,
+               .exchange = {.active = kPeer, .counter = 1},
+               .payload_bytes = sizeof(wire::Part),
+               .chunk_elements = 256,
+               .in_parts = true};
 };
 
-constexpr uint32_t kSizeInParts = 256 | wire::kInParts;
-
-TEST(Parts, AMemberOfAnEarlierReleaseIsOfferedOnlyWhatItKnows) {
-  for (const auto& [asked, offered] :
-       {std::pair(std::optional(Encoding::kDelta3), Encoding::kBFloat16),
-        {std::nullopt, Encoding::kFloat32}}) {
-    for (const uint32_t answer : {256u, 0u}) {  // of 0.2 and of 0.1
-      PartsEnd end(Side::kActive, asked);
-      for (int exchange = 1; exchange <= 4; ++exchange) {
-        end.Complete(answer, 900ms);  // slow, so a member of this release would get parts
-        EXPECT_EQ(end.offer.encoding, offered);
-        EXPECT_EQ(end.offer.payload_bytes, 0u);
-        EXPECT_EQ(end.offer.chunk, exchange == 1 ? kSizeInParts : 256);
-        EXPECT_EQ(end.engine.counts().models, exchange);
-      }
-    }
-  }
-}
-
-TEST(Parts, AMemberThatKnowsThemIsOfferedADeltaFromTheSecondExchangeOn) {
+TEST(Parts, ADeltaIsOfferedFromTheSecondExchangeOnAndMustBeAcceptedAsItIs) {
   PartsEnd end(Side::kActive);
-  end.Complete(kSizeInParts, 1ms);
+  end.offer = end.engine.Step(end.now, StepsMade{1}).list.at(0).header;
+  EXPECT_EQ(end.offer.encoding, Encoding::kBFloat16);
+  end.Accept(256);
+  for (uint32_t chunk = 0; chunk < 8; ++chunk) {
+    end.Arrive(Kind::kChunk, chunk, 512);
+    end.engine.Step(end.now += 1ms, ChunkMixed{});
+  }
+  end.Arrive(Kind::kDone, 0);
   const Effect offer = end.engine.Step(end.now, StepsMade{1}).list.at(0);
   EXPECT_EQ(offer.header.encoding, Encoding::kDelta3);
   EXPECT_EQ(offer.part, (wire::Part{0, 8}));
   end.offer = offer.header;
-  end.Arrive(Kind::kAccept, 256);
-  EXPECT_EQ(end.engine.counts().rejected, 1) << "it has accepted other terms";
+  end.Accept(128);
+  EXPECT_EQ(end.engine.counts().rejected, 1);
 }
 
 TEST(Parts, AnOfferOfAPartThatIsNotInTheModelIsRejected) {
   struct Case {
-    uint32_t chunk, bytes;
     wire::Part part;
+    uint32_t bytes = 8, chunk_elements = 256;
+    bool in_parts = true;
   };
-  for (const Case& each : std::vector<Case>{{kSizeInParts, 8, {0, 9}},
-                                            {kSizeInParts, 8, {3, 3}},
-                                            {kSizeInParts, 8, {5, 2}},
-                                            {kSizeInParts, 4, {0, 8}},
-                                            {kSizeInParts, 0, {}},
-                                            {256, 8, {0, 8}},
-                                            {256, 0, {}},
-                                            {128 | wire::kInParts, 8, {0, 8}},
-                                            {wire::kInParts, 8, {0, 8}}}) {
+  for (const Case& each : std::vector<Case>{{.part = {0, 9}},
+                                            {.part = {3, 3}},
+                                            {.part = {5, 2}},
+                                            {.part = {0, 8}, .bytes = 4},
+                                            {.bytes = 0},
+                                            {.part = {0, 8}, .in_parts = false},
+                                            {.bytes = 0, .in_parts = false},
+                                            {.part = {0, 8}, .chunk_elements = 128},
+                                            {.part = {0, 8}, .chunk_elements = 0}}) {
     PartsEnd end(Side::kPassive);
-    const Effects answer = end.Arrive(Kind::kOffer, each.chunk, each.bytes, each.part);
-    EXPECT_EQ(answer.list.at(0).header.kind, Kind::kAbort);
+    end.offer.payload_bytes = each.bytes;
+    end.offer.chunk_elements = each.chunk_elements;
+    end.offer.in_parts = each.in_parts;
+    EXPECT_EQ(end.Offer(each.part).list.at(0).header.kind, Kind::kAbort);
     EXPECT_EQ(end.engine.counts().rejected, 1);
   }
 }
 
 TEST(Parts, NoChunkOfADeltaIsSentOrMixedBeforeBothHaveTheScales) {
   PartsEnd end(Side::kPassive);
-  const Effects answer = end.Arrive(Kind::kOffer, kSizeInParts, 8, {2, 5});
+  const Effects answer = end.Offer({2, 5});
   ASSERT_EQ(answer.list.size(), 2u);
   EXPECT_EQ(answer.list[1].kind, Effect::Kind::kSendScales);
   EXPECT_EQ(answer.list[1].header.payload_bytes, 3u);
@@ -110,7 +106,7 @@ TEST(Parts, NoChunkOfADeltaIsSentOrMixedBeforeBothHaveTheScales) {
 TEST(Parts, ScalesOfAnotherLengthOrASecondTimeEndTheExchange) {
   for (const bool twice : {false, true}) {
     PartsEnd end(Side::kPassive);
-    end.Arrive(Kind::kOffer, kSizeInParts, 8, {2, 5});
+    end.Offer({2, 5});
     if (twice) {
       end.Arrive(Kind::kScales, 0, 3);
       EXPECT_EQ(end.engine.Step(end.now, ChunkMixed{}).list.at(0).range.offset, 512u);
@@ -122,7 +118,7 @@ TEST(Parts, ScalesOfAnotherLengthOrASecondTimeEndTheExchange) {
 
 TEST(Parts, OnlyThePartnersProgressRestartsTheDeadline) {
   PartsEnd end(Side::kPassive);
-  end.Arrive(Kind::kOffer, kSizeInParts, 8, {2, 5});
+  end.Offer({2, 5});
   for (int i = 0; i < 100; ++i) end.engine.Step(end.now += 600ms, PeerProgressed{kPeer});
   EXPECT_TRUE(end.engine.exchange().has_value());
   for (int i = 0; i < 2; ++i) end.engine.Step(end.now += 600ms, PeerProgressed{kPeer + 1});
@@ -132,9 +128,9 @@ TEST(Parts, OnlyThePartnersProgressRestartsTheDeadline) {
 TEST(Parts, TheDistanceOfAPartStandsForTheWholeModel) {
   PartsEnd end(Side::kPassive);
   end.offer.encoding = Encoding::kFloat32;
-  end.Arrive(Kind::kOffer, kSizeInParts, 8, {2, 7});
-  for (const uint32_t chunk : {2u, 3 | wire::kLastChunk}) {
-    end.Arrive(Kind::kChunk, chunk, 1024);
+  end.Offer({2, 7});
+  for (const uint32_t chunk : {2, 3}) {
+    end.Arrive(Kind::kChunk, chunk, 1024, /*last=*/chunk == 3);
     end.engine.Step(end.now, ChunkMixed{{.distance_sq = 2, .norm_sq = 8}});
   }
   end.Arrive(Kind::kDone, 0);
@@ -149,7 +145,7 @@ TEST(Parts, AMemberThatLeavesHasPartedOnceEachChunkWasExchanged) {
   end.engine.Step(end.now, LeaveBegun{});
   for (const uint32_t first : {0, 0, 4}) {
     EXPECT_FALSE(end.engine.counts().parted);
-    end.Arrive(Kind::kOffer, kSizeInParts, 8, {first, first + 4});
+    end.Offer({first, first + 4});
     for (uint32_t chunk = first; chunk < first + 4; ++chunk) {
       end.Arrive(Kind::kChunk, chunk, 1024);
       end.engine.Step(end.now, ChunkMixed{});
@@ -173,7 +169,7 @@ struct LargeModel {
 
   char RunOne() {
     Exchange::Terms terms{.peer = kPeer, .begun_here = true};
-    fitter.Fit(policy, step, wire::kSlowLinksVersion, terms);
+    fitter.Fit(policy, step, terms);
     Effects effects;
     Time now = kNow;
     Exchange exchange(terms, kGrid, now, 60s, effects);
@@ -181,11 +177,12 @@ struct LargeModel {
       const Header header{.kind = kind,
                           .encoding = terms.encoding,
                           .chunk = chunk,
-                          .payload_bytes = static_cast<uint32_t>(bytes)};
+                          .payload_bytes = static_cast<uint32_t>(bytes),
+                          .chunk_elements = effects.list.at(0).header.chunk_elements};
       EXPECT_TRUE(exchange.OnFrame(now, header, {}, effects));
       if (bytes > 0) exchange.OnMixed({}, effects);
     };
-    arrive(Kind::kAccept, effects.list.at(0).header.chunk, 0);
+    arrive(Kind::kAccept, 0, 0);
     const bool delta = wire::IsDelta(terms.encoding);
     if (delta) arrive(Kind::kScales, 0, effects.list.back().header.payload_bytes);
     const size_t bytes = wire::PayloadBytes(terms.encoding, exchange.chunk_elements());

@@ -82,7 +82,7 @@ class LinksTest : public ::testing::Test {
                     .payload = {.pieces = {std::as_bytes(std::span(text))}, .owner = nullptr}});
   }
   void Offer(Kind kind = Kind::kOffer, Time now = kNow) {
-    links_.OnOffer(now, kPeer, {.kind = kind, .chunk = 1});
+    links_.OnOffer(now, kPeer, {.kind = kind});
   }
   // The kinds of frames that the peer has been sent.
   std::vector<Kind> Sent() {
@@ -126,14 +126,6 @@ TEST_F(LinksTest, TellsEachStreamItsLocationOnce) {
   links_.SetTransport(api::Transport::kGrpc);
   Offer();
   EXPECT_THAT(Sent(), IsEmpty());
-}
-
-// It would invite this end to a TCP connection for weights only.
-TEST_F(LinksTest, TellsNoLocationToAnOlderMember) {
-  links_.OnOffer(kNow, kPeer, {.kind = Kind::kOffer});
-  EXPECT_THAT(Sent(), IsEmpty());
-  Offer();
-  EXPECT_THAT(Sent(), ElementsAre(Kind::kLocation));
 }
 
 TEST_F(LinksTest, ReachesInPlaceRatherThanByALink) {

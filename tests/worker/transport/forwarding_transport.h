@@ -26,7 +26,6 @@ class ForwardingTransport : public Transport {
   void Wake() override { real_.Wake(); }
   void AllowConnections(bool allowed) override { real_.AllowConnections(allowed); }
   std::optional<Duration> RoundTrip(MemberId peer) const override { return real_.RoundTrip(peer); }
-  uint32_t VersionOf(MemberId peer) const override { return real_.VersionOf(peer); }
   std::set<MemberId> TakeProgress() override { return real_.TakeProgress(); }
   void SendProgress(MemberId peer) override { real_.SendProgress(peer); }
   Traffic traffic() const override { return real_.traffic(); }

@@ -100,7 +100,7 @@ TEST_P(FrameStreamTest, TheLastFramesOfOneThatHasGoneStillCome) {
 }
 
 TEST_P(FrameStreamTest, WhatIsNoFrameIsRefused) {
-  const Bytes noise(wire::kHeaderBytes, std::byte{0xee});
+  const Bytes noise(wire::kLeastHeaderBytes, std::byte{0xee});
   EXPECT_EQ(bare_->Send(noise), noise.size());
   EXPECT_TRUE(absl::IsInvalidArgument(Next(*one_, *two_).status()));
 }

@@ -135,7 +135,7 @@ TEST_P(DeltaTest, TheNormTellsOfWeightsThatAreNotFinite) {
 INSTANTIATE_TEST_SUITE_P(Bits, DeltaTest, testing::Values(Encoding::kDelta4, Encoding::kDelta3),
                          [](const auto& each) { return each.index == 0 ? "4" : "3"; });
 
-// Members of other releases and machines rely on these bytes.
+// Members on other machines rely on these bytes.
 TEST(Delta, ABlockHasAPlaneForEachBit) {
   std::vector<float> weights(10);
   weights[1] = 0.75f;  // 3 steps

@@ -4,8 +4,6 @@
 #include <grpcpp/support/slice.h>
 
 #include <algorithm>
-#include <array>
-#include <cstring>
 
 #include "worker/wire/message.h"
 
@@ -24,8 +22,7 @@ std::span<const std::byte> Bytes(const grpc::Slice& slice) {
 
 grpc::ByteBuffer ToByteBuffer(Frame frame) {
   frame.header.payload_bytes = static_cast<uint32_t>(frame.payload.size());
-  std::array<std::byte, wire::kHeaderBytes> header;
-  wire::EncodeHeader(frame.header, header);
+  const auto header = wire::EncodeHeader(frame.header);
   Slices slices;
   slices.reserve(1 + frame.payload.pieces.size());
   slices.emplace_back(header.data(), header.size());
@@ -40,32 +37,25 @@ grpc::ByteBuffer ToByteBuffer(Frame frame) {
 
 absl::StatusOr<Frame> ToFrame(const grpc::ByteBuffer& buffer) {
   const size_t length = buffer.Length();
-  if (length < wire::kHeaderBytes || length > wire::kHeaderBytes + wire::kMaxPayloadBytes) {
-    return absl::InvalidArgumentError(
-        fmt::format("a frame must be {} to {} bytes, got {}", wire::kHeaderBytes,
-                    wire::kHeaderBytes + wire::kMaxPayloadBytes, length));
+  if (length > wire::kMostHeaderBytes + wire::kMaxPayloadBytes) {
+    return absl::InvalidArgumentError(fmt::format("a frame must be at most {} bytes, got {}",
+                                                  wire::kMostHeaderBytes + wire::kMaxPayloadBytes,
+                                                  length));
   }
+  const auto header = wire::DecodeHeader(FirstBytes(buffer, wire::kMostHeaderBytes));
+  if (!header.ok()) return header.status();
   auto slices = std::make_shared<Slices>();
   if (!buffer.Dump(slices.get()).ok()) return absl::InvalidArgumentError("message cannot be read");
 
-  Frame frame;
-  std::array<std::byte, wire::kHeaderBytes> header;
-  size_t header_filled = 0;
+  Frame frame{.header = *header};
+  size_t header_left = wire::HeaderBytes(header->kind);
   frame.payload.pieces.reserve(slices->size());
   for (const grpc::Slice& slice : *slices) {
-    std::span<const std::byte> bytes = Bytes(slice);
-    const size_t head = std::min(bytes.size(), header.size() - header_filled);
-    if (head > 0) std::memcpy(header.data() + header_filled, bytes.data(), head);
-    header_filled += head;
-    bytes = bytes.subspan(head);
-    if (!bytes.empty()) frame.payload.pieces.push_back(bytes);
+    const size_t head = std::min(slice.size(), header_left);
+    header_left -= head;
+    if (head < slice.size()) frame.payload.pieces.push_back(Bytes(slice).subspan(head));
   }
   frame.payload.owner = std::move(slices);
-  if (header_filled < header.size()) return absl::InvalidArgumentError("message is truncated");
-
-  absl::StatusOr<wire::Header> decoded = wire::DecodeHeader(header);
-  if (!decoded.ok()) return decoded.status();
-  frame.header = *decoded;
   if (frame.header.payload_bytes != frame.payload.size()) {
     return absl::InvalidArgumentError(
         fmt::format("the payload must be {} bytes according to its header, got {}",

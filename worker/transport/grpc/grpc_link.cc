@@ -3,11 +3,8 @@
 #include <grpcpp/create_channel.h>
 #include <grpcpp/security/credentials.h>
 
-#include <charconv>
-
 #include "base/check.h"
 #include "worker/transport/grpc/frame_bytes.h"
-#include "worker/transport/grpc/hello.h"
 #include "worker/transport/grpc/stream_settings.h"
 
 namespace grapevine::transport {
@@ -42,16 +39,15 @@ void Link::Write(const grpc::ByteBuffer& message) {
 
 void Link::WriteNext() {
   if (queue.empty()) return;
-  if (version >= wire::kSlowLinksVersion) {
-    if (auto fragment = fragmenter_.Next(std::chrono::steady_clock::now(), queue.front())) {
-      traffic_.sent.fetch_add(fragment->payload.size(), std::memory_order_relaxed);
-      return Write(ToByteBuffer(*std::move(fragment)));
-    }
+  if (auto fragment = fragmenter_.Next(std::chrono::steady_clock::now(), queue.front())) {
+    traffic_.sent.fetch_add(fragment->payload.size(), std::memory_order_relaxed);
+    return Write(ToByteBuffer(*std::move(fragment)));
   }
   Frame frame = std::move(queue.front());
   queue.pop_front();
   if (!wire::IsForTransport(frame.header.kind)) {
-    traffic_.sent.fetch_add(wire::kHeaderBytes + frame.payload.size(), std::memory_order_relaxed);
+    traffic_.sent.fetch_add(wire::HeaderBytes(frame.header.kind) + frame.payload.size(),
+                            std::memory_order_relaxed);
   }
   Write(ToByteBuffer(std::move(frame)));
 }
@@ -64,7 +60,6 @@ DialledLink::DialledLink(MemberId to, const std::string& address,
   // A channel per link: gRPC's own reconnection would bring back a stream whose frames are gone.
   stub_ = std::make_unique<grpc::GenericStub>(
       grpc::CreateCustomChannel(address, credentials, PeerChannelArguments()));
-  call_.AddMetadata(kHighestVersion, std::to_string(kPeerVersions.highest));
   stream_ = stub_->PrepareCall(&call_, kExchangeMethod, &queue);
 }
 
@@ -80,16 +75,6 @@ AcceptedLink::AcceptedLink(grpc::AsyncGenericService& service, grpc::ServerCompl
 
 void AcceptedLink::Start() {
   service_.RequestCall(&call_, &stream_, &completions_, &completions_, Begin(Operation::kStart));
-}
-
-uint32_t AcceptedLink::HighestVersion() const {
-  uint32_t version = 0;
-  const auto& metadata = call_.client_metadata();
-  const auto found = metadata.find(kHighestVersion);
-  if (found != metadata.end()) {
-    std::from_chars(found->second.begin(), found->second.end(), version);
-  }
-  return version;
 }
 
 void AcceptedLink::Finish(const grpc::Status& reason) {

@@ -69,9 +69,6 @@ class Link {
   // The URI in the other end's certificate; empty if links are in clear. REQUIRES: a message has
   // been received.
   virtual std::string Uri() const = 0;
-  // The highest version that the other end speaks, if its metadata says so; otherwise 0. REQUIRES:
-  // a message has been received.
-  virtual uint32_t HighestVersion() const { return 0; }
   // The other end's address, as gRPC writes it: ipv4:HOST:PORT or ipv6:%5BHOST%5D:PORT.
   virtual std::string Address() const = 0;
 
@@ -80,7 +77,6 @@ class Link {
 
   State state = State::kStarting;
   MemberId peer = 0;        // 0: an accepted link whose Hello has not come
-  uint32_t version = 0;     // of the protocol, from kOpen on
   Time greeting_deadline;   // from the dial or the acceptance until kOpen
   std::deque<Frame> queue;  // to send once open
   PeerStream stream{[this](Frame frame) {
@@ -146,7 +142,6 @@ class AcceptedLink final : public Link {
   void Cancel() override { call_.TryCancel(); }
   void Finish(const grpc::Status& reason) override;
   std::string Uri() const override { return UriOf(call_.auth_context()); }
-  uint32_t HighestVersion() const override;
   std::string Address() const override { return call_.peer(); }
 
   const std::string& method() const { return call_.method(); }

@@ -185,13 +185,6 @@ std::optional<Duration> GrpcTransport::RoundTrip(MemberId peer) const {
   return link == nullptr ? std::nullopt : link->stream.RoundTrip();
 }
 
-uint32_t GrpcTransport::VersionOf(MemberId peer) const {
-  const auto found = peers_.find(peer);
-  if (found == peers_.end()) return 0;
-  const auto version = [](const Link* link) { return link == nullptr ? 0 : link->version; };
-  return std::max(version(found->second.dialled), version(found->second.accepted));
-}
-
 Connection::Options GrpcTransport::ConnectionTo(MemberId member, const std::string& host) {
   return {.host = host,
           .ports = socket_ports_,
@@ -244,7 +237,7 @@ void GrpcTransport::OnStarted(Link& link, bool ok) {
     return;
   }
   link.state = Link::State::kGreeting;
-  Greet(link, kPeerVersions.lowest);
+  Greet(link);
   link.Read();
 }
 
@@ -297,7 +290,8 @@ void GrpcTransport::OnRead(Link& link, bool ok) {
     const absl::Status status = link.stream.OnBegins();
     if (!status.ok()) return Lose(link.peer, std::string(status.message()));
   } else {
-    bytes_.received.fetch_add(wire::kHeaderBytes + payload_bytes, std::memory_order_relaxed);
+    bytes_.received.fetch_add(wire::HeaderBytes(frame->header.kind) + payload_bytes,
+                              std::memory_order_relaxed);
     Deliver(link, *std::move(frame));
   }
   link.Read();
@@ -336,8 +330,8 @@ Link* GrpcTransport::Dial(MemberId to, Peer& peer) {
   return raw;
 }
 
-void GrpcTransport::Greet(Link& link, uint32_t version) {
-  const Hello hello{.version = version, .sender = identity_, .receiver = link.peer};
+void GrpcTransport::Greet(Link& link) {
+  const Hello hello{.sender = identity_, .receiver = link.peer};
   link.Write(ToByteBuffer(EncodeHello(hello)));
 }
 
@@ -347,9 +341,6 @@ void GrpcTransport::OnHello(Link& link) {
   const absl::StatusOr<Hello> hello = DecodeHello(bytes);
   // The certificate first: only a member of the job may learn from a refusal what this end is.
   absl::Status verdict = hello.ok() ? CheckCertificate(link, *hello) : hello.status();
-  const absl::StatusOr<uint32_t> version =
-      verdict.ok() ? VersionWith(*hello, link.HighestVersion()) : verdict;
-  if (verdict.ok()) verdict = version.status();
   if (verdict.ok()) verdict = CheckHello(*hello, identity_);
   if (verdict.ok() && link.dialled && hello->sender.member != link.peer) {
     verdict = absl::FailedPreconditionError(
@@ -368,11 +359,10 @@ void GrpcTransport::OnHello(Link& link) {
     }
     link.peer = member;
     peers_[member].accepted = &link;
-    Greet(link, *version);
+    Greet(link);
   }
   --greeting_;
   link.state = Link::State::kOpen;
-  link.version = *version;
   link.Read();
   if (!link.dialled && may_connect_) link.stream.Invite(ConnectionTo(link.peer, listen_host_));
   if (!link.writing()) link.WriteNext();
@@ -420,7 +410,7 @@ void GrpcTransport::SendProgress(MemberId peer) {
   if (found == peers_.end()) return;
   Link* const link =
       found->second.sender != nullptr ? found->second.sender : found->second.accepted;
-  if (link == nullptr || link->version < wire::kSlowLinksVersion) return;
+  if (link == nullptr) return;
   // Frames that are still on their way show the peer as much.
   if (!link->queue.empty() || link->stream.queued() > 0) return;
   const Time now = Now();
@@ -438,11 +428,9 @@ void GrpcTransport::CountFailure(const Link& link) {
 absl::Status GrpcTransport::CheckCertificate(const Link& link, const Hello& hello) const {
   if (!tls_identity_) return absl::OkStatus();
   const std::string found = link.Uri();
-  const bool fits =
-      hello.version > kPeerVersions.highest
-          ? found.starts_with(api::MemberUriPrefix(name_space_, identity_.job_uid))
-          : found == api::MemberUri(name_space_, identity_.job_uid, hello.sender.member);
-  if (fits) return absl::OkStatus();
+  if (found == api::MemberUri(name_space_, identity_.job_uid, hello.sender.member)) {
+    return absl::OkStatus();
+  }
   return absl::FailedPreconditionError(fmt::format("its certificate is for '{}'", found));
 }
 

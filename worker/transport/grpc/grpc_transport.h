@@ -68,7 +68,6 @@ class GrpcTransport final : public Transport {
   void Wake() override;
   void AllowConnections(bool allowed) override;
   std::optional<Duration> RoundTrip(MemberId peer) const override;
-  uint32_t VersionOf(MemberId peer) const override;
   std::set<MemberId> TakeProgress() override { return std::exchange(progress_, {}); }
   void SendProgress(MemberId peer) override;
   Traffic traffic() const override;
@@ -102,11 +101,10 @@ class GrpcTransport final : public Transport {
 
   void AwaitLink();
   Link* Dial(MemberId to, Peer& peer);
-  void Greet(Link& link, uint32_t version);
+  void Greet(Link& link);
   void OnHello(Link& link);
   Connection::Options ConnectionTo(MemberId member, const std::string& host);
-  // OK if the other end's certificate names the sender of its Hello. One of a later version has no
-  // sender that can be read: any member of the job may send it.
+  // OK if the other end's certificate names the sender of its Hello.
   absl::Status CheckCertificate(const Link& link, const Hello& hello) const;
 
   void JoinSocket(Link& link, const Frame& invitation);

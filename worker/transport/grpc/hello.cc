@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "api/protocol.h"
 #include "base/check.h"
 
 namespace grapevine::transport {
@@ -33,7 +34,7 @@ std::vector<std::byte> EncodeHello(const Hello& hello) {
   std::vector<std::byte> out;
   out.reserve(kFixedBytes + uid.size());
   Put(out, kMagic, 4);
-  Put(out, hello.version, 4);
+  Put(out, api::kProtocol, 4);
   Put(out, hello.sender.member, 8);
   Put(out, hello.receiver, 8);
   Put(out, hello.sender.layout_hash, 8);
@@ -46,10 +47,12 @@ absl::StatusOr<Hello> DecodeHello(std::span<const std::byte> bytes) {
   if (bytes.size() < 8 || Take(bytes, 4) != kMagic) {
     return absl::InvalidArgumentError("the first message is not a Hello");
   }
-  Hello hello;
-  hello.version = static_cast<uint32_t>(Take(bytes, 4));
-  if (hello.version > kPeerVersions.highest) return hello;
+  if (const uint64_t protocol = Take(bytes, 4); protocol != api::kProtocol) {
+    return absl::InvalidArgumentError(
+        fmt::format("the protocol must be {}, got {}", api::kProtocol, protocol));
+  }
   if (bytes.size() < kFixedBytes - 8) return absl::InvalidArgumentError("Hello is truncated");
+  Hello hello;
   hello.sender.member = Take(bytes, 8);
   hello.receiver = Take(bytes, 8);
   hello.sender.layout_hash = Take(bytes, 8);
@@ -64,11 +67,6 @@ absl::StatusOr<Hello> DecodeHello(std::span<const std::byte> bytes) {
     return absl::InvalidArgumentError("the job uid in Hello has invalid characters");
   }
   return hello;
-}
-
-absl::StatusOr<uint32_t> VersionWith(const Hello& hello, uint32_t highest) {
-  return api::CommonVersion({.lowest = hello.version, .highest = std::max(hello.version, highest)},
-                            kPeerVersions);
 }
 
 absl::Status CheckHello(const Hello& hello, const Identity& self) {

@@ -25,31 +25,9 @@ using ::testing::Each;
 constexpr size_t kElements = 300'000;
 constexpr size_t kChunk = 1 << 17;
 
-// Makes its member look like an older one, which neither names nor reads the size of chunks.
-class OlderTransport final : public ForwardingTransport {
- public:
-  using ForwardingTransport::ForwardingTransport;
-
-  void Send(MemberId peer, Frame frame) override {
-    DropSize(frame.header);
-    ForwardingTransport::Send(peer, std::move(frame));
-  }
-  void Poll(Time deadline, std::vector<Event>& events) override {
-    ForwardingTransport::Poll(deadline, events);
-    for (Event& event : events) DropSize(event.frame.header);
-  }
-  std::optional<Duration> RoundTrip(MemberId) const override { return std::nullopt; }
-
- private:
-  static void DropSize(wire::Header& header) {
-    if (header.kind == wire::Kind::kOffer || header.kind == wire::Kind::kAccept) header.chunk = 0;
-  }
-};
-
 struct Host {
-  Host(MemberId id, GrpcOptions options, const std::shared_ptr<const TlsIdentity>& identity,
-       bool is_older = false)
-      : id(id), is_older(is_older), grpc(Make(std::move(options), identity)) {
+  Host(MemberId id, GrpcOptions options, const std::shared_ptr<const TlsIdentity>& identity)
+      : id(id), grpc(Make(std::move(options), identity)) {
     driver.SetIdentity({.job_uid = "job", .member = id, .layout_hash = 1});
     driver.Start();
   }
@@ -77,14 +55,12 @@ struct Host {
   int completed() const { return large + small; }
 
   const MemberId id;
-  const bool is_older;
   // Exchanges completed. Chunks are small on the connection. The first, in parts, counts as large.
   std::atomic<int> large = 0, small = 0;
   std::atomic<bool> has_connection = false;
   RealClock clock;
   std::unique_ptr<GrpcTransport> grpc;
   ApartTransport apart{*grpc};
-  OlderTransport older{apart};
   store::HostStore store{kElements, kChunk};
   links::HostLinkMaker link_maker{store};
   gossip::Driver driver{{.policy = {.encoding = Encoding::kBFloat16},
@@ -94,10 +70,10 @@ struct Host {
                                if (exchange.outcome() != gossip::Exchange::Outcome::kCompleted)
                                  return;
                                const bool is_small = exchange.chunk_elements() < kChunk;
-                               ++(is_small && !exchange.in_parts() ? small : large);
+                               ++(is_small && !exchange.terms().in_parts ? small : large);
                                has_connection = grpc->RoundTrip(exchange.terms().peer).has_value();
                              }},
-                        is_older ? static_cast<Transport&>(older) : apart,
+                        apart,
                         store,
                         link_maker,
                         clock};
@@ -167,22 +143,6 @@ TEST_P(ApartTest, TheyAverageOverAConnectionOfTheirOwnOnceItIsOpen) {
   // In the job's encoding, and counted.
   EXPECT_GE(active_.grpc->traffic().bytes_sent - sent, 2 * kElements);
   EXPECT_LT(active_.grpc->traffic().bytes_sent - sent, 3 * kElements);
-}
-
-TEST_P(ApartTest, AnOlderMemberAveragesInWholeChunks) {
-  Host older_passive(3, options_, Shown(3), true), older_active(4, options_, Shown(4), true);
-  for (auto [active, passive] : {std::pair(&active_, &older_passive), {&older_active, &passive_}}) {
-    active->Meet(*passive, api::Side::kActive);
-    passive->Meet(*active, api::Side::kPassive);
-    while ((!active->has_connection || !passive->has_connection) && !HasFatalFailure()) {
-      Exchange(*active, *passive);
-    }
-    store::MixIn(active->store, 4);
-    Exchange(*active, *passive);
-    EXPECT_THAT(active->Weights(), Each(2));
-    EXPECT_THAT(passive->Weights(), Each(2));
-    EXPECT_EQ(active->small + passive->small, 0);
-  }
 }
 
 TEST_P(ApartTest, ThePolicyMayKeepThemOnGrpc) {

@@ -23,11 +23,9 @@ class BlockingStream {
   explicit BlockingStream(const std::string& address,
                           const std::shared_ptr<grpc::ChannelCredentials>& credentials =
                               grpc::InsecureChannelCredentials(),
-                          const std::string& method = kExchangeMethod,
-                          const std::string& highest_version = "")
+                          const std::string& method = kExchangeMethod)
       : stub_(grpc::CreateCustomChannel(address, credentials, Arguments())) {
     call_.set_deadline(std::chrono::system_clock::now() + std::chrono::seconds(20));
-    if (!highest_version.empty()) call_.AddMetadata(kHighestVersion, highest_version);
     stream_ = stub_.PrepareCall(&call_, method, &queue_);
     stream_->StartCall(this);
     open_ = Wait();

@@ -86,7 +86,7 @@ TEST(FrameBytes, MessagesThatAreNoFrameAreRefused) {
   std::vector<std::byte> unknown = bytes;
   unknown[0] = std::byte{99};
   EXPECT_FALSE(ToFrame(ToByteBuffer(unknown)).ok());
-  const std::vector<std::byte> huge(wire::kHeaderBytes + wire::kMaxPayloadBytes + 1);
+  const std::vector<std::byte> huge(wire::kMostHeaderBytes + wire::kMaxPayloadBytes + 1);
   EXPECT_FALSE(ToFrame(ToByteBuffer(huge)).ok());
 }
 

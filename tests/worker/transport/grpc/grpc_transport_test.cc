@@ -62,8 +62,8 @@ Bytes HelloFrom(Identity sender, MemberId to) {
 }
 
 Bytes Encoded(const wire::Header& header) {
-  Bytes bytes(wire::kHeaderBytes);
-  wire::EncodeHeader(header, std::span<std::byte, wire::kHeaderBytes>(bytes));
+  const auto encoded = wire::EncodeHeader(header);
+  Bytes bytes(encoded.begin(), encoded.end());
   return bytes;
 }
 
@@ -121,7 +121,6 @@ TEST(GrpcTransport, AStrangersHelloIsRejectedAtBothEndsWithTheReason) {
       {HelloFrom(other_model, 2), "got 0000000000000008"},
       {HelloFrom(Member(1), 3), "the receiver must be member 2, got member 3"},
       {HelloFrom(Member(2), 2), "invalid member id of the sender: 2"},
-      {EncodeHello({.version = 9, .sender = Member(1), .receiver = 2}), "protocol version 9"},
   };
   for (const auto& [hello, reason] : cases) {
     RawClient client(transport->address(), {hello});

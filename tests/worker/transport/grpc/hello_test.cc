@@ -48,18 +48,10 @@ TEST(Hello, NoiseIsRefused) {
   }
 }
 
-TEST(Hello, ALaterVersionIsReadNoFurther) {
-  Hello hello = Example();
-  hello.version = 9;
-  std::vector<std::byte> bytes = EncodeHello(hello);
-  bytes.resize(8);
-  const absl::StatusOr<Hello> decoded = DecodeHello(bytes);
-  ASSERT_TRUE(decoded.ok());
-  EXPECT_EQ(decoded->version, 9u);
-  EXPECT_EQ(VersionWith(*decoded, 10).status().message(),
-            "protocol version 9 to 10, this end speaks 3 to 4");
-  EXPECT_EQ(*VersionWith(Example(), 5), 4u);
-  EXPECT_EQ(*VersionWith(Example(), 0), 3u);
+TEST(Hello, AnotherProtocolIsRefused) {
+  std::vector<std::byte> bytes = EncodeHello(Example());
+  bytes[4] = std::byte{4};
+  EXPECT_THAT(DecodeHello(bytes).status().message(), HasSubstr("the protocol must be"));
 }
 
 TEST(Hello, TheFirstDifferenceIsNamed) {

@@ -70,14 +70,12 @@ Event AwaitAt(Transport& at, Transport* other, Event::Kind kind) {
 // Says Hello as member 1 over any kind of channel; what the stream ended with. The member's
 // transport is polled meanwhile, which must not notice.
 grpc::Status Intrude(GrpcTransport& member,
-                     const std::shared_ptr<grpc::ChannelCredentials>& credentials,
-                     uint32_t version = kPeerVersions.highest) {
+                     const std::shared_ptr<grpc::ChannelCredentials>& credentials) {
   grpc::Status status;
   std::atomic<bool> ended = false;
   std::jthread client([&] {
     BlockingStream stream(member.address(), credentials);
-    stream.Write(
-        ToByteBuffer(EncodeHello({.version = version, .sender = Member(1), .receiver = 2})));
+    stream.Write(ToByteBuffer(EncodeHello({.sender = Member(1), .receiver = 2})));
     status = stream.AwaitEnd();
     ended = true;
   });
@@ -139,16 +137,6 @@ TEST_F(TlsTest, StrangersAreKeptOutAndHarmNobody) {
     EXPECT_THAT(status.error_message(), HasSubstr(stranger.reason)) << stranger.name;
     ExpectWorks();
   }
-}
-
-TEST_F(TlsTest, OnlyMembersOfTheJobAreToldWhichVersionsThisEndSpeaks) {
-  const auto refusal = [this](const std::string& job_uid) {
-    return Intrude(*two_, TlsClientOfAnybody(*authority_.Member(1, job_uid)),
-                   kPeerVersions.highest + 1)
-        .error_message();
-  };
-  EXPECT_THAT(refusal("job"), HasSubstr("this end speaks"));
-  EXPECT_THAT(refusal("theirs"), HasSubstr("its certificate is for"));
 }
 
 TEST_F(TlsTest, GarbageInPlaceOfAHandshakeHarmsNobody) {
