@@ -45,7 +45,7 @@ json ToJson(const Training& training) {
     result["maxGradientNorm"] = FormatDecimal(*training.max_gradient_norm);
   } else if (!training.relative_gradient_limit) {
     result["maxGradientNorm"] = "None";
-  }  // Auto is left out: workers of 0.1.0 know only numbers
+  }  // Auto is left out: stored runs have a hash of this text
   return result;
 }
 

@@ -3,7 +3,9 @@
 #include <random>
 #include <utility>
 
+#include "api/protocol.h"
 #include "base/log.h"
+#include "fmt/format.h"
 #include "operator/coordinator/job.h"
 
 namespace grapevine::coordinator {
@@ -41,7 +43,7 @@ SessionId Coordinator::Connect(std::shared_ptr<Sink> sink) {
   return id;
 }
 
-void Coordinator::RegisterLocked(Session& session, const topology::v1::Register& registration,
+bool Coordinator::RegisterLocked(Session& session, const topology::v1::Register& registration,
                                  Time now) {
   session.job = {registration.namespace_(), registration.job()};
   Job* job = FindJobLocked(session.job);
@@ -50,15 +52,24 @@ void Coordinator::RegisterLocked(Session& session, const topology::v1::Register&
     LogInfo("pod {} registered for unknown job {}/{} and is told to retry", registration.pod(),
             session.job.name_space, session.job.name);
     session.sink->Close();
-    return;
+    return false;
+  }
+  if (registration.protocol() != api::kProtocol) {
+    const std::string why = fmt::format("the worker speaks protocol {}, and the coordinator {}",
+                                        registration.protocol(), api::kProtocol);
+    session.sink->TurnAway(why);
+    const bool is_new = job->OnMismatch(registration, now);
+    if (is_new) LogWarn("pod {} is told to retry: {}", registration.pod(), why);
+    return is_new;
   }
   const absl::StatusOr<MemberId> member = job->OnRegister(registration, session.sink, now);
   if (member.ok()) {
     session.member = *member;
-    return;
+    return false;
   }
   LogWarn("pod {} is refused: {}", registration.pod(), member.status().ToString());
   session.sink->Close();
+  return false;
 }
 
 void Coordinator::OnMessage(SessionId id, const WorkerMessage& message) {
@@ -70,7 +81,7 @@ void Coordinator::OnMessage(SessionId id, const WorkerMessage& message) {
     if (it == sessions_.end()) return;
     Session& session = it->second;
     if (message.kind_case() == WorkerMessage::kRegister && session.member == 0) {
-      RegisterLocked(session, message.register_(), now);
+      if (RegisterLocked(session, message.register_(), now)) changed = session.job;
     } else {
       Job* job = session.member == 0 ? nullptr : FindJobLocked(session.job);
       absl::StatusOr<bool> notify = job == nullptr

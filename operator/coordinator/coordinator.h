@@ -85,7 +85,8 @@ class Coordinator {
   struct Session;
 
   Job* FindJobLocked(const JobKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void RegisterLocked(Session& session, const topology::v1::Register& registration, Time now)
+  // Returns true if the reconciler should look.
+  bool RegisterLocked(Session& session, const topology::v1::Register& registration, Time now)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // If the coordinator itself was not running for a while, extends the members' deadlines by that
   // time.

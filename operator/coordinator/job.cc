@@ -93,6 +93,7 @@ absl::StatusOr<MemberId> Job::OnRegister(const topology::v1::Register& registrat
     const bool added = stage_ != Stage::kDone && takeover_.AddIfUnrecorded(registration, now);
     if (added && !training_since_) training_since_ = now;
   }
+  mismatched_.erase(registration.pod());
   ending_.OnRegister(registration);
   if (Registrant* known = registrants_.Find(registration.member())) {
     if (MayResume(*known, registration, config_.uid)) {
@@ -122,6 +123,15 @@ absl::StatusOr<MemberId> Job::OnRegister(const topology::v1::Register& registrat
   }
   SendAssign(registrant, registration, config_);
   return id;
+}
+
+bool Job::OnMismatch(const topology::v1::Register& registration, Time now) {
+  const MismatchedWorker worker{
+      .pod_uid = registration.pod_uid(),
+      .protocol = registration.protocol(),
+      .holds_model = registration.holds_state() && registration.job_uid() == config_.uid,
+      .registered_at = now};
+  return mismatched_.insert_or_assign(registration.pod(), worker).second;
 }
 
 absl::Status Job::Resume(Registrant& member, const topology::v1::Register& registration, Time now) {
@@ -206,7 +216,6 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
       ending_.OnLeave(*registrant, message.leave().script_left());
       return true;
     case WorkerMessage::KIND_NOT_SET:
-      return false;  // from a newer worker, of an unknown kind
     case WorkerMessage::kRegister:
     case WorkerMessage::kRenew:  // answered by the gRPC service
       break;
@@ -285,7 +294,8 @@ void Job::StopEveryone(const std::string& reason) {
 
 Snapshot Job::Observe() const {
   Snapshot snapshot{.known = true,
-                    .had_registrants = registrants_.next_member > 1,
+                    .had_registrants = registrants_.next_member > 1 || !mismatched_.empty(),
+                    .mismatched = mismatched_,
                     .chief = chief_.chief(),
                     .chief_resigns = chief_.resigns(),
                     .taken_over_at = takeover_.at(),
@@ -485,6 +495,9 @@ void Job::AskToSave(const Directives::ToMember& asked, Time now) {
 
 void Job::Tick(Time now) {
   takeover_.Tick(now);
+  std::erase_if(mismatched_, [now](const auto& each) {
+    return now - each.second.registered_at >= membership::kReturn;
+  });
   if (registrants_.members > 0) had_members_at_ = now;
   leasing_.Tick(now);
   rates_.Tick(takeover_.IsRecent(now), now);
@@ -497,6 +510,7 @@ void Job::Forgive(Duration pause) {
     registrant.stalls.Forgive(pause);
     if (registrant.rules.broken_since) *registrant.rules.broken_since += pause;
   }
+  for (auto& [pod, worker] : mismatched_) worker.registered_at += pause;
   evaluations_.Forgive(pause);
   saving_.Forgive(pause);
   ending_.Forgive(pause);

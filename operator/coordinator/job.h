@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -49,6 +50,8 @@ class Job {
   // member's model does not fit the job.
   absl::StatusOr<MemberId> OnRegister(const topology::v1::Register& registration,
                                       std::shared_ptr<Sink> sink, Time now);
+  // Notes a worker of another protocol. Returns true if the reconciler should look.
+  bool OnMismatch(const topology::v1::Register& registration, Time now);
   // Returns true if the reconciler should look, and an error if the worker broke the protocol and
   // must be disconnected.
   absl::StatusOr<bool> OnMessage(MemberId id, const WorkerMessage& message, Time now);
@@ -102,6 +105,7 @@ class Job {
   // See Snapshot.
   std::optional<Time> training_since_;
   std::set<std::string> pods_that_left_;
+  std::map<std::string, MismatchedWorker> mismatched_;
   std::optional<Snapshot::Unfit> unfit_;
 
   StatsAggregator aggregator_;

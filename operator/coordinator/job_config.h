@@ -18,11 +18,7 @@ struct JobKey {
 struct JobConfig {
   std::string uid;
   std::string spec_json;  // the part that workers see, as in Assign
-  // The same for workers of earlier releases, which refuse fields and values that they do not know.
-  // Empty: they get spec_json.
-  std::string spec_json_for_0_3;
-  std::string spec_json_for_0_2;
-  int32_t replicas = 0;  // of all groups together
+  int32_t replicas = 0;   // of all groups together
   // The job runs a script: the next two come from the first worker's Built instead.
   bool scripted = false;
   int64_t batch_size = 0;         // of one member

@@ -164,7 +164,7 @@ void Ending::AskForCopy(Time now) {
   const Registrant* next = nullptr;
   for (const auto& [id, other] : registrants_.by_id) {
     const bool can_write = other.standing == Standing::kMember && other.sink && !other.stalled &&
-                           other.copies_final_state && !other.rules.lacks_checkpoints;
+                           !other.rules.lacks_checkpoints;
     // The newest one is the least likely to share the source's node.
     if (can_write && id != source->id && std::ranges::count(offer_->asked, id) == 0) next = &other;
   }

@@ -207,11 +207,6 @@ void Leasing::Fill(topology::v1::Progress& progress) const {
   progress.set_data_epochs(dispatcher_->ledger().ScheduleFraction());
   progress.set_fraction(dispatcher_->ledger().percent() / 100);
   if (const auto epochs = dispatcher_->stopped_at()) progress.set_stopped_at(*epochs);
-  // For workers of 0.3, where the first batch of a data epoch brings the turn.
-  const auto [opener, data_epoch] = dispatcher_->opened();
-  const Registrant* const has_turn = registrants_.Find(opener);
-  const bool lost = has_turn == nullptr || has_turn->standing != Standing::kMember;
-  if (config_.scripted && opener != 0 && lost) progress.set_inherited_turn(data_epoch + 1);
 }
 
 }  // namespace grapevine::coordinator

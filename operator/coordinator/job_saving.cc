@@ -28,9 +28,7 @@ void Saving::Ask(const Directives::ToMember& asked, bool is_final, Time now) {
   request.Clear();
   request.set_path(asked.path);
   *request.mutable_progress() = progress_();
-  const auto reads = [](const auto& entry) { return entry.second.reads_frozen_files; };
-  request.set_separate_frozen(!is_final && !config_.self_contained &&
-                              std::ranges::all_of(registrants_.by_id, reads));
+  request.set_separate_frozen(!is_final && !config_.self_contained);
   SendRequest(asked.member, now);
 }
 

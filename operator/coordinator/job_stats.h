@@ -43,12 +43,12 @@ struct MemberStats {
   int64_t bytes_sent = 0;
   int64_t bytes_received = 0;
   // With whom it completed exchanges that it began. Of more than kMostPartners, the first are
-  // forgotten. nullopt: workers of its release do not say.
+  // forgotten.
   struct Partner {
     MemberId member = 0;
     int64_t exchanges = 0;
   };
-  std::optional<std::vector<Partner>> partners;
+  std::vector<Partner> partners;
 
   static constexpr size_t kMostPartners = 64;
 };

@@ -57,11 +57,8 @@ void Views::NotePublished(const Publication& publication, Time now) {
 }
 
 void Views::PlanFinalAverage() {
-  const bool at_once = std::ranges::all_of(registrants_.by_id, [](const auto& each) {
-    return each.second.standing != Standing::kMember || each.second.averages_at_once;
-  });
   tree_.Clear();
-  if (at_once) tree_.Span(*graph_);
+  tree_.Span(*graph_);
 }
 
 void Views::Fill(Snapshot& snapshot) const {

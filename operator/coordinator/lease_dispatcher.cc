@@ -71,11 +71,6 @@ void LeaseDispatcher::Serve(MemberId member, Time now) {
   if (!members_.contains(member) || hung_.contains(member) || member == centre_) return;
   if (!stopping_.empty() || HasEnough(member)) return;
   if (std::optional<progress::Lease> lease = ledger_.Grant(member, members_.size())) {
-    for (const progress::BatchRange& range : lease->ranges) {
-      if (range.first_batch == 0 && range.data_epoch >= opened_.data_epoch) {
-        opened_ = {member, range.data_epoch};
-      }
-    }
     send_(member, ToMessage(*lease));
     return;
   }

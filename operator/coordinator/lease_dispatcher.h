@@ -67,13 +67,6 @@ class LeaseDispatcher {
   // The data epochs that were done before a member stopped early, if one has.
   std::optional<double> stopped_at() const { return stopped_at_; }
 
-  // Who got the first batch of the latest data epoch.
-  struct Opened {
-    MemberId member = 0;  // 0: not known, or no data epoch has begun
-    int64_t data_epoch = 0;
-  };
-  const Opened& opened() const { return opened_; }
-
   // A member with less work left than this is granted more: twice the interval of reports.
   static constexpr Duration kEnough = 2s;
   static constexpr size_t kMostLeases = 8;  // held by one member
@@ -98,7 +91,6 @@ class LeaseDispatcher {
   std::optional<MemberId> centre_;
   std::set<MemberId> stopping_;  // whose last report said that they stop early
   std::optional<double> stopped_at_;
-  Opened opened_;
   std::set<MemberId> hungry_;          // those in members_ for which nothing was free
   std::map<MemberId, int64_t> steps_;  // as last reported
   std::set<MemberId> hung_;  // a lease of theirs expired, and no step since: they get no more

@@ -30,8 +30,7 @@ api::Batching OwnBatching(const topology::v1::Built& built) {
 bool CanCut(const topology::v1::Built& built, const api::Batching& job) {
   const api::Batching own = OwnBatching(built);
   if (job.batch_size == own.batch_size) return job.samples == own.samples;
-  return built.script().step_samples() > 0 && job.batch_size >= 1 &&
-         job.batch_size <= kMostBatchSize && job.samples >= 1 &&
+  return job.batch_size >= 1 && job.batch_size <= kMostBatchSize && job.samples >= 1 &&
          std::abs(job.samples - own.samples) < job.batch_size + own.batch_size;
 }
 
@@ -43,13 +42,6 @@ int64_t InBatchesOf(const api::Batching& job, const topology::v1::Built& built, 
   const int64_t rest = (batches % per_epoch * own.batch_size + job.batch_size - 1) / job.batch_size;
   const int64_t jobs_per_epoch = progress::BatchesPerEpoch(job);
   return batches / per_epoch * jobs_per_epoch + std::min(rest, jobs_per_epoch);
-}
-
-// The number that release 0.4.0's Python package sends for so many batches: it leaves out the short
-// last batch of each data epoch.
-int64_t WithoutShortBatches(const api::Batching& batching, int64_t batches) {
-  const int64_t per_epoch = progress::BatchesPerEpoch(batching);
-  return batches / per_epoch * (batching.samples / batching.batch_size) + batches % per_epoch;
 }
 
 std::string WhyOutOfBounds(const topology::v1::Built& built) {
@@ -64,8 +56,8 @@ std::string WhyOutOfBounds(const topology::v1::Built& built) {
     return fmt::format("the script's batch size must be from 1 to {}, got {}", kMostBatchSize,
                        script.batch_size());
   }
-  if (script.step_samples() < 0 || script.step_samples() > kMostSamples) {
-    return fmt::format("the script's samples per step must be from 0 to {}, got {}", kMostSamples,
+  if (script.step_samples() < 1 || script.step_samples() > kMostSamples) {
+    return fmt::format("the script's samples per step must be from 1 to {}, got {}", kMostSamples,
                        script.step_samples());
   }
   if (script.data_epochs() < 1 || script.data_epochs() > kMostDataEpochs) {
@@ -77,12 +69,6 @@ std::string WhyOutOfBounds(const topology::v1::Built& built) {
 
 std::string WhyOtherScript(const topology::v1::Built& built, const progress::LedgerOptions& plan) {
   const topology::v1::Script& script = built.script();
-  if (script.batch_size() != plan.batch_size && script.step_samples() == 0) {
-    return fmt::format(
-        "the script's batch size is {}, the job's is {}; different batch sizes need a newer "
-        "release of the Python package",
-        script.batch_size(), plan.batch_size);
-  }
   if (script.has_job_batching() && ReadBatching(script.job_batching()) != plan.batching()) {
     return fmt::format("its leases count batches of {} samples, the job's of {}",
                        script.job_batching().batch_size(), plan.batch_size);
@@ -91,10 +77,8 @@ std::string WhyOtherScript(const topology::v1::Built& built, const progress::Led
     return fmt::format("the script trains {} epochs, the job {}", script.data_epochs(),
                        plan.data_epochs);
   }
-  // No other difference is allowed, since a new coordinator takes the number from any member.
-  const int64_t own = InBatchesOf(plan.batching(), built, script.batches());
-  const auto [fewer, more] = std::minmax(own, plan.batches);
-  if (fewer != more && fewer != WithoutShortBatches(plan.batching(), more)) {
+  // A new coordinator takes the number from any member.
+  if (InBatchesOf(plan.batching(), built, script.batches()) != plan.batches) {
     return fmt::format(
         "the script trains on {} batches of {} samples, the job on {} of {}; if workers differ in "
         "size, give a number of epochs instead of steps",

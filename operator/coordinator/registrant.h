@@ -54,12 +54,7 @@ struct Registrant {
   std::string device;          // as reported in Built
   std::shared_ptr<Sink> sink;  // null while the stream is broken
   bool built = false;
-  int64_t batches_before = 0;     // as reported in Built, but in batches of the job's size
-  bool averages_at_once = false;  // it can take part in the last average of this job
-  bool knows_deltas = false;
-  bool plans_exchanges = false;
-  bool reads_frozen_files = false;
-  bool copies_final_state = false;
+  int64_t batches_before = 0;  // as reported in Built, but in batches of the job's size
   bool settled = false;
   bool settled_by_tree = false;
   bool has_heard = false;  // what the job's speaker said last

@@ -1,9 +1,7 @@
 #include "operator/coordinator/registration.h"
 
-#include <algorithm>
 #include <utility>
 
-#include "api/versions.h"
 #include "fmt/format.h"
 
 namespace grapevine::coordinator {
@@ -14,28 +12,9 @@ namespace {
 constexpr uint64_t kMostClaimed = uint64_t{1} << 62;
 constexpr size_t kLongestAddress = 300;  // a host name and a port
 
-// The version to use with a worker.
-absl::StatusOr<uint32_t> VersionWith(const topology::v1::Register& registration) {
-  return api::CommonVersion({.lowest = std::max(1u, registration.lowest_version()),
-                             .highest = std::max(1u, registration.highest_version())},
-                            api::kTopologyVersions);
-}
-
-// Workers of 0.2 can average over a tree, but would not wait for their script's last step.
-bool AveragesAtOnce(const topology::v1::Register& registration, const JobConfig& config) {
-  return registration.averages_at_once() && (!config.scripted || registration.awaits_script());
-}
-
-const std::string& SpecFor(const Registrant& registrant, const JobConfig& config) {
-  const std::string& older =
-      registrant.knows_deltas ? config.spec_json_for_0_3 : config.spec_json_for_0_2;
-  return registrant.plans_exchanges || older.empty() ? config.spec_json : older;
-}
-
 }  // namespace
 
 absl::Status CheckClaims(const topology::v1::Register& registration) {
-  if (auto version = VersionWith(registration); !version.ok()) return version.status();
   if (registration.address().size() > kLongestAddress) {
     return absl::InvalidArgumentError(
         fmt::format("register.address must have at most {} bytes, got {}", kLongestAddress,
@@ -71,21 +50,15 @@ void SendAssign(Registrant& registrant, const topology::v1::Register& registrati
   topology::v1::Assign& assign = *message.mutable_assign();
   assign.set_member(registrant.id);
   assign.set_job_uid(config.uid);
-  registrant.averages_at_once = AveragesAtOnce(registration, config);
-  registrant.knows_deltas = registration.knows_deltas();
-  registrant.plans_exchanges = registration.plans_exchanges();
-  registrant.reads_frozen_files = registration.reads_frozen_files();
-  registrant.copies_final_state = registration.copies_final_state();
   registrant.rules.lacks_checkpoints = registration.lacks_checkpoints();
-  assign.set_spec_json(SpecFor(registrant, config));
-  assign.set_version(*VersionWith(registration));
+  assign.set_spec_json(config.spec_json);
   assign.set_replicas(static_cast<uint32_t>(config.replicas));
   Send(registrant, message);
 }
 
 void SendSpec(Registrant& registrant, const JobConfig& config) {
   HubMessage message;
-  message.mutable_spec_changed()->set_spec_json(SpecFor(registrant, config));
+  message.mutable_spec_changed()->set_spec_json(config.spec_json);
   Send(registrant, message);
 }
 

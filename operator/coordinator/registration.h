@@ -8,15 +8,14 @@
 
 namespace grapevine::coordinator {
 
-// An error if the worker speaks no common version, or claims an id, epoch or lease that cannot have
-// been issued.
+// An error if the worker claims an id, epoch or lease that cannot have been issued.
 absl::Status CheckClaims(const topology::v1::Register& registration);
 
 // Whether `registration` comes from `member`, back on a new stream. `job_uid`: that of this job.
 bool MayResume(const Registrant& member, const topology::v1::Register& registration,
                const std::string& job_uid);
 
-// Notes what the worker supports, and tells it its id and the spec. REQUIRES: CheckClaims is ok.
+// Notes whether the worker can access checkpoints, and tells it its id and the spec.
 void SendAssign(Registrant& registrant, const topology::v1::Register& registration,
                 const JobConfig& config);
 void SendSpec(Registrant& registrant, const JobConfig& config);

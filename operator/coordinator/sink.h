@@ -1,5 +1,7 @@
 #pragma once
 
+#include <string>
+
 #include "api/topology.pb.h"
 
 namespace grapevine::coordinator {
@@ -20,6 +22,8 @@ class Sink {
 
   // Closes the stream once the queued messages are sent. OnDisconnect follows, from another thread.
   virtual void Close() = 0;
+  // Closes it as an unavailable coordinator would. The worker logs `why`.
+  virtual void TurnAway(const std::string& /*why*/) { Close(); }
 };
 
 }  // namespace grapevine::coordinator

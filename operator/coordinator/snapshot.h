@@ -33,6 +33,15 @@ struct RegistrantView {
   std::string transfer;  // the progress of a long state transfer to it, as text; empty for none
 };
 
+// A worker of another protocol. It is turned away, keeps what it has, and registers again each
+// second.
+struct MismatchedWorker {
+  std::string pod_uid;
+  uint32_t protocol = 0;
+  bool holds_model = false;  // of this job
+  Time registered_at{};
+};
+
 // A request that one member has not answered. It is sent again if the member returns on a new
 // stream. An answer must name its id, since it may be for an earlier operator.
 struct Pending {
@@ -112,12 +121,13 @@ struct Snapshot {
   // Members, and waiting registrants that have built their model; ascending ids. Times in `rules`
   // do not count pauses of the coordinator itself: nobody is late because the operator did not run.
   std::vector<RegistrantView> registrants;
-  std::vector<RegistrantView> departed;       // left the roster, but their streams are still open
-  std::set<std::string> pods_that_left;       // of former members; only while the job finishes
-  bool had_registrants = false;               // any worker has ever registered with the job
-  std::shared_ptr<const graph::Graph> graph;  // never null
-  MemberId chief = 0;                         // of a script's job; 0: none
-  bool chief_resigns = false;                 // see ChiefRole::resigns
+  std::vector<RegistrantView> departed;  // left the roster, but their streams are still open
+  std::set<std::string> pods_that_left;  // of former members; only while the job finishes
+  bool had_registrants = false;          // any worker has ever registered with the job
+  std::map<std::string, MismatchedWorker> mismatched;  // by pod
+  std::shared_ptr<const graph::Graph> graph;           // never null
+  MemberId chief = 0;                                  // of a script's job; 0: none
+  bool chief_resigns = false;                          // see ChiefRole::resigns
   uint64_t epoch = 0;
   // Members have views of this epoch from an earlier coordinator, and this coordinator lacks the
   // graph: the next one must go to all members.

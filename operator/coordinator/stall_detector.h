@@ -23,7 +23,7 @@ class StallDetector {
   bool evaluates(Time now) const;
 
   // All as of the last report.
-  bool known() const { return activity_.has_value(); }  // workers of 0.3 report no activity
+  bool known() const { return activity_.has_value(); }  // a script reports none at first
   // Whether it evaluates or saves as the chief, or runs the code after finish().
   bool may_be_writing() const;
   Duration pause() const { return pause_; }

@@ -39,8 +39,7 @@ ExchangeTotals ToTotals(const topology::v1::Report& report) {
 }
 
 void AddPartners(const topology::v1::Partners& reported, MemberStats& stats) {
-  if (!stats.partners) stats.partners.emplace();
-  std::vector<MemberStats::Partner>& partners = *stats.partners;
+  std::vector<MemberStats::Partner>& partners = stats.partners;
   const int count = std::min({reported.members_size(), reported.exchanges_size(),
                               static_cast<int>(MemberStats::kMostPartners)});
   for (int i = 0; i < count; ++i) {
@@ -110,7 +109,7 @@ void StatsAggregator::Report(MemberId id, const topology::v1::Report& report) {
   stats.missed_averages = Count(report.missed_averages());
   stats.bytes_sent = report.bytes_sent();
   stats.bytes_received = report.bytes_received();
-  if (report.has_partners()) AddPartners(report.partners(), stats);
+  AddPartners(report.partners(), stats);
   const ExchangeTotals totals = ToTotals(report);
   const ExchangeTotals& before = it->second.exchanges;
   exchanges_completed_ += totals.completed - before.completed;
@@ -164,7 +163,7 @@ void StatsAggregator::Leave(MemberId id, bool lost) {
   auto it = entries_.find(id);
   if (it == entries_.end() || !it->second.stats.alive) return;
   it->second.stats.alive = false;
-  it->second.stats.partners.reset();
+  it->second.stats.partners.clear();
   --alive_;
   ++(lost ? lost_ : left_);
   if (entries_.size() - alive_ <= kMaxDeparted) return;

@@ -21,8 +21,7 @@ constexpr char kRemedy[] = "try a lower learning rate or gradient clipping";
 
 Updates UpdatesOf(const topology::v1::Report& report) {
   Updates updates = report.updates();
-  // Earlier releases report only their steps.
-  updates.set_healthy(Count(report.has_updates() ? updates.healthy() : report.steps()));
+  updates.set_healthy(Count(updates.healthy()));
   updates.set_not_finite(Count(updates.not_finite()));
   updates.set_rejected(Count(updates.rejected()));
   updates.set_accepted_large(Count(updates.accepted_large()));

@@ -95,6 +95,9 @@ class StreamSink final : public coordinator::Sink {
   }
 
   void Close() override { CloseWith(::grpc::Status::OK); }
+  void TurnAway(const std::string& why) override {
+    CloseWith({::grpc::StatusCode::UNAVAILABLE, why});
+  }
   void CloseWith(const ::grpc::Status& status) {
     MutexLock lock(mutex_);
     if (!closing_) status_ = status;
@@ -175,9 +178,7 @@ class Lobby {
     MutexLock lock(mutex_);
     silent_.erase(session);
   }
-  static void TurnOut(StreamSink& sink) {
-    sink.CloseWith({::grpc::StatusCode::UNAVAILABLE, "it has not registered"});
-  }
+  static void TurnOut(StreamSink& sink) { sink.TurnAway("it has not registered"); }
 
  private:
   const size_t max_silent_;
@@ -296,7 +297,7 @@ class SessionStream final : public Reactor, public std::enable_shared_from_this<
         sink_->Send(RefusedMessage(verdict.status));
         sink_->Close();
       } else {
-        sink_->CloseWith({::grpc::StatusCode::UNAVAILABLE, std::string(verdict.status.message())});
+        sink_->TurnAway(std::string(verdict.status.message()));
       }
       sink_->Read(&message_);  // until the worker has closed too
       return;

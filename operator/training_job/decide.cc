@@ -20,6 +20,7 @@
 #include "operator/training_job/policy/gang_admission.h"
 #include "operator/training_job/policy/node_preference.h"
 #include "operator/training_job/policy/periodic_tasks.h"
+#include "operator/training_job/policy/protocol_mismatch.h"
 #include "operator/training_job/policy/replacement.h"
 #include "operator/training_job/status/job_status.h"
 #include "operator/training_job/status/unconnected_scripts.h"
@@ -79,6 +80,9 @@ membership::Decision DecideRoster(const Observed& observed) {
   }
   for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
     membership::Registrant& registrant = observation.registrants.emplace_back(view.rules);
+    if (view.awaited && observed.coordinator.mismatched.contains(registrant.pod)) {
+      registrant.leaving = "its protocol differs";
+    }
     registrant.pod = PodKey(registrant.pod, view.pod_uid, uids);
   }
   observation.checkpoint = observed.coordinator.checkpoint;
@@ -178,6 +182,7 @@ bool MembersMayReturn(const Observed& observed) {
   for (const coordinator::RegistrantView& view : coordinator.registrants) {
     if (!view.awaited) running.erase(view.rules.pod);  // it has registered, perhaps as a new member
   }
+  for (const auto& [pod, worker] : coordinator.mismatched) running.erase(pod);
   return std::ranges::any_of(coordinator.registrants, [&](const coordinator::RegistrantView& view) {
     return view.awaited && running.contains(view.rules.pod) &&
            observed.now - view.rules.last_report < membership::kSilence;
@@ -202,6 +207,11 @@ void ForgetReprieved(const Observed& observed, std::vector<membership::Removal>&
 }
 
 void DecideMembers(const Observed& observed, Standing& standing, Decision& decision) {
+  if (AwaitsRollback(observed)) {
+    standing.members = standing.edges = 0;
+    standing.returning = true;
+    return LookAgain(decision, kRefresh);
+  }
   if (MembersMayReturn(observed)) {
     standing.returning = true;
     return LookAgain(decision, kReturning);
@@ -352,6 +362,7 @@ void DecidePods(const Observed& observed, const Standing& standing, Decision& de
   if (!spec.base_templates.empty()) LookAgain(decision, TemplateReader::kTemplatesRefresh);
   if (!decision.create.empty() || !decision.remove.empty()) return;
   decision.remove = StrandedPods(observed);
+  if (decision.remove.empty()) decision.remove = MismatchedPodsToRenew(observed);
   if (decision.remove.empty()) decision.remove = NextToRenew(observed);
   if (decision.remove.empty()) LookAgain(decision, DropNodePreferences(observed, decision.remove));
 }

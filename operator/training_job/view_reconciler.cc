@@ -45,11 +45,6 @@ std::string SpecForWorkers(const api::TrainingJobSpec& spec) {
   }
   // The coordinator decides when and how one is written.
   for (const char* field : {"everySeconds", "selfContained"}) seen["checkpoint"].erase(field);
-  const api::Training& training = spec.training;
-  if (seen.contains("training") && !training.max_gradient_norm &&
-      !training.relative_gradient_limit) {
-    seen["training"]["maxGradientNorm"] = "1000000";  // none, for workers of 0.1.0 too
-  }
   return seen.dump();
 }
 
@@ -68,16 +63,6 @@ coordinator::JobConfig ConfigOf(const api::TrainingJob& job) {
     const std::string file = api::CheckpointFile(job.spec.checkpoint.path, job.metadata.uid, 0);
     config.checkpoint_folder = file.substr(0, file.rfind('/') + 1);
   }
-  api::TrainingJobSpec older = job.spec;
-  older.script = {};
-  older.exchange.per_step = older.exchange.per_step.value_or(1);
-  if (older.exchange.every_steps == 1) older.exchange.every_steps.reset();
-  config.spec_json_for_0_3 = SpecForWorkers(older);
-  std::optional<api::Encoding>& encoding = older.exchange.encoding;
-  if (encoding == api::Encoding::kDelta4 || encoding == api::Encoding::kDelta3) {
-    encoding = api::Encoding::kBFloat16;
-  }
-  config.spec_json_for_0_2 = SpecForWorkers(older);
   if (!job.spec.scripted) {
     config.batch_size = job.spec.training.batch_size;
     config.data_epochs = job.spec.training.epochs;

@@ -64,8 +64,7 @@ function spread(count, wide, high) {
 const keyOf = (a, b) => [a, b].map((node) => (node.bunch ?? node).id).join('-');
 
 // Members on a ring, active ones on its left and passive ones on its right. An edge lights up when
-// its members have exchanged. Workers of older releases do not say with whom: there it is drawn by
-// lot, at the members' rates.
+// its members have exchanged.
 export class Graph {
   constructor(canvas, tip) {
     this.canvas = canvas;
@@ -152,8 +151,7 @@ export class Graph {
   note(job) {
     const active = Object.entries(job.members).filter(([, member]) => member.side === 'active');
     // With AllReduce all members average at once, and the edges are drawn by lot.
-    this.told = job.algorithm !== 'AllReduce' &&
-      active.every(([, member]) => member.exchangedWith || !member.exchanges);
+    this.told = job.algorithm !== 'AllReduce';
     for (const [id, { exchangedWith = {} }] of this.told ? active : []) {
       const before = this.counted.get(id);
       this.counted.set(id, { ...exchangedWith }); // updates change the job in place

@@ -93,9 +93,8 @@ json MembersJson(const JobNow& now) {
     Put("loss", reported.loss, member);
     Put("staleness", reported.mean_staleness_steps, member);
     Put("device", reported.device, member);
-    if (!reported.partners) continue;
     json& partners = member["exchangedWith"] = json::object();
-    for (const coordinator::MemberStats::Partner& partner : *reported.partners) {
+    for (const coordinator::MemberStats::Partner& partner : reported.partners) {
       partners[std::to_string(partner.member)] = partner.exchanges;
     }
   }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "api/protocol.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "operator/coordinator/coordinator.h"
@@ -64,6 +65,7 @@ class Bench {
     auto sink = std::make_shared<CountingSink>();
     const coordinator::SessionId session = coordinator_.Connect(sink);
     Say(session, [&](proto::WorkerMessage& message) {
+      message.mutable_register_()->set_protocol(api::kProtocol);
       message.mutable_register_()->set_namespace_(key_.name_space);
       message.mutable_register_()->set_job(key_.name);
       message.mutable_register_()->set_pod(name);

@@ -1,6 +1,7 @@
 #include <iterator>
 #include <memory>
 
+#include "api/protocol.h"
 #include "google/protobuf/message.h"
 #include "google/protobuf/stubs/logging.h"
 #include "tests/fuzz/mutator.h"
@@ -164,6 +165,7 @@ WorkerMessage MakeMessage(Mutator& mutator) {
   FillField(message, *kinds.field(static_cast<int>(mutator.Below(kinds.field_count()))), mutator);
   if (message.has_register_()) {
     topology::v1::Register& registration = *message.mutable_register_();
+    registration.set_protocol(api::kProtocol);
     registration.set_namespace_("default");
     registration.set_job("digits");
     if (mutator.OneIn(2)) registration.set_job_uid("uid-1");

@@ -1,6 +1,7 @@
 #include <iterator>
 
 #include "api/communication_graph.h"
+#include "api/protocol.h"
 #include "operator/coordinator/coordinator.h"
 #include "operator/training_job/status/graph_record.h"
 #include "tests/fuzz/mutator.h"
@@ -40,6 +41,7 @@ void TakeOver(const coordinator::JobRecord& record) {
                         record);
   coordinator::WorkerMessage message;
   auto& registration = *message.mutable_register_();
+  registration.set_protocol(api::kProtocol);
   registration.set_namespace_("n");
   registration.set_job("a");
   registration.set_job_uid("j");

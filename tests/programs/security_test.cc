@@ -12,6 +12,7 @@
 
 #include "absl/strings/escaping.h"
 #include "api/identity.h"
+#include "api/protocol.h"
 #include "api/topology.grpc.pb.h"
 #include "base/certificate.h"
 #include "base/tls_link.h"
@@ -108,6 +109,7 @@ class SecurityTest : public ClusterTest {
     const auto stream = stub->Session(&call);
     WorkerMessage message;
     auto& registration = *message.mutable_register_();
+    registration.set_protocol(api::kProtocol);
     registration.set_namespace_(name_space_);
     registration.set_job(job);
     registration.set_pod(pod.at("metadata").at("name").get<std::string>());

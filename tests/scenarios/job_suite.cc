@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <map>
+#include <regex>
 #include <set>
 #include <stdexcept>
 
@@ -64,6 +65,7 @@ absl::Status DiskOf(const std::string& how) {
 // disk w-0-* full|readonly|gone|broken|hangs|fine    what these pods write checkpoints to
 // claim data ReadWriteOnce    makes a PersistentVolumeClaim; "apply claim=data" mounts it
 // operator stop|start|restart
+// image worker:1 old|fits   its workers speak protocol 1, or the operator's
 // wait 30
 // show [conditions|workers|pods|nodes|times|progress|result|auxiliary|events ...]   or the usual
 // of them show template w-0-0    what a pod was made with
@@ -71,7 +73,8 @@ class JobSuite final : public Suite {
  public:
   std::string Run(const Command& command) override {
     const std::string& name = command.name;
-    if (name == "show") return Show(command);
+    static const std::regex kOfThisRelease("(release|coordinator speaks) [0-9.]+");
+    if (name == "show") return std::regex_replace(Show(command), kOfThisRelease, "$1 N");
     if (name == "wait") {
       cluster_.Run(command.Seconds());
     } else if (name == "pod") {
@@ -90,6 +93,8 @@ class JobSuite final : public Suite {
       cluster_.Refuse(command.Word(0), StatusOf(command.Text("why", "")));
     } else if (name == "allow") {
       cluster_.Refuse(command.Word(0), absl::OkStatus());
+    } else if (name == "image") {
+      cluster_.protocols[command.Word(0)] = command.Word(1) == "old" ? 1 : api::kProtocol;
     } else if (name == "operator") {
       if (command.Word(0) != "start") cluster_.StopOperator();
       if (command.Word(0) != "stop") cluster_.StartOperator();

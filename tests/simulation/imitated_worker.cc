@@ -22,6 +22,7 @@ using topology::v1::WorkerMessage;
 WorkerMessage ImitatedWorker::Register() const {
   WorkerMessage message;
   auto& registration = *message.mutable_register_();
+  registration.set_protocol(protocol);
   registration.set_namespace_(pod_.name_space);
   registration.set_job(pod_.job);
   registration.set_pod(pod_.name);
@@ -52,6 +53,7 @@ topology::v1::Built ImitatedWorker::Built() const {
   built.set_parameters(parameters);
   if (pod_.script_epochs > 0) {
     built.mutable_script()->set_batch_size(kBatchSize);
+    built.mutable_script()->set_step_samples(kBatchSize);
     built.mutable_script()->set_data_epochs(pod_.script_epochs);
   }
   return built;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "api/protocol.h"
 #include "api/topology.pb.h"
 
 namespace grapevine::simulation {
@@ -60,6 +61,7 @@ class ImitatedWorker {
   std::set<topology::v1::HubMessage::KindCase> ignored;  // what it does not answer
   // What comes of its checkpoints; DeadlineExceeded: they never end.
   absl::Status disk;
+  uint32_t protocol = api::kProtocol;
   uint64_t layout_hash = 7;
   double loss = 0;
   double rate = 640;  // samples per second

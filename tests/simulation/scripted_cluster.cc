@@ -220,6 +220,7 @@ void ScriptedCluster::Start(const json& pod, Pod& own) {
   const json bound = Bound(pod);
   if (pod.value("/spec/containers"_json_pointer, json()).is_array()) {
     const bool scripted = pod.contains("/spec/containers/0/command"_json_pointer);
+    own.image = TextAt(pod, "/spec/containers/0/image");
     own.worker = std::make_unique<InProcessWorker>(
         ImitatedWorker::Pod{.name_space = kSpace,
                             .job = kJob,
@@ -298,6 +299,7 @@ void ScriptedCluster::StepWorker(const std::string& node, Pod& own) {
   const bool done = worker->stopped() || worker->refused();
   if (done || silent_[node]) return;
   if (!worker->connected()) {
+    worker->protocol = protocols.contains(own.image) ? protocols.at(own.image) : api::kProtocol;
     if (!own.leaving) worker->Connect(coordinator);
     return;
   }

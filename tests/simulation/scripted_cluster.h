@@ -44,7 +44,8 @@ class ScriptedCluster {
   void Decree(Fate fate);
   // unreachable: its kubelet is silent, and the cluster says so; gone: so is its Node; back.
   void SetNode(const std::string& name, const std::string& state);
-  bool full = false;  // no pod gets a node
+  bool full = false;                          // no pod gets a node
+  std::map<std::string, uint32_t> protocols;  // by image; others speak the operator's
   // Of the operator's creations in that resource; OK ends it.
   void Refuse(const std::string& plural, absl::Status why);
   // What comes of the checkpoints that these pods write: see ImitatedWorker::disk.
@@ -61,6 +62,7 @@ class ScriptedCluster {
   class Admission;
   struct Pod {
     std::unique_ptr<InProcessWorker> worker;  // null before its container runs, and afterwards
+    std::string image;
     bool leaving = false;
     Time gone_at = Time::max();
     const Fate* met = nullptr;

@@ -70,6 +70,10 @@ class SimulatedJob {
       member.samples_per_second = 800 + 400 * std::sin(static_cast<double>(member.id));
       member.steps += 25;
       member.exchanges += 12;
+      member.partners.clear();
+      for (const api::MemberId other : now_.coordinator.graph->Neighbours(member.id)) {
+        member.partners.push_back({.member = other, .exchanges = seconds_});
+      }
       member.loss = stats.loss;
       *stats.samples_per_second += member.samples_per_second;
     }

@@ -284,9 +284,7 @@ void Worker::SetProgress(const proto::Progress& progress) {
   job_->trainer->SetGuard({.rejects = progress.reject_large_updates(),
                            .peers = {progress.peers_scale_length(), progress.peers_scale_size()}});
   if (job_->script_trainer == nullptr) return;
-  // Operators of 0.2 name no chief. With them, only the first member is ever the chief.
-  const uint64_t chief = progress.speaker() != 0 ? progress.speaker() : 1;
-  job_->script_trainer->SetChief({.is_chief = chief == job_->member,
+  job_->script_trainer->SetChief({.is_chief = progress.speaker() == job_->member,
                                   .message = progress.said(),
                                   .resign = progress.resign(),
                                   .evaluates = progress.chief_evaluates()});

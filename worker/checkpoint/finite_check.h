@@ -11,9 +11,9 @@
 
 namespace grapevine::checkpoint {
 
-// Finds values that must not be loaded, in a checkpoint or in a script's state. Workers of 0.3
-// write and serve them. python/grapevine/_weights/health.py has the same rules for what a script
-// sends:
+// Finds values that must not be loaded, in a checkpoint or in a script's state. Checkpoints of
+// release 0.3 may have them. python/grapevine/_weights/health.py has the same rules for what a
+// script sends:
 //
 //   - The tensors that workers average, master weights and the optimisers' state must be finite.
 //     An optimiser's single number may be infinite, unless it is an average of squares.

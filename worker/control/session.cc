@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/versions.h"
+#include "api/protocol.h"
 #include "base/log.h"
 
 namespace grapevine::control {
@@ -99,15 +99,8 @@ void Session::OnConnected() {
   registration.set_job_uid(job_uid_);
   registration.set_chief(chief_);
   registration.set_holds_state(holds_state_);
-  registration.set_averages_at_once(true);
-  registration.set_awaits_script(true);
-  registration.set_knows_deltas(true);
-  registration.set_plans_exchanges(true);
-  registration.set_reads_frozen_files(true);
-  registration.set_copies_final_state(true);
   registration.set_lacks_checkpoints(options_.lacks_checkpoints);
-  registration.set_lowest_version(api::kTopologyVersions.lowest);
-  registration.set_highest_version(api::kTopologyVersions.highest);
+  registration.set_protocol(api::kProtocol);
   if (options_.prove) Prove(*registration.mutable_proof());
   if (admitted_) FillView(view_, *registration.mutable_view());
   if (train::LeaseQueue* leases = parts_.leases()) {
@@ -228,10 +221,6 @@ void Session::RenewIn(Duration delay, Time now) {
 }
 
 void Session::OnAssign(const proto::Assign& assign) {
-  // A coordinator that does not know of versions speaks 1.
-  const uint32_t version = std::max(1u, assign.version());
-  const auto common = api::CommonVersion({version, version}, api::kTopologyVersions);
-  if (!common.ok()) return parts_.Stop(std::string(common.status().message()), /*refused=*/true);
   const bool same_job = assign.job_uid() == job_uid_;
   const bool same_member = same_job && assign.member() == member_;
   registered_ = true;

@@ -174,6 +174,7 @@ class TopologyClient::Thread {
   std::unique_ptr<Stream> stream_;
   proto::HubMessage read_;
   ::grpc::Status status_;
+  std::string last_error_;  // of status_; each new one is logged
   bool reading_ = false;
   bool writing_ = false;
   bool half_closed_ = false;  // nothing is written any more
@@ -291,13 +292,14 @@ void TopologyClient::Thread::Break() {
 void TopologyClient::Thread::OnFinished() {
   const Time now = clock_.Now();
   if (opened_at_ && now - *std::exchange(opened_at_, std::nullopt) >= kLasting) attempt_ = 0;
-  if (attempt_ == 0) {
+  if (attempt_ == 0 || status_.error_message() != last_error_) {
     if (status_.ok()) {
       LogInfo("the coordinator closed the stream");
     } else {
       LogWarn("the coordinator is unreachable: {}", status_.error_message());
     }
   }
+  last_error_ = status_.error_message();
   stream_.reset();
   call_.reset();
   outbox_.clear();

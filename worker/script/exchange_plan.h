@@ -34,7 +34,7 @@ struct ExchangeSettings {
 };
 
 // The job's settings together with the script's own `every`, which is 0 if it has none. The job's
-// value counts, except for 1: job files for release 0.3 have that to mean "as the script says".
+// value counts, except for 1: stored jobs have that to mean "as the script says".
 ExchangeSettings CombineSettings(ExchangeSettings job, int64_t script_every);
 
 struct ExchangePlan {

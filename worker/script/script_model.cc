@@ -41,9 +41,6 @@ absl::StatusOr<store::ParameterEntry> ReadTensor(const json& tensor) {
 
 absl::Status ReadCount(const json& text, const char* field, int64_t least, int64_t& value) {
   const json found = text.value(field, json());
-  if (!text.contains(field)) {
-    return Wrong(fmt::format("{} is missing; upgrade the Python package to this release", field));
-  }
   if (!found.is_number_integer() || found < least) {
     return Wrong(
         fmt::format("{} must be an integer of at least {}, got {}", field, least, found.dump()));

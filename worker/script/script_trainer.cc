@@ -562,7 +562,7 @@ void ScriptTrainer::NoteMerged() {
 void ScriptTrainer::AnswerNext() {
   const bool stops = request_->skips && !state_.job_finished();
   if (!stops_early_.exchange(stops) && stops) options_.on_report_due();
-  if (stops) {  // until Finish; a coordinator of release 0.4 grants all that is left
+  if (stops) {  // until Finish
     const ScriptBatches::Work skipped = batches_.Skip();
     MutexLock lock(mutex_);
     return progress_meter_.SkipSamples(skipped.samples - skipped.unleased);

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "operator/training_job/policy/completion.h"
+#include "operator/training_job/policy/protocol_mismatch.h"
 #include "operator/training_job/policy/stalls.h"
 
 namespace grapevine::training_job {
@@ -173,6 +174,10 @@ std::optional<CheckpointProblem> LastCheckpointProblem(const Observed& observed)
   if (result && !result->checkpoint.empty() && LastIsWritten(coordinator))
     return CheckpointProblem{};
   const std::string folder = fmt::format("{}/{}", job.spec.checkpoint.path, job.metadata.uid);
+  if (AwaitsRollback(observed)) {
+    return CheckpointProblem{kProtocolMismatch,
+                             "the workers that hold the model cannot be asked to save it"};
+  }
   const std::vector<MemberId> members = ConnectedMembers(coordinator);
   if (!members.empty() && CheckpointWriters(coordinator, members).empty()) {
     return CheckpointProblem{

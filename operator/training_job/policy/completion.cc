@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "operator/training_job/policy/checkpoint_policy.h"
+#include "operator/training_job/policy/protocol_mismatch.h"
 #include "operator/training_job/policy/stalls.h"
 #include "operator/training_job/status/learning.h"
 #include "operator/training_job/status/unconnected_scripts.h"
@@ -217,6 +218,11 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
     return Ending{false, "Stopped", "stopped by the user"};
   }
   if (!failures.failed_start.empty()) return WorkersFailAlike(failures);
+  if (observed.job.metadata.annotations.contains(api::kEndIfStartFailsAnnotation) &&
+      !coordinator.training_since && !MismatchedPods(observed).empty() &&
+      std::ssize(MismatchedPods(observed)) >= api::AllReplicas(observed.job.spec)) {
+    return Ending{false, kProtocolMismatch, DescribeMismatch(observed)};
+  }
   return std::nullopt;
 }
 

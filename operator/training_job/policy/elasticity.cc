@@ -99,6 +99,11 @@ std::vector<PodToDelete> NextToRenew(const Observed& observed) {
     homeless += renewal.homeless;
   }
   if (!not_started.empty()) return not_started;
+  // Members that have not reconnected to a new leader cannot give the model to a new pod.
+  if (std::ranges::any_of(observed.coordinator.registrants,
+                          &coordinator::RegistrantView::awaited)) {
+    return {};
+  }
   const size_t members = observed.coordinator.graph->size();
   if (!complete || members + homeless < static_cast<size_t>(api::AllReplicas(spec))) return {};
   const bool one_to_spare = members > static_cast<size_t>(spec.workers.min_replicas);

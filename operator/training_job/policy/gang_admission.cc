@@ -5,6 +5,7 @@
 #include "fmt/format.h"
 #include "operator/training_job/policy/checkpoint_policy.h"
 #include "operator/training_job/policy/completion.h"
+#include "operator/training_job/policy/protocol_mismatch.h"
 #include "operator/training_job/status/job_status.h"
 #include "operator/training_job/status/pod_problems.h"
 
@@ -21,7 +22,8 @@ bool WouldLoseTraining(const Observed& observed) {
                        std::ranges::any_of(observed.pods, [](const WorkerPod& pod) {
                          return pod.active() && pod.state == WorkerPod::State::kRunning;
                        });
-  return observed.job.spec.checkpoint.path.empty() || saving.unwritten || hangs || cut_off;
+  return observed.job.spec.checkpoint.path.empty() || saving.unwritten || hangs || cut_off ||
+         AwaitsRollback(observed);
 }
 
 }  // namespace

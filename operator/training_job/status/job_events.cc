@@ -5,6 +5,7 @@
 
 #include "fmt/format.h"
 #include "operator/training_job/policy/gang_admission.h"
+#include "operator/training_job/policy/protocol_mismatch.h"
 #include "operator/training_job/status/pod_problems.h"
 
 namespace grapevine::training_job {
@@ -112,6 +113,10 @@ void JobEvents::NotePodProblems(const Observed& observed) {
          fmt::format("{}: {}{}{}", Names(pods), reason, message.empty() ? "" : ": ", message)});
   }
   pod_problems_ = std::move(current);
+  const std::string mismatch = DescribeMismatch(observed);
+  if (!std::exchange(has_mismatch_, !mismatch.empty()) && has_mismatch_) {
+    Add({true, kProtocolMismatch, mismatch});
+  }
 }
 
 void JobEvents::NoteRefused(const Observed& observed) {

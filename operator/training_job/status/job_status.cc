@@ -12,6 +12,7 @@
 #include "fmt/ranges.h"
 #include "operator/training_job/policy/checkpoint_policy.h"
 #include "operator/training_job/policy/gang_admission.h"
+#include "operator/training_job/policy/protocol_mismatch.h"
 #include "operator/training_job/status/convergence.h"
 #include "operator/training_job/status/health_reports.h"
 #include "operator/training_job/status/learning.h"
@@ -172,6 +173,13 @@ void SetDiverged(const Observed& observed, const std::optional<std::string>& mes
   Conditions(observed, decision).Set(api::kDiverged, true, api::kDiverged, *message);
 }
 
+// The reason why the job lacks workers, if that has a name of its own.
+std::optional<std::string> Hindrance(const Observed& observed) {
+  if (observed.gives_way_to) return kGivingWay;
+  if (!MismatchedPods(observed).empty()) return kProtocolMismatch;
+  return std::nullopt;
+}
+
 void FillConditions(const Observed& observed, const Standing& standing, Decision& decision) {
   const auto members = static_cast<int32_t>(standing.members);
   const api::TrainingJobSpec& spec = observed.job.spec;
@@ -180,9 +188,9 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   const bool enough = members >= wanted;
   const bool initialized =
       !observed.pods.empty() || api::IsTrue(observed.job.status.conditions, api::kInitialized);
-  const bool gives_way = observed.gives_way_to.has_value();
   const std::string problems =
-      gives_way ? DescribeGivingWay(observed) : DescribePodProblems(observed);
+      observed.gives_way_to ? DescribeGivingWay(observed) : DescribePodProblems(observed);
+  const std::optional<std::string> hindrance = Hindrance(observed);
   const std::string count = fmt::format("{}, {} needed{}{}", Counted(members, "ready worker"),
                                         wanted, problems.empty() ? "" : "; ", problems);
   const bool succeeded = over && standing.ending->succeeded;
@@ -217,9 +225,7 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   const bool degraded = !over && !standing.suspended && started && !enough &&
                         !observed.coordinator.ending.finish_since;
   conditions.Set(api::kDegraded, degraded,
-                 !degraded   ? "EnoughMembers"
-                 : gives_way ? kGivingWay
-                             : "TooFewMembers",
+                 degraded ? hindrance.value_or("TooFewMembers") : "EnoughMembers",
                  degraded ? count : "");
   const bool running = !over && !standing.suspended && members > 0 &&
                        (enough || observed.coordinator.ending.finish_since.has_value());
@@ -238,9 +244,7 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
   api::SetCondition(decision.status.conditions,
                     {.type = api::kWaiting,
                      .status = waiting ? "True" : "False",
-                     .reason = !waiting    ? "NothingHinders"
-                               : gives_way ? kGivingWay
-                                           : "PodsMissing",
+                     .reason = waiting ? hindrance.value_or("PodsMissing") : "NothingHinders",
                      .message = waiting ? problems : "",
                      .observed_generation = observed.job.metadata.generation},
                     observed.wall);

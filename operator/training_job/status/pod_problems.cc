@@ -6,6 +6,7 @@
 #include "api/object_fields.h"
 #include "base/text.h"
 #include "fmt/format.h"
+#include "operator/training_job/policy/protocol_mismatch.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -112,6 +113,7 @@ std::string DescribePodProblems(const Observed& observed) {
   }
   std::string text;
   const auto add = [&](const std::string& more) { text += (text.empty() ? "" : "; ") + more; };
+  add(DescribeMismatch(observed));
   if (first != nullptr) {
     add(fmt::format("pod {} is waiting: {}", first->name, first->problem.reason));
     if (others > 0) text += fmt::format(", and {} more", others);

@@ -3,6 +3,7 @@
 #include <thread>
 #include <vector>
 
+#include "api/protocol.h"
 #include "gtest/gtest.h"
 #include "tests/operator/coordinator/noting_sink.h"
 
@@ -11,6 +12,7 @@ namespace {
 
 WorkerMessage RegisterMessage(const std::string& pod) {
   WorkerMessage message;
+  message.mutable_register_()->set_protocol(api::kProtocol);
   message.mutable_register_()->set_namespace_("default");
   message.mutable_register_()->set_job("digits");
   message.mutable_register_()->set_pod(pod);
@@ -89,19 +91,24 @@ TEST_F(CoordinatorTest, RefusesIdsAndEpochsThatCannotHaveBeenGiven) {
   EXPECT_EQ(coordinator_.Observe(kJob).epoch, 0u);
 }
 
-TEST_F(CoordinatorTest, UsesAVersionThatTheWorkerSpeaks) {
+TEST_F(CoordinatorTest, AWorkerOfAnotherProtocolGetsNoAnswerAndIsReportedOnce) {
   MakeJob();
-  const auto answer = [this](uint32_t lowest, uint32_t highest) {
+  WorkerMessage message = RegisterMessage("a");
+  message.mutable_register_()->set_protocol(api::kProtocol + 1);
+  message.mutable_register_()->set_job_uid("u1");
+  message.mutable_register_()->set_holds_state(true);
+  for (int attempt = 0; attempt < 3; ++attempt) {
     const auto sink = std::make_shared<NotingSink>();
-    WorkerMessage message = RegisterMessage("a");
-    message.mutable_register_()->set_lowest_version(lowest);
-    message.mutable_register_()->set_highest_version(highest);
     coordinator_.OnMessage(coordinator_.Connect(sink), message);
-    return sink->sent().at(0);
-  };
-  EXPECT_EQ(answer(0, 0).assign().version(), 1u);  // a worker that names none
-  EXPECT_EQ(answer(1, 2).assign().version(), 1u);
-  EXPECT_EQ(answer(2, 3).refused().reason(), "protocol version 2 to 3, this end speaks 1");
+    EXPECT_TRUE(sink->closed());
+    EXPECT_TRUE(sink->sent().empty());
+  }
+  EXPECT_EQ(changes_, 1);
+  const MismatchedWorker worker = coordinator_.Observe(kJob).mismatched.at("a");
+  EXPECT_EQ(worker.protocol, api::kProtocol + 1);
+  EXPECT_TRUE(worker.holds_model);
+  Register(std::make_shared<NotingSink>(), "a");
+  EXPECT_TRUE(coordinator_.Observe(kJob).mismatched.empty());
 }
 
 TEST_F(CoordinatorTest, RefusesAnotherLayoutThanTheJobs) {

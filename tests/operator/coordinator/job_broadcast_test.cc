@@ -44,6 +44,7 @@ class BroadcastTest : public ::testing::Test {
       WorkerMessage built;
       built.mutable_built()->set_samples(1000);
       built.mutable_built()->mutable_script()->set_batch_size(10);
+      built.mutable_built()->mutable_script()->set_step_samples(10);
       built.mutable_built()->mutable_script()->set_data_epochs(1);
       EXPECT_TRUE(job_.OnMessage(member.id, built, clock_.Now()).ok());
     }
@@ -90,12 +91,6 @@ TEST_F(BroadcastTest, ASpeakerThatIsLostHasASuccessorAtOnce) {
   Say(members_[0], "a late word");
   Say(members_[1], "loss 0.5");
   EXPECT_EQ(members_[2].said(), "loss 0.5");
-}
-
-TEST_F(BroadcastTest, TheTurnOfALostMemberIsInherited) {
-  EXPECT_EQ(members_[1].progress().inherited_turn(), 0);
-  Publish({1, 2}, {{.id = members_[0].id, .reason = "lost"}});  // it had the first batch
-  EXPECT_EQ(members_[1].progress().inherited_turn(), 1);
 }
 
 TEST_F(BroadcastTest, AJobThatHasLostAllMembersBeginsWhereTheScriptOfTheNextOneDoes) {

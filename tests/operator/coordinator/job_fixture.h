@@ -89,10 +89,8 @@ class JobTest : public ::testing::Test {
   absl::StatusOr<bool> Tell(const Worker& worker, const WorkerMessage& message) {
     return job_->OnMessage(worker.id, message, clock_.Now());
   }
-  Worker Build(const std::string& pod, bool averages_at_once = false) {
-    topology::v1::Register registration = Registration(pod);
-    registration.set_averages_at_once(averages_at_once);
-    Worker worker = Register(registration);
+  Worker Build(const std::string& pod) {
+    Worker worker = Register(pod);
     EXPECT_TRUE(Tell(worker, BuiltMessage()).value_or(false));
     return worker;
   }

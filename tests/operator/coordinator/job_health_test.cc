@@ -23,6 +23,7 @@ class JobHealthTest : public JobTest {
   static WorkerMessage ScriptBuilt() {
     WorkerMessage built = BuiltMessage();
     built.mutable_built()->mutable_script()->set_batch_size(10);
+    built.mutable_built()->mutable_script()->set_step_samples(10);
     built.mutable_built()->mutable_script()->set_data_epochs(1);
     return built;
   }

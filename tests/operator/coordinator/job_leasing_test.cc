@@ -15,6 +15,7 @@ TEST_F(JobTest, LearnsFromTheFirstScriptHowTheJobTrains) {
     WorkerMessage message = BuiltMessage();
     if (batch_size != 0) {
       message.mutable_built()->mutable_script()->set_batch_size(batch_size);
+      message.mutable_built()->mutable_script()->set_step_samples(batch_size);
       message.mutable_built()->mutable_script()->set_data_epochs(data_epochs);
     }
     const bool taken = Tell(worker, message).ok();
@@ -29,7 +30,7 @@ TEST_F(JobTest, LearnsFromTheFirstScriptHowTheJobTrains) {
   EXPECT_EQ(refusal(10, 3), "");
   EXPECT_EQ(job_->Stats().total_data_epochs, 3);
   EXPECT_EQ(job_->Stats().samples_total, 300);
-  EXPECT_THAT(refusal(20, 3), testing::HasSubstr("batch size is 20, the job's is 10"));
+  EXPECT_EQ(refusal(20, 3), "");
   EXPECT_EQ(refusal(10, 4), "the script trains 4 epochs, the job 3");
   EXPECT_EQ(refusal(10, 3), "");
 }
@@ -56,6 +57,7 @@ TEST_F(JobTest, RefusesAScriptWhereABuiltInModelTrains) {
   const Worker worker = Register("a");
   WorkerMessage message = BuiltMessage();
   message.mutable_built()->mutable_script()->set_batch_size(10);
+  message.mutable_built()->mutable_script()->set_step_samples(10);
   EXPECT_FALSE(Tell(worker, message).ok());
   EXPECT_EQ(worker.Last(HubMessage::kRefused).refused().reason(),
             "this worker runs a script, but the job's spec.training names a built-in model");

@@ -25,25 +25,20 @@ TEST_F(JobTest, CountsFailedCheckpointsUntilThereIsMoreToLose) {
   EXPECT_EQ(job_->Observe().saving.unwritten->tries, 0);
 }
 
-TEST_F(JobTest, FrozenTensorsAreSeparateOnlyWhileAllWorkersCanReadThat) {
-  topology::v1::Register registration = Registration("new");
-  registration.set_reads_frozen_files(true);
-  const Worker member = Register(registration);
-  ASSERT_TRUE(Tell(member, BuiltMessage()).ok());
-  Publish({member});
-  const auto separate = [&] {
+TEST_F(JobTest, FrozenTensorsAreSeparateUnlessCheckpointsAreSelfContained) {
+  for (const bool self_contained : {false, true}) {
+    JobConfig config = Config();
+    config.self_contained = self_contained;
+    Make(config);
+    const Worker member = Admit(1).front();
     Apply({.write_checkpoint = Directives::ToMember{member.id, "/c/1"}});
-    return member.Last(HubMessage::kWriteCheckpoint).write_checkpoint().separate_frozen();
-  };
-  EXPECT_TRUE(separate());
-  const Worker older = Build("older");
-  EXPECT_FALSE(separate());
-  Apply({.forget = {{older.id, "its pod is gone"}}});
-  EXPECT_TRUE(separate());
+    EXPECT_NE(member.Last(HubMessage::kWriteCheckpoint).write_checkpoint().separate_frozen(),
+              self_contained);
+  }
 }
 
-// The first member has a script's result, and is asked for the final checkpoint. The last is of
-// release 0.4.
+// The first member has a script's result, and is asked for the final checkpoint. The last cannot
+// access checkpoints.
 class FinalCheckpointCopyTest : public JobTest {
  protected:
   void SetUp() override {
@@ -52,10 +47,11 @@ class FinalCheckpointCopyTest : public JobTest {
     Make(config);
     WorkerMessage built = BuiltMessage();
     built.mutable_built()->mutable_script()->set_batch_size(10);
+    built.mutable_built()->mutable_script()->set_step_samples(10);
     built.mutable_built()->mutable_script()->set_data_epochs(1);
-    for (const std::string pod : {"a", "b", "c", "d", "older"}) {
+    for (const std::string pod : {"a", "b", "c", "d", "e"}) {
       topology::v1::Register registration = Registration(pod);
-      registration.set_copies_final_state(pod != "older");
+      registration.set_lacks_checkpoints(pod == "e");
       members_.push_back(Register(registration));
       ASSERT_TRUE(Tell(members_.back(), built).ok());
     }

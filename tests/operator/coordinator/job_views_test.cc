@@ -30,41 +30,16 @@ TEST_F(JobTest, EveryoneWhosePlaceInTheTreeHasChangedGetsAView) {
   EXPECT_FALSE(members[0].Last(HubMessage::kView).view().has_tree());
 }
 
-TEST_F(JobTest, AtTheEndAllAverageAtOnceIfAllCan) {
-  for (const bool all_can : {true, false}) {
-    Make(Config());
-    const std::vector<Worker> members{Build("a", true), Build("b", all_can)};
-    Publish(members);
-    Apply({.finish = true});
-    EXPECT_EQ(members[0].Last(HubMessage::kFinish).finish().has_tree(), all_can);
-  }
-}
-
-TEST_F(JobTest, ScriptsAverageAtOnceIfAllWorkersAwaitThem) {
-  for (const bool all_do : {true, false}) {
-    Make({.uid = "u1", .spec_json = "{}", .scripted = true});
-    std::vector<Worker> members;
-    for (const bool awaits : {true, all_do}) {
-      topology::v1::Register registration = Registration(members.empty() ? "a" : "b");
-      registration.set_averages_at_once(true);
-      registration.set_awaits_script(awaits);
-      members.push_back(Register(registration));
-      WorkerMessage built = BuiltMessage();
-      built.mutable_built()->mutable_script()->set_batch_size(10);
-      built.mutable_built()->mutable_script()->set_data_epochs(1);
-      ASSERT_TRUE(Tell(members.back(), built).ok());
-    }
-    Publish(members);
-    Apply({.finish = true});
-    for (const Worker& member : members) {
-      EXPECT_EQ(member.Last(HubMessage::kFinish).finish().has_tree(), all_do);
-    }
+TEST_F(JobTest, AtTheEndAllAverageAtOnce) {
+  const std::vector<Worker> members = Admit(2);
+  Apply({.finish = true});
+  for (const Worker& member : members) {
+    EXPECT_TRUE(member.Last(HubMessage::kFinish).finish().has_tree());
   }
 }
 
 TEST_F(JobTest, WhoComesBackAtTheEndTakesItsPlaceInTheTreeThatTheOthersHave) {
-  const std::vector<Worker> members{Build("a", true), Build("b", true), Build("c", true)};
-  Publish(members);
+  const std::vector<Worker> members = Admit(3);
   job_->OnBroken(members[1].id, members[1].sink.get(), clock_.Now());
   Apply({.finish = true});
   Publish({members[0], members[1]}, {{members[2].id, "its pod is gone"}});

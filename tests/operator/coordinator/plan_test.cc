@@ -12,6 +12,7 @@ topology::v1::Built Built(int64_t batches, int64_t batches_before) {
   topology::v1::Built built;
   built.set_samples(100);
   built.mutable_script()->set_batch_size(10);
+  built.mutable_script()->set_step_samples(10);
   built.mutable_script()->set_data_epochs(3);
   built.mutable_script()->set_batches(batches);
   built.mutable_script()->set_batches_before(batches_before);
@@ -19,7 +20,7 @@ topology::v1::Built Built(int64_t batches, int64_t batches_before) {
   return built;
 }
 
-// A script that can cut the job's batches, and has rounded 100 samples up to whole batches.
+// A script that has rounded 100 samples up to whole batches.
 topology::v1::Built Cutting(int64_t batch_size, int64_t batches = 0, int64_t batches_before = 0) {
   topology::v1::Built built = Built(batches, batches_before);
   built.set_samples((100 + batch_size - 1) / batch_size * batch_size);
@@ -65,12 +66,6 @@ TEST(Plan, MembersAgreeOnAllButWhereTheScriptGoesOn) {
   EXPECT_THAT(WhyUnlike(built, &plan), HasSubstr("4 epochs, the job 3"));
 }
 
-TEST(Plan, AWorkerOfAnEarlierReleaseNeedsTheJobsBatchSize) {
-  const progress::LedgerOptions plan = ScriptsPlan(Cutting(20));
-  EXPECT_THAT(WhyUnlike(Built(0, 0), &plan), HasSubstr("batch size is 10, the job's is 20"));
-  EXPECT_EQ(ScriptsPlan(Built(0, 0), {100, 20}).batch_size, 10);
-}
-
 TEST(Plan, ScriptsWithAnyTwoBatchSizesTrainTheSameEpochs) {
   const auto three_epochs = [](int64_t size) { return Cutting(size, 3 * ((99 + size) / size)); };
   for (int64_t first = 1; first <= 130; ++first) {
@@ -94,18 +89,15 @@ TEST(Plan, RefusesOtherDataAndOtherTotalsWhateverTheBatchSize) {
   EXPECT_THAT(WhyUnlike(built, &plan), HasSubstr("batches of 4 samples, the job's of 10"));
 }
 
-TEST(Plan, AcceptsScriptsThatCountWithAndWithoutShortBatchesInEitherOrder) {
+TEST(Plan, CountsTheShortBatchOfEachEpoch) {
   const auto with = [](int64_t batches) {
     topology::v1::Built built = Built(batches, 0);
     built.set_samples(105);  // 11 batches in an epoch
     return built;
   };
-  for (const auto& [first, second] : {std::pair(25, 23), std::pair(23, 25), std::pair(22, 20)}) {
-    const progress::LedgerOptions plan = ScriptsPlan(with(first));
-    EXPECT_EQ(WhyUnlike(with(second), &plan), "") << first << " and " << second;
-  }
   const progress::LedgerOptions plan = ScriptsPlan(with(25));
-  for (const int64_t other : {0, 22, 24, 26}) {
+  EXPECT_EQ(WhyUnlike(with(25), &plan), "");
+  for (const int64_t other : {0, 22, 23, 24, 26}) {
     EXPECT_THAT(WhyUnlike(with(other), &plan), HasSubstr("the job on 25")) << other;
   }
 }

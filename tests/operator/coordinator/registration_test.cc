@@ -22,22 +22,6 @@ TEST_F(JobTest, TellsAllOfANewSpecOnceAndThoseWhoComeLaterHaveItFromTheirAssign)
   EXPECT_EQ(later.sink->sent()[0].assign().spec_json(), "new");
 }
 
-TEST_F(JobTest, AWorkerOfAnEarlierReleaseGetsASpecThatItKnows) {
-  Make({.uid = "u1",
-        .spec_json = "now",
-        .spec_json_for_0_3 = "three",
-        .spec_json_for_0_2 = "two",
-        .scripted = true});
-  for (const std::string release : {"now", "three", "two"}) {
-    topology::v1::Register registration = Registration(release);
-    registration.set_knows_deltas(release != "two");
-    registration.set_plans_exchanges(release == "now");
-    const auto sink = std::make_shared<NotingSink>();
-    ASSERT_TRUE(job_->OnRegister(registration, sink, clock_.Now()).ok());
-    EXPECT_EQ(sink->sent().at(0).assign().spec_json(), release);
-  }
-}
-
 TEST_F(JobTest, AMemberReturnsOnlyAsThePodThatItWas) {
   const Worker member = Admit(1)[0];
   Worker moved = member;

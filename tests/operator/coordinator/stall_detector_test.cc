@@ -73,7 +73,7 @@ TEST_F(StallDetectorTest, APauseOfTheCoordinatorDoesNotCount) {
   EXPECT_TRUE(After(1s));
 }
 
-TEST_F(StallDetectorTest, AWorkerOfAnEarlierReleaseIsNeverStalled) {
+TEST_F(StallDetectorTest, AWorkerThatHasReportedNoActivityIsNeverStalled) {
   EXPECT_FALSE(After(1s));
   EXPECT_FALSE(After(3600s));
   EXPECT_FALSE(detector_.known());

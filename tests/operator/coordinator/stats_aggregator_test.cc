@@ -68,22 +68,20 @@ TEST(StatsAggregator, AddsUpExchangesWithEachPartner) {
   aggregator.Admit(1, "a", 0);
   topology::v1::Report report;
   aggregator.Report(1, report);
-  EXPECT_FALSE(StatsOf(aggregator).members[0].partners) << "an older worker does not say";
   topology::v1::Partners& partners = *report.mutable_partners();
-  aggregator.Report(1, report);
-  EXPECT_EQ(StatsOf(aggregator).members[0].partners->size(), 0u);
+  EXPECT_EQ(StatsOf(aggregator).members[0].partners.size(), 0u);
   partners.add_members(2);
   aggregator.Report(1, report);
-  EXPECT_EQ(StatsOf(aggregator).members[0].partners->size(), 0u) << "one number is missing";
+  EXPECT_EQ(StatsOf(aggregator).members[0].partners.size(), 0u) << "one number is missing";
   partners.add_exchanges(5);
   aggregator.Report(1, report);
   aggregator.Report(1, report);
-  EXPECT_EQ(StatsOf(aggregator).members[0].partners->at(0).exchanges, 10);
+  EXPECT_EQ(StatsOf(aggregator).members[0].partners.at(0).exchanges, 10);
   for (MemberId id = 3; id < 1000; ++id) {
     partners.set_members(0, id);
     aggregator.Report(1, report);
   }
-  const auto kept = *StatsOf(aggregator).members[0].partners;
+  const auto kept = StatsOf(aggregator).members[0].partners;
   EXPECT_EQ(kept.size(), MemberStats::kMostPartners);
   EXPECT_EQ(kept.back().member, 999u);
 }

@@ -151,17 +151,6 @@ TEST_F(UpdateMonitorTest, ReplacesAMemberThatKeepsFailingOnceAPeerHasGoneOn) {
   EXPECT_EQ(monitor_.diverged(), "");
 }
 
-TEST_F(UpdateMonitorTest, APeerOfAnEarlierReleaseGoesOnByItsSteps) {
-  Start(1);
-  topology::v1::Report old;
-  for (int i = 1; i <= 4; ++i) {
-    old.set_steps(i);
-    monitor_.OnReport(2, "pod-2", old, true, now_);
-    Run(1, {{1, {.rejected = 5}}});
-  }
-  EXPECT_THAT(States(), ElementsAre("pod-1 UpdateRejected Replaced"));
-}
-
 TEST_F(UpdateMonitorTest, ReplacesAMemberThatRelapsesAfterItHasRecovered) {
   Start(2);
   for (const char* state : {"Recovered", "Replaced"}) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/identity.h"
+#include "api/protocol.h"
 #include "api/topology.grpc.pb.h"
 #include "base/certificate.h"
 #include "base/check.h"
@@ -59,6 +60,7 @@ class RawWorker {
   static WorkerMessage Registration(const std::string& pod, uint64_t member = 0) {
     WorkerMessage message;
     auto& registration = *message.mutable_register_();
+    registration.set_protocol(api::kProtocol);
     registration.set_namespace_(kJob.name_space);
     registration.set_job(kJob.name);
     registration.set_pod(pod);
@@ -193,13 +195,22 @@ TEST_F(TopologyServiceTest, AStreamThatBreaksTheProtocolIsClosedInOrder) {
   EXPECT_TRUE(worker.Finish().ok());
 }
 
-TEST_F(TopologyServiceTest, AMessageOfALaterReleaseIsPassedOver) {
+TEST_F(TopologyServiceTest, IsUnavailableToAWorkerOfRelease050) {
+  // Its Register for pod p0, with protocols 1 to 1 and its capabilities.
+  constexpr char kBytes[] =
+      "\x0a\x27\x0a\x07"
+      "default"
+      "\x12\x06"
+      "digits"
+      "\x1a\x02"
+      "p0"
+      "\x68\x01\x70\x01\x78\x01\x80\x01\x01\x88\x01\x01\x98\x01\x01\xa0\x01\x01";
+  WorkerMessage message;
+  ASSERT_TRUE(message.ParseFromString(kBytes));
   RawWorker worker(server_->port());
-  ASSERT_EQ(worker.Register("p0"), 1u);
-  WorkerMessage unknown;
-  unknown.GetReflection()->MutableUnknownFields(&unknown)->AddLengthDelimited(99, "news");
-  ASSERT_TRUE(worker.Say(unknown));
-  EXPECT_TRUE(Build(worker));
+  ASSERT_TRUE(worker.Say(message));
+  EXPECT_EQ(worker.Finish().error_code(), ::grpc::StatusCode::UNAVAILABLE);
+  EXPECT_EQ(coordinator_.Observe(kJob).mismatched.at("p0").protocol, 1u);
 }
 
 TEST_F(TopologyServiceTest, AStreamThatNeverRegistersIsClosed) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/labels.h"
+#include "api/protocol.h"
 #include "api/validation.h"
 #include "cli/local/api_server.h"
 #include "gmock/gmock.h"
@@ -123,6 +124,7 @@ class ReconcilerTest : public ::testing::Test {
   coordinator::SessionId Join(const std::string& pod) { return Join(pod, *reconciler_); }
   coordinator::SessionId Join(const std::string& pod, controller::Reconciler& by) {
     coordinator::WorkerMessage message;
+    message.mutable_register_()->set_protocol(api::kProtocol);
     message.mutable_register_()->set_namespace_("default");
     message.mutable_register_()->set_job("digits");
     message.mutable_register_()->set_pod(pod);
@@ -371,12 +373,7 @@ TEST_F(ReconcilerTest, WorkersAreToldOfWhatConcernsThemAlone) {
   EXPECT_THAT(sink_->specs, SizeIs(2));
   set("/training/maxGradientNorm", "None");
   ASSERT_THAT(sink_->specs, SizeIs(3));
-  EXPECT_THAT(sink_->specs[2], ::testing::HasSubstr(R"("maxGradientNorm":"1000000")"));
-  set("/exchange/encoding", "Delta3");  // which this worker has not said that it knows
-  ASSERT_THAT(sink_->specs, SizeIs(4));
-  EXPECT_THAT(sink_->specs[3], ::testing::HasSubstr(R"("encoding":"BFloat16")"));
-  // Nor does it choose the number of exchanges.
-  EXPECT_THAT(sink_->specs[3], ::testing::HasSubstr(R"("perStep":1)"));
+  EXPECT_THAT(sink_->specs[2], ::testing::HasSubstr(R"("maxGradientNorm":"None")"));
 }
 
 TEST_F(ReconcilerTest, WritesStatusOnceAndSpeaksAfterwards) {

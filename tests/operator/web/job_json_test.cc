@@ -50,6 +50,7 @@ TEST(JobJson, ShowsEachMemberWithItsStateAndStatistics) {
                                 {"state", "training"},
                                 {"steps", 10},
                                 {"exchanges", 0},
+                                {"exchangedWith", json::object()},
                                 {"samplesPerSecond", 1000.0},
                                 {"loss", 0.0},
                                 {"staleness", 0.0}}));
@@ -57,14 +58,12 @@ TEST(JobJson, ShowsEachMemberWithItsStateAndStatistics) {
             json({{"pod", "digits-4"}, {"address", "10.0.0.1:7071"}, {"state", "copying"}}));
 }
 
-TEST(JobJson, SaysWithWhomAMemberExchangedIfItsWorkerDoes) {
+TEST(JobJson, SaysWithWhomAMemberExchanged) {
   JobNow now = Digits();
-  now.stats.members[0].partners.emplace().push_back({.member = 2, .exchanges = 7});
-  now.stats.members[1].partners.emplace();
+  now.stats.members[0].partners.push_back({.member = 2, .exchanges = 7});
   const json members = JobJson(now)["members"];
   EXPECT_EQ(members["1"]["exchangedWith"], json({{"2", 7}}));
   EXPECT_EQ(members["2"]["exchangedWith"], json::object());
-  EXPECT_FALSE(members["3"].contains("exchangedWith"));
 }
 
 TEST(JobJson, ListsUnhealthyWorkers) {

@@ -499,15 +499,6 @@ TEST_F(SessionTest, StopAndRefusalEndIt) {
   EXPECT_THAT(parts_.Take(), ElementsAre("stop: the job is over", "refused: another layout"));
 }
 
-TEST_F(SessionTest, ACoordinatorOfAnUnknownVersionIsLeft) {
-  session_.OnConnected();
-  EXPECT_EQ(SentOne().register_().highest_version(), 1u);
-  proto::HubMessage message = AssignMessage(7);
-  message.mutable_assign()->set_version(2);
-  session_.OnMessage(message);
-  EXPECT_THAT(parts_.Take(), ElementsAre("refused: protocol version 2, this end speaks 1"));
-}
-
 TEST_F(SessionTest, ReportsEachSecond) {
   Admit(7);
   session_.OnMessage(LeaseMessage(11, 50));
