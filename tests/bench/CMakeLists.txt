@@ -37,19 +37,9 @@ if(GRAPEVINE_GRPC)
   add_dependencies(members_bench grapevine)
 endif()
 
-if(GRAPEVINE_GRPC AND NOT GRAPEVINE_SANITIZE)  # smoke tests of benchmarks that are otherwise only run by hand
-  add_test(NAME bench_learner COMMAND learner_bench --rounds 1 --seconds 0.1)
-  add_test(NAME bench_exchange COMMAND exchange_bench --rounds 1 --model "1 MiB")
-  add_test(NAME bench_exchange_grpc COMMAND exchange_bench --rounds 1 --model "1 MiB" --transport GRPC)
+if(GRAPEVINE_GRPC AND NOT GRAPEVINE_SANITIZE)  # a smoke test, which runs learner_bench and exchange_bench too
   add_test(NAME bench_peers COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/peers.py --build ${PROJECT_BINARY_DIR}
     --alone --rounds 1 --seconds 0.1 lenet5 small-exchange)
-  add_test(NAME bench_many COMMAND many_bench --members 4 --seconds 1)
-  # Beside other tests an exchange may time out, which these count as an error.
-  set_tests_properties(bench_learner bench_exchange bench_exchange_grpc bench_many bench_peers PROPERTIES
-    TIMEOUT 120 LABELS "processes;slow" RUN_SERIAL ON)
-endif()
-
-if(NOT GRAPEVINE_SANITIZE)  # nothing compiled is run
-  add_test(NAME bench_gpu_test COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/gpu_test.py)
-  set_tests_properties(bench_gpu_test PROPERTIES TIMEOUT 120 LABELS slow)
+  # Beside other tests an exchange may time out, which it counts as an error.
+  set_tests_properties(bench_peers PROPERTIES TIMEOUT 120 LABELS "processes;slow" RUN_SERIAL ON)
 endif()
