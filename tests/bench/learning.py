@@ -6,7 +6,7 @@ usage: ./dev bench learning [PART...] [OPTIONS]    all parts when none is named,
   gpt       effective workers for a small GPT that trains from scratch (learning_gpt.py), with nothing set
   time      its wall time to DDP's final loss, beside torchrun: 4 equal workers, and one of them slower
   links     effective workers of 4 with nothing set, on links on which the model takes k steps; needs unshare, ip and tc
-  settings  the GPT's effective workers with short encodings, rare exchanges and outer steps
+  settings  the GPT's effective workers with short encodings and rare exchanges
   finetune  effective workers for distilgpt2 with LoRA (examples/pytorch/finetune.py); downloads that model
 
 Effective workers are the DDP processes that reach the same loss in as many steps each. Their number is interpolated in
@@ -201,8 +201,8 @@ def measure_links(options: argparse.Namespace) -> None:
 
 
 def measure_settings(options: argparse.Namespace) -> None:
-    def measure(title: str, *settings: str, outer: bool = False) -> None:
-        training = Training(max(options.workers), options.steps, options.seeds[0], SLEEP, outer=outer)
+    def measure(title: str, *settings: str) -> None:
+        training = Training(max(options.workers), options.steps, options.seeds[0], SLEEP)
         result = by_gossip(training, *settings, *options.set)
         sent = sum(each["bytes_sent"] for each in result.report["per_member"]) / (training.workers * training.steps)
         print(f"GPT, {training.workers} workers, {title}: loss {result.loss:.4f}; "
@@ -216,7 +216,6 @@ def measure_settings(options: argparse.Namespace) -> None:
         measure(f"{encoding} in each step", *fixed(encoding, 1))
     for every in (10, 40):
         measure(f"Delta3 every {every} steps", *fixed("Delta3", every))
-        measure(f"Delta3 every {every} steps with outer steps", *fixed("Delta3", every), outer=True)
 
 
 def finetune_loss(launcher: Sequence[object], batch: int, epochs: float, seed: int, **environment: str) -> float:

@@ -42,7 +42,6 @@ class Training:
     seed: int
     sleep: float = 0.0  # seconds in each step, as if a GPU computed it
     slowdown: float = 1.0  # of the last worker
-    outer: bool = False
     curve: bool = False  # the result has the loss over time, too
     task: str = "gpt"
     step: float = 0.0  # instead of `sleep`: each step sleeps until it has taken so many seconds
@@ -234,8 +233,7 @@ def train_by_gossip(training: Training) -> None:
     slot = int(os.environ["GRAPEVINE_POD"].split("-")[-2])
     learner = Learner(training, training.workers * training.steps, slot)
     loader = grapevine.loader(learner.samples, batch_size=BATCH)
-    grapevine.join(learner.model, learner.optimizers, *learner.schedules,
-                   outer=grapevine.Nesterov() if training.outer else None)
+    grapevine.join(learner.model, learner.optimizers, *learner.schedules)
     limit_link(training, learner.model, min(training.link_steps, 1) if training.joins_fast else training.link_steps)
     for _ in grapevine.epochs(1):
         while grapevine.status().members < training.workers:  # as the ranks of torchrun begin together
