@@ -31,8 +31,6 @@ TLS_RECORD = b"\x17\x03\x03"  # begins each record of application data, which ha
 def arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", type=pathlib.Path, help="the folder with the programs; default: build/release")
-    parser.add_argument("--beside", type=pathlib.Path, metavar="CHECKOUT",
-                        help="also measures this checkout, which has a release build; the bar is to average as often")
     parser.add_argument("--nodes", type=int, nargs="+", choices=[1, 2], default=[1, 2], help="a run for each")
     parser.add_argument("--parameters", type=float, default=20e6)
     parser.add_argument("--step-seconds", type=float, default=0.1)
@@ -170,15 +168,13 @@ def run_on_two_nodes(options):
     print(run.said(), file=sys.stderr)
 
 
-def measure(options, nodes, checkout=None):
+def measure(options, nodes):
     """Returns what each process has measured, and the job's report. No nodes: the script without Grapevine."""
     this = pathlib.Path(__file__).resolve()
-    build = (checkout / "build/release" if checkout else options.build or this.parents[2] / "build/release").resolve()
+    build = (options.build or this.parents[2] / "build/release").resolve()
     environment = {"PYTHONPATH": str(this.parents[2] / "python"), **os.environ,
                    "PATH": f"{build}:{os.environ['PATH']}:/usr/sbin",
                    "GRAPEVINE_WORKER": str(build / "grapevine-worker")}
-    if checkout:
-        environment["PYTHONPATH"] = str(checkout.resolve() / "python")
     if options.pretended_gpu:
         environment["PYTHONPATH"] += f":{this.parents[1] / 'python'}"
     commands = [script(options, "plain"), job(options, "--workers", "2"),
@@ -216,11 +212,7 @@ def main():
         return run_on_two_nodes(options) if options.role == "nodes" else train(options)
     [plain], _ = measure(options, 0)
     for nodes in options.nodes:
-        own = figures(options, plain, *measure(options, nodes))
-        if options.beside:
-            own["beside"] = other = figures(options, plain, *measure(options, nodes, options.beside))
-            own["meets_the_bar"] &= own["steps_between_exchanges"] <= other["steps_between_exchanges"]
-        print(json.dumps({"nodes": nodes, **own}), flush=True)
+        print(json.dumps({"nodes": nodes, **figures(options, plain, *measure(options, nodes))}), flush=True)
 
 
 if __name__ == "__main__":

@@ -73,15 +73,8 @@ def run(command: Sequence[object], folder: pathlib.Path, **environment: str) -> 
     return output
 
 
-def environment_for(checkout: pathlib.Path | None) -> dict[str, str]:
-    if checkout is None:
-        return {}
-    return {"GRAPEVINE_WORKER": f"{checkout}/build/release/grapevine-worker", "PYTHONPATH": f"{checkout}/python"}
-
-
-def grapevine_run(workers: int, settings: Sequence[str], checkout: pathlib.Path | None = None) -> list[object]:
-    programs = checkout / "build/release" if checkout else PROGRAMS
-    return [programs / "grapevine", "run", "--workers", workers, "--report", "report.json",
+def grapevine_run(workers: int, settings: Sequence[str]) -> list[object]:
+    return [PROGRAMS / "grapevine", "run", "--workers", workers, "--report", "report.json",
             *(word for setting in settings for word in ("--set", setting)), "--"]
 
 
@@ -95,15 +88,12 @@ def train_gpt(training: Training, launcher: Sequence[object], **environment: str
                       json.loads(report.read_text()) if report.exists() else {})
 
 
-def by_gossip(training: Training, *settings: str, checkout: pathlib.Path | None = None) -> Result:
-    """`checkout`: has the package and the programs to use instead of these."""
-    command, environment = grapevine_run(training.workers, settings, checkout), environment_for(checkout)
-    if checkout is not None:
-        training = dataclasses.replace(training, joins_fast=True)  # workers of 0.4 cannot join over the slower links
-    if training.link_steps:
-        command = [*thin.IN_NETWORK, *command, *thin.IN_MEMBER]
-        environment |= thin.network(training.workers, 0)
-    return train_gpt(training, [*command, sys.executable], **environment)
+def by_gossip(training: Training, *settings: str) -> Result:
+    command = grapevine_run(training.workers, settings)
+    if not training.link_steps:
+        return train_gpt(training, [*command, sys.executable])
+    return train_gpt(training, [*thin.IN_NETWORK, *command, *thin.IN_MEMBER, sys.executable],
+                     **thin.network(training.workers, 0))
 
 
 def by_torchrun(training: Training) -> Result:
@@ -122,13 +112,12 @@ def gpt_effective_workers(training: Training, loss: float) -> float:
 
 
 def measure_gpt(options: argparse.Namespace) -> None:
-    for name, workers, checkout in itertools.product(options.tasks or ["gpt"], options.workers,
-                                                     [None, *options.beside]):
-        title = f"{learning_gpt.TASKS[name]}, {checkout.name if checkout else 'Grapevine'}, {workers} workers"
+    for name, workers in itertools.product(options.tasks or ["gpt"], options.workers):
+        title = f"{learning_gpt.TASKS[name]}, {workers} workers"
         found = []
         for seed in options.seeds:
             training = Training(workers, options.steps, seed, SLEEP, task=name)
-            result = by_gossip(training, *options.set, checkout=checkout)
+            result = by_gossip(training, *options.set)
             found.append(gpt_effective_workers(training, result.loss))
             exchanges = 2 * result.report["exchanges"]["completed"] / (workers * options.steps)
             print(f"{title}, seed {seed}: loss {result.loss:.4f}, DDP "
@@ -180,20 +169,19 @@ def measure_links(options: argparse.Namespace) -> None:
         return (f"loss {statistics.mean(losses):.4f}; {statistics.mean(found):.2f} effective workers "
                 f"({', '.join(f'{each:.2f}' for each in found)})")
 
-    plotted: dict[str, dict[str, dict[float, list[float]]]] = {}
+    plotted: dict[str, dict[float, list[float]]] = {}
     for name in options.tasks or ["gpt", "muon", "cnn"]:
         title = learning_gpt.TASKS[name]
         trainings = [Training(LINK_WORKERS, options.steps, seed, task=name) for seed in options.seeds]
         control = [learning_gpt.loss_in_one_process(each, lookahead=True) for each in trainings]
         print(f"{title}, DDP with a lookahead of one step: {effective(trainings, control)}")
-        for k, checkout in itertools.product(options.link_steps, [None, *options.beside]):
-            results = [by_gossip(dataclasses.replace(each, step=SLEEP, link_steps=k), *options.set, checkout=checkout)
+        for k in options.link_steps:
+            results = [by_gossip(dataclasses.replace(each, step=SLEEP, link_steps=k), *options.set)
                        for each in trainings]
-            version, losses = checkout.name if checkout else "Grapevine", [each.loss for each in results]
-            print(f"{title}, k = {k:g}, {version}: {effective(trainings, losses)}; "
+            losses = [each.loss for each in results]
+            print(f"{title}, k = {k:g}: {effective(trainings, losses)}; "
                   f"steps of {statistics.mean(each.seconds for each in results) / options.steps:.3f} s")
-            line = plotted.setdefault(title, {}).setdefault(version, {})
-            line[k] = list(map(gpt_effective_workers, trainings, losses))
+            plotted.setdefault(title, {})[k] = list(map(gpt_effective_workers, trainings, losses))
     if options.plot and "time" not in options.parts:
         import learning_plot
 
@@ -218,22 +206,21 @@ def measure_settings(options: argparse.Namespace) -> None:
         measure(f"Delta3 every {every} steps", *fixed("Delta3", every))
 
 
-def finetune_loss(launcher: Sequence[object], batch: int, epochs: float, seed: int, **environment: str) -> float:
+def finetune_loss(launcher: Sequence[object], batch: int, epochs: float, seed: int) -> float:
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         (folder / "text").write_text(task.text(task.BATCHES * task.BATCH * task.BLOCK))
         output = run([*launcher, ROOT / "examples/pytorch/finetune.py", "--model", task.MODEL, "--text", "text",
                       "--block", task.BLOCK, "--per_device_train_batch_size", batch, "--num_train_epochs", epochs,
-                      "--seed", seed, "--eval_strategy", "no", "--save_strategy", "no", "--disable_tqdm", "1"], folder,
-                     **environment)
+                      "--seed", seed, "--eval_strategy", "no", "--save_strategy", "no", "--disable_tqdm", "1"], folder)
     return math.log(float(re.findall(r"perplexity on the held-out text: (\S+)", output)[-1]))
 
 
 def measure_finetune(options: argparse.Namespace) -> None:
     """Each worker makes some 40 steps, so that 4 workers make one epoch."""
 
-    def mean_loss(launcher: Sequence[object], batch: int, workers: int, **environment: str) -> float:
-        losses = [finetune_loss(launcher, batch, workers / 4, seed, **environment) for seed in options.seeds]
+    def mean_loss(launcher: Sequence[object], batch: int, workers: int) -> float:
+        losses = [finetune_loss(launcher, batch, workers / 4, seed) for seed in options.seeds]
         print(f"  losses by seed: {', '.join(f'{each:.4f}' for each in losses)}")
         return statistics.mean(losses)
 
@@ -241,14 +228,14 @@ def measure_finetune(options: argparse.Namespace) -> None:
     def ddp_loss(workers: int) -> float:
         return mean_loss([sys.executable], workers * task.BATCH, workers)
 
-    for workers, checkout in itertools.product(options.workers, [None, *options.beside]):
-        for settings in ([], ["script.learningRateScaling=Linear"]) if workers == 4 and not checkout else ([],):
-            launcher = [*grapevine_run(workers, [*settings, *options.set], checkout), sys.executable, "-m", "grapevine"]
-            loss = mean_loss(launcher, task.BATCH, workers, **environment_for(checkout))
+    for workers in options.workers:
+        for settings in ([], ["script.learningRateScaling=Linear"]) if workers == 4 else ([],):
+            launcher = [*grapevine_run(workers, [*settings, *options.set]), sys.executable, "-m", "grapevine"]
+            loss = mean_loss(launcher, task.BATCH, workers)
             # More processes hardly lower DDP's loss here, so an extrapolation would give any number.
             effective = (f"more than {workers}" if loss < ddp_loss(workers)
                          else f"{effective_workers(loss, ddp_loss, workers):.1f}")
-            title = checkout.name if checkout else " ".join(settings) or "nothing set"
+            title = " ".join(settings) or "nothing set"
             print(f"LoRA, {workers} workers, {title}: loss {loss:.4f}, DDP "
                   f"{ddp_loss(workers):.4f}; {effective} effective workers")
 
@@ -267,8 +254,6 @@ def main() -> None:
     parser.add_argument("--tasks", nargs="+", choices=learning_gpt.TASKS,
                         help="for `gpt` (default: gpt) and `links` (default: gpt muon cnn)")
     parser.add_argument("--link-steps", type=float, nargs="+", default=[1, 4, 16, 64], metavar="K", help="for `links`")
-    parser.add_argument("--beside", type=lambda path: pathlib.Path(path).resolve(), action="append", default=[],
-                        metavar="CHECKOUT", help="`gpt`, `links` and `finetune` also measure its release build")
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")

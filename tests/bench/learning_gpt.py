@@ -46,7 +46,6 @@ class Training:
     task: str = "gpt"
     step: float = 0.0  # instead of `sleep`: each step sleeps until it has taken so many seconds
     link_steps: float = 0.0  # while it trains, a worker's link needs so many such steps for the model in Delta3
-    joins_fast: bool = False  # until all workers have joined, that link needs at most one step
 
 
 class Block(torch.nn.Module):
@@ -234,11 +233,10 @@ def train_by_gossip(training: Training) -> None:
     learner = Learner(training, training.workers * training.steps, slot)
     loader = grapevine.loader(learner.samples, batch_size=BATCH)
     grapevine.join(learner.model, learner.optimizers, *learner.schedules)
-    limit_link(training, learner.model, min(training.link_steps, 1) if training.joins_fast else training.link_steps)
+    limit_link(training, learner.model, training.link_steps)
     for _ in grapevine.epochs(1):
         while grapevine.status().members < training.workers:  # as the ranks of torchrun begin together
             time.sleep(0.02)
-        limit_link(training, learner.model, training.link_steps)
         learner.learn(loader, learner.model)
     limit_link(training, learner.model, 0)  # the loss does not depend on how long the final average takes
     grapevine.finish()

@@ -27,19 +27,16 @@ def draw_time(curves: list[tuple[str, Curve, Curve]], file: pathlib.Path) -> Non
     figure.savefig(file, dpi=110)
 
 
-def draw_links(tasks: dict[str, dict[str, dict[float, list[float]]]], workers: int, file: pathlib.Path) -> None:
-    """`tasks`: the effective workers of all seeds by task, by version with this one first, and by k."""
+def draw_links(tasks: dict[str, dict[float, list[float]]], workers: int, file: pathlib.Path) -> None:
+    """`tasks`: the effective workers of all seeds by task and by k."""
     figure = matplotlib.figure.Figure(figsize=(max(6, 3 * len(tasks)), 3.2), layout="constrained")
     panels = figure.subplots(1, len(tasks), sharey=True, squeeze=False)[0]
-    for panel, (title, versions) in zip(panels, tasks.items(), strict=True):
+    for panel, (title, found) in zip(panels, tasks.items(), strict=True):
         panel.set(title=title, xscale="log")
-        for number, (version, found) in enumerate(versions.items()):
-            steps, seeds = zip(*sorted(found.items()), strict=True)
-            color = ("0.4" if number == 1 else f"C{number}") if number else PURPLE
-            panel.plot(steps, list(map(statistics.mean, seeds)), color=color, marker="o", label=version)
-            panel.fill_between(steps, list(map(min, seeds)), list(map(max, seeds)), color=color, alpha=0.2, linewidth=0)
-        ticks = sorted({k for found in versions.values() for k in found})
-        panel.set_xticks(ticks, [f"{k:g}" for k in ticks])
+        steps, seeds = zip(*sorted(found.items()), strict=True)
+        panel.plot(steps, list(map(statistics.mean, seeds)), color=PURPLE, marker="o", label="Grapevine")
+        panel.fill_between(steps, list(map(min, seeds)), list(map(max, seeds)), color=PURPLE, alpha=0.2, linewidth=0)
+        panel.set_xticks(steps, [f"{k:g}" for k in steps])
         panel.axhline(1, color="0.6", linestyle=":", label="one worker alone")
         panel.minorticks_off()
         panel.spines[["top", "right"]].set_visible(False)
