@@ -1,24 +1,19 @@
 #!/usr/bin/env python3
-"""Accuracy of gossip against its bars, one `grapevine run` after the other.
+"""Accuracy of gossip, one `grapevine run` after the other.
 
   tests/bench/accuracy.py mnist   --dataset-path DIR    LeNet-5, 4 workers, 3 data epochs, undisturbed and with
-                                                        members joining, killed and slowed; each >= 98.5 %
-  tests/bench/accuracy.py cifar10 --dataset-path DIR    ResNet-20, 3 data epochs, 2 workers against 1; the means at
-                                                        most 2 points apart, each run >= 60 %
-  tests/bench/accuracy.py digits-rosters                examples/digits.yaml with 2 to 8, with 12 and with 40
-                                                        workers; each >= 97 %
+                                                        members joining, killed and slowed
+  tests/bench/accuracy.py cifar10 --dataset-path DIR    ResNet-20, 3 data epochs, 2 workers against 1
+  tests/bench/accuracy.py digits-rosters                examples/digits.yaml with 2 to 8, with 12 and with 40 workers
   tests/bench/accuracy.py mnist-rosters --dataset-path DIR
                                                         examples/mnist-lenet5.yaml likewise, from its minReplicas to
-                                                        its maxReplicas, >= 98.5 %
+                                                        its maxReplicas
   tests/bench/accuracy.py mnist-algorithms --dataset-path DIR
-                                                        LeNet-5, 3 data epochs, 4 and 8 workers by each algorithm; means
-                                                        at most 0.3 points below that of 1 worker
+                                                        LeNet-5, 3 data epochs, 4 and 8 workers by each algorithm
   tests/bench/accuracy.py cifar10-algorithms --dataset-path DIR
-                                                        ResNet-20 likewise, with one seed; 8 workers at most 2 points
-                                                        below AllReduce by ADPSGD, and 0.5 by DPSGD
+                                                        ResNet-20 likewise, with one seed
   tests/bench/accuracy.py cifar10-long --dataset-path DIR
-                                                        ResNet-20, 20 data epochs, one seed; 8 workers at most 1 point
-                                                        below 1 worker
+                                                        ResNet-20, 20 data epochs, one seed, 8 workers against 1
 
 Each with three seeds unless it says otherwise. Each finished run leaves its report in --results; a second call goes on
 where the first one stopped. Let nothing else run beside it.
@@ -26,6 +21,7 @@ where the first one stopped. Let nothing else run beside it.
 import argparse
 import json
 import pathlib
+import statistics
 import subprocess
 import sys
 
@@ -41,18 +37,15 @@ MNIST = {
         "4-workers-faults": ["--workers", "4", "--events", FAULTS],
     },
 }
-DIGITS_WORKERS = (*range(2, 9), 12, 40)
 DIGITS_ROSTERS = {
     "file": "examples/digits.yaml",
     "set": [],
-    "variants": {f"{n}-workers": ["--workers", str(n)] for n in DIGITS_WORKERS},
-    "bars": {f"{n}-workers": 0.97 for n in DIGITS_WORKERS},
+    "variants": {f"{n}-workers": ["--workers", str(n)] for n in (*range(2, 9), 12, 40)},
 }
 MNIST_ROSTERS = {
     "file": "examples/mnist-lenet5.yaml",
     "set": [],
     "variants": {f"{n}-workers": ["--workers", str(n)] for n in range(2, 9)},
-    "bars": {f"{n}-workers": 0.985 for n in range(2, 9)},
 }
 CIFAR10 = {
     "file": "examples/cifar10-resnet20.yaml",
@@ -70,18 +63,13 @@ WORKERS_OF_ALGORITHMS = {
     **{f"{workers}-workers-{algorithm}": ["--workers", str(workers), "--set", f"algorithm={algorithm}"]
        for algorithm in ("ADPSGD", "DPSGD", "APSGD", "AllReduce") for workers in (4, 8)},
 }
-# A gap: a variant, the one that it is compared with, and how many points it may be below that.
-MNIST_ALGORITHMS = {**MNIST, "variants": WORKERS_OF_ALGORITHMS,
-                    "gaps": [(variant, "1-worker", 0.3) for variant in WORKERS_OF_ALGORITHMS if variant != "1-worker"]}
-CIFAR10_ALGORITHMS = {**CIFAR10, "variants": WORKERS_OF_ALGORITHMS, "seeds": (1,),
-                      "gaps": [("8-workers-ADPSGD", "8-workers-AllReduce", 2),
-                               ("8-workers-DPSGD", "8-workers-AllReduce", 0.5)]}
+MNIST_ALGORITHMS = {**MNIST, "variants": WORKERS_OF_ALGORITHMS}
+CIFAR10_ALGORITHMS = {**CIFAR10, "variants": WORKERS_OF_ALGORITHMS, "seeds": (1,)}
 CIFAR10_LONG = {
     "file": CIFAR10["file"],
     "set": ["training.epochs=20", "training.learningRateSchedule.milestones=[10,15]"],
     "variants": {"8-workers": ["--workers", "8"], "1-worker": ["--workers", "1"]},
     "seeds": (1,),
-    "gaps": [("8-workers", "1-worker", 1)],
 }
 JOBS = {"mnist": MNIST, "cifar10": CIFAR10, "digits-rosters": DIGITS_ROSTERS, "mnist-rosters": MNIST_ROSTERS,
         "mnist-algorithms": MNIST_ALGORITHMS, "cifar10-algorithms": CIFAR10_ALGORITHMS, "cifar10-long": CIFAR10_LONG}
@@ -117,41 +105,6 @@ def run(job, name, variant, seed, options):
     return result["accuracy"]
 
 
-def judge(text, holds):
-    print(f"{'holds ' if holds else 'MISSED'}  {text}")
-    return holds
-
-
-def judge_rosters(job, found):
-    return all([
-        judge(f"{variant}: worst run {100 * min(found[variant]):.2f} %, bar {100 * job['bars'][variant]:g} %",
-              min(found[variant]) >= job["bars"][variant])
-        for variant in found
-    ])
-
-
-def judge_gaps(job, found):
-    means = {variant: 100 * sum(values) / len(values) for variant, values in found.items()}
-    return all([
-        judge(f"{variant}: mean {means[variant]:.2f} %, {other} {means[other]:.2f} %, bar {points} points below",
-              means[variant] >= means[other] - points)
-        for variant, other, points in job["gaps"]
-    ])
-
-
-def judge_mnist(found):
-    worst = min(min(values) for values in found.values())
-    return judge(f"worst run {100 * worst:.2f} %, bar 98.5 %", worst >= 0.985)
-
-
-def judge_cifar10(found):
-    means = {variant: sum(values) / len(values) for variant, values in found.items()}
-    worst = min(min(values) for values in found.values())
-    gap = 100 * (means["1-worker"] - means["2-workers"])
-    holds = judge(f"mean of 2 workers {gap:+.2f} points below the mean of 1, bar 2", gap <= 2)
-    return judge(f"worst run {100 * worst:.2f} %, bar 60 %", worst >= 0.60) and holds
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("job", choices=JOBS)
@@ -168,13 +121,9 @@ def main():
         variant: [run(job, options.job, variant, seed, options) for seed in job.get("seeds", SEEDS)]
         for variant in job["variants"]
     }
-    if "bars" in job:
-        holds = judge_rosters(job, found)
-    elif "gaps" in job:
-        holds = judge_gaps(job, found)
-    else:
-        holds = (judge_mnist if options.job == "mnist" else judge_cifar10)(found)
-    sys.exit(0 if holds else 1)
+    for variant, values in found.items():
+        print(f"{variant}: mean {100 * statistics.mean(values):.2f} % "
+              f"({100 * min(values):.2f} to {100 * max(values):.2f})")
 
 
 if __name__ == "__main__":

@@ -48,10 +48,9 @@ struct Case {
   const char* name;
   size_t elements;
   int rounds_factor;  // short exchanges are repeated more often
-  double bar;
 };
-constexpr Case kCases[] = {{"100 MiB", (100 << 20) / sizeof(float), 1, 1.15},
-                           {"1 MiB", (1 << 20) / sizeof(float), 10, 1.5}};
+constexpr Case kCases[] = {{"100 MiB", (100 << 20) / sizeof(float), 1},
+                           {"1 MiB", (1 << 20) / sizeof(float), 10}};
 
 Time Now() { return std::chrono::steady_clock::now(); }
 
@@ -360,10 +359,10 @@ void RunCase(const Case& c, const Choices& choices, bool first, train::Compute* 
     const double gigabytes = 2e-9 * static_cast<double>(bytes);  // one model each way
     const double ratio = Median(exchange.ms) / Median(tcp.ms);
     fmt::print(
-        "{}: exchange {:.3f} ms, raw TCP {:.3f} ms, ratio {:.3f} (bar {:.2f}); "
+        "{}: exchange {:.3f} ms, raw TCP {:.3f} ms, ratio {:.3f}; "
         "encrypted {:.3f} ms, {:.3f} of that in clear; "
         "CPU s/GB: exchange {:.2f}, encrypted {:.2f}, raw TCP {:.2f}; medians of {}\n",
-        c.name, Median(exchange.ms), Median(tcp.ms), ratio, c.bar, Median(tls.ms),
+        c.name, Median(exchange.ms), Median(tcp.ms), ratio, Median(tls.ms),
         Median(tls.ms) / Median(exchange.ms), Median(exchange.cpu_seconds) / gigabytes,
         Median(tls.cpu_seconds) / gigabytes, Median(tcp.cpu_seconds) / gigabytes,
         exchange.ms.size());

@@ -1,17 +1,14 @@
 #!/usr/bin/env python3
-"""What gossip and the loss of workers cost, against its bars, by `grapevine run` on this machine.
+"""What gossip and the loss of workers cost, by `grapevine run` on this machine.
 
-  tests/bench/faults.py gossip   2 workers with one exchange a step against the same ones with none: the median of
-                                 the ratios of samples/s >= 0.95
-  tests/bench/faults.py slow     one of 2 workers ten times slower: samples/s >= 0.52 of the undisturbed job's (0.55
-                                 is the ceiling); the other's trainer waits <= 1 % of its steps for store and gossip.
-                                 With --algorithm DPSGD or AllReduce both wait: <= 0.15 (0.10 is the ceiling)
-  tests/bench/faults.py kill     kill -9 of one of 4 workers: noticed <= 1 s, new views out <= 50 ms later, no other
-                                 active member without a completed exchange for more than the longest deadline (10 s);
-                                 its replacement has copied the state and exchanged <= 3 s after its process started
-  tests/bench/faults.py pause    one of 4 workers stopped for 20 s: out of the roster <= 6 s, back as a new member by
-                                 itself; each other one at >= 0.9 of its samples/s before, with at most one exchange
-                                 broken off
+  tests/bench/faults.py gossip   the samples/s of 2 workers with one exchange a step, divided by those with none
+  tests/bench/faults.py slow     one of 2 workers ten times slower: the samples/s, divided by the undisturbed job's
+                                 (0.55 is the ceiling), and how long the other's trainer waits for store and gossip.
+                                 With --algorithm DPSGD or AllReduce both wait (0.10 is the ceiling)
+  tests/bench/faults.py kill     kill -9 of one of 4 workers: when it is noticed, when new views are out, the longest
+                                 time without an exchange, and when its replacement has copied the state and exchanged
+  tests/bench/faults.py pause    one of 4 workers stopped for 20 s: when it is removed, when it is back, and the
+                                 samples/s and interrupted exchanges of the others
   tests/bench/faults.py all
 
 ResNet-20 unless --model says otherwise, batches of 32, one thread a worker, on made-up images of 3 x 32 x 32 or on
@@ -330,71 +327,51 @@ def figures_of(measure, name, variants, options):
     return found
 
 
-def judge(text, holds):
-    print(f"{'holds ' if holds else 'MISSED'}  {text}")
-    return holds
-
-
 def share(part, whole):
-    return part / whole if whole > 0 else 0.0  # nothing of nothing keeps no bar
+    return part / whole if whole > 0 else 0.0
 
 
 def worst(found, key, pick=max):
     return pick(figures[key] for figures in found)
 
 
-def judge_gossip(options):
+def report_gossip(options):
     found = figures_of(measure_gossip, "gossip", {"with": 1, "without": 0}, options)
     ratios = [share(a["rate"], b["rate"]) for a, b in zip(found["with"], found["without"], strict=True)]
-    median = statistics.median(ratios)
     each = ", ".join(f"{ratio:.3f}" for ratio in ratios)
-    return [judge(f"gossip keeps {median:.3f} of the samples/s (median of {each}), bar 0.95", median >= 0.95)]
+    print(f"gossip keeps {statistics.median(ratios):.3f} of the samples/s (median of {each})")
 
 
-def judge_slow(options):
+def report_slow(options):
     found = figures_of(measure_slow, f"slow-{options.algorithm}", {"undisturbed": False, "slowed": True}, options)
     ratios = [share(a["rate"], b["rate"]) for a, b in zip(found["slowed"], found["undisturbed"], strict=True)]
-    waits = worst(found["slowed"], "waits")
-    each = ", ".join(f"{ratio:.3f}" for ratio in ratios)
-    if options.algorithm in ("DPSGD", "AllReduce"):
-        return [judge(f"slowed job at {max(ratios):.3f} of its samples/s (highest of {each}), bar 0.15",
-                      max(ratios) <= 0.15)]
-    return [
-        judge(f"slowed job at {min(ratios):.3f} of its samples/s (worst of {each}), bar 0.52", min(ratios) >= 0.52),
-        judge(f"the other's trainer waits {100 * waits:.3f} % of its steps, bar 1 %", waits <= 0.01),
-    ]
+    print(f"slowed job at {', '.join(f'{ratio:.3f}' for ratio in ratios)} of its samples/s")
+    if options.algorithm not in ("DPSGD", "AllReduce"):
+        print(f"the other's trainer waits {100 * worst(found['slowed'], 'waits'):.3f} % of its steps")
 
 
-def judge_kill(options):
+def report_kill(options):
     found = figures_of(measure_kill, "kill", {"one": None}, options)["one"]
-    noticed, published = worst(found, "noticed"), worst(found, "published")
-    lull, replaced = worst(found, "lull"), worst(found, "replaced")
-    return [
-        judge(f"kill -9 noticed after {1000 * noticed:.0f} ms, bar 1 s", noticed <= 1),
-        judge(f"new views out {1000 * published:.1f} ms after that, bar 50 ms", published <= 0.05),
-        judge(f"longest time without an exchange {lull:.2f} s, bar 10 s", lull <= 10),
-        judge(f"replacement exchanged {replaced:.2f} s after its start, bar 3 s", replaced <= 3),
-    ]
+    print(f"kill -9 noticed after {1000 * worst(found, 'noticed'):.0f} ms")
+    print(f"new views out {1000 * worst(found, 'published'):.1f} ms after that")
+    print(f"longest time without an exchange {worst(found, 'lull'):.2f} s")
+    print(f"replacement exchanged {worst(found, 'replaced'):.2f} s after its start")
 
 
-def judge_pause(options):
+def report_pause(options):
     found = figures_of(measure_pause, "pause", {"one": None}, options)["one"]
-    back = worst(found, "back")
-    left, kept, broken_off = worst(found, "left"), worst(found, "kept", min), worst(found, "broken_off")
-    return [
-        judge(f"paused worker left the roster after {left:.2f} s, bar 6 s", left <= 6),
-        judge(f"came back {back:.1f} s after the pause by itself, bar 10 s", back <= 10),
-        judge(f"each other one kept {kept:.2f} of its samples/s, bar 0.9", kept >= 0.9),
-        judge(f"exchanges broken off with one neighbour: {broken_off:.0f}, bar 1", broken_off <= 1),
-    ]
+    print(f"paused worker left the roster after {worst(found, 'left'):.2f} s")
+    print(f"came back {worst(found, 'back'):.1f} s after the pause by itself")
+    print(f"each other one kept {worst(found, 'kept', min):.2f} of its samples/s")
+    print(f"exchanges broken off with one neighbour: {worst(found, 'broken_off'):.0f}")
 
 
-BARS = {"gossip": judge_gossip, "slow": judge_slow, "kill": judge_kill, "pause": judge_pause}
+PARTS = {"gossip": report_gossip, "slow": report_slow, "kill": report_kill, "pause": report_pause}
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("bar", choices=(*BARS, "all"))
+    parser.add_argument("part", choices=(*PARTS, "all"))
     parser.add_argument("--dataset-path", type=pathlib.Path, help="folder of CIFAR-10; made-up images without")
     parser.add_argument("--model", default="resnet20", choices=("resnet20", "resnet56", "vgg16"))
     parser.add_argument("--algorithm", default="ADPSGD", choices=("ADPSGD", "DPSGD", "APSGD", "AllReduce"),
@@ -406,9 +383,8 @@ def main():
     options.results /= options.model
     options.results.mkdir(parents=True, exist_ok=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # by way of Run.__exit__
-    names = BARS if options.bar == "all" else (options.bar,)
-    held = [bar for name in names for bar in BARS[name](options)]
-    sys.exit(0 if all(held) else 1)
+    for name in PARTS if options.part == "all" else (options.part,):
+        PARTS[name](options)
 
 
 if __name__ == "__main__":

@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
 """What gossip costs and saves when a pretrained model is fine-tuned: examples/pytorch/finetune.py, with and without.
 
-  tests/bench/finetune.py epoch   2 members, one data epoch: held-out loss at most 0.5 % above that of one process with
+  tests/bench/finetune.py epoch   the held-out loss of 2 members after one data epoch, beside that of one process with
                                   the batches of both together
-  tests/bench/finetune.py kill    4 members, five data epochs, one killed every 20 s: within 1 % of one process with the
-                                  batches of all together
-  tests/bench/finetune.py speed   one member, beside the same script without Grapevine: samples/s >= 0.97
+  tests/bench/finetune.py kill    the same for 4 members and five data epochs, while one is killed every 20 s
+  tests/bench/finetune.py speed   the samples/s of one member, beside the same script without Grapevine
 
-usage: PYTHONPATH=python GRAPEVINE_PROGRAMS=build/release tests/bench/finetune.py BAR... [OPTION...]
+usage: PYTHONPATH=python GRAPEVINE_PROGRAMS=build/release tests/bench/finetune.py PART... [OPTION...]
 
 In an environment with transformers, accelerate and peft. The text is what Python's help() says.
 """
@@ -27,7 +26,7 @@ ROOT = pathlib.Path(__file__).parents[2]
 
 def arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("bars", nargs="+", choices=["epoch", "kill", "speed"])
+    parser.add_argument("parts", nargs="+", choices=["epoch", "kill", "speed"])
     parser.add_argument("--model", default=MODEL)
     parser.add_argument("--batch", type=int, default=BATCH, help="of each member")
     parser.add_argument("--block", type=int, default=BLOCK, help="tokens in a sample")
@@ -104,9 +103,9 @@ def speed():
 
 if __name__ == "__main__":
     options = arguments()
-    if "epoch" in options.bars:
+    if "epoch" in options.parts:
         compare(2, 1)
-    if "kill" in options.bars:
+    if "kill" in options.parts:
         compare(4, 5, ",".join(f"{at}s:kill=1" for at in range(options.kill_every, 7200, options.kill_every)))
-    if "speed" in options.bars:
+    if "speed" in options.parts:
         speed()

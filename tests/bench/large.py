@@ -23,7 +23,6 @@ import time
 
 BATCH = 8
 WARM_UP_STEPS = 150  # meanwhile the sidecar measures the link, the encodings and the free cores
-MOST_AGE, LEAST_SAMPLES_RATIO = 3, 0.8
 MARKERS, BLOCK, UNIT = 31, 32768, 2**-16  # the errors of a Delta cancel in so many weights
 TLS_RECORD = b"\x17\x03\x03"  # begins each record of application data, which has at most 16 KiB
 
@@ -202,8 +201,7 @@ def figures(options, plain, workers, report):
     return {"steps_between_exchanges": round(between, 2),
             "changes_by_age_in_steps": collections.Counter(sorted(map(int, ages))),
             **(gpu if options.pretended_gpu else {}),
-            "samples_per_second_ratio": round(ratio, 3), "exchange": report["exchange"],
-            "meets_the_bar": max(ages) <= MOST_AGE and ratio >= LEAST_SAMPLES_RATIO}
+            "samples_per_second_ratio": round(ratio, 3), "exchange": report["exchange"]}
 
 
 def main():

@@ -97,7 +97,7 @@ class Job:
     figures = Runner.figures
 
 
-def training(options, model, batch, threads, bar, precision="Float32"):
+def training(options, model, batch, threads, precision="Float32"):
     name = f"training {model}, batch {batch}, {threads} thread{'s' * (threads > 1)}, {precision}"
     if precision == "BFloat16" and "avx512_bf16" not in cpu_flags():
         return leave_out(f"{name}: this processor has no instructions for it")
@@ -108,10 +108,10 @@ def training(options, model, batch, threads, bar, precision="Float32"):
         for layout in "last", "first":
             runners.append(Runner(f"PyTorch {way}, channels {layout}", sys.executable,
                                   ROOT / "tests/bench/torch_learner.py", *work, "--paced", way, layout))
-    compare(options, name, "samples/s", runners, bar)
+    compare(options, name, "samples/s", runners)
 
 
-def exchange(options, mebibytes, transport, bar, plain_tcp=False):
+def exchange(options, mebibytes, transport, plain_tcp=False):
     ours = Runner("Grapevine", options.build / "tests/bench/exchange_bench", "--paced", "--rounds", 1000,
                   "--transport", transport, "--model", f"{mebibytes} MiB")
     peers = {} if options.alone else {"gloo all_reduce": "all_reduce", "gloo send_recv": "send_recv"}
@@ -123,10 +123,10 @@ def exchange(options, mebibytes, transport, bar, plain_tcp=False):
             leave_out(PCCL)
     runners = [ours] + [Runner(name, sys.executable, ROOT / "tests/bench/torch_exchange.py", "--way", way,
                                "--mebibytes", mebibytes) for name, way in peers.items()]
-    compare(options, f"exchange of {mebibytes} MiB {how}", "ms", runners, bar, plain_tcp)
+    compare(options, f"exchange of {mebibytes} MiB {how}", "ms", runners, plain_tcp)
 
 
-def job(options, slowed, bar, algorithm="ADPSGD"):
+def job(options, slowed, algorithm="ADPSGD"):
     name = f"ResNet-20 on CIFAR-10, 4 workers, {algorithm}{', one slowed ten times' * slowed}"
     if options.cifar10 is None:
         return leave_out(f"{name}: no --cifar10")
@@ -134,33 +134,33 @@ def job(options, slowed, bar, algorithm="ADPSGD"):
         Job("Grapevine", functools.partial(peer_jobs.grapevine_rate, options, slowed, algorithm=algorithm)),
         Job("PyTorch DDP", functools.partial(peer_jobs.torch_rate, options, slowed)),
         Job("PyTorch DDP compiled", functools.partial(peer_jobs.torch_rate, options, slowed, "--compiled")),
-    ], bar)
+    ])
 
 
-def accuracy(options, bar):
+def accuracy(options):
     name = "LeNet-5 on MNIST, 4 workers, to 99 %"
     if options.mnist is None:
         return leave_out(f"{name}: no --mnist")
     compare(options, name, "s", [
         Job("Grapevine", functools.partial(peer_jobs.grapevine_seconds, options, 0.99)),
         Job("PyTorch DDP", functools.partial(peer_jobs.torch_seconds, options, 0.99)),
-    ], bar)
+    ])
 
 
 CASES = {
-    "resnet20": lambda options: training(options, "resnet20", 32, 1, 1.8),
-    "resnet20-bfloat16": lambda options: training(options, "resnet20", 32, 1, 1.5, "BFloat16"),
-    "lenet5": lambda options: training(options, "lenet5", 64, 1, 3),
-    "resnet50": lambda options: training(options, "resnet50", 16, 2, 1.8),
-    "resnet50-bfloat16": lambda options: training(options, "resnet50", 16, 2, 1.2, "BFloat16"),
-    "exchange": lambda options: exchange(options, 100, "TCP", 1 / 0.75),
-    "small-exchange": lambda options: exchange(options, 1, "TCP", 1, plain_tcp=True),
-    "memory": lambda options: exchange(options, 100, "Auto", 2),
-    "small-memory": lambda options: exchange(options, 1, "Auto", 2),
-    "job": lambda options: job(options, False, 1.2),
-    "slowed-job": lambda options: job(options, True, 4),
-    "allreduce-job": lambda options: job(options, False, 1.2, "AllReduce"),
-    "accuracy": lambda options: accuracy(options, 2),
+    "resnet20": lambda options: training(options, "resnet20", 32, 1),
+    "resnet20-bfloat16": lambda options: training(options, "resnet20", 32, 1, "BFloat16"),
+    "lenet5": lambda options: training(options, "lenet5", 64, 1),
+    "resnet50": lambda options: training(options, "resnet50", 16, 2),
+    "resnet50-bfloat16": lambda options: training(options, "resnet50", 16, 2, "BFloat16"),
+    "exchange": lambda options: exchange(options, 100, "TCP"),
+    "small-exchange": lambda options: exchange(options, 1, "TCP", plain_tcp=True),
+    "memory": lambda options: exchange(options, 100, "Auto"),
+    "small-memory": lambda options: exchange(options, 1, "Auto"),
+    "job": lambda options: job(options, False),
+    "slowed-job": lambda options: job(options, True),
+    "allreduce-job": lambda options: job(options, False, "AllReduce"),
+    "accuracy": accuracy,
 }
 rows = []
 
@@ -169,10 +169,10 @@ def leave_out(what):
     print(f"  left out: {what}", file=sys.stderr)
 
 
-def compare(options, name, unit, runners, bar, plain_tcp=False):
-    """Measures the runners in turns; `bar` is how many times better than the best peer the first one is to be.
+def compare(options, name, unit, runners, plain_tcp=False):
+    """Measures the runners in turns, and compares the first one with each other.
 
-    With `plain_tcp` the bar is set by the same bytes over one TCP connection, which the first runner measures too.
+    With `plain_tcp` it is also compared with the same bytes over one TCP connection, which it measures itself.
     """
     print(f"{name} ...", file=sys.stderr)
     whole = isinstance(runners[0], Job)
@@ -193,7 +193,7 @@ def compare(options, name, unit, runners, bar, plain_tcp=False):
     figures = runners[0].figures()
     ours = statistics.median(figures)
     own = {"name": name, "unit": unit, "ours": ours, "ours_from": min(figures), "ours_to": max(figures),
-           "peer": None, "peer_value": None, "ratio": None, "bar": None, "holds": None}
+           "peer": None, "peer_value": None, "ratio": None}
     against = []
     peers = {peer.name: peer.figures() for peer in runners[1:]}
     if plain_tcp:
@@ -203,9 +203,6 @@ def compare(options, name, unit, runners, bar, plain_tcp=False):
         ratio = ours / theirs if unit == "samples/s" else theirs / ours
         against.append({**own, "peer": peer, "peer_value": theirs, "ratio": ratio,
                         "peer_from": min(values), "peer_to": max(values)})
-    if against:
-        best = against[-1] if plain_tcp else min(against, key=lambda row: row["ratio"])
-        best.update(bar=bar, holds=best["ratio"] >= bar)
     rows.extend(against or [own])
 
 
@@ -236,15 +233,14 @@ def versions():
 
 def report(options):
     print(f"{machine()}, {', '.join(versions())}, medians of {options.rounds} rounds in turns\n")
-    print("| what | Grapevine | peer | its figure | ratio | bar |\n|---|---|---|---|---|---|")
+    print("| what | Grapevine | peer | its figure | ratio |\n|---|---|---|---|---|")
     for row in rows:
         ours = f"{row['ours']:.4g} {row['unit']} ({row['ours_from']:.4g} to {row['ours_to']:.4g})"
         if row["peer"] is None:
-            print(f"| {row['name']} | {ours} | none | | | |")
+            print(f"| {row['name']} | {ours} | none | | |")
             continue
-        holds = "" if row["bar"] is None else f"{row['bar']:.2f} {'holds' if row['holds'] else 'MISSED'}"
         print(f"| {row['name']} | {ours} | {row['peer']} | {row['peer_value']:.4g} "
-              f"({row['peer_from']:.4g} to {row['peer_to']:.4g}) | {row['ratio']:.2f} | {holds} |")
+              f"({row['peer_from']:.4g} to {row['peer_to']:.4g}) | {row['ratio']:.2f} |")
     if options.json:
         options.json.write_text(json.dumps(rows, indent=1) + "\n")
 

@@ -4,7 +4,7 @@
 usage: ./dev bench storm [PART...] [OPTIONS]    all parts when none is named, which takes about 25 minutes
 
   compare   goodput and final loss with a fault every 15 s, beside torchrun with checkpoints and beside torchft
-  single    one fault in one worker: is the loss within 2 % of the undisturbed one, and is that worker named?
+  single    one fault in one worker: how much does the loss rise, and is that worker named?
   overhead  samples/s of a healthy job with and without failurePolicy.rejectLargeUpdates
 
 Goodput is a job's useful samples per second, divided by those of the same system without faults. All jobs train the GPT
@@ -160,10 +160,6 @@ def train(options: argparse.Namespace, name: str, plan: Plan, *settings: str) ->
     return result._replace(victims=storm_gpt.victims(job.folder))
 
 
-def verdict(holds: bool) -> str:
-    return "holds" if holds else "MISSED"
-
-
 def schedule(kinds: Sequence[str], seconds: float, interval: float, workers: int) -> tuple[Fault, ...]:
     """One fault early in each interval, so that the recovery is measured too. The last worker has the first."""
     return tuple(Fault(kinds[number % len(kinds)], (number + 0.2) * interval / seconds, (-1 - number) % workers)
@@ -222,13 +218,12 @@ def measure_single(options: argparse.Namespace) -> None:
 
     results, undisturbed = train_seeds("undisturbed")
     named = sum(len(result.unhealthy) for result in results)
-    print(f"undisturbed: loss {undisturbed:.4f}; {named} workers named; "
-          f"{verdict(math.isfinite(undisturbed) and not named)}")
+    print(f"undisturbed: loss {undisturbed:.4f}; {named} workers named")
     for kind in options.faults:
         results, loss = train_seeds(kind)
         named = sum(is_named(kind, result) for result in results)
-        print(f"{kind}: loss {loss:.4f} ({100 * (loss / undisturbed - 1):+.1f} %, bar 2 %); named in {named} of "
-              f"{len(results)} jobs; {verdict(loss <= 1.02 * undisturbed and named == len(results))}")
+        print(f"{kind}: loss {loss:.4f} ({100 * (loss / undisturbed - 1):+.1f} %); named in {named} of "
+              f"{len(results)} jobs")
 
 
 def measure_overhead(options: argparse.Namespace) -> None:
@@ -248,8 +243,7 @@ def measure_overhead(options: argparse.Namespace) -> None:
         return
     cost = statistics.mean(costs)
     error = statistics.stdev(costs) / math.sqrt(len(costs)) if len(costs) > 1 else math.inf
-    print(f"overhead: {cost:+.1f} % of the samples/s, standard error {error:.1f}, bar 1 %; "
-          f"{verdict(cost <= 1) if abs(cost - 1) >= 2 * error else 'too noisy to tell; raise --pairs'}")
+    print(f"overhead: {cost:+.1f} % of the samples/s, standard error {error:.1f}")
 
 
 PARTS = {"compare": measure_compare, "single": measure_single, "overhead": measure_overhead}

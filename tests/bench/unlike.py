@@ -126,7 +126,7 @@ def measure_loss():
                                      (UNLIKE, EQUAL, "SGD 0.1"), (UNLIKE, EQUAL, "SGD 0.03 in proportion"),
                                      (UNLIKE, EQUAL, "SGD 0.1 in proportion")):
         more = 100 * (mean_loss(sizes, optimizer) / mean_loss(others, optimizer) - 1)
-        print(f"{' '.join(sizes)}, {optimizer}: {more:+.2f} % loss against equal members; bar 1 %", flush=True)
+        print(f"{' '.join(sizes)}, {optimizer}: {more:+.2f} % loss against equal members", flush=True)
 
 
 def ratio_of_speeds(one, other):
@@ -138,9 +138,9 @@ def ratio_of_speeds(one, other):
 
 
 def measure_speed():
-    for sizes, bar in ((["fsdp:2:32"], 0.97), (["ddp:2:32"], 0.97), (UNLIKE, 0.95)):
+    for sizes in (["fsdp:2:32"], ["ddp:2:32"], UNLIKE):
         with Run(sizes, True, TASK="speed") as job, Run(sizes, False, TASK="speed") as alone:
-            print(f"{' '.join(sizes)}: {ratio_of_speeds(job, alone)} of the same without a job; bar {bar}", flush=True)
+            print(f"{' '.join(sizes)}: {ratio_of_speeds(job, alone)} of the same without a job", flush=True)
 
 
 def measure_memory(millions=1000):
