@@ -88,12 +88,6 @@ std::string Seconds(double seconds) {
                      : fmt::format("{:.1f} s", seconds);
 }
 
-// Of the GPT in docs/benchmarks.md, "Slow links".
-const char* EffectiveWorkers(double steps, double late) {
-  if (late > 4) return "about 1 process";
-  return steps <= 20 ? "2 to 3 processes" : "1 to 2 processes";
-}
-
 std::string Bottleneck(const ExchangeCosts& costs) {
   const double period = static_cast<double>(AffordablePeriod(costs)) * costs.step;
   const bool exchanges_limit = std::max(costs.exchange, costs.merge) >= period;
@@ -171,10 +165,10 @@ double LeastStepsApart(const ExchangeCosts& costs) {
 std::string ExplainRareExchanges(const ExchangeCosts& costs, double steps, double late) {
   return fmt::format(
       "two exchanges of the same weight were measured to be {:.0f} steps apart, and the changes "
-      "that they brought were about {:.1f} steps old. In our benchmark (a small GPT with AdamW), "
-      "4 workers then learned as much as {} of DistributedDataParallel. The bottleneck is "
-      "the {}. Longer steps help too: a larger batch, or gradient accumulation",
-      std::ceil(steps), late, EffectiveWorkers(steps, late), Bottleneck(costs));
+      "that they brought were about {:.1f} steps old, so the job may gain less from more "
+      "workers. The bottleneck is the {}. Longer steps help too: a larger batch, or gradient "
+      "accumulation. See RareExchanges in docs/troubleshooting.md",
+      std::ceil(steps), late, Bottleneck(costs));
 }
 
 }  // namespace grapevine::script

@@ -128,7 +128,7 @@ TEST(ExchangePlanTest, NamesTheBottleneckOfRareExchanges) {
   costs.exchange = 4;
   EXPECT_THAT(ExplainRareExchanges(costs, 40, 2),
               testing::AllOf(HasSubstr("40 steps apart"), HasSubstr("2.0 steps old"),
-                             HasSubstr("1 to 2 processes"),
+                             HasSubstr("docs/troubleshooting.md"),
                              HasSubstr("the link: an exchange takes 4.0 s, and a step 100 ms")));
   costs.exchange_cpu = 3;
   EXPECT_THAT(ExplainRareExchanges(costs, 40, 2), HasSubstr("the processor:"));
