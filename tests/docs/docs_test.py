@@ -102,6 +102,14 @@ class DocsTest(unittest.TestCase):
                 with self.subTest(page=page.name, use=term):
                     self.assertEqual([found[0] for found in re.finditer(rf"(?<![\w-])({retired})\b", text, re.I)], [])
 
+    def test_no_page_for_users_speaks_of_earlier_releases_or_of_goals(self):
+        """Except about the checkpoints that they wrote."""
+        past = r"(?<!torchft )\b0\.[1-9]\.\d|\breleases? \d|\b(?:earlier|older|previous) releases?|\bgoals?\b"
+        for page in PAGES:
+            if page.name not in ("CONTRIBUTING.md", "development.md", "checkpoints.md", "upgrading.md"):
+                with self.subTest(page=page.name):
+                    self.assertEqual(re.findall(past, prose(page), re.I), [])
+
     def test_lines_outside_tables_have_at_most_120_columns(self):
         for page in HAND_WRITTEN:
             with self.subTest(page=page.name):
