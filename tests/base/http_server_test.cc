@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <deque>
+#include <future>
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -45,6 +46,7 @@ class Visit {
     EXPECT_EQ(send(socket_, text.data(), text.size(), MSG_NOSIGNAL),
               static_cast<ssize_t>(text.size()));
   }
+  void StopSending() const { shutdown(socket_, SHUT_WR); }
   // Empty once the other end has closed.
   std::string HearSome() const {
     char piece[4096];
@@ -54,6 +56,11 @@ class Visit {
   std::string Hear() const {
     std::string heard;
     for (std::string more; !(more = HearSome()).empty();) heard += more;
+    return heard;
+  }
+  std::string HearUntil(std::string_view end) const {
+    std::string heard;
+    for (std::string more; !heard.ends_with(end) && !(more = HearSome()).empty();) heard += more;
     return heard;
   }
   std::string Ask(const std::string& request) const {
@@ -109,6 +116,19 @@ TEST(HttpServer, SaysWhatIsWrongWithARequest) {
   }
 }
 
+TEST(HttpServer, LimitsTheHeadersAndIgnoresTheBody) {
+  const auto server = Serve();
+  const auto with_headers = [&](int count) {
+    std::string request = "GET /there HTTP/1.1\r\n";
+    for (int i = 0; i < count; ++i) request += "Cookie: " + std::string(990, 'x') + "\r\n";
+    return Visit(server->port()).Ask(request + "\r\n");
+  };
+  EXPECT_THAT(with_headers(16), HasSubstr(" 200 "));
+  EXPECT_THAT(with_headers(50), HasSubstr(" 400 "));
+  const std::string post = "POST /asked HTTP/1.1\r\nContent-Length: 2000000\r\n\r\n";
+  EXPECT_THAT(Visit(server->port()).Ask(post + std::string(2'000'000, 'x')), EndsWith("POST"));
+}
+
 TEST(HttpServer, PassesMethodAndHeadersOnAndSendsHeadersBack) {
   const auto server = Serve();
   EXPECT_THAT(Visit(server->port()).Ask("POST /asked HTTP/1.1\r\nx: y\r\nhOST:  a:1 \r\n\r\n"),
@@ -120,21 +140,32 @@ TEST(HttpServer, StreamsUntilTheClientLeaves) {
   const auto server = Serve();
   const Visit visit(server->port());
   visit.Say("GET /counts HTTP/1.1\r\n\r\n");
-  std::string heard;
-  while (!heard.ends_with("now 123")) {
-    const std::string more = visit.HearSome();
-    ASSERT_NE(more, "") << heard;
-    heard += more;
-  }
-  EXPECT_THAT(heard, ::testing::Not(HasSubstr("Content-Length")));
+  EXPECT_THAT(visit.HearUntil("now 123"),
+              AllOf(EndsWith("now 123"), ::testing::Not(HasSubstr("Content-Length"))));
   EXPECT_TRUE(visit.StillOpen());
   EXPECT_THAT(Visit(server->port()).Ask("HEAD /counts HTTP/1.1\r\n\r\n"), EndsWith("\r\n\r\n"));
+}
+
+TEST(HttpServer, ReleasesAnIdleStreamWhenItsClientLeaves) {
+  auto held = std::make_shared<std::promise<void>>();  // its destructor ends the wait below
+  const std::future<void> released = held->get_future();
+  const auto server = HttpServer::Serve("127.0.0.1:0", [&held](const HttpRequest&) {
+    return HttpAnswer{.stream = [held = std::move(held)] { return std::string(); }};
+  });
+  ASSERT_TRUE(server.ok()) << server.status();
+  {
+    const Visit visit((*server)->port());
+    visit.Say("GET / HTTP/1.1\r\n\r\n");
+    EXPECT_THAT(visit.HearSome(), HasSubstr(" 200 "));
+  }
+  released.wait();
 }
 
 TEST(HttpServer, TakesARequestInPiecesAndSendsALongAnswerWhole) {
   const auto server = Serve();
   const Visit visit(server->port());
   for (const char* piece : {"GET /lo", "ng HTTP/1.1\r\n", "\r", "\n"}) visit.Say(piece);
+  visit.StopSending();
   EXPECT_THAT(visit.Hear().size(), ::testing::Gt(8u << 20));
 }
 
@@ -154,6 +185,27 @@ TEST(HttpServer, ManySilentConnectionsKeepNobodyOut) {
   std::deque<Visit> silent;
   for (int i = 0; i < 200; ++i) silent.emplace_back(server->port());
   EXPECT_THAT(Visit(server->port()).Ask("GET /there HTTP/1.1\r\n\r\n"), HasSubstr(" 200 "));
+  EXPECT_FALSE(silent.front().StillOpen());
+}
+
+TEST(HttpServer, ClosesStalledConnectionsButNoIdleStream) {
+  const auto server = Serve();
+  const Visit stream(server->port());
+  stream.Say("GET /counts HTTP/1.1\r\n\r\n");
+  stream.HearUntil("now 123");
+  EXPECT_EQ(Visit(server->port()).Ask("GET /th"), "");
+  EXPECT_TRUE(stream.StillOpen());
+}
+
+TEST(HttpServer, AnswersAndStopsWhileAClientDoesNotRead) {
+  auto server = Serve();
+  const Visit slow(server->port());
+  slow.Say("GET /long HTTP/1.1\r\n\r\n");
+  EXPECT_THAT(slow.HearSome(), HasSubstr(" 200 "));
+  EXPECT_THAT(Visit(server->port()).Ask("GET /there HTTP/1.1\r\n\r\n"), HasSubstr(" 200 "));
+  server.reset();
+  slow.Hear();
+  EXPECT_FALSE(slow.StillOpen());
 }
 
 // As a kubelet does where pods have addresses of IPv6 only.

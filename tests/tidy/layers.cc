@@ -175,6 +175,8 @@ const std::vector<Outsider>& Outsiders() {
       {"cudnn", {"worker/builtin/backend/cuda"}},
       {"cublas", {"worker/builtin/backend/cuda"}},
       {"nccl", {"worker/builtin/backend/cuda"}},
+      {"boost/asio", {"base/http_server", "operator/kube/https"}},
+      {"boost/beast", {"base/http_server"}},
       {"cpprest/", {"operator/kube/https"}},
       {"pplx/", {"operator/kube/https"}},
       {"openssl/",
