@@ -14,6 +14,8 @@
 #include "absl/status/status.h"
 #include "api/decimal.h"
 #include "api/field_reader.h"
+#include "boost/endian/conversion.hpp"
+#include "boost/locale/encoding_utf.hpp"
 #include "fmt/format.h"
 #include "yaml-cpp/eventhandler.h"
 #include "yaml-cpp/yaml.h"
@@ -248,30 +250,16 @@ std::vector<Document> SplitDocuments(std::string_view text) {
 // nullopt for an odd number of bytes or an unpaired surrogate.
 std::optional<std::string> FromUtf16(std::string_view bytes, bool big_endian) {
   if (bytes.size() % 2 != 0) return std::nullopt;
-  const auto unit = [&](size_t at) {
-    const auto first = static_cast<unsigned char>(bytes[at]);
-    const auto second = static_cast<unsigned char>(bytes[at + 1]);
-    return static_cast<uint32_t>(big_endian ? first << 8 | second : second << 8 | first);
-  };
-  const auto in = [](uint32_t value, uint32_t from) {
-    return value >= from && value < from + 0x400;
-  };
-  std::string text;
+  const auto load = big_endian ? boost::endian::load_big_u16 : boost::endian::load_little_u16;
+  std::u16string units;
   for (size_t at = 0; at < bytes.size(); at += 2) {
-    uint32_t code = unit(at);
-    if (in(code, 0xD800) && at + 2 < bytes.size() && in(unit(at + 2), 0xDC00)) {
-      at += 2;
-      code = 0x10000 + ((code - 0xD800) << 10) + (unit(at) - 0xDC00);
-    }
-    if (code >= 0xD800 && code < 0xE000) return std::nullopt;
-    const int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;  // bytes
-    constexpr uint32_t kLead[] = {0, 0xC0, 0xE0, 0xF0};
-    text += static_cast<char>(kLead[more] | (code >> (6 * more)));
-    for (int i = more - 1; i >= 0; --i) {
-      text += static_cast<char>(0x80 | ((code >> (6 * i)) & 0x3F));
-    }
+    units.push_back(load(reinterpret_cast<const unsigned char*>(&bytes[at])));
   }
-  return text;
+  try {
+    return boost::locale::conv::utf_to_utf<char>(units, boost::locale::conv::stop);
+  } catch (const boost::locale::conv::conversion_error&) {
+    return std::nullopt;
+  }
 }
 
 // Removes a byte order mark. Reads UTF-16 too, since Windows PowerShell writes it.
