@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/decimal.h"
+#include "base/json_dump.h"
 #include "base/text.h"
 #include "fmt/format.h"
 
@@ -53,7 +54,7 @@ std::string Describe(const DecimalBounds& bounds) {
 
 std::string Found(const json& value) {
   if (value.is_null()) return "nothing";
-  std::string text = value.dump(-1, ' ', false, json::error_handler_t::replace);
+  std::string text = DumpJson(value);
   if (text.size() > kMaxFound) {
     text.resize(Beginning(text, kMaxFound - 3).size());
     text += "...";

@@ -11,6 +11,7 @@
 #include "api/labels.h"
 #include "api/object_fields.h"
 #include "api/yaml.h"
+#include "base/json_dump.h"
 #include "fmt/format.h"
 
 namespace grapevine::api {
@@ -220,8 +221,7 @@ void ReadTraining(FieldReader reader, Training& training, Violations* violations
 void ReadTemplate(FieldReader& reader, json& pod_template) {
   const json& raw = reader.Raw("template");
   if (!reader.Has("template")) return;
-  const auto replace = json::error_handler_t::replace;
-  if (!raw.is_object() || raw.dump(-1, ' ', false, replace).size() > kMaxTemplateBytes) {
+  if (!raw.is_object() || DumpJson(raw).size() > kMaxTemplateBytes) {
     reader.Report("template", fmt::format("a pod template of at most {} bytes", kMaxTemplateBytes));
   } else {
     pod_template = raw;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "base/json_dump.h"
 #include "base/printable.h"
 #include "base/standard_error.h"
 #include "fmt/format.h"
@@ -97,8 +98,7 @@ class LineFormatter final : public spdlog::formatter {
         {"time", UtcTime(event.time)}, {"level", LevelName(event.level)}, {"message", message}};
     if (!options_.job.empty()) line["job"] = options_.job;
     if (!options_.member.empty()) line["member"] = options_.member;
-    return line.dump(-1, ' ', /*ensure_ascii=*/true,
-                     nlohmann::ordered_json::error_handler_t::replace);
+    return DumpJson(line, {.ascii = true});
   }
 
   const LogOptions options_;

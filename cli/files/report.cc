@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "base/json_dump.h"
 #include "fmt/format.h"
 #include "operator/coordinator/last_evaluation.h"
 
@@ -181,7 +182,7 @@ absl::Status CheckReportPath(const std::string& path) {
 absl::Status WriteReport(const std::string& path, const json& report) {
   const std::string unfinished = path + kUnfinished;
   std::ofstream file(unfinished, std::ios::trunc);
-  file << report.dump(2, ' ', /*ensure_ascii=*/true, json::error_handler_t::replace) << '\n';
+  file << DumpJson(report, {.indent = 2, .ascii = true}) << '\n';
   file.close();
   if (!file) return absl::UnavailableError(fmt::format("--report: cannot write {}", path));
   if (std::rename(unfinished.c_str(), path.c_str()) != 0) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "api/object_fields.h"
+#include "base/json_dump.h"
 #include "base/secret.h"
 
 namespace grapevine::nodes {
@@ -20,7 +21,7 @@ std::string SerializeHeadState(const HeadState& state) {
                           {"terms", state.config_hash}, {"machines", state.nodes},
                           {"graph", state.graph}};
   if (!state.slurm_jobs.empty()) saved["slurmJobs"] = state.slurm_jobs;
-  return saved.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  return DumpJson(saved);
 }
 
 std::optional<HeadState> ParseHeadState(const std::string& text) {
@@ -44,7 +45,7 @@ std::string ConfigHash(const std::string& release, const api::TrainingJobSpec& s
                        const Fingerprints& script, const Fingerprints& dataset) {
   const nlohmann::json fields = api::ToJson(spec);
   const nlohmann::json config = {release, fields["algorithm"], fields["graph"], script, dataset};
-  return HashText(config.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), 16);
+  return HashText(DumpJson(config), 16);
 }
 
 }  // namespace grapevine::nodes

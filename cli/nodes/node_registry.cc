@@ -11,6 +11,7 @@
 #include "api/labels.h"
 #include "api/object_fields.h"
 #include "api/validation.h"
+#include "base/json_dump.h"
 #include "base/secret.h"
 #include "base/tcp_address.h"
 #include "base/text.h"
@@ -197,7 +198,7 @@ absl::StatusOr<v1::Orders> NodeRegistry::Sync(const v1::State& state) {
     order.set_phase(PhaseIn(pod["status"]));
     order.set_deleted(deleted);
     if (its == nullptr && order.phase() == "Pending") {
-      order.set_json(pod.dump(-1, ' ', false, json::error_handler_t::replace));
+      order.set_json(DumpJson(pod));
       node.started[uid] = node.last_call;
     }
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/object_fields.h"
+#include "base/json_dump.h"
 #include "cli/nodes/message_checks.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
@@ -39,8 +40,7 @@ v1::State PodMirror::Report() const {
     const std::string phase = api::Text(pod["status"], "phase");
     const auto known = phases_.find(report.uid());
     if (phase != "Pending" && (known == phases_.end() || known->second != phase)) {
-      report.set_status_json(
-          pod["status"].dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+      report.set_status_json(DumpJson(pod["status"]));
     }
   }
   return state;

@@ -13,6 +13,7 @@
 #include "api/object_fields.h"
 #include "api/training_job.h"
 #include "base/clock.h"
+#include "base/json_dump.h"
 #include "base/program_exit.h"
 #include "base/standard_error.h"
 #include "cli/console/display.h"
@@ -99,8 +100,7 @@ std::optional<slurm::SlurmRun> OwnSlurmRun(const RunOptions& options, const file
   if (options.task.node.empty() || !options.resume.empty() || checkpoints.empty())
     return std::nullopt;
   // The spec has the content of the job file and the number of workers.
-  const std::string spec = api::Child(file.object, "spec")
-                               .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  const std::string spec = DumpJson(api::Child(file.object, "spec"));
   slurm::SlurmRun run = slurm::DescribeSlurmRun(
       options.task, options.job, options.requeue_name,
       {{"spec", spec}, {"--events", options.events}, {"--report", options.report}});

@@ -19,6 +19,7 @@
 
 #include "absl/strings/str_join.h"
 #include "api/object_fields.h"
+#include "base/json_dump.h"
 #include "base/secret.h"
 #include "base/volume_read.h"
 #include "fmt/format.h"
@@ -65,10 +66,6 @@ std::string FieldOfKey(const std::string& key) { return "environment-" + HashTex
 
 std::string HashOfSetting(const std::string& name, const std::string& value) {
   return HashText(name + "=" + value, 8);
-}
-
-std::string TextOf(const json& value) {
-  return value.dump(-1, ' ', false, json::error_handler_t::replace);
 }
 
 // AlreadyExists if there is such a file, and Unavailable for other errors. It needs no hard link,
@@ -290,7 +287,7 @@ SlurmRun DescribeSlurmRun(const Task& task, const files::JobFileOptions& options
                         task.rank};
   SlurmRun run{.job = fmt::format("{}-{}", task.cluster, task.job),
                .restarts = task.restarts,
-               .command = HashText(TextOf(command), 16),
+               .command = HashText(DumpJson(command), 16),
                .name = name.empty() ? "" : HashText(name, 16)};
   for (const auto& [key, value] : settings) run.settings[key] = HashOfSetting(key, value);
   for (char** each = environ; *each != nullptr; ++each) {
@@ -319,7 +316,7 @@ absl::Status RecordSlurmRun(const SlurmRun& run, const files::RunFolder& folder)
                  {"name", run.name},
                  {"variables", run.settings}};
   if (!run.key.empty()) record[FieldOfKey(run.key)] = HashesOfVariables(run, run.key);
-  return CreatePrivateFile(RecordFile(folder.path(), run.job, run.restarts), TextOf(record));
+  return CreatePrivateFile(RecordFile(folder.path(), run.job, run.restarts), DumpJson(record));
 }
 
 absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::string& checkpoints) {

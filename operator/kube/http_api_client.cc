@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/backoff.h"
+#include "base/json_dump.h"
 #include "base/log.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
@@ -36,11 +37,6 @@ constexpr Duration kWatchSilence = (2 * kWatchSeconds + 10) * 1s;
 constexpr Duration kLongestCall = 30s;  // no retry begins later
 constexpr BackoffOptions kBrokenPause{.initial = 50ms, .factor = 2, .max = 2s, .jitter = 0.5};
 constexpr int kMostBroken = 3;  // tries of a GET whose connection broke
-
-// Text from outside, such as a program's last output, may not be UTF-8.
-std::string TextOf(const json& value) {
-  return value.dump(-1, ' ', false, json::error_handler_t::replace);
-}
 
 // /apis/GROUP/VERSION/namespaces/NS/PLURAL/NAME
 std::string PathOf(const Resource& resource, std::string_view name_space,
@@ -325,7 +321,7 @@ absl::StatusOr<json> HttpApiClient::ListPages(const Resource& resource, std::str
 absl::StatusOr<json> HttpApiClient::Create(const Resource& resource, const json& object) {
   return CallForObject({.method = "POST",
                         .target = PathOf(resource, NamespaceOf(resource, object)),
-                        .body = TextOf(object),
+                        .body = DumpJson(object),
                         .content_type = kJson});
 }
 
@@ -333,7 +329,7 @@ absl::StatusOr<json> HttpApiClient::Update(const Resource& resource, const json&
   return CallForObject(
       {.method = "PUT",
        .target = PathOf(resource, NamespaceOf(resource, object), controller::KeyOf(object).name),
-       .body = TextOf(object),
+       .body = DumpJson(object),
        .content_type = kJson});
 }
 
@@ -341,7 +337,7 @@ absl::StatusOr<json> HttpApiClient::UpdateStatus(const Resource& resource, const
   return CallForObject({.method = "PUT",
                         .target = PathOf(resource, NamespaceOf(resource, object),
                                          controller::KeyOf(object).name, "status"),
-                        .body = TextOf(object),
+                        .body = DumpJson(object),
                         .content_type = kJson});
 }
 
@@ -349,7 +345,7 @@ absl::StatusOr<json> HttpApiClient::Patch(const Resource& resource, std::string_
                                           std::string_view name, const json& patch) {
   return CallForObject({.method = "PATCH",
                         .target = PathOf(resource, name_space, name),
-                        .body = TextOf(patch),
+                        .body = DumpJson(patch),
                         .content_type = kMergePatch});
 }
 
@@ -359,7 +355,7 @@ absl::StatusOr<json> HttpApiClient::Apply(const Resource& resource, const json& 
                                               PathOf(resource, NamespaceOf(resource, object),
                                                      controller::KeyOf(object).name),
                                               kFieldManager),
-                        .body = TextOf(object),
+                        .body = DumpJson(object),
                         .content_type = kApplyPatch});
 }
 

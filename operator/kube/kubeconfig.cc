@@ -11,6 +11,7 @@
 #include "absl/strings/str_split.h"
 #include "api/field_reader.h"
 #include "api/yaml.h"
+#include "base/json_dump.h"
 #include "base/log.h"
 #include "fmt/format.h"
 #include "operator/kube/https.h"
@@ -286,7 +287,7 @@ std::string ReadPluginConfig(Fields cluster) {
   for (const json& extension : cluster.List("extensions")) {
     if (extension.contains("name") && extension.contains("extension") &&
         extension["name"] == "client.authentication.k8s.io/exec") {
-      return extension["extension"].dump(-1, ' ', false, json::error_handler_t::replace);
+      return DumpJson(extension["extension"]);
     }
   }
   return "";

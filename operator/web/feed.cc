@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/json_dump.h"
 #include "fmt/format.h"
 #include "operator/web/merge_patch.h"
 
@@ -40,8 +41,6 @@ void Feed::Read(Time now) {
   read_again_at_ = now + std::max<Duration>(kMinInterval, kMostShare * took);
 }
 
-std::string ToText(const nlohmann::json& value) {
-  return value.dump(-1, ' ', /*ensure_ascii=*/true, nlohmann::json::error_handler_t::replace);
-}
+std::string ToText(const nlohmann::json& value) { return DumpJson(value, {.ascii = true}); }
 
 }  // namespace grapevine::web

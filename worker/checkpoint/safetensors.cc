@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "base/json_dump.h"
 #include "base/text.h"
 #include "worker/checkpoint/json_count.h"
 
@@ -43,7 +44,7 @@ absl::StatusOr<TensorEntry> DecodeTensor(const std::string& name, const Json& js
   const std::string type = json["dtype"].is_string() ? json["dtype"].get<std::string>() : "";
   const uint64_t element = BytesOf(type);
   if (element == 0) {
-    const std::string found = json["dtype"].dump(-1, ' ', true, Json::error_handler_t::replace);
+    const std::string found = DumpJson(json["dtype"], {.ascii = true});
     return invalid(fmt::format("unknown dtype {}", Beginning(found, kMostQuoted)));
   }
   TensorEntry entry{.name = name, .type = type};

@@ -14,6 +14,7 @@
 #include "api/topology.grpc.pb.h"
 #include "base/backoff.h"
 #include "base/inbox.h"
+#include "base/json_dump.h"
 #include "base/log.h"
 #include "base/mutex.h"
 #include "base/tls_link.h"
@@ -41,9 +42,7 @@ constexpr Duration kLasting = 5s;
 
 // Replaces what is not UTF-8 with U+FFFD.
 std::string ValidUtf8(const std::string& text) {
-  using nlohmann::json;
-  const std::string valid = json(text).dump(-1, ' ', false, json::error_handler_t::replace);
-  return json::parse(valid).get<std::string>();
+  return nlohmann::json::parse(DumpJson(nlohmann::json(text))).get<std::string>();
 }
 
 // The coordinator cannot parse a message with text that is not UTF-8, for example a file name, and

@@ -9,6 +9,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/json_dump.h"
 #include "base/log.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
@@ -97,8 +98,7 @@ Profile::~Profile() {
 }
 
 void Profile::Introduce(const std::string& worker) {
-  const std::string name =
-      nlohmann::json(worker).dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
+  const std::string name = DumpJson(nlohmann::json(worker), {.ascii = true});
   Write(fmt::format(R"({{"name":"process_name","ph":"M","pid":{},"args":{{"name":{}}}}})", process_,
                     name));
   for (const auto& [row, title] :

@@ -14,6 +14,7 @@
 
 #include "api/leave_reason.h"
 #include "base/check.h"
+#include "base/json_dump.h"
 #include "base/log.h"
 
 namespace grapevine::script {
@@ -58,7 +59,7 @@ ScriptLink::~ScriptLink() {
 }
 
 void ScriptLink::Send(const nlohmann::json& body, const std::shared_ptr<MappedFile>& file) {
-  std::string text = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  std::string text = DumpJson(body);
   iovec part{.iov_base = text.data(), .iov_len = text.size()};
   msghdr header{};
   header.msg_iov = &part;
