@@ -40,7 +40,10 @@ std::optional<Taken> DelayingQueue::Take() {
   MutexLock lock(mutex_);
   while (true) {
     MoveDueLocked();
-    if (std::optional<Taken> taken = TakeLocked()) return taken;
+    if (std::optional<Request> request = queue_.Take()) {
+      const auto since = due_since_.extract(*request);
+      return Taken{.request = *std::move(request), .waited = clock_->Now() - since.mapped()};
+    }
     if (shut_down_) return std::nullopt;
     if (later_.empty()) {
       changed_.Wait(mutex_);
@@ -48,12 +51,6 @@ std::optional<Taken> DelayingQueue::Take() {
       changed_.WaitUntil(mutex_, later_.begin()->first);
     }
   }
-}
-
-std::optional<Taken> DelayingQueue::TryTake() {
-  MutexLock lock(mutex_);
-  MoveDueLocked();
-  return TakeLocked();
 }
 
 void DelayingQueue::Done(const Request& request) {
@@ -70,13 +67,9 @@ void DelayingQueue::ShutDown() {
   changed_.NotifyAll();
 }
 
-void DelayingQueue::Wake() {
+size_t DelayingQueue::waiting() {
   MutexLock lock(mutex_);
-  changed_.NotifyAll();
-}
-
-size_t DelayingQueue::waiting() const {
-  MutexLock lock(mutex_);
+  MoveDueLocked();
   return queue_.waiting();
 }
 
@@ -110,13 +103,6 @@ void DelayingQueue::MoveDueLocked() {
     time_of_.erase(request);
     AddNowLocked(request, due);
   }
-}
-
-std::optional<Taken> DelayingQueue::TakeLocked() {
-  std::optional<Request> request = queue_.Take();
-  if (!request) return std::nullopt;
-  const auto since = due_since_.extract(*request);
-  return Taken{.request = *std::move(request), .waited = clock_->Now() - since.mapped()};
 }
 
 }  // namespace grapevine::controller

@@ -21,8 +21,7 @@ struct Taken {
 };
 
 // A Workqueue that threads can share, and that also takes names with a delay. If a name is added
-// with two delays, the earlier time counts. If the clock is set by hand, call Wake after setting
-// it. Thread-safe.
+// with two delays, the earlier time counts. Thread-safe.
 class DelayingQueue {
  public:
   // `clock` must outlive the queue.
@@ -36,23 +35,20 @@ class DelayingQueue {
 
   // Waits for a name; nullopt once the queue is shut down and nothing waits any more.
   std::optional<Taken> Take();
-  // The same without waiting, for simulations that have one thread.
-  std::optional<Taken> TryTake();
   // REQUIRES: `request` was taken and is not done.
   void Done(const Request& request);
 
   // Ignores additions from now on, and drops delayed ones. Names that wait are still handed out.
   void ShutDown();
 
-  void Wake();
-  size_t waiting() const;
+  // How many names Take would hand out at once, including those whose delay has passed.
+  size_t waiting();
   size_t delayed() const;
 
  private:
   void AddAtLocked(const Request& request, Time at) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void AddNowLocked(const Request& request, Time due) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void MoveDueLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  std::optional<Taken> TakeLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const Clock* const clock_;
 

@@ -396,8 +396,8 @@ void OperatorWorld::StepOperator() {
   RefreshCaches();
   if (steps_ % 5 == 0) operator_->coordinator.Tick();
   for (int i = 0; i < kMostReconciles && !api_.dead(); ++i) {
-    const auto taken = operator_->queue.TryTake();
-    if (!taken) break;
+    if (operator_->queue.waiting() == 0) break;
+    operator_->queue.Take();
     Reconcile();
   }
   if (!api_.dead()) return;

@@ -345,7 +345,8 @@ void ScriptedCluster::StepOperator() {
   if (operator_ == nullptr) return;
   RefreshCaches();
   operator_->coordinator.Tick();
-  for (int i = 0; i < kMostReconciles && operator_->queue.TryTake(); ++i) {
+  for (int i = 0; i < kMostReconciles && operator_->queue.waiting() > 0; ++i) {
+    operator_->queue.Take();
     operator_->Reconcile();
     RefreshCaches();
   }

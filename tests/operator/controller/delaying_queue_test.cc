@@ -18,7 +18,8 @@ class DelayingQueueTest : public ::testing::Test {
  protected:
   std::vector<std::string> TakeAll() {
     std::vector<std::string> names;
-    while (const std::optional<Taken> taken = queue_.TryTake()) {
+    while (queue_.waiting() > 0) {
+      const std::optional<Taken> taken = queue_.Take();
       names.push_back(taken->request.name);
       queue_.Done(taken->request);
     }
@@ -90,14 +91,14 @@ TEST_F(DelayingQueueTest, BacksOffUntilForgotten) {
 TEST_F(DelayingQueueTest, SaysHowLongANameWaitedSinceItWasDue) {
   queue_.AddAfter(kA, 1s);
   clock_.Advance(3s);
-  const std::optional<Taken> taken = queue_.TryTake();
+  const std::optional<Taken> taken = queue_.Take();
   ASSERT_TRUE(taken);
   EXPECT_EQ(taken->waited, 2s);
   queue_.Add(kA);  // while it is taken: it waits from now
   clock_.Advance(1s);
   queue_.Done(kA);
   clock_.Advance(1s);
-  EXPECT_EQ(queue_.TryTake()->waited, 2s);
+  EXPECT_EQ(queue_.Take()->waited, 2s);
 }
 
 TEST_F(DelayingQueueTest, ShutDownHandsOutWhatWaitsAndDropsWhatIsLater) {
