@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Error", "Nesterov", "Refused", "Status", "Unsupported", "advance", "due", "epochs", "finish", "join",
            "leave", "load_checkpoint", "loader", "log", "share", "status", "stepped", "steps", "turn"]
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 _not_shown: set[str] = set()  # names that log() has warned of
 
