@@ -12,7 +12,7 @@ import limits_reference
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MANUAL = sorted((ROOT / "docs").rglob("*.md"))
-PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *MANUAL]
+PAGES = [*(ROOT / f"{name}.md" for name in ("README", "CHANGELOG", "CONTRIBUTING", "SECURITY")), *MANUAL]
 HAND_WRITTEN = [page for page in PAGES if page.name not in (*generate.FROM_SOURCES, "cli.md")]
 COMPATIBILITY = ROOT / "docs/reference/compatibility.md"
 PRODUCT = "api", "base", "charts", "cli", "images", "operator", "python", "worker"
@@ -26,7 +26,8 @@ RETIRED = {
 
 # Who names reasons of conditions and events. Those left out name only what is Kubernetes' own.
 SOURCES = ["api/meeting.h", "operator/assembly/job_engine.cc", "operator/coordinator/*.cc",
-           "operator/training_job/**/*.cc", "operator/training_job/policy/gang_admission.h", "worker/assembly/*.cc"]
+           "operator/training_job/**/*.cc", "operator/training_job/policy/gang_admission.h",
+           "operator/training_job/policy/protocol_mismatch.h", "worker/assembly/*.cc"]
 OTHERS = {"claims.cc", "auxiliary_resources.cc", "lost_nodes.cc", "make_pod.cc", "node_timeout.cc", "pod_group.cc",
           "pod_problems.cc", "pod_reader.cc"}
 
@@ -103,10 +104,10 @@ class DocsTest(unittest.TestCase):
                     self.assertEqual([found[0] for found in re.finditer(rf"(?<![\w-])({retired})\b", text, re.I)], [])
 
     def test_no_page_for_users_speaks_of_earlier_releases_or_of_goals(self):
-        """Except about the checkpoints that they wrote."""
+        """Except about the files that they wrote."""
         past = r"(?<!torchft )\b0\.[1-9]\.\d|\breleases? \d|\b(?:earlier|older|previous) releases?|\bgoals?\b"
         for page in PAGES:
-            if page.name not in ("CONTRIBUTING.md", "development.md", "checkpoints.md", "upgrading.md"):
+            if page.name not in ("CONTRIBUTING.md", "development.md", "CHANGELOG.md", "formats.md"):
                 with self.subTest(page=page.name):
                     self.assertEqual(re.findall(past, prose(page), re.I), [])
 

@@ -15,7 +15,7 @@ INTRODUCTION = """\
 # Python API reference
 
 Generated from the docstrings by [python_reference.py](../../tests/docs/python_reference.py). For a guide, see
-[pytorch.md](../pytorch.md)."""
+the [tutorial](../tutorial.md)."""
 
 Definition = ast.FunctionDef | ast.ClassDef
 
