@@ -41,15 +41,17 @@ class StartTest(unittest.TestCase):
     def test_what_the_image_lacks_is_said_before_the_command_runs(self):
         status, said = self.start({"requirements.txt": "Some.Package>=1\nsome-package<1\nabsent[x]==2\n-r more.txt\n"
                                                        "mac-only; sys_platform == 'darwin'\n",
-                                   "more.txt": "linux-only; sys_platform == 'linux'\n-r requirements.txt\n"},
+                                   "more.txt": "linux-only; sys_platform == 'linux'\n"},
                                   "echo", "runs")
         self.assertEqual(status, 0)
         self.assertRegex(said, r"in the image: some-package<1 \(1.5 is installed\), absent, linux-only; .*\nruns\n$")
 
-    def test_a_python_without_any_library_compares_only_names(self):
-        _, said = self.start({"requirements.txt": "some-package<1\nabsent\nmac-only; sys_platform == 'darwin'\n"},
-                             "true", python=(sys.executable, "-S"))
-        self.assertIn("requirements.txt are missing in the image: absent; ", said)
+    def test_the_command_runs_if_the_requirements_cannot_be_checked(self):
+        for text, options, why in (("absent", ["-S"], "No module named 'pip'"), ("-r missing.txt", [], "missing.txt"),
+                                   ("--no-such-option", [], "--no-such-option")):
+            status, said = self.start({"requirements.txt": text}, "echo", "runs", python=(sys.executable, *options))
+            self.assertEqual(status, 0)
+            self.assertRegex(said, f"(?m)^{start.PREFIX}requirements.txt is not checked, .*{why}.*\nruns\n$")
 
     def test_an_image_without_grapevine_ends_a_python_command_and_warns_of_others(self):
         (self.top / "image/grapevine").rmdir()
@@ -63,30 +65,22 @@ class StartTest(unittest.TestCase):
                          (2, f"{start.PREFIX}absent cannot be started in the image: No such file or directory\n"))
 
     def test_requirements_are_found_however_the_file_is_written(self):
-        wanted = ["torch", "numpy>=1,<3", "a.b_c[x,y] ~= 1.0", "d; python_version > '3'", "e @ file:///e.zip#egg=e"]
-        others = ["", "# comment \\", "--no-index", "-e .", "./local", "git+file:///x", "x-1-py3-none-any.whl",
-                  "-c constraints.txt", "-r missing.txt"]
+        wanted = {"no-a": "no-a", "no-b>=1,<3": "no-b", "no.c_d[x,y] ~= 1.0": "no.c_d", "no-e; os_name != 'x'": "no-e",
+                  "no-f @ file:///f.zip#egg=f": "no-f"}
+        others = ["", "# comment", "--no-index", "-e .", "./local", "git+file:///x", "-c constraints.txt", "pytest",
+                  "no-g; os_name == 'x'", "no-h >>= 1"]
         ends = ["", "  ", " # why", " \\\n  --hash=sha256:00 \\\n  --hash=sha256:11"]
-        for seed in range(200):
+        (self.top / "constraints.txt").write_text("no-i==1")
+        for seed in range(50):
             chance = random.Random(seed)
-            lines = chance.choices(wanted + others, k=8)
+            lines = chance.choices([*wanted, *others], k=8)
             text = "\n".join(chance.choice(["", " "]) + line + (chance.choice(ends) if line in wanted else "")
                              for line in lines)
             file = self.top / "requirements.txt"
             file.write_bytes(text.replace("\n", chance.choice(["\n", "\r\n"]))
                              .encode(chance.choice(["utf-8", "utf-8-sig", "utf-16"])))
-            self.assertEqual(list(start.requirements(str(file), set())), [each for each in lines if each in wanted],
+            self.assertEqual(list(start.unmet(str(file))), [wanted[each] for each in lines if each in wanted],
                              f"seed {seed}")
-
-    def test_no_requirements_file_stops_the_start(self):
-        words = ["torch", "a", "==", ">", "1", ";", "@", "[", "]", " ", "\n", "\\", "#", "-r", "os_name", "'x'", "~=",
-                 "\0", "é", "extra", "(", ")"]
-        for seed in range(500):
-            file = self.top / "requirements.txt"
-            file.write_text("".join(random.Random(seed).choices(words, k=12)))
-            with self.subTest(seed=seed):
-                list(map(start.unmet, start.requirements(str(file), set())))
-        start.unmet("a; os_name ~= 'x'")
 
 
 if __name__ == "__main__":

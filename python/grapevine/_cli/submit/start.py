@@ -3,12 +3,11 @@
 usage: python start.py COMMAND [ARGUMENT...]
 
 This file is uploaded with the archive. The image's Python may be old and have no packages, not even Grapevine, so the
-file needs only the standard library.
+file needs only the standard library, and pip to check requirements.txt.
 """
 
 from __future__ import annotations
 
-import importlib
 import importlib.metadata
 import importlib.util
 import io
@@ -19,12 +18,10 @@ import signal
 import sys
 import tarfile
 from collections.abc import Iterator
-from typing import Any
 
 ARCHIVE = "folder.tar.gz"
 PREFIX = "grapevine submit: "  # marks a line that is the same in all pods; the terminal shows it once
 _BAD_INPUT = 2
-_NAME = re.compile(r"([A-Za-z0-9][\w.-]*)\s*($|[\[(<>=!~;@])")
 
 
 def is_python(program: str) -> bool:
@@ -53,61 +50,40 @@ def _say(message: str) -> None:
     print(PREFIX + message, file=sys.stderr, flush=True)
 
 
-def requirements(path: str, read: set[str]) -> Iterator[str]:
-    """Yields the named requirements of a pip file and of the files it includes. Skips the files in `read`."""
-    if not os.path.isfile(path) or os.path.realpath(path) in read:
-        return
-    read.add(os.path.realpath(path))
-    with open(path, "rb") as file:
-        content = file.read()
-    text = content.decode("utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "replace")
-    for line in re.sub(r"\\\r?\n", "", re.sub(r"(?m)(^|[ \t])#.*", "", text)).splitlines():
-        line = line.strip()
-        if included := re.fullmatch(r"(?:-r|--requirement)[\s=]*(.+)", line):
-            yield from requirements(os.path.join(os.path.dirname(path), included[1]), read)
-            continue
-        line = re.split(r"\s+--", line)[0]  # options, such as hashes
-        if _NAME.match(line) and not line.endswith((".whl", ".zip", ".tar.gz")) or re.match(r"[\w.-]+ *@", line):
-            yield line
+def unmet(path: str) -> Iterator[str]:
+    """Describes the named requirements of a pip file that this Python does not meet."""
+    # pip's dry run would stop at the first one, and fetch or build those that are URLs or folders.
+    from pip._internal.exceptions import InstallationError
+    from pip._internal.req.constructors import install_req_from_parsed_requirement
+    from pip._internal.req.req_file import parse_requirements
 
-
-def _parsed(line: str) -> Any:
-    """Parses the requirement with `packaging`; returns None if the image lacks that library, or the line is invalid."""
-    for module in ("packaging.requirements", "pip._vendor.packaging.requirements"):  # pip's copy is optional too
+    for line in parse_requirements(path, session=None):
         try:
-            return importlib.import_module(module).Requirement(line)
-        except ImportError:
+            wanted = install_req_from_parsed_requirement(line)
+            if wanted.name and not line.constraint and wanted.match_markers():
+                version = importlib.metadata.version(wanted.name)
+                if not wanted.specifier.contains(version, prereleases=True):
+                    yield f"{wanted.name}{wanted.specifier} ({version} is installed)"
+        except importlib.metadata.PackageNotFoundError:
+            yield wanted.name
+        except (InstallationError, ValueError):  # a folder that was not uploaded, or a version that cannot be compared
             continue
-        except ValueError:
-            break
-    return None
 
 
-def unmet(line: str) -> str | None:
-    """Describes the requirement if this Python does not meet it."""
-    name = re.split(r"[^\w.-]", line)[0]
-    requirement = _parsed(line)
-    if requirement is None and ";" in line:
-        return None  # it may be for another system
+def _check_requirements() -> None:
     try:
-        if requirement and requirement.marker and not requirement.marker.evaluate({"extra": ""}):
-            return None
-        version = importlib.metadata.version(name)
-        if requirement is None or requirement.specifier.contains(version, prereleases=True):
-            return None
-    except importlib.metadata.PackageNotFoundError:
-        return name
-    except (ValueError, KeyError):  # a marker or a version that cannot be compared
-        return None
-    return f"{name}{requirement.specifier} ({version} is installed)"
+        if missing := ", ".join(unmet("requirements.txt")):
+            _say(f"these packages from requirements.txt are missing in the image: {missing}; submit does not "
+                 "install packages, so if the script needs them, pass an --image that has them")
+    except Exception as error:  # the image may have any version of pip, or none
+        _say(f"requirements.txt is not checked, because the image's pip cannot read it: {error}".splitlines()[0])
 
 
 def main() -> None:
     command = sys.argv[1:]
     _unpack()
-    if missing := [each for each in map(unmet, requirements("requirements.txt", set())) if each]:
-        _say(f"these packages from requirements.txt are missing in the image: {', '.join(missing)}; submit does not "
-             "install packages, so if the script needs them, pass an --image that has them")
+    if os.path.isfile("requirements.txt"):
+        _check_requirements()
     if importlib.util.find_spec("grapevine") is None and not os.path.isdir("grapevine"):
         _say(f"the image's Python, {sys.executable}, cannot import grapevine; pass an --image in which "
              "Grapevine's wheel is installed")
