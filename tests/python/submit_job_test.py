@@ -85,8 +85,8 @@ class JobTest(unittest.TestCase):
 
     def test_set_writes_any_value_at_any_path(self):
         values = {"3": 3, "0.025": "0.025", "2.0": 2, "true": True, "'3'": "3", "a=b": "a=b", "": None,
-                  "[1, 2.5]": [1, "2.5"], "{a: /b}": {"a": "/b"}, "2026-01-02": "2026-01-02", ".inf": "Infinity",
-                  "1e-3": "1e-3", "[y, N, 089]": ["y", "N", "089"], "{a: 1, a: 2}": {"a": 2}}
+                  "[1, 2.5]": [1, "2.5"], "{a: /b}": {"a": "/b"}, "2026-01-02": "2026-01-02", ".inf": ".inf",
+                  "1e-3": "0.001", "1e3": 1000, "[y, N, 089]": [True, False, 89]}
         for seed in range(200):
             chance = random.Random(seed)
             path, text = chance.choices("abc", k=chance.randint(1, 4)), chance.choice(list(values))
@@ -115,11 +115,30 @@ class JobTest(unittest.TestCase):
             made = described("--image=i", f"--set=workers.template.metadata.labels={text}", "--", "x")
             return made["spec"]["workers"]["template"]["metadata"]["labels"]
 
-        self.assertEqual(labels("{a: y, b: 1.5, c: 1e3}"), {"a": "y", "b": "1.5", "c": "1e3"})
+        self.assertEqual(labels("{a: 'y', b: 1.5.0, c: }"), {"a": "y", "b": "1.5.0", "c": None})
         self.assertEqual(labels("[]"), [])
-        for text in ("{a: 1}", "{a: true}", "{a: {b: c}}"):
+        for text in ("{a: 1}", "{a: y}", "{a: 1.5}", "{a: {b: c}}"):
             with self.assertRaisesRegex(Problem, "spec.workers.template.metadata.labels.a must be a string"):
                 labels(text)
+
+    def test_numbers_stay_numbers_in_a_pod_template_and_are_refused_where_a_pod_needs_strings(self):
+        def container(text):
+            return worker(described(str(EXAMPLES / "digits.yaml"),
+                                    f"--set=workers.template.spec.containers=[{text}]")["spec"]["workers"])
+
+        self.assertEqual(container("{resources: {limits: {cpu: 0.5}}}")["resources"], {"limits": {"cpu": 0.5}})
+        for text, words in {"{args: [--lr, 1e-3]}": r"args\[1\] must be a string, got 0.001",
+                            "{env: [{name: A, value: y}]}": r"env\[0\] must be a string, got true"}.items():
+            self.assertRaisesRegex(Problem, words, container, text)
+
+    def test_a_job_file_is_read_however_it_is_saved(self):
+        text = (EXAMPLES / "digits.yaml").read_text() + "# größe\n"
+        clean = described(file := self.file(text))
+        for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+            pathlib.Path(file).write_bytes(text.replace("\n", "\r\n").encode(encoding))
+            self.assertEqual(described(file), clean)
+        pathlib.Path(file).write_bytes(text.encode("latin-1"))
+        self.assertRaisesRegex(Problem, "must be UTF-8 or UTF-16", described, file)
 
     def test_strings_that_kubectl_would_read_as_other_types_are_quoted(self):
         for text in ("y", "N", "off", "null", "~", "", "1e3", "-1e-3", "0o10", "089", "1_0", ".5"):
@@ -175,7 +194,8 @@ class JobTest(unittest.TestCase):
                                  ([str(EXAMPLES / "digits.yaml"), "--", "python"], "remove one of them"),
                                  (["nothing.yaml"], "No such file"),
                                  ([self.file("kind: Pod")], "one TrainingJob, got 0"),
-                                 ([self.file("a: [")], "job.yaml: while parsing")):
+                                 ([self.file("a: [1")], "job.yaml: line 1, column 4: "),
+                                 ([self.file("{a: 1, a: 2}")], 'line 1, column 8: the key "a" appears twice')):
             with self.subTest(arguments), self.assertRaisesRegex(Problem, words):
                 described(*arguments)
 

@@ -125,14 +125,27 @@ def worker_in(pod: Object) -> Object:
     return entries(pod, "containers")[0]
 
 
-def _check_metadata(path: str, metadata: Any) -> None:
-    """An API server accepts any pod template in a job, but would reject each pod with such metadata."""
-    for field in ("labels", "annotations"):
-        values = at(metadata, field)
-        for key, value in values.items() if isinstance(values, dict) else ():
-            if not isinstance(value, str | None):
-                raise Problem(f"{path}.{field}.{key} must be a string, got {json.dumps(value)} "
-                              "(put the value in YAML's quotes)")
+def _check_strings(path: str, holder: Any) -> None:
+    """An API server accepts any pod template in a job, but would reject each pod with other types in these fields."""
+    values = {f"metadata.{field}.{key}": value for field in ("labels", "annotations")
+              if isinstance(found := at(holder, "metadata", field), dict) for key, value in found.items()}
+    containers = entries(holder["spec"], "containers") if at(holder, "spec", "containers") else []
+    for index, container in enumerate(containers):
+        for field in ("command", "args", "env"):
+            for number, each in enumerate(found if isinstance(found := container.get(field), list) else ()):
+                values[f"spec.containers[{index}].{field}[{number}]"] = at(each, "value") if field == "env" else each
+    for field, value in values.items():
+        if not isinstance(value, str | None):
+            raise Problem(f"{path}{field} must be a string, got {json.dumps(value)} (put the value in YAML's quotes)")
+
+
+def _with_decimals(value: Any) -> Any:
+    """The TrainingJob's schema has fractional numbers as strings, except in pod templates."""
+    if isinstance(value, dict):
+        return {key: each if key == "template" else _with_decimals(each) for key, each in value.items()}
+    if isinstance(value, list):
+        return [_with_decimals(each) for each in value]
+    return repr(value) if isinstance(value, float) else value
 
 
 def _put(parent: Object, key: str, *added: Object) -> None:
@@ -165,9 +178,10 @@ def describe(options: argparse.Namespace) -> Object:
         section(spec, "workers")["templateFrom"] = {"name": options.template}
     for assignment in options.set:
         overrides.set_field(spec, assignment)
-    _check_metadata("metadata", metadata)
+    spec = job["spec"] = _with_decimals(spec)
+    _check_strings("", job)
     for path, group in _groups(spec).items():
-        _check_metadata(f"{path}.template.metadata", at(group, "template", "metadata"))
+        _check_strings(f"{path}.template.", at(group, "template"))
         if at(group, "template", "spec", "containers") and not group.get("templateFrom"):
             worker_in(group["template"]["spec"]).setdefault("name", "worker")  # --set may have added it
     if options.image:

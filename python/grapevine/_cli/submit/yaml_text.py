@@ -1,7 +1,7 @@
-"""Reads the YAML of job files and --set, and writes YAML for kubectl."""
+"""Reads YAML as kubectl and `grapevine run` (api/yaml.cc) do, and writes it for them."""
 
-import json
 import math
+import re
 from collections.abc import Iterable
 from typing import Any
 
@@ -9,26 +9,74 @@ import yaml
 
 from .terminal import Problem
 
+_CORE_TAG, _PLAIN_TAG = "tag:yaml.org,2002:", "?"
 _NUMBER_START = tuple("+-.0123456789")
+_WORDS = {spelling: value for words, value in ((",~,null", None), ("y,yes,true,on", True), ("n,no,false,off", False))
+          for word in words.split(",") for spelling in (word, word.title(), word.upper())}
+
+# PyYAML only parses. Its own types differ from kubectl's for y, 1e-3, 0o7, 12:30 and dates.
+_Parser: Any = type("_Parser", (yaml.CBaseLoader,), {})
+_Parser.add_implicit_resolver(_PLAIN_TAG, re.compile(""), None)
+
+
+def _scalar(text: str) -> Any:
+    digits = text.replace("_", "") if not text.startswith((".", "_")) else text
+    if re.fullmatch(r"[-+]?0([0-7]+|o[0-7]+|x[0-9a-f]+|b[01]+)", digits, re.IGNORECASE):
+        return int(digits, 8 if digits.lstrip("-+").isdigit() else 0)
+    if re.fullmatch(r"[-+]?[0-9]+", digits):
+        return int(digits)
+    if re.fullmatch(r"[-+]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][-+]?[0-9]+)?", digits) and math.isfinite(float(digits)):
+        return int(float(digits)) if float(digits).is_integer() else float(digits)
+    return _WORDS.get(text, text)
+
+
+def _value(node: Any) -> Any:
+    """Aliases become copies."""
+    if isinstance(node, yaml.SequenceNode):
+        return [_value(each) for each in node.value]
+    if isinstance(node, yaml.ScalarNode):
+        if not node.tag.startswith((_PLAIN_TAG, _CORE_TAG)):
+            raise _error(node, f"unknown tag {node.tag}")
+        return node.value if node.tag == f"{_CORE_TAG}str" else _scalar(node.value)
+    mapping: dict[str, Any] = {}
+    own = set()
+    for key, child in node.value:
+        value = _value(child)
+        if not isinstance(key.value, str):
+            raise _error(key, "a key must be a scalar")
+        if (key.value, key.tag) == ("<<", _PLAIN_TAG):
+            for merged in reversed(value) if isinstance(value, list) else [value]:
+                if not isinstance(merged, dict):
+                    raise _error(key, "the value of << must be a mapping or a list of mappings")
+                mapping |= merged
+        elif key.value in own:
+            raise _error(key, f'the key "{key.value}" appears twice')
+        else:
+            own.add(key.value)
+            mapping[key.value] = value
+    return mapping
+
+
+def _error(node: Any, problem: str) -> Any:
+    return yaml.MarkedYAMLError(problem=problem, problem_mark=node.start_mark)
 
 
 def read(text: str | bytes, source: str) -> list[Any]:
-    """Fractional numbers and dates become strings, as the TrainingJob's schema requires. Aliases become copies.
-
-    Unlike for kubectl, `y` and `1e-3` are strings, and a key may be repeated. Existing job files rely on that.
-    """
+    """The documents that are not empty. An error quotes no line, since that may have a secret."""
     try:
-        as_json = json.dumps(list(yaml.safe_load_all(text)), default=str)
-    except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
-        raise Problem(f"{source}: {error}") from None
-    documents: list[Any] = json.loads(
-        as_json, parse_constant=str, parse_float=lambda word: int(float(word)) if float(word).is_integer() else word)
-    return documents
+        return [each for each in map(_value, yaml.compose_all(text, _Parser)) if each is not None]
+    except yaml.MarkedYAMLError as error:
+        mark = error.context_mark if "flow" in (error.context or "") else error.problem_mark  # the open bracket
+        raise Problem(f"{source}: line {mark.line + 1}, column {mark.column + 1}: {error.problem}") from None
+    except (yaml.YAMLError, UnicodeError):
+        raise Problem(f"{source}: the text must be UTF-8 or UTF-16, without control characters") from None
+    except RecursionError:
+        raise Problem(f"{source}: nested too deeply") from None
 
 
 def _string(dumper: Any, text: str) -> Any:
-    style = "|" if "\n" in text else '"' if text in ("y", "Y", "n", "N") or text.startswith(_NUMBER_START) else None
-    return dumper.represent_scalar("tag:yaml.org,2002:str", text, style)
+    style = "|" if "\n" in text else '"' if text in _WORDS or text.startswith(_NUMBER_START) else None
+    return dumper.represent_scalar(f"{_CORE_TAG}str", text, style)
 
 
 def write(documents: Iterable[Any]) -> str:
