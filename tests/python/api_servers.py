@@ -18,7 +18,7 @@ JOB = {"metadata": {"name": "job", "uid": "1"}, "spec": {}, "status": {"conditio
 _AUTHORITY = "basicConstraints=critical,CA:TRUE\n"
 _SIGNS = "keyUsage=critical,keyCertSign\n"
 _NO_IDENTIFIERS = "subjectKeyIdentifier=none\nauthorityKeyIdentifier=none\n"
-_NAMES = "subjectAltName=IP:127.0.0.1,DNS:cluster.invalid\n"  # only the tests' proxies know that name
+_NAMES = "subjectAltName=IP:127.0.0.1,IP:::1,DNS:cluster.invalid\n"  # only the tests' proxies know that name
 _CERTIFICATES = {  # name: issuer, extensions
     "ca": (None, _AUTHORITY + _SIGNS), "server": ("ca", _NAMES), "named": ("ca", "subjectAltName=DNS:api.invalid\n"),
     "ann": ("ca", ""), "bob": ("ca", ""),
@@ -53,9 +53,10 @@ class _Server(socketserver.ThreadingTCPServer):
     daemon_threads = True
     request_queue_size = 64
 
-    def __init__(self, handler, folder=None, certificate=None):
-        super().__init__(("127.0.0.1", 0), handler)
-        self.address, self.tls = f"127.0.0.1:{self.server_address[1]}", None
+    def __init__(self, handler, folder=None, certificate=None, host="127.0.0.1"):
+        self.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        super().__init__((host.strip("[]"), 0), handler)
+        self.address, self.tls = f"{host}:{self.server_address[1]}", None
         if certificate:
             self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             self.tls.load_cert_chain(folder / f"{certificate}.crt", folder / f"{certificate}.key")
@@ -75,6 +76,7 @@ class _Server(socketserver.ThreadingTCPServer):
 
 class _Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
 
     def log_message(self, *_):
         pass
@@ -134,12 +136,12 @@ class _ApiHandler(_Handler):
 class ApiServer(_Server):
     """Has one job, which has succeeded. Without a certificate it speaks plain HTTP."""
 
-    def __init__(self, folder, certificate):
+    def __init__(self, folder, certificate, host="127.0.0.1"):
         self.seen = []  # of each request: where it went, and who sent it
         self.rejected = {"Bearer rejected"}  # headers, and names of certificates
         self.refusals = []  # for the next requests: status and Retry-After
         self.issued = 0
-        super().__init__(_ApiHandler, folder, certificate)
+        super().__init__(_ApiHandler, folder, certificate, host)
         self.url = f"{'https' if certificate else 'http'}://{self.address}"
 
 

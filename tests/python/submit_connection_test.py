@@ -1,6 +1,7 @@
-# labels: slow also_earlier
+# labels: slow
 """Tests how `grapevine submit` logs in again, waits for a busy server, and chooses a proxy."""
 
+import base64
 import concurrent.futures
 import contextlib
 import io
@@ -15,13 +16,12 @@ from unittest import mock
 
 import yaml
 
-from api_servers import JOB, jwt
+from api_servers import JOB, ApiServer, jwt
 from grapevine._cli.submit.cluster import ApiError, Cluster
 from grapevine._cli.submit.connection import kubeconfig as kubeconfigs
-from grapevine._cli.submit.connection import proxy
+from grapevine._cli.submit.connection.transport import proxy_from_environment
 from grapevine._cli.submit.terminal import Problem
 from logging_in import LoginTest
-from submitting import kubeconfig
 
 PLUGIN = pathlib.Path(__file__).resolve().parent / "scripts/credential_plugin.py"
 PATH = "/apis/grapevine.dev/v1/namespaces/team/trainingjobs/job"
@@ -76,23 +76,32 @@ class ConnectionTest(LoginTest):
             self.reject()
         self.assertEqual(self.tokens(), ["own", "own", "1", "1", "2"])
 
-    def test_the_official_client_produces_the_tokens_of_other_providers(self):
-        user = {"auth-provider": {"name": "azure", "config": {"tenant-id": "t"}}}
-        tokens = iter(("first", "second"))
+    def test_the_provider_gcp_runs_its_command_and_its_token_is_not_saved(self):
+        answer = {"credential": {"access_token": "google", "token_expiry": "2099-01-01T00:00:00Z"}}
+        (self.home / "answer").write_text(json.dumps(answer))
+        config = {"cmd-path": "cat", "cmd-args": str(self.home / "answer")}
+        self.connect({"auth-provider": {"name": "gcp", "config": config}}).get(PATH)
+        self.assertEqual(self.tokens(), ["google"])
+        self.assertNotIn("google", self.file.read_text())
 
-        def load(config, _context, client_configuration, persist_config):
-            self.assertEqual((config["users"][0]["user"], persist_config), (user, False))
-            client_configuration.api_key = {"authorization": f"Bearer {next(tokens)}"}
+    def test_a_private_key_is_in_no_temporary_file_between_requests(self):
+        self.enterContext(mock.patch("tempfile.tempdir", str(self.home)))
+        cluster = self.connect({f"client-{name}-data": base64.b64encode(file.read_bytes()).decode() for name, file in (
+            ("certificate", self.certificates / "ann.crt"), ("key", self.certificates / "ann.key"))})
+        cluster.get(PATH)
+        self.assertEqual((self.server.seen[0]["certificate"], os.listdir(self.home)), ("ann", ["config"]))
 
-        with mock.patch.dict(sys.modules, kubernetes=None):
-            self.assert_fails(401, "pip install kubernetes", self.connect(user).get, PATH)
-        package = mock.Mock(__spec__=mock.Mock(), **{"config.load_kube_config_from_dict": load})
-        with mock.patch.dict(sys.modules, kubernetes=package):
-            cluster = self.connect(user)
-            for _ in range(2):
-                cluster.get(PATH)
-                self.reject()
-        self.assertEqual(self.tokens(), ["first", "first", "second"])
+    def test_a_token_with_a_line_break_is_not_shown(self):
+        with self.assertRaisesRegex(Problem, "Authorization must be without control characters$"):
+            self.connect({"token": "sec\nret"})
+
+    def test_a_kubeconfig_is_read_however_it_is_saved(self):
+        self.write(ann={"token": "ann"})
+        text = yaml.safe_dump(json.loads(self.file.read_text())).replace("\n", "\r\n")
+        for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+            self.file.write_bytes(text.encode(encoding))
+            Cluster(str(self.file), None, None).get(PATH)
+        self.assertEqual(self.tokens(), ["ann"] * 3)
 
     def test_many_threads_log_in_once(self):
         cluster = self.connect(plugin("token={run}"))
@@ -181,11 +190,19 @@ class ConnectionTest(LoginTest):
         self.assert_fails(401, "exit status 3", self.connect(plugin("token=@saved", "exit=3")).get, PATH)
         self.assertEqual(self.runs(), 4)
 
+    def test_a_pod_reaches_an_ipv6_address(self):
+        try:
+            self.server = self.enterContext(ApiServer(self.certificates, "server", "[::1]"))
+        except OSError:
+            self.skipTest("no IPv6 on this machine")
+        self.test_a_pods_token_is_read_again()
+
     def test_a_pods_token_is_read_again(self):
         shutil.copy(self.authority, self.home)
         (self.home / "namespace").write_text("team")
         (self.home / "token").write_text("rejected")
-        os.environ["KUBERNETES_SERVICE_HOST"], os.environ["KUBERNETES_SERVICE_PORT"] = self.server.address.split(":")
+        host, port = self.server.server_address[:2]
+        os.environ.update(KUBERNETES_SERVICE_HOST=host, KUBERNETES_SERVICE_PORT=str(port))
         self.enterContext(mock.patch.object(kubeconfigs, "SERVICE_ACCOUNT", self.home))
         cluster = Cluster(None, None, None)
         (self.home / "token").write_text("new")
@@ -204,6 +221,12 @@ class ConnectionTest(LoginTest):
         self.assertEqual((saved["id-token"], saved["refresh-token"]), (jwt("renewed-2", 2**32), "refresh-2"))
         self.assertEqual(self.file.stat().st_mode & 0o777, 0o600)
         self.assertCountEqual(os.listdir(self.home), ["config", "real"])
+
+    def test_the_certificate_of_an_oidc_issuer_is_checked_by_default(self):
+        user = self.oidc(jwt("ann", 1))
+        del user["auth-provider"]["config"]["idp-certificate-authority"]
+        self.assert_fails(0, "openid-configuration: .*certificate verify failed", self.connect(user).get, PATH)
+        self.assertEqual((self.server.issued, self.server.seen), (0, []))
 
     def test_oidc_tokens_that_cannot_be_saved_are_still_used(self):
         cluster = self.connect(self.oidc(jwt("ann", 1)))
@@ -236,12 +259,6 @@ class ConnectionTest(LoginTest):
         self.assert_fails(504, "busy", cluster.create, "trainingjobs", JOB)
         self.assertEqual(cluster.get(PATH), JOB)
 
-    def test_a_socks_proxy_names_its_package(self):
-        self.file.write_text(kubeconfig({"server": self.server.url, "proxy-url": f"socks5://{self.server.address}"},
-                                        {"ann": {}}, "team"))
-        with mock.patch.dict(sys.modules, socks=None), self.assertRaisesRegex(Problem, "pip install PySocks"):
-            Cluster(str(self.file), None, None)
-
 
 class ProxyChoiceTest(unittest.TestCase):
     def test_exceptions(self):
@@ -249,7 +266,7 @@ class ProxyChoiceTest(unittest.TestCase):
                 ("https://API.west.example:6443/k8s",
                  ["*", "api.west.example", "west.example", ".west.example", "*.west.example", "a, EXAMPLE ",
                   "x,,west.example:6443"],
-                 ["", ",", "st.example", ".api.west.example", "api.west.example:443", "10.0.0.0/8", ":6443"]),
+                 ["", ",", "st.example", "api.west.example:443", "10.0.0.0/8", ":6443"]),
                 ("https://api", ["api:443"], ["api:80"]),
                 ("https://10.1.2.3", ["*", "10.1.2.3", "10.1.2.3:443", "10.9.9.9/8"],
                  ["10.1.2.30", "11.0.0.0/8", "::/0"]),
@@ -257,14 +274,9 @@ class ProxyChoiceTest(unittest.TestCase):
                  ["fd00::2", "[fd00::1]:1", "fd00::/129", "/8"]),
                 ("https://localhost:1", [""], []), ("https://127.8.9.1", [""], []), ("https://[::1]:1", [""], [])):
             for exceptions in direct + proxied:
-                with self.subTest(server=server, exceptions=exceptions):
-                    self.assertEqual(proxy.from_environment(server, {"HTTPS_PROXY": "proxy:1", "no_proxy": exceptions}),
-                                     "" if exceptions in direct else "http://proxy:1")
-
-    def test_a_proxy_of_an_unknown_kind_is_ignored_with_a_warning(self):
-        with contextlib.redirect_stderr(io.StringIO()) as said:
-            self.assertEqual(proxy.from_environment("https://api", {"HTTPS_PROXY": "ftp://proxy"}), "")
-        self.assertIn("HTTPS_PROXY is ignored", said.getvalue())
+                variables = {"HTTPS_PROXY": "proxy:1", "no_proxy": exceptions}
+                with self.subTest(server=server, exceptions=exceptions), mock.patch.dict(os.environ, variables, True):
+                    self.assertEqual(proxy_from_environment(server), "" if exceptions in direct else "http://proxy:1")
 
 
 if __name__ == "__main__":

@@ -12,9 +12,9 @@ from submitting import COMMAND, PATIENCE
 
 # OpenSSL's exit handler crashes the process only if a thread uses OpenSSL at that moment. This one always does.
 CRASHING_HANDLER = "import ctypes; c = ctypes.CDLL(None); c.__cxa_atexit(c.abort, None, None)\n"
-# The command returns while another thread, which logs in, has a temporary folder.
+# The command returns while another thread, which logs in, has a temporary folder beside the kubeconfig.
 INTERRUPTED_LOGIN = """
-import sys, tempfile, threading, time
+import os, sys, tempfile, threading, time
 from grapevine._cli.submit.cluster import Cluster
 from grapevine._cli.submit.process_exit import run_and_exit
 
@@ -22,8 +22,9 @@ made, make = threading.Event(), tempfile.mkdtemp
 
 def make_slowly(*arguments):
     folder = make(*arguments)
-    made.set()
-    time.sleep(0.3)
+    if os.path.dirname(folder) == os.path.dirname(sys.argv[-1]):
+        made.set()
+        time.sleep(0.3)
     return folder
 
 def log_in():
@@ -41,13 +42,13 @@ run_and_exit(command)
 
 
 class ExitTest(LoginTest):
-    def run_python(self, code, user, status):
-        """Checks that it leaves no file beside the kubeconfig, which is also where temporary files go."""
+    def run_python(self, code, user, status, temporary=None):
+        """Checks that it leaves no file beside the kubeconfig, which is where temporary files go by default."""
         self.write(ann=user)
         ended = subprocess.run(
             [sys.executable, "-B", "-c", code, "submit", "--attach", "job", "--kubeconfig", self.file],
-            env={"PYTHONPATH": os.environ["PYTHONPATH"], "TMPDIR": str(self.home)}, capture_output=True, text=True,
-            timeout=PATIENCE)
+            env={"PYTHONPATH": os.environ["PYTHONPATH"], "TMPDIR": str(temporary or self.home)},
+            capture_output=True, text=True, timeout=PATIENCE)
         self.assertEqual(ended.returncode, status, ended.stderr)
         self.assertEqual(list(self.home.iterdir()), [self.file])
         return ended
@@ -83,7 +84,7 @@ class ExitTest(LoginTest):
                                             "client-key": str(self.certificates / "ann.key")}, 7)
 
     def test_renewed_tokens_are_saved_and_the_kubeconfig_is_unlocked(self):
-        self.run_python(INTERRUPTED_LOGIN, self.oidc(jwt("ann", 1)), 7)
+        self.run_python(INTERRUPTED_LOGIN, self.oidc(jwt("ann", 1)), 7, temporary=self.certificates)
         self.assertIn("refresh-1", self.file.read_text())
 
 

@@ -1,4 +1,4 @@
-# labels: slow each_change also_earlier
+# labels: slow each_change
 """Runs one table of kubeconfigs through `grapevine submit` and through the operator's client, as `grapevine wait`.
 
 A case of tests/operator/kube/kubeconfig_cases.json has these keys. Its texts may use the variables of `prepare`.
@@ -14,6 +14,7 @@ A case of tests/operator/kube/kubeconfig_cases.json has these keys. Its texts ma
 """
 
 import base64
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -32,6 +33,18 @@ from submitting import COMMAND, PATIENCE
 HERE = pathlib.Path(__file__).resolve().parent
 CASES = json.loads((HERE.parent / "operator/kube/kubeconfig_cases.json").read_bytes())
 SUBMIT = [sys.executable, "-B", "-c", COMMAND, "submit", "--attach", "job"]
+# Where `submit` has other words for an error.
+SUBMIT_ERRORS = {
+    "a name that is no string": "users must be a list of mappings with a name",
+    "an unknown kind of proxy": "a proxy must be http://HOST:PORT",
+    "data that is not base64": "certificate-authority and",
+    "an authority that is missing": "File does not exist",
+    "an authority that is not PEM": "must be in PEM format",
+    "a certificate with another key": "client-certificate must be in PEM format, the latter with its",
+    "a group with a line break": "Impersonate-Group must be without control characters",
+    "a plugin with a wrong env": "users[name=ann].user.exec must be a plugin with",
+    "a plugin that prints something else": "it printed neither a token nor a certificate",
+    "a plugin with a wrong expiry": "Invalid RFC3339 datetime"}
 
 
 def changed(default, changes):
@@ -53,8 +66,6 @@ def prepare(case, home, server, proxy):
                             "context": changed({"cluster": "test", "user": "ann"}, case.get("context", {}))}]}
     for name, content in {"config": config, **case.get("files", {})}.items():
         (kube / name).write_text(content if isinstance(content, str) else json.dumps(content))
-    (kube / "plugin").write_text(f'#!/bin/sh\nexec "{sys.executable}" -S "{HERE}/scripts/credential_plugin.py" "$@"\n')
-    (kube / "plugin").chmod(0o700)
     (home / "folder").mkdir()
     return case
 
@@ -64,11 +75,14 @@ class KubeconfigTest(unittest.TestCase):
     def setUpClass(cls):
         cls.certificates = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         api_servers.make_certificates(cls.certificates)
+        plugin = cls.certificates / "plugin"
+        plugin.write_text(f'#!/bin/sh\nexec "{sys.executable}" -S "{HERE}/scripts/credential_plugin.py" "$@"\n')
+        plugin.chmod(0o700)
 
     def check(self, command, case, stdin=subprocess.DEVNULL):
         with contextlib.ExitStack() as stack:
             home = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-            shutil.copytree(self.certificates, home / ".kube")
+            shutil.copytree(self.certificates, home / ".kube", copy_function=os.link)
             server = stack.enter_context(ApiServer(self.certificates, case.get("certificate", "server")))
             proxy = stack.enter_context(Proxy(case.get("proxy", "http"), server, self.certificates))
             case = prepare(case, home, server, proxy)
@@ -88,19 +102,24 @@ class KubeconfigTest(unittest.TestCase):
             if "plugin" in case:
                 self.assertEqual(json.loads((home / "runs").read_text())["spec"], case["plugin"])
 
+    def check_all(self, command, cases):
+        """The cases run side by side, since the operator's client waits a second before it gives up."""
+        with concurrent.futures.ThreadPoolExecutor(4) as threads:
+            for name, checked in {name: threads.submit(self.check, command, cases[name]) for name in cases}.items():
+                with self.subTest(name):
+                    checked.result()
+
     def test_submit(self):
-        for name, case in CASES.items():
-            with self.subTest(name):
-                self.check(SUBMIT, case)
+        self.check_all(SUBMIT, CASES | {name: CASES[name] | {"error": words} for name, words in SUBMIT_ERRORS.items()})
 
     def test_the_operators_client(self):
+        cases = {name: case | case.get("operator", {}) for name, case in CASES.items()}
+        for case in cases.values():
+            if "error" in case.get("operator", {}):
+                case.pop("sees", None)
+                case.pop("proxied", None)
         program = pathlib.Path(os.environ["GRAPEVINE_PROGRAMS"], "grapevine")
-        for name, case in CASES.items():
-            with self.subTest(name):
-                changes = case.get("operator", {})
-                dropped = ("sees", "proxied") if "error" in changes else ()
-                case = {key: value for key, value in {**case, **changes}.items() if key not in dropped}
-                self.check([program, "wait", "job", "--seconds", "1"], case)
+        self.check_all([program, "wait", "job", "--seconds", "1"], cases)
 
     def test_a_plugin_reads_from_the_terminal_although_the_output_is_a_pipe(self):
         keyboard, terminal = os.openpty()

@@ -86,7 +86,7 @@ class WheelTest(Installed):
     def test_submit_says_which_package_it_needs(self):
         self.assertIn("submit", self.run_there("grapevine", "--help"))
         self.assertIn("--template", self.run_there("grapevine", "submit", "--help"))
-        with self.assertRaisesRegex(AssertionError, "exit status 2\n.*pip install certifi PyYAML urllib3"):
+        with self.assertRaisesRegex(AssertionError, r"exit status 2\n.*pip install 'grapevine-train\[submit\]'"):
             self.run_there("grapevine", "submit", "--image", "torch", "--", "python", "train.py")
 
     def test_the_program_without_the_package_says_how_to_get_submit(self):

@@ -9,8 +9,7 @@ from collections.abc import Iterator
 import urllib3
 
 from .connection.credentials import Credentials
-from .connection.login import LoginError
-from .connection.transport import NETWORK_ERRORS
+from .connection.transport import NETWORK_ERRORS, LoginError
 from .job import API_VERSION, Object, at
 from .terminal import say
 
@@ -38,7 +37,7 @@ def _error_of(code: int, text: str) -> ApiError:
     return ApiError(code, at(status, "message") or f"HTTP status {code}: {text.strip()[:200]}", at(status, "details"))
 
 
-def _seconds_to_wait(method: str, response: "urllib3.BaseHTTPResponse") -> float | None:
+def _seconds_to_wait(method: str, response: urllib3.BaseHTTPResponse) -> float | None:
     """None if the request must not be repeated. After a status of 500 or more, a write may have taken effect."""
     if response.status != 429 and (response.status < 500 or method != "GET"):
         return None
@@ -116,22 +115,21 @@ class Cluster:
         response = self._open(method, path, query, body, _RESPONSE_SECONDS)
         try:
             result: Object = json.loads(response.data)
-        except (urllib3.exceptions.HTTPError, OSError, ValueError) as error:
+        except (*NETWORK_ERRORS, ValueError) as error:
             raise self._no_response(error) from None
         return result
 
     def _open(self, method: str, path: str, query: dict[str, str], body: Object | None,
-              seconds: int) -> "urllib3.BaseHTTPResponse":
+              seconds: int) -> urllib3.BaseHTTPResponse:
         """Repeats the request once with new credentials if these are rejected, and while the server is busy."""
-        target = f"{path}?{urllib.parse.urlencode(query)}"
+        url = f"{self._credentials.server.rstrip('/')}{path}?{urllib.parse.urlencode(query)}"
         content = None if body is None else json.dumps(body).encode()
         rejected, may_log_in = None, path not in self._rejected_paths
         waits: list[float] = []
         while True:
             try:
                 session = self._credentials.session(rejected)
-                response = session.transport.send(
-                    method, target, [*session.headers, ("Content-Type", "application/json")], content, seconds)
+                response = session.send(method, url, {"Content-Type": "application/json"}, content, seconds)
                 if response.status < 300:
                     self._rejected_paths.discard(path)
                     return response

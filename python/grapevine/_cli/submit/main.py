@@ -1,7 +1,7 @@
 """The entry point of `grapevine submit`: checks its dependencies, handles signals and sets the exit status."""
 
 import argparse
-import importlib.util
+import importlib.metadata
 import io
 import signal
 import sys
@@ -12,12 +12,16 @@ from .arguments import parse
 from .process_exit import run_and_exit
 from .terminal import STOPPED, Problem, say
 
+_OLDEST_CLIENT = 37  # as in pyproject.toml
+
 
 def _run(options: argparse.Namespace) -> int:
     try:
-        if not all(map(importlib.util.find_spec, ("certifi", "urllib3", "yaml"))):
-            raise Problem(f"submit needs these packages: {sys.executable} -m pip install certifi PyYAML urllib3")
-        from .submit import submit  # it imports these packages
+        if not any(int(each.version.split(".")[0]) >= _OLDEST_CLIENT
+                   for each in importlib.metadata.distributions(name="kubernetes")):
+            raise Problem(f"submit needs the package kubernetes, version {_OLDEST_CLIENT} or newer: "
+                          f"{sys.executable} -m pip install 'grapevine-train[submit]'")
+        from .submit import submit  # it imports that package
 
         return submit(options)
     except Problem as problem:

@@ -1,53 +1,72 @@
-"""Finds and merges kubeconfig files, and reads one context. operator/kube/kubeconfig.cc does so for the operator."""
+"""Finds one context in kubeconfig files. The client's own merging lets the last current-context win, not the first."""
 
-import base64
-import contextlib
 import dataclasses
 import os
 import pathlib
-import urllib.parse
 
+from .. import yaml_text
+from ..job import Object, at
 from ..terminal import Problem, listed
-from . import proxy
-from .auth_provider import AuthProvider
-from .exec_plugin import ExecPlugin
-from .fields import Fields, Pem, has_control_characters, read_file
-from .transport import Server
 
 SERVICE_ACCOUNT = pathlib.Path("/var/run/secrets/kubernetes.io/serviceaccount")
+_PATHS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
+# The client checks no types: for it, "false" turns off the checks of certificates.
+_TYPES = {"true or false": (bool, ["insecure-skip-tls-verify"]), "a list": (list, ["as-groups"]),
+          "a mapping": (dict, ["exec", "auth-provider", "as-user-extra"]),
+          "a string": (str, [*_PATHS, "server", "token", "namespace", "cluster", "user"])}
+
+
+class Entry:
+    """A cluster, user or context. `fields` has no empty values, and its paths are absolute."""
+
+    def __init__(self, file: str, where: str, fields: Object) -> None:
+        self.file, self.source = file, f"{file}: {where}"
+        self.fields = {name: value for name, value in fields.items() if value not in (None, "")}
+        for allowed, (kind, names) in _TYPES.items():
+            for name in self.fields.keys() & names:
+                if not isinstance(self.fields[name], kind):
+                    raise self.wrong(name, allowed)
+        self.fields |= {name: self.path(self.fields[name]) for name in _PATHS if name in self.fields}
+
+    def path(self, name: str) -> str:
+        return os.path.join(os.path.dirname(self.file), name)
+
+    def wrong(self, name: str, allowed: str) -> Problem:
+        return Problem(f"{self.source}.{name} must be {allowed}")
 
 
 @dataclasses.dataclass(frozen=True)
-class User:
-    """Has at most one of `plugin` and `oidc`."""
-
-    certificate: tuple[Pem, Pem] | None  # with its key
-    impersonation: list[tuple[str, str]]  # headers
-    authorization: str = dataclasses.field(default="", repr=False)  # the value of that header
-    plugin: ExecPlugin | AuthProvider | None = None
-    oidc: Fields | None = None  # auth-provider.config
-
-
-@dataclasses.dataclass(frozen=True)
-class Access:
-    """How to reach one API server as one user. All files that the kubeconfig names have been read."""
-
-    context: str  # empty for a pod's service account
+class Context:
+    name: str  # empty for a pod's service account
     namespace: str
-    server: Server
-    user: User
+    cluster: Entry
+    user: Entry
     missing_user: str = ""  # a warning, if the context names a user that no file defines
 
 
-def load(kubeconfig: str | None, context: str | None) -> Access:
+def read_file(file: str) -> Object:
+    try:
+        documents = yaml_text.read(pathlib.Path(file).read_bytes(), file) or [{}]
+    except OSError as error:
+        raise Problem(f"{file}: cannot be read: {error.strerror}") from None
+    if len(documents) > 1 or not isinstance(documents[0], dict):
+        raise Problem(f"{file}: a kubeconfig must be a YAML mapping")
+    return documents[0]
+
+
+def load(kubeconfig: str | None, name: str | None) -> Context:
     """Reads `kubeconfig`, or else $KUBECONFIG, ~/.kube/config or the pod's service account. Raises a Problem."""
     named = kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
     files = [os.path.abspath(file) for file in map(os.path.expanduser, named.split(os.pathsep)) if _may_exist(file)]
     if files:
-        return _read_files(list(dict.fromkeys(files)), context)
-    if kubeconfig or context or not os.environ.get("KUBERNETES_SERVICE_HOST"):
+        return _find(files, name)
+    if kubeconfig or name or not (host := os.environ.get("KUBERNETES_SERVICE_HOST")):
         raise Problem(f"there is no kubeconfig at {named}; pass --kubeconfig or set KUBECONFIG")
-    return _read_service_account()
+    server = f"https://{f'[{host}]' if ':' in host else host}:{os.environ.get('KUBERNETES_SERVICE_PORT') or 443}"
+    file = SERVICE_ACCOUNT / "namespace"
+    both = Entry(str(SERVICE_ACCOUNT / "token"), "serviceaccount",
+                 {"server": server, "certificate-authority": "ca.crt", "tokenFile": "token"})
+    return Context("", file.read_text().strip() if file.exists() else "default", both, both)
 
 
 def _may_exist(file: str) -> bool:
@@ -58,125 +77,32 @@ def _may_exist(file: str) -> bool:
     return True
 
 
-def _read_files(names: list[str], context: str | None) -> Access:
-    files: list[Fields] = []
-    for name in names:
-        try:
-            files.append(Fields(name, "", read_file(name)))
-        except Problem:  # it could override the files after it, but not those before it
-            with contextlib.suppress(Problem):
-                if not (access := _read_context(files, context)).missing_user:
-                    return access
-            raise
-    return _read_context(files, context)
-
-
-def _read_service_account() -> Access:
-    host, port = os.environ["KUBERNETES_SERVICE_HOST"], os.environ.get("KUBERNETES_SERVICE_PORT") or "443"
-    fields = Fields("the pod's service account", "", {
-        "server": f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}",
-        "certificate-authority": str(SERVICE_ACCOUNT / "ca.crt"), "tokenFile": str(SERVICE_ACCOUNT / "token")})
-    server = _read_server(fields, fields)
-    file = SERVICE_ACCOUNT / "namespace"
-    namespace = file.read_text().strip() if file.exists() else "default"
-    return Access("", namespace, server, _read_user(fields, fields, server))
-
-
-def _merge(files: list[Fields], kind: str) -> dict[str, Fields]:
-    """The clusters, users or contexts by name. The first entry with a name wins."""
-    entries: dict[str, Fields] = {}
+def _find(files: list[str], name: str | None) -> Context:
+    """The first entry with a name wins, so the files after those with the context's entries are not read."""
+    merged: dict[str, dict[str, tuple[str, str, Object]]] = {"cluster": {}, "user": {}, "context": {}}
+    context = None
     for file in files:
-        for index, item in enumerate(file.items(f"{kind}s")):
-            if not isinstance(item, dict):
-                raise file.wrong(f"{kind}s[{index}]", "a mapping")
-            if not isinstance(name := item.get("name"), str):
-                raise file.wrong(f"{kind}s[{index}].name", "a string")
-            entries.setdefault(name, Fields(file.file, f"{kind}s[name={name}].", item).child(kind))
-    return entries
-
-
-def _read_context(files: list[Fields], name: str | None) -> Access:
-    merged = {kind: _merge(files, kind) for kind in ("cluster", "user", "context")}
-    name = name or next(filter(None, (file.text("current-context") for file in files)), "")
-    if name not in merged["context"]:
+        content = read_file(file)
+        name = name or str(content.get("current-context") or "")
+        for kind, entries in merged.items():
+            items = content.get(f"{kind}s") or []
+            if not isinstance(items, list) or not all(
+                    isinstance(at(each, "name"), str) and isinstance(at(each, kind), dict | None) for each in items):
+                raise Problem(f"{file}: {kind}s must be a list of mappings with a name and a {kind}")
+            for each in items:
+                entries.setdefault(each["name"], (file, f"{kind}s[name={each['name']}].{kind}", at(each, kind) or {}))
+        if name in merged["context"]:
+            context = Entry(*merged["context"][name])
+            cluster, user = context.fields.get("cluster", ""), context.fields.get("user")
+            if cluster in merged["cluster"] and user in (None, *merged["user"]):
+                break
+    if not context:
         missing = f'no context "{name}"' if name else "no current-context"
-        raise Problem(f"{os.pathsep.join(file.file for file in files)} has {missing}; "
+        raise Problem(f"{os.pathsep.join(files)} has {missing}; "
                       f"pass --context with one of its contexts: {listed(list(merged['context'])) or '(none)'}")
-    context = merged["context"][name]
-
-    def missing_entry(kind: str) -> str:
-        if context.text(kind) in merged[kind]:
-            return ""
-        return (f'{context.source(kind)}: no {kind} "{context.text(kind)}"; '
-                f"available: {listed(list(merged[kind])) or 'none'}")
-
-    if problem := missing_entry("cluster"):
-        raise Problem(problem)
-    cluster = merged["cluster"][context.text("cluster")]
-    # As with kubectl, the user need not be defined: a proxy may add the credentials.
-    user_name, anonymous = context.text("user"), Fields(context.file, "", {})
-    user = merged["user"].get(user_name, anonymous) if user_name else anonymous
-    server = _read_server(cluster, user)
-    return Access(name, context.text("namespace") or "default", server, _read_user(user, cluster, server),
-                  missing_entry("user") if user_name else "")
-
-
-def _read_server(cluster: Fields, user: Fields) -> Server:
-    url, proxy_url = cluster.text("server"), cluster.text("proxy-url")
-    insecure = cluster.flag("insecure-skip-tls-verify")
-    authority = None if insecure else cluster.pem("certificate-authority")
-    if "://" not in url:  # as with kubectl
-        has_certificate = user.text("client-certificate") or user.text("client-certificate-data")
-        url = f"{'https' if authority or insecure or has_certificate else 'http'}://{url}"
-    if not proxy.is_url(url, ("http", "https")):
-        raise cluster.wrong("server", "https://HOST:PORT")
-    if proxy_url and not proxy.is_url(proxy_url, proxy.SCHEMES):
-        raise cluster.wrong("proxy-url", proxy.ALLOWED)
-    return Server(url, authority, insecure, cluster.text("tls-server-name"), proxy_url)
-
-
-def _read_user(user: Fields, cluster: Fields, server: Server) -> User:
-    certificate, key = user.pem("client-certificate"), user.pem("client-key")
-    if bool(certificate) != bool(key):
-        raise user.wrong("client-key" if certificate else "client-certificate",
-                         "set: client-certificate and client-key are only valid together")
-    result = User((certificate, key) if certificate and key else None, _read_impersonation(user),
-                  _read_authorization(user))
-    try:
-        if user.values.get("exec") is not None:
-            return dataclasses.replace(result, plugin=ExecPlugin.read(user.child("exec"), cluster, server))
-        provider = user.child("auth-provider")
-        if provider.text("name") == "oidc":
-            return dataclasses.replace(result, oidc=provider.child("config"))
-        return dataclasses.replace(result, plugin=AuthProvider(provider)) if provider.values else result
-    except Problem:
-        if not result.authorization and not certificate:
-            raise
-        return result
-
-
-def _read_authorization(user: Fields) -> str:
-    name, token = "token", user.text("token").strip()
-    if user.text("tokenFile") and (not token or os.path.exists(user.path("tokenFile"))):
-        name, token = "tokenFile", user.content("tokenFile").decode(errors="replace").strip()
-    if has_control_characters(token):
-        raise user.wrong(name, "one line without control characters")
-    if token:
-        return f"Bearer {token}"
-    login = f"{user.text('username')}:{user.text('password')}"
-    return "" if login == ":" else f"Basic {base64.b64encode(login.encode()).decode()}"
-
-
-def _read_impersonation(user: Fields) -> list[tuple[str, str]]:
-    extra = user.child("as-user-extra")
-    entries = [(name, header, user.text(name)) for name, header in (("as", "User"), ("as-uid", "Uid"))
-               if user.text(name)]
-    entries += [("as-groups", "Group", group) for group in user.texts("as-groups")]
-    entries += [("as-user-extra", f"Extra-{urllib.parse.quote(str(key), safe='')}", value)
-                for key in extra.values for value in extra.texts(key)]
-    if entries and not user.text("as"):
-        raise user.wrong("as", "set when as-uid, as-groups or as-user-extra is set")
-    for name, _, value in entries:
-        if has_control_characters(value):
-            raise user.wrong(name, "without control characters")
-    return [(f"Impersonate-{header}", value) for _, header, value in entries]
+    lacks = {kind: f'{context.source}: no {kind} "{wanted}"; available: {listed(list(merged[kind])) or "none"}'
+             for kind, wanted in (("cluster", cluster), ("user", user)) if wanted not in (None, *merged[kind])}
+    if "cluster" in lacks:
+        raise Problem(lacks["cluster"])
+    return Context(name or "", context.fields.get("namespace", "default"), Entry(*merged["cluster"][cluster]),
+                   Entry(*merged["user"].get(user or "", (context.file, "user", {}))), lacks.get("user", ""))

@@ -1,6 +1,11 @@
-"""The auth-provider `oidc` of a kubeconfig: renews its ID token at the issuer, and saves the new tokens."""
+"""The auth-provider `oidc`: renews its ID token at the issuer, and saves the new tokens.
+
+The client's own code does not check the issuer's certificate by default, has no time limit, and overwrites the
+kubeconfig in place, without kubectl's lock.
+"""
 
 import base64
+import contextlib
 import json
 import os
 import shutil
@@ -9,110 +14,95 @@ import time
 import urllib.parse
 from typing import Any
 
-import yaml
+import urllib3
 
-from ..job import at
+from .. import yaml_text
+from ..job import Object, at
 from ..process_exit import TEMPORARY_FILES
 from ..terminal import Problem, say
-from . import proxy
-from .fields import Fields, has_control_characters, read_file
-from .login import Login, LoginError
-from .transport import NETWORK_ERRORS, Server, Transport
+from .kubeconfig import Entry, read_file
+from .transport import NETWORK_ERRORS, LoginError, Transport
 
 _RESPONSE_SECONDS = 30
 _EARLY_SECONDS = 10  # the API server's clock may be ahead
 
 
-def _login_of(token: str) -> Login:
-    """What is not a JWT with an expiry counts as expired."""
-    try:
-        claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
-        return Login(token, expires=0 if has_control_characters(token) else float(claims["exp"]) - _EARLY_SECONDS)
-    except (ValueError, LookupError, TypeError):
-        return Login(token, expires=0)
+def _expiry(token: str) -> float:
+    with contextlib.suppress(ValueError, LookupError, TypeError):
+        return float(json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["exp"]) - _EARLY_SECONDS
+    return 0
 
 
-def _ask(config: Fields, url: str, headers: dict[str, str], form: dict[str, str] | None) -> tuple[int, Any]:
-    transport = Transport(Server(url, config.pem("idp-certificate-authority")))
+def _ask(config: Entry, url: str, headers: dict[str, str], form: dict[str, str]) -> Any:
+    authority = {name.removeprefix("idp-"): value for name, value in config.fields.items() if "authority" in name}
+    issuer = Entry(config.file, "the OIDC issuer", {"server": url, **authority})
+    transport = Transport(issuer, Entry(config.file, "no user", {}))
     try:
-        response = transport.send("POST" if form else "GET", "", headers.items(),
-                                  urllib.parse.urlencode(form).encode() if form else None, _RESPONSE_SECONDS)
-        body = response.data
+        response = transport.send("POST" if form else "GET", url, headers,
+                                  urllib.parse.urlencode(form).encode() or None, _RESPONSE_SECONDS)
+        if response.status >= 500 or response.status == 429:
+            raise OSError(f"HTTP status {response.status}")
+        return response.json()
     except NETWORK_ERRORS as error:
         raise LoginError(f"no response from the OIDC issuer at {url}: {error.__cause__ or error}", True) from None
-    if response.status >= 500 or response.status == 429:
-        raise LoginError(f"the OIDC issuer at {url} answered with HTTP status {response.status}", True)
-    try:
-        return response.status, json.loads(body)
     except ValueError:
-        return response.status, None
+        return {"error": f"HTTP status {response.status}"}
 
 
-def _refresh(config: Fields, refresh_token: str) -> dict[str, str]:
-    issuer, client, secret = config.text("idp-issuer-url"), config.text("client-id"), config.text("client-secret")
-    if not proxy.is_url(issuer, ("http", "https")):
-        raise config.wrong("idp-issuer-url", "https://HOST/PATH")
-    if not client:
-        raise config.wrong("client-id", "set")
-    status, answer = _ask(config, f"{issuer.rstrip('/')}/.well-known/openid-configuration", {}, None)
-    endpoint = str(at(answer, "token_endpoint"))
-    if not proxy.is_url(endpoint, ("https", urllib.parse.urlsplit(issuer).scheme)):
-        raise LoginError(f"the OIDC issuer {issuer} names no valid token_endpoint (HTTP status {status})")
+def _refresh(config: Entry, refresh_token: str) -> Object:
+    issuer, client, secret = (str(config.fields.get(key, ""))
+                              for key in ("idp-issuer-url", "client-id", "client-secret"))
+    endpoint = str(at(_ask(config, f"{issuer.rstrip('/')}/.well-known/openid-configuration", {}, {}), "token_endpoint"))
+    if not endpoint.startswith(("https://", f"{issuer.partition(':')[0]}://")):
+        raise LoginError(f"the OIDC issuer {issuer} names no valid token_endpoint")
     headers = {"Content-Type": "application/x-www-form-urlencoded", "Accept": "application/json"}
     form = {"grant_type": "refresh_token", "refresh_token": refresh_token}
     # Some issuers expect the client's name and secret in a header, others in the form.
-    basic = base64.b64encode(":".join(map(urllib.parse.quote_plus, (client, secret))).encode()).decode()
-    status, answer = _ask(config, endpoint, {**headers, "Authorization": f"Basic {basic}"}, form)
-    if status != 200:
+    basic = urllib3.make_headers(basic_auth=":".join(map(urllib.parse.quote_plus, (client, secret))))
+    answer = _ask(config, endpoint, headers | basic, form)
+    if not at(answer, "access_token") and not at(answer, "id_token"):
         form |= {"client_id": client, **({"client_secret": secret} if secret else {})}
-        status, answer = _ask(config, endpoint, headers, form)
-    token = at(answer, "id_token")
-    if status != 200 or not token or not isinstance(token, str) or has_control_characters(token):
-        why = at(answer, "error") or ("no id_token in its response" if status == 200 else f"HTTP status {status}")
-        raise LoginError(f"the OIDC issuer {issuer} did not renew the id-token ({why}); log in again")
-    return {"id-token": token, "refresh-token": str(at(answer, "refresh_token") or refresh_token)}
+        answer = _ask(config, endpoint, headers, form)
+    if not at(answer, "id_token"):
+        raise LoginError(f"the OIDC issuer {issuer} did not renew the id-token "
+                         f"({at(answer, 'error') or 'none in its response'}); log in again")
+    return {"id-token": str(answer["id_token"]), "refresh-token": answer.get("refresh_token") or refresh_token}
 
 
-def _save(config: Fields, tokens: dict[str, str]) -> None:
+def _save(user: Entry, tokens: Object) -> None:
     """A refresh token may be valid only once, so kubectl needs the new one too."""
-    file, lock = os.path.realpath(config.file), f"{config.file}.lock"
+    file, lock = os.path.realpath(user.file), f"{user.file}.lock"
     os.close(os.open(lock, os.O_CREAT | os.O_EXCL, 0o600))  # kubectl takes the same lock
     try:
         content = read_file(file)
-        for user in Fields(file, "", content).items("users"):
-            if (saved := at(user, "user", "auth-provider", "config")) == config.values:
-                saved.update(tokens)
+        for each in content.get("users") or []:
+            if (provider := at(each, "user", "auth-provider")) == user.fields["auth-provider"]:
+                provider["config"] |= tokens
         with tempfile.TemporaryDirectory(dir=os.path.dirname(file)) as folder:
-            with open(new := os.path.join(folder, "config"), "w", encoding="utf-8") as stream:
-                yaml.safe_dump(content, stream, sort_keys=False)
+            with open(new := os.path.join(folder, "config"), "w") as stream:
+                stream.write(yaml_text.write([content]))
             shutil.copymode(file, new)
             os.replace(new, file)
     finally:
         os.unlink(lock)
 
 
-class Oidc:
-    """Thread-compatible."""
-
-    def __init__(self) -> None:
-        self._unsaved: dict[str, dict[str, str]] = {}  # the newest tokens, by the refresh token that the file has
-
-    def log_in(self, config: Fields, rejected: str) -> Login:
-        """`rejected`: a token that the API server has rejected, or empty."""
-        in_file = {name: config.text(name) for name in ("id-token", "refresh-token")}
-        tokens = self._unsaved.get(in_file["refresh-token"], in_file)
-        login = _login_of(tokens["id-token"])
-        if login.token != rejected and time.time() < login.expires:
-            return login
+def log_in(user: Entry, rejected: str, unsaved: dict[str, Object]) -> tuple[Object, float]:
+    """Returns fields for the user, and their expiry. `unsaved` has newer tokens, by the file's refresh token."""
+    config = Entry(user.file, "auth-provider.config", at(user.fields, "auth-provider", "config") or {})
+    in_file = {name: str(config.fields.get(name, "")) for name in ("id-token", "refresh-token")}
+    tokens = unsaved.get(in_file["refresh-token"], in_file)
+    if tokens["id-token"] == rejected or time.time() >= _expiry(tokens["id-token"]):
         if not tokens["refresh-token"]:
-            raise LoginError(f"{config.source('id-token')} is not valid, and there is no refresh-token; log in again")
+            raise LoginError(f"{user.source}.auth-provider.config.id-token is not valid, and there is no "
+                             "refresh-token; log in again")
         tokens = _refresh(config, tokens["refresh-token"])
-        self._unsaved.clear()
+        unsaved.clear()
         try:
             with TEMPORARY_FILES:
-                _save(config, tokens)
+                _save(user, tokens)
         except (OSError, Problem) as error:
-            self._unsaved[in_file["refresh-token"]] = tokens
-            say(f"warning: the renewed tokens were not saved in {config.file}, so you may have to log in again for "
+            unsaved[in_file["refresh-token"]] = tokens
+            say(f"warning: the renewed tokens were not saved in {user.file}, so you may have to log in again for "
                 f"the next command: {error}")
-        return _login_of(tokens["id-token"])
+    return {"token": tokens["id-token"]}, _expiry(tokens["id-token"])

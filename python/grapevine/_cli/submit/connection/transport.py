@@ -1,139 +1,165 @@
-"""HTTP connections to one server, with the TLS settings and the proxy of a kubeconfig."""
+"""HTTP connections to one server as one user.
 
-import base64
-import dataclasses
-import importlib.util
+The client loads the credentials and the cluster's settings. Its own connections are not used: they need private keys
+in temporary files until the process exits, and lack impersonation and the passwords of proxies.
+"""
+
+import copy
+import math
 import os
 import pathlib
+import re
 import ssl
-import sys
 import tempfile
 import urllib.parse
-from collections.abc import Iterable
 from typing import Any
 
 import certifi
 import urllib3
+from kubernetes import client, config
+from kubernetes.client.rest import should_bypass_proxies
 
+from ..job import Object
 from ..process_exit import TEMPORARY_FILES
 from ..terminal import Problem
-from . import proxy
-from .fields import Pem
+from .kubeconfig import Entry
 
 NETWORK_ERRORS = (urllib3.exceptions.HTTPError, OSError)
 _CONNECT_SECONDS = 10
 _CONNECTIONS = 32
 
 
-@dataclasses.dataclass(frozen=True)
-class Server:
-    url: str  # may have a path, which comes before that of each request
-    authority: Pem | None = None  # none: the authorities that this machine trusts
-    insecure: bool = False
-    tls_name: str = ""  # must be in the server's certificate; empty: its host
-    proxy_url: str = ""  # empty: as the environment says
+class LoginError(Exception):
+    """`is_temporary`: the issuer did not answer, so a later attempt may succeed."""
+
+    def __init__(self, message: str, is_temporary: bool = False) -> None:
+        super().__init__(message)
+        self.is_temporary = is_temporary
 
 
-class _TlsContext(ssl.SSLContext):
-    """Checks certificates for `host`. urllib3 1.x passes no `server_hostname` if it is an IP address."""
-
-    host: str | None = None
-
-    def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
-        return super().wrap_socket(*arguments, **self._with_host(options))
-
-    def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
-        return super().wrap_bio(*arguments, **self._with_host(options))
-
-    def _with_host(self, options: dict[str, Any]) -> dict[str, Any]:
-        return {**options, "server_hostname": options.get("server_hostname") or self.host}
+def server_of(cluster: Entry) -> str:
+    url: str = cluster.fields.get("server", "")
+    url = url if "://" in url else f"https://{url}"
+    if not re.match(r"https?://[^/]", url):
+        raise cluster.wrong("server", "https://HOST:PORT")
+    return url
 
 
-def _tls_context(host: str | None, authority: Pem | None, with_machine: bool) -> ssl.SSLContext:
+def proxy_from_environment(server: str) -> str:
+    """Empty for a direct connection."""
+    url = urllib.parse.urlsplit(server)
+    proxy, exceptions = (os.environ.get(name.upper()) or os.environ.get(name, "")
+                         for name in (f"{url.scheme}_proxy", "no_proxy"))
+    exceptions = re.sub(r"\*(?=\.)|\[([^]]*)\](?!:)", r"\1", exceptions)  # the client knows neither *.a.b nor [::1]
+    address = url.netloc if url.port else f"{url.netloc}:{443 if url.scheme == 'https' else 80}"
+    if not proxy or should_bypass_proxies(f"//{address}", f"localhost,127.0.0.0/8,::1,{exceptions}"):
+        return ""
+    return proxy if "://" in proxy else f"http://{proxy}"
+
+
+def _tls_context(authority: str | None, with_machine: bool) -> ssl.SSLContext:
     # The default context of Python 3.13 refuses authorities without key usage or key identifiers, which Go accepts.
-    context = _TlsContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.host = host
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # as in Go, an intermediate authority needs no root
     if with_machine:
         context.load_default_certs()
         if "SSL_CERT_FILE" not in os.environ:
             context.load_verify_locations(certifi.where())  # Python on a Mac may have no others
     if authority:
-        try:
-            context.load_verify_locations(cadata=authority.text.decode("ascii", errors="ignore"))
-        except (ssl.SSLError, ValueError):
-            raise Problem(f"{authority.source} must be certificates in PEM format") from None
+        context.load_verify_locations(authority)
     return context
 
 
-def _load_certificate(context: ssl.SSLContext, certificate: Pem, key: Pem) -> None:
-    # ssl takes keys only from files. Only the folder's owner can read it.
-    with TEMPORARY_FILES, tempfile.TemporaryDirectory() as folder:
-        files = pathlib.Path(folder, "certificate"), pathlib.Path(folder, "key")
-        files[0].write_bytes(certificate.text)
-        files[1].write_bytes(key.text)
-        try:
-            context.load_cert_chain(*files, password="")  # without one, OpenSSL would ask on the terminal
-        except ssl.SSLError as error:
-            raise Problem(f"{certificate.source} must be a certificate in PEM format, with its unencrypted key: "
-                          f"{error}") from None
-
-
-def _pool_manager(server: Server, proxy_url: str, **options: Any) -> urllib3.PoolManager:
-    if not proxy_url:
+def _pool_manager(proxy: str, authority: str | None, **options: Any) -> urllib3.PoolManager:
+    if not proxy:
         return urllib3.PoolManager(**options)
-    url = urllib.parse.urlsplit(proxy_url)
+    if not proxy.startswith(("http://", "https://", "socks5://", "socks5h://")):
+        raise ValueError("a proxy must be http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT")
+    url = urllib.parse.urlsplit(proxy)
     address = url.netloc.rpartition("@")[2]  # errors show it, so it has no password
     user, password = urllib.parse.unquote(url.username or ""), urllib.parse.unquote(url.password or "")
     if url.scheme.startswith("socks"):
-        if importlib.util.find_spec("socks") is None:
-            raise Problem(f"the SOCKS proxy {address} needs a package: {sys.executable} -m pip install PySocks")
-        from urllib3.contrib.socks import SOCKSProxyManager
+        from urllib3.contrib.socks import SOCKSProxyManager  # it warns if PySocks is missing
 
-        # As with kubectl, the proxy resolves the server's name.
         return SOCKSProxyManager(f"socks5h://{address}", user or None, password or None, **options)
-    login = base64.b64encode(f"{user}:{password}".encode()).decode()
-    if url.scheme == "https":
-        options["proxy_ssl_context"] = _tls_context(url.hostname, server.authority, True)
-    return urllib3.ProxyManager(
-        f"{url.scheme}://{address}", proxy_headers={"Proxy-Authorization": f"Basic {login}"} if user else None,
-        **options)
+    login = urllib3.make_headers(proxy_basic_auth=f"{user}:{password}", proxy_basic_auth_encoding="utf-8")
+    return urllib3.ProxyManager(f"{url.scheme}://{address}", proxy_headers=login if user else None,
+                                proxy_ssl_context=_tls_context(authority, True) if url.scheme == "https" else None,
+                                **options)
+
+
+def _impersonation(user: Entry) -> list[tuple[str, str]]:
+    fields = user.fields
+    pairs = [(header, fields[name]) for name, header in (("as", "User"), ("as-uid", "Uid")) if name in fields]
+    pairs += [("Group", group) for group in fields.get("as-groups", [])]
+    pairs += [(f"Extra-{urllib.parse.quote(key, safe='')}", value)
+              for key, values in fields.get("as-user-extra", {}).items() for value in values]
+    if pairs and "as" not in fields:
+        raise user.wrong("as", "set when as-uid, as-groups or as-user-extra is set")
+    return [(f"Impersonate-{header}", str(value)) for header, value in pairs]
+
+
+def _load(cluster: Entry, user: Entry, login: Object, folder: str) -> Any:
+    """The client would send no credentials if a plugin fails, so it gets only the `login` that comes of it."""
+    fields = {name: value for name, value in user.fields.items() if name not in ("exec", "auth-provider")}
+    if (file := fields.pop("tokenFile", None)) and (os.path.exists(file) or "token" not in fields):
+        fields["token"] = pathlib.Path(file).read_text("utf-8-sig").strip()  # the client would prefer `token`
+        if not fields["token"]:
+            raise user.wrong("tokenFile", f"a file with content: {file} is empty")
+    fields["token"] = fields.get("token", "").strip()
+    configuration = client.Configuration()
+    config.load_kube_config_from_dict(
+        {"clusters": [{"name": "only", "cluster": cluster.fields | {"server": server_of(cluster)}}],
+         "users": [{"name": "only", "user": copy.deepcopy(fields | login)}],
+         "contexts": [{"name": "only", "context": {"cluster": "only", "user": "only"}}]},
+        "only", configuration, persist_config=False, temp_file_path=folder)
+    return configuration
 
 
 class Transport:
-    """Thread-safe. The constructor raises a Problem if a certificate or the proxy cannot be used."""
+    """Thread-safe. `login` has fields that replace the user's. The constructor raises a Problem."""
 
-    def __init__(self, server: Server, certificate: tuple[Pem, Pem] | None = None) -> None:
-        url = urllib.parse.urlsplit(server.url)
-        options: dict[str, Any] = {}
-        if url.scheme == "https":
-            context = _tls_context(server.tls_name or url.hostname, server.authority,
-                                   not server.authority and not server.insecure)
-            if certificate:
-                _load_certificate(context, *certificate)
-            options = {"ssl_context": context, "server_hostname": server.tls_name or None}
-            if server.insecure:
-                context.check_hostname = False
-                options["cert_reqs"] = ssl.CERT_NONE
-                urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
-        proxy_url = server.proxy_url or proxy.from_environment(server.url, os.environ)
+    def __init__(self, cluster: Entry, user: Entry, login: Object | None = None, expires: float = math.inf) -> None:
+        self.expires = expires  # as time.time()
         try:
-            manager = _pool_manager(server, proxy_url, maxsize=_CONNECTIONS, **options)
-            # Requests go to the pool itself, since a ProxyManager may join repeated headers into one.
-            self._pool = manager.connection_from_url(server.url)
-        except urllib3.exceptions.LocationValueError as error:
-            raise Problem(f"the address of {server.url} or of its proxy is not valid: {error}") from None
-        is_forwarded = url.scheme == "http" and isinstance(manager, urllib3.ProxyManager)
-        self._prefix = server.url if is_forwarded else url.path + (f"?{url.query}" if url.query else "")
+            with TEMPORARY_FILES, tempfile.TemporaryDirectory() as folder:
+                self._connect(cluster, user, _load(cluster, user, login or {}, folder))
+        except Problem:
+            raise
+        except ssl.SSLError as error:
+            raise Problem(f"{cluster.source}.certificate-authority and {user.source}.client-certificate must be in "
+                          f"PEM format, the latter with its unencrypted key: {error}") from None
+        except Exception as error:  # the client passes on whatever its libraries raise
+            raise Problem(f"{cluster.source} cannot be used with {user.source}: {error}") from None
 
-    def send(self, method: str, path: str, headers: Iterable[tuple[str, str]], body: bytes | None,
-             seconds: float) -> "urllib3.BaseHTTPResponse":
+    def _connect(self, cluster: Entry, user: Entry, loaded: Any) -> None:
+        self.authorization: str = loaded.api_key.get("BearerToken", "")
+        self.certificate = pathlib.Path(loaded.cert_file).read_bytes() if loaded.cert_file else b""
+        self._headers = urllib3.HTTPHeaderDict({"User-Agent": "grapevine-submit"})
+        login = [("Authorization", self.authorization)] if self.authorization else []
+        for name, value in login + _impersonation(user):
+            if re.search(r"[\x00-\x1f\x7f]", value):  # Python's own error would show the value
+                raise Problem(f"{user.source}: the header {name} must be without control characters")
+            self._headers.add(name, value.encode().decode("latin-1"))  # this sends UTF-8
+        authority = loaded.ssl_ca_cert if loaded.verify_ssl else None
+        context = _tls_context(authority, loaded.verify_ssl and not authority)
+        if bool(loaded.cert_file) != bool(loaded.key_file):
+            raise user.wrong("client-key" if loaded.cert_file else "client-certificate", "set too")
+        if loaded.cert_file:  # without a password, OpenSSL would ask on the terminal
+            context.load_cert_chain(loaded.cert_file, loaded.key_file, password="")
+        if not loaded.verify_ssl:
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
+        manager = _pool_manager(cluster.fields.get("proxy-url") or proxy_from_environment(loaded.host), authority,
+                                maxsize=_CONNECTIONS, ssl_context=context, server_hostname=loaded.tls_server_name)
+        # Requests go to the pool itself, since a ProxyManager may join repeated headers into one.
+        self._pool = manager.connection_from_url(loaded.host)
+        self._is_forwarded = loaded.host.startswith("http:") and isinstance(manager, urllib3.ProxyManager)
+
+    def send(self, method: str, url: str, headers: dict[str, str], body: bytes | None,
+             seconds: float) -> urllib3.BaseHTTPResponse:
         """Returns once the headers of the response have arrived. Raises one of NETWORK_ERRORS."""
-        # An HTTPHeaderDict, which can repeat a name. urllib3 1.x does not export that class.
-        lines = urllib3.HTTPResponse(headers={"User-Agent": "grapevine-submit"}).headers
-        for name, value in headers:
-            lines.add(name, value.encode().decode("latin-1"))  # this sends UTF-8
-        target = self._prefix.rstrip("/") + path if path else self._prefix or "/"
-        return self._pool.urlopen(method, target, body, lines, retries=False, redirect=False, assert_same_host=False,
-                                  timeout=urllib3.Timeout(connect=_CONNECT_SECONDS, read=seconds),
-                                  preload_content=False)
+        return self._pool.urlopen(
+            method, url if self._is_forwarded else urllib3.util.parse_url(url).request_uri, body,
+            self._headers | headers, retries=False, redirect=False, assert_same_host=False, preload_content=False,
+            timeout=urllib3.Timeout(connect=_CONNECT_SECONDS, read=seconds))
