@@ -13,6 +13,7 @@ PATIENCE = 60  # seconds
 # As the wheel's command does, in a terminal: tests that run in the background of a shell inherit an ignored SIGINT.
 COMMAND = ("import signal; signal.signal(signal.SIGINT, signal.default_int_handler); "
            "from grapevine._cli.programs import grapevine; grapevine()")
+SHORT_PAUSES = "from grapevine._cli.submit import cluster, logs; cluster._PAUSE_SECONDS = logs._PAUSE_SECONDS = 0.1; "
 
 
 def kubeconfig(cluster, users, namespace):
@@ -30,7 +31,7 @@ class Submitted:
         self._out, self._err = home / "out", home / "err"
         environment = {"HOME": str(home), **{name: os.environ[name] for name in ("PATH", "PYTHONPATH")}, **variables}
         with self._out.open("w") as out, self._err.open("w") as err:
-            self.process = subprocess.Popen([sys.executable, "-B", "-c", COMMAND, "submit", *arguments],
+            self.process = subprocess.Popen([sys.executable, "-B", "-c", SHORT_PAUSES + COMMAND, "submit", *arguments],
                                             cwd=home / "folder", env=environment, stdout=out, stderr=err)
 
     @property
