@@ -13,6 +13,7 @@ Outside a job it trains as it did before. Under torchrun all ranks together are 
 from __future__ import annotations
 
 import sys
+import types
 
 from ._job import current as _here
 
@@ -25,16 +26,18 @@ if TYPE_CHECKING:
     import torch
     from torch.utils.data import DataLoader
 
-    from ._types import Error, Nesterov, Refused, Status, Unsupported
+    from ._types import Error, Refused, Status, Unsupported
 
-__all__ = ["Error", "Nesterov", "Refused", "Status", "Unsupported", "advance", "due", "epochs", "finish", "join",
-           "leave", "load_checkpoint", "loader", "log", "share", "status", "stepped", "steps", "turn"]
+__all__ = ["Error", "Refused", "Status", "Unsupported", "advance", "due", "epochs", "finish", "join", "leave",
+           "load_checkpoint", "loader", "log", "share", "status", "stepped", "steps", "turn"]
 __version__ = "0.6.0"
 
 _not_shown: set[str] = set()  # names that log() has warned of
 
-# Objects that version 0.3 has pickled name these modules.
-sys.modules.update({f"{__name__}.{old}": sys.modules[__name__] for old in ("_errors", "_nesterov", "_status")})
+# A script may have pickled objects of earlier releases into its own checkpoints. Those files name these modules.
+sys.modules.update({f"{__name__}.{old}": sys.modules[__name__] for old in ("_errors", "_status")})
+sys.modules[f"{__name__}._nesterov"] = types.ModuleType(f"{__name__}._nesterov")
+vars(sys.modules[f"{__name__}._nesterov"]).update(Nesterov=types.SimpleNamespace)  # as in Lightning's hyperparameters
 
 
 def __getattr__(name: str) -> Any:
@@ -67,10 +70,10 @@ def _integer(name: str, value: Any, least: int | None = None) -> int:
 def join(model: torch.nn.Module | Sequence[torch.nn.Module],
          optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer], *carry: Any,
          every: int | None = None, lr_scale: Literal["none", "sqrt", "linear"] = "sqrt",
-         exchange_frozen: bool = False, outer: Nesterov | None = None, local_buffers: Sequence[str] = ()) -> None:
+         exchange_frozen: bool = False, local_buffers: Sequence[str] = ()) -> None:
     """Registers the model and the optimizer with the job. Call it once, before the training loop. It does not wait.
 
-    Outside a job it only checks its arguments, and applies `outer`.
+    Outside a job it only checks its arguments.
 
     Args:
         model: The model to average with other workers, or a list of models.
@@ -82,8 +85,6 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
         lr_scale: How the learning rate grows with the number of workers. The job's spec can override it.
         exchange_frozen: Whether to average frozen parameters too. Set it if you change or unfreeze them later. The
             job's spec can override it.
-        outer: An outer optimizer for rare exchanges. It makes one step after `every` optimizer steps (50 by default),
-            which an exchange follows. `outer` is kept for older scripts; the defaults train better without it.
         local_buffers: Buffers that are not averaged, such as queues and memory banks: their names in `state_dict`, in
             which `*` matches any text. The job's spec can add others.
     """
@@ -91,7 +92,7 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
     from ._types import Options
 
     models, optimizers, others = ([unwrap(each) for each in some] for some in (_list(model), _list(optimizer), carry))
-    _here().join(models, optimizers, others, Options(every, lr_scale, exchange_frozen, outer, local_buffers))
+    _here().join(models, optimizers, others, Options(every, lr_scale, exchange_frozen, local_buffers))
 
 
 def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]:
@@ -168,7 +169,7 @@ def stepped() -> None:
     """Reports an optimizer step that was made without calling `optimizer.step()`, as by replaying a CUDA graph.
 
     Call it after each such step, outside the graph; otherwise no weights are exchanged. Outside a job it only counts
-    the step for `outer`.
+    the step in a loop over `epochs`.
     """
     _here().stepped()
 

@@ -11,7 +11,7 @@ from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 from torch.utils.data import IterableDataset
 
 from ._sidecar.protocol import MOST_METRICS
-from ._types import Error, Nesterov, Options, Unsupported
+from ._types import Error, Options, Unsupported
 
 
 def check_join(joined: bool, models: list[Any], optimizers: list[Any], carry: list[Any], options: Options) -> None:
@@ -26,8 +26,6 @@ def check_join(joined: bool, models: list[Any], optimizers: list[Any], carry: li
         raise Error("join() was already called; to train several models, pass them to one call in a list")
     if options.every is not None and options.every < 1:
         raise ValueError(f"join(): every must be at least 1, got {options.every}")
-    if options.outer is not None and not isinstance(options.outer, Nesterov):
-        raise TypeError(f"join(): outer must be an instance of grapevine.Nesterov, got {options.outer!r}")
     if isinstance(options.local_buffers, str) or not all(isinstance(each, str) for each in options.local_buffers):
         raise TypeError(f"join(): local_buffers must be a list of names, got {options.local_buffers!r}")
     if options.lr_scale not in ("none", "sqrt", "linear"):

@@ -17,12 +17,10 @@ from ._compat.torch import wait_for_gloo
 from ._compat.wrappers import accelerate_runs, intercepted_skipping, redirect, unwrap
 from ._data.loader import share
 from ._optimizers.hooks import StepHooks, is_capturing
-from ._optimizers.optimizer_weights import OptimizerWeights
 from ._sidecar.process import last_error
 from ._sidecar.ranks import ranks
 from ._types import Options, Status, Unsupported
-from ._weights.steps import OuterStep
-from ._weights.tensors import check_local_buffers, slots
+from ._weights.tensors import check_local_buffers
 
 
 def _distributed_loader(dataset: Any, batch_size: int, shuffle: bool | None = None, **options: Any) -> DataLoader[Any]:
@@ -50,8 +48,6 @@ class Standalone:
         self._by_accelerate = False  # which divides the loader among the ranks
         self._options = Options()
         self._models: list[torch.nn.Module] = []
-        self._outer: OuterStep | None = None
-        self._hooks: list[StepHooks] = []
         self._schedulers: list[Any] = []
         self._counts: list[list[int]] = []  # of the schedulers, at the first two steps
 
@@ -65,17 +61,10 @@ class Standalone:
         self.joined = True
         self._models, self._optimizers, self._options = models, optimizers, options
         self._schedulers = [each for each in map(unwrap, carry) if checks.is_scheduler(each)]
-        if options.outer is not None:
-            self._hooks.append(StepHooks(optimizers, lambda _: None, lambda _: self._step_outer()))
 
     def stepped(self) -> None:
-        self._step_outer()
         if self._in_epochs:
             self._count_steps(self._step + 1)
-
-    def _step_outer(self) -> None:
-        if self._outer is not None and not is_capturing():
-            self._outer.note_step()
 
     def loader(self, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
         checks.check_first_set("loader", self._has_batches)
@@ -106,7 +95,7 @@ class Standalone:
             self._in_epochs = True
             undo.enter_context(intercepted_skipping(lambda _, skipped: self._note_skipped(skipped // accumulate)))
             counters = {id(each): self._counter() for each in self._optimizers}
-            self._hooks.append(StepHooks(self._optimizers, lambda _: None, lambda each: counters[id(each)]()))
+            hooks = StepHooks(self._optimizers, lambda _: None, lambda each: counters[id(each)]())
             if max_steps is not None and self._can_limit:
                 kind = type(self._training_set)
                 undo.callback(force, self._training_set, "__class__", kind)
@@ -114,16 +103,10 @@ class Standalone:
             for epoch in range(start, count):
                 if self._is_over():
                     break
-                self._epoch = epoch
-                self._begin_round(epoch / count)
+                self._epoch, self._progress = epoch, epoch / count
+                hooks.forget_failed_steps()
                 yield epoch
             self._progress = 1.0
-
-    def _begin_round(self, progress: float) -> None:
-        """Of the script's loop."""
-        self._progress = progress
-        for each in self._hooks:
-            each.forget_failed_steps()
 
     def _note_skipped(self, steps: int) -> bool:
         """The script resumes within an epoch. accelerate leaves out the batches itself."""
@@ -168,7 +151,7 @@ class Standalone:
         self._in_steps = True
         try:
             for self._step in range(start, count):
-                self._begin_round(self._step / count)
+                self._progress = self._step / count
                 yield self._step
             self._step, self._progress = count, 1.0
         finally:
@@ -188,13 +171,6 @@ class Standalone:
         atexit.register(self._warn_unless_finished)
         if ranks().size > 1:
             atexit.register(wait_for_gloo)
-        frozen = slots(self._models, frozen=True) if self._options.exchange_frozen else ()
-        try:
-            kept = OptimizerWeights(self._models, self._optimizers if self._options.outer is not None else ())
-        except Unsupported as error:
-            warnings.warn(f"a job would refuse this script: {error}", stacklevel=3)
-            kept = OptimizerWeights()
-        self._outer = OuterStep.of(self._options, [*frozen, *slots(self._models)], kept)
 
     def advance(self, scheduler: Any) -> None:
         checks.check_advance(unwrap(scheduler), self._has_batches or self._in_steps)

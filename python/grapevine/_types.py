@@ -1,7 +1,5 @@
 """The package's errors and value types."""
 
-import math
-import numbers
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -17,27 +15,6 @@ class Refused(Error):
 
 class Unsupported(Error):
     """A model, argument or library version that a job cannot work with. The message says what to do instead."""
-
-
-@dataclass(frozen=True)
-class Nesterov:
-    """The outer optimizer of DiLoCo, for `grapevine.join(..., outer=...)`.
-
-    It applies Nesterov momentum to the change that a worker has made to the weights since the last outer step.
-    """
-
-    __module__ = "grapevine._nesterov"  # its name in pickled files, and so in torch.serialization.add_safe_globals
-
-    lr: float = 0.7
-    """The outer learning rate, above 0. With 1 and no momentum, the change is applied as it is."""
-    momentum: float = 0.5
-    """The momentum factor, at least 0 and less than 1."""
-
-    def __post_init__(self) -> None:
-        if not isinstance(self.lr, numbers.Real) or not 0 < self.lr < math.inf:
-            raise ValueError(f"Nesterov(): lr must be a number above 0, got {self.lr!r}")
-        if not isinstance(self.momentum, numbers.Real) or not 0 <= self.momentum < 1:
-            raise ValueError(f"Nesterov(): momentum must be at least 0 and less than 1, got {self.momentum!r}")
 
 
 @dataclass(frozen=True)
@@ -70,5 +47,4 @@ class Options(NamedTuple):
     every: int | None = None
     lr_scale: str = "sqrt"
     exchange_frozen: bool = False
-    outer: Nesterov | None = None
     local_buffers: Sequence[str] = ()

@@ -9,7 +9,7 @@ from ._job import can_join
 from ._job.settings import Values, floats_in
 from ._trainers.lightning import Fit, check_trainer
 from ._trainers.loop import connect
-from ._types import Nesterov, Options
+from ._types import Options
 
 __all__ = ["GossipCallback"]
 
@@ -27,8 +27,8 @@ class GossipCallback(compat.EarlyCallback):
 
     def __init__(self, evaluate: Callable[[], Any] | None = None, *, every: int | None = None,
                  lr_scale: Literal["none", "sqrt", "linear"] = "sqrt", exchange_frozen: bool = False,
-                 outer: Nesterov | None = None, local_buffers: Sequence[str] = ()) -> None:
-        self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, outer, local_buffers)
+                 local_buffers: Sequence[str] = ()) -> None:
+        self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, local_buffers)
         self._sanity_steps: int | None = None  # the Trainer's own number, if this run joins a job
         self._settings: Values = {}  # of the module, before a checkpoint or the sanity check changes it
         self._schedulers: list[Any] = []  # as the module has configured them

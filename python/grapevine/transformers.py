@@ -8,7 +8,7 @@ from transformers import TrainerCallback, TrainerControl, TrainerState, Training
 from . import _job
 from ._compat.transformers import install
 from ._trainers.transformers import ChiefControl, Training
-from ._types import Nesterov, Options, Unsupported
+from ._types import Options, Unsupported
 
 __all__ = ["GossipCallback"]
 
@@ -30,8 +30,8 @@ class GossipCallback(TrainerCallback):
 
     def __init__(self, evaluate: Callable[[], Any] | None = None, *, every: int | None = None,
                  lr_scale: Literal["none", "sqrt", "linear"] = "sqrt", exchange_frozen: bool = False,
-                 outer: Nesterov | None = None, local_buffers: Sequence[str] = ()) -> None:
-        self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, outer, local_buffers)
+                 local_buffers: Sequence[str] = ()) -> None:
+        self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, local_buffers)
         self.handler: Any = None  # which has the Trainer's list of callbacks
 
     def on_train_begin(self, args: TrainingArguments, state: TrainerState, control: TrainerControl,

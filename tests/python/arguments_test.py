@@ -33,8 +33,6 @@ class ArgumentsTest(RunTest):
         self.refuses("must have state_dict.*, got list", grapevine.join, self.model, self.optimizer, [])
         self.refuses("every must be at least 1, got 0", grapevine.join, self.model, self.optimizer, every=0)
         self.refuses("lr_scale must be .*, got 'cubic'", grapevine.join, self.model, self.optimizer, lr_scale="cubic")
-        self.refuses("outer must be an instance of grapevine.Nesterov, got <class", grapevine.join, self.model,
-                     self.optimizer, outer=grapevine.Nesterov)
         grapevine.join([self.model], [self.optimizer], torch.optim.lr_scheduler.StepLR(self.optimizer, 1))
 
     def test_invalid_calls(self):
@@ -67,12 +65,6 @@ class ArgumentsTest(RunTest):
             with warnings.catch_warnings():
                 warnings.simplefilter("error")
                 grapevine.log(loss=1, recall=0.6)
-
-    def test_nesterov(self):
-        for lr in (0, -1, float("nan"), float("inf"), "0.7", None):
-            self.refuses("lr must be a number above 0, got ", grapevine.Nesterov, lr=lr)
-        for momentum in (1, -0.1, float("nan"), "0.9"):
-            self.refuses("momentum must be at least 0 and less than 1, got ", grapevine.Nesterov, momentum=momentum)
 
     def test_a_standalone_script_is_warned_if_it_never_finishes(self):
         script = ("import grapevine, torch; model = torch.nn.Linear(1, 1)\n"

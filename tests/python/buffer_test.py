@@ -87,14 +87,13 @@ class SharedBufferTest(unittest.TestCase):
     def test_weights_go_back_and_forth(self):
         self.check_exchange(torch.nn.Linear(2, 1, bias=False))
 
-    def test_changes_to_the_parameters_are_added_to_the_anchors_too(self):
+    def test_changes_are_added_to_parameters_and_buffers_and_that_time_counts_once(self):
         model = torch.nn.BatchNorm1d(1)
-        shared, anchors = buffer_of(model), [torch.ones(1), torch.ones(1)]
+        shared = buffer_of(model)
         shared._flat.copy_(torch.tensor([1, 2, 3, 4]))
         shared.load()
-        shared.add(anchors)
-        self.assertEqual(torch.cat(anchors).tolist(), [2, 3])
-        self.assertEqual(model.running_var.tolist(), [5])
+        shared.add()
+        self.assertEqual((model.weight.tolist(), model.running_var.tolist()), ([2], [5]))
         self.assertGreater(shared.stopped_seconds(), 0)
         self.assertEqual(shared.stopped_seconds(), 0)
 
@@ -114,17 +113,16 @@ class SharedBufferTest(unittest.TestCase):
                 model = torch.nn.ParameterList([
                     torch.ones(()), torch.ones(3, 7).bfloat16(), torch.ones(1, 2, 9), torch.ones(4).double(),
                     torch.ones(2, 3, 2, 2).to(memory_format=torch.channels_last)]).to(device)
-                shared, anchors = buffer_of(model), [torch.zeros_like(each) for each in list(model)[:3]]
+                shared = buffer_of(model)
                 values = torch.arange(len(shared._flat), dtype=torch.float32)
                 shared._flat.copy_(values)
                 shared.take()
                 shared.load()
-                shared.add(anchors)
+                shared.add()
                 shared.put()
                 shared.wait()
                 self.assertEqual(weights(shared), (2 * values).tolist())
                 self.assertEqual(flat(model), (2 * values).tolist())
-                self.assertEqual(flat(anchors), values[:40].tolist())
                 self.check_ranges(model, shared)
 
     def check_ranges(self, model, shared):

@@ -80,10 +80,10 @@ class ExchangeTest(fake_sidecar.SidecarTest):
             yield sidecar
             sidecar.unplayed.clear()
 
-    def train(self, model, optimizer, steps, make_step=step, options=None, **settings):
+    def train(self, model, optimizer, steps, make_step=step, **settings):
         """Returns the weights after the last step."""
         with self.exchanging(steps, **settings):
-            grapevine.join(model, optimizer, **options or {})
+            grapevine.join(model, optimizer)
             for _ in grapevine.steps(steps):
                 make_step(model, optimizer)
             return flat(model.parameters())

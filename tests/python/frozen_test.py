@@ -43,8 +43,7 @@ class Script:
         job.join([self.model], [torch.optim.SGD(self.model.head.parameters(), lr=0.1)], [],
                  Options(exchange_frozen=exchange_frozen))
         job.batches.set_plan(Plan(10, 1, 10))
-        job.replica._sync = types.SimpleNamespace(outer=None,
-                                                  buffer=types.SimpleNamespace(slots=list(slots([self.model]))))
+        job.replica._sync = types.SimpleNamespace(buffer=types.SimpleNamespace(slots=list(slots([self.model]))))
         self.transfer = job.transfer
         self.digests = job.transfer.find_frozen()
 

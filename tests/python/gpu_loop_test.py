@@ -104,7 +104,6 @@ class RatesTest(GpuTest):
                     group["lr"] = tensor.fill_(rate)
                 for each in (late, at_once):
                     each.note_step(2.0)
-                    each.note_outer_step(3)
                 optimizer.zero_grad()
             late.take()
             self.assertEqual(late.report()["rate_sum"], 0, "the copy has not finished")

@@ -27,12 +27,12 @@ class ImportTest(unittest.TestCase):
         version = re.search(r"project\(grapevine VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
         self.assertEqual(output_of("import grapevine; print(grapevine.__version__)"), version)
 
-    def test_objects_that_version_0_3_has_pickled_load(self):
+    def test_objects_that_earlier_releases_have_pickled_load(self):
         pickled = (b"(cgrapevine._nesterov\nNesterov\n)\x81(dVlr\nF0.25\nsVmomentum\nF0.5\nsb"
                    b"cgrapevine._status\nStatus\ncgrapevine._errors\nRefused\nl.")
         script = (f"import pickle; outer, status, error = pickle.loads({pickled!r}); import grapevine as g\n"
-                  "print(pickle.loads(pickle.dumps(outer)), status is g.Status, error is g.Refused, outer.__module__)")
-        self.assertEqual(output_of(script), "Nesterov(lr=0.25, momentum=0.5) True True grapevine._nesterov")
+                  "print(pickle.loads(pickle.dumps(outer)), status is g.Status, error is g.Refused)")
+        self.assertEqual(output_of(script), "namespace(lr=0.25, momentum=0.5) True True")
 
 
 if __name__ == "__main__":

@@ -193,8 +193,8 @@ KINDS = {"in the state": lambda model: Master(model.parameters()),
 
 
 class MasterWeightsTest(ExchangeTest):
-    def each_kind(self, test, kinds=KINDS):
-        for name in kinds:
+    def each_kind(self, test):
+        for name in KINDS:
             with self.subTest(name):
                 test(KINDS[name])
 
@@ -228,14 +228,6 @@ class MasterWeightsTest(ExchangeTest):
             self.assertTrue(torch.equal(sidecar.sent, flat(network(BF16, seed=5).parameters())))
 
         self.each_kind(test)
-
-    def test_an_outer_step_moves_the_master_weights(self):
-        def test(make):
-            start, outer = flat(network(BF16).parameters()), {"outer": grapevine.Nesterov(3, 0), "every": 1}
-            torch.testing.assert_close(self.trained(make, 4, options=outer) - start,
-                                       3 * (self.trained(make, 4) - start), rtol=0, atol=1e-6)
-
-        self.each_kind(test, ["in the state", "separate"])
 
     def donor(self, make, dtype=BF16, whole=False):
         optimizer = make(model := network(dtype))

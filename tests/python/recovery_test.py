@@ -168,15 +168,6 @@ class RecoveryTest(ExchangeTest):
                             torch.testing.assert_close(flat(tensors), sidecar.good)
                         self.assertEqual(optimizer.param_groups[0]["k"], 0)
 
-    def test_the_outer_momentum_is_dropped(self):
-        optimizer = torch.optim.SGD((model := network()).parameters(), 0.1)
-        with self.exchanging(1):
-            grapevine.join(model, optimizer, outer=grapevine.Nesterov(0.7, 0.9), every=1)
-            for _ in grapevine.steps(1):
-                step_with(1e8, model, optimizer)
-                hand_over()
-                self.assertFalse(flat(worker().replica.sync.outer.momentum).any())
-
     def state_after(self, change, *carry, model=None):
         """The answer to a request for the state that follows `change`."""
         model = model or network()

@@ -137,13 +137,6 @@ class ScheduleFreeTest(ExchangeTest):
                     worker().connection.group.poll()
         close(sequences(model, optimizer), (torch.ones(32),) * 3)
 
-    @each_kind
-    def test_an_outer_step_scales_the_steps(self, kind):
-        optimizer = kind((model := network()).parameters())
-        self.train(model, optimizer, 1, train_step, {"outer": grapevine.Nesterov(2, 0), "every": 1})
-        start = flat(network().parameters())
-        close(sequences(model, optimizer), tuple(2 * each - start for each in self.alone(kind, 1)))
-
     def test_the_warm_up_counts_own_steps_as_with_ddp_and_the_rate_is_scaled(self):
         optimizer = schedulefree.AdamWScheduleFree((model := network()).parameters(), lr=1.0, warmup_steps=4)
         group, seen = optimizer.param_groups[0], []

@@ -264,13 +264,12 @@ class Test(unittest.TestCase):
 
     def test_a_model_on_two_gpus_and_the_cpu(self):
         model = network("cuda:1", "cpu", "cuda:0", "cuda:1")
-        buffer, anchors = buffer_of(model), [torch.zeros_like(each) for each in model]
+        buffer = buffer_of(model)
         buffer._flat.copy_(torch.arange(ELEMENTS))
         buffer.load()
-        buffer.add(anchors)
+        buffer.add()
         buffer.put()
         buffer.wait()
-        self.assertEqual(flat(anchors), list(range(ELEMENTS)))
         self.assertEqual(weights(buffer), list(range(1, ELEMENTS + 1)))
 
     def test_z_of_a_schedule_free_optimizer_gets_a_multiple_of_each_piece(self):

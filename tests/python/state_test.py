@@ -53,7 +53,7 @@ def worker(draws, state=None, batches=100, steps=10):
     job.join([model], [optimizer], [scheduler], Options())
     job.batches.set_plan(Plan(batches, 1, batches))
     job.batches.peek = lambda wait: Draw(next(draws), 0, True, [])
-    job.replica._sync = types.SimpleNamespace(outer=None, buffer=types.SimpleNamespace(slots=[]))
+    job.replica._sync = types.SimpleNamespace(buffer=types.SimpleNamespace(slots=[]))
     job.begin = lambda *_: state and job.transfer.load(state.map)
     return job, scheduler
 

@@ -42,11 +42,6 @@ class StepRatesTest(unittest.TestCase):
             self.parameters[2].grad = grad
             self.assertEqual(self.steps((1, 1)), (1, changed))
 
-    def test_an_outer_step_counts_at_the_highest_rate_so_far(self):
-        self.steps((2, 2), (1, 1))
-        self.rates.note_outer_step(50)
-        self.assertEqual(self.steps(), (100, False))
-
     def test_a_rate_may_be_a_tensor_or_left_to_the_optimizer(self):
         self.assertEqual(self.steps((torch.tensor(2.0), None)), (2, False))
 

@@ -2,23 +2,20 @@
 
 import unittest
 
-from grapevine._types import Options
 from grapevine._weights.sync import ExchangePlan, WeightSync
 
 
 class Surroundings:
     """The shared buffer and the group of one worker. `calls` lists what was done with them."""
 
-    slots = ()
     next_part = None
-    optimizer_weights = None
 
     def __init__(self):
         self.calls = []
         self.written = True  # the GPU has copied the weights to the host
         self.answers = True  # the sidecar hands the buffer back as soon as the script looks
         self._away = False
-        self.weights = WeightSync(self, Options(), self, self._hand_over)
+        self.weights = WeightSync(self, self, self._hand_over)
         self.weights.receive(add=False)
 
     def _hand_over(self, message):
@@ -42,7 +39,7 @@ class Surroundings:
         self.calls.append(f"ask for {answer}")
         self._answer()
 
-    def add(self, also):
+    def add(self):
         self.calls.append("add")
 
     def put(self, ranges):

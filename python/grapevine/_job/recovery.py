@@ -103,9 +103,7 @@ class Recovery:
         return {"resets": resets} if resets else {}
 
     def _has_finite_optimizers(self) -> bool:
-        outer = self._replica.sync.outer
-        return self._group.meet(all(has_finite_state(each) for each in self._replica.optimizers)
-                                and (outer is None or are_finite(outer.momentum)))
+        return self._group.meet(all(has_finite_state(each) for each in self._replica.optimizers))
 
     def _check_others(self) -> None:
         """After a discarded update, which may have left a NaN in what the script computes from the weights.

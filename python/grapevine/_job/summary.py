@@ -58,7 +58,7 @@ def _rate(replica: Replica, workers: int) -> str:
 
 def _exchanges(replica: Replica, job_every: int | None) -> list[str]:
     """Which value counts, if the script and the job have different ones."""
-    own = replica.sync.own_every
+    own = replica.options.every
     if not own or job_every in (None, own):
         return []
     return [f"exchanges: every {_counted(replica.sync.every, 'step')}; the script has every={own:g} and the job "

@@ -128,12 +128,11 @@ class StateTransfer:
 
         `untrained`: for a worker that starts with the initial weights, and so keeps its optimisers' state.
         """
-        replica, batches, outer = self._replica, self._batches, self._replica.sync.outer
+        replica, batches = self._replica, self._batches
         objects = {"optimizers": [_scheduled(each) if untrained else each.state_dict() for each in replica.optimizers],
                    "carry": [each.state_dict() for each in self.carry], "data_epoch": batches.epoch,
                    "before": self.epochs.schedulers or self.epochs.loaded_schedulers,  # before its first epoch
                    "set_rate": self.epochs.set_rate,
-                   "outer": outer.state_dict() if outer is not None and not untrained else None,
                    "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
                    "optimizer_weights": None if untrained else replica.optimizer_weights.state_dict(with_weights),
                    "parameter_types": [parameter_types(each) for each in replica.optimizers],
@@ -178,8 +177,6 @@ class StateTransfer:
                 own.load_state_dict(copy.deepcopy(state))  # which may keep tensors of it
         for name in sorted(self.extras.keys() & objects.get("extras", {}).keys()):
             self.extras[name].load_state_dict(objects["extras"][name])
-        if replica.sync.outer is not None:
-            replica.sync.outer.load_state_dict(objects.get("outer"))
         if batches.order is not None and objects.get("order") is not None:
             batches.order.reseed(objects["order"], batches.order.offset)
         if batches.stream is not None:

@@ -17,7 +17,6 @@ class _Step:
     groups: list[dict[str, Any]]  # copies, with the rates of that time
     factor: float
     thawed: list[bool]
-    outer: int = 0  # see `note_outer_step`
 
 
 def _is_on_gpu(group: dict[str, Any]) -> bool:
@@ -47,12 +46,6 @@ class GpuStepRates(StepRates):
                   for each in groups]
         self._kept.append(_Step(copies, factor, [self._thaws(*each) for each in enumerate(groups)]))
 
-    def note_outer_step(self, steps: int) -> None:
-        if self._kept:
-            self._kept[-1].outer = steps
-        else:
-            super().note_outer_step(steps)
-
     def take(self) -> None:
         if not self._kept:
             return
@@ -73,7 +66,5 @@ class GpuStepRates(StepRates):
         while self._copying and all(event.query() for event in self._copying[0][1]):
             for step in self._copying.popleft()[0]:
                 self._add(step.groups, step.factor, step.thawed)
-                if step.outer:
-                    super().note_outer_step(step.outer)
                 self._first_rate = rate_of(step.groups[0])
         return super().report()

@@ -38,7 +38,6 @@ class StepRates:
         self._rates: dict[int, float] = {}  # by group: its last one above 0
         self._untrained: dict[int, list[torch.Tensor]] = {}  # by group: parameters that have had no gradient
         self._steps = 0
-        self._highest = 0.0
         self._sum = self._decay = self._bound = 0.0
         self._elements: dict[int, int] = {}  # by group
         self._changed = False
@@ -65,7 +64,6 @@ class StepRates:
             self._rates[number] = rate
             changed |= self._thaws(number, group) if thawed is None else thawed[number]
         self._changed |= changed and self._steps > len(self._optimizers)  # a first step has nothing to differ from
-        self._highest = max(self._highest, largest)
         self._sum += largest
         self._decay += factor * decay
         self._bound += factor * _MOST_STEP * math.sqrt(squares)
@@ -76,10 +74,6 @@ class StepRates:
             return False
         self._untrained[number] = [each for each in before if each.grad is None]
         return len(self._untrained[number]) < len(before)
-
-    def note_outer_step(self, steps: int) -> None:
-        """It changes the weights about as much as the `steps` before it. Its momentum remembers higher rates."""
-        self._sum += steps * self._highest
 
     def take(self) -> None:
         """Before the weights are copied for the sidecar. Once that has finished, `report` has all steps until now."""

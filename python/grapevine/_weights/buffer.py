@@ -134,8 +134,8 @@ class SharedBuffer:
             shards.delay_all_gather(self._fsdp, torch.cuda.current_stream(self.gpus[0]))
 
     @torch.no_grad()
-    def add(self, also: Sequence[torch.Tensor] = ()) -> None:
-        """Adds the changes by other workers to the model, and to `also`, which match the model's first tensors."""
+    def add(self) -> None:
+        """Adds the changes by other workers to the model."""
         self.uses += 1
         with self._stop():
             tensors = self._exact()
@@ -143,7 +143,7 @@ class SharedBuffer:
             changed = None if self.changed_share == 1 else (slot.full() for slot in self.changed())
             with self.optimizer_weights.writing(changed):
                 for stage in self._stages:
-                    stage.apply("add_", tensors, also, *scaled)
+                    stage.apply("add_", tensors, *scaled)
         if self._fsdp and self.gpus:
             shards.delay_all_gather(self._fsdp, torch.cuda.current_stream(self.gpus[0]))
 

@@ -118,12 +118,11 @@ class Replica:
         # With several optimisers, a script may freeze the parameters of each for the steps of the others.
         self._freezes = Freezes(trained if len(self.optimizers) == 1 else [], self._connection.warn, left)
         sync = self._sync = WeightSync(
-            buffer, options, group,
-            lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}),
+            buffer, group, lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}),
             self._before_put, lambda: self._around_add() if self._connection.had_peers else contextlib.nullcontext())
         sync.write()
         buffer.stopped_seconds()  # the first copy allocates the memory, so it says nothing about later ones
-        text = json.dumps({"tensors": buffer.describe(), **data, "every": math.ceil(min(sync.own_every or 0, 2**31))})
+        text = json.dumps({"tensors": buffer.describe(), **data, "every": math.ceil(min(options.every or 0, 2**31))})
         model = Memory.make(len(text), text.encode())  # it may be too long for a message
         group.send({"kind": "model"}, [model.file, buffer.memory.file])
         model.close()
@@ -167,8 +166,6 @@ class Replica:
         for optimizer, each in zip(self.optimizers, self._resets, strict=True):
             each.reset(self.optimizer_weights.keys_in_state(optimizer))
         self.optimizer_weights.restart(discarded)
-        if self.sync.outer is not None:
-            self.sync.outer.load_state_dict(None)
 
     def discard_steps(self) -> None:
         """The sidecar has discarded an update. Drops all that was computed from those weights."""
@@ -221,8 +218,6 @@ class Replica:
             self._streams.note_step()
         self._unreported.note_step()
         self._rates.note_step(self.rate_factor)
-        if (outer := self.sync.outer) is not None and outer.is_next:
-            self._rates.note_outer_step(outer.every)
         self.steps += 1
         if self.steps == self._enlarges_at:
             self.sync.buffer.enlarge()

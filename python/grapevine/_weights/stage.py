@@ -44,9 +44,6 @@ class Part(NamedTuple):
         return self._replace(host=self.host[index], within=(*self.within, index)) if index else self
 
 
-Target = Sequence[torch.Tensor] | Scaled
-
-
 def views(flat: torch.Tensor, shapes: list[torch.Size]) -> list[torch.Tensor]:
     """Consecutive views of these shapes, from the beginning of `flat`."""
     sizes = [shape.numel() for shape in shapes]
@@ -62,12 +59,11 @@ class _Piece:
     def put(self, tensors: Sequence[torch.Tensor]) -> None:
         apply_pairs("copy_", [(staged, part.of(tensors)) for part, staged in self.pairs if part.written])
 
-    def apply(self, operation: str, targets: Sequence[Target]) -> None:
-        apply_pairs(operation, [(part.of(tensors), staged) for tensors in targets if not isinstance(tensors, Scaled)
-                                for part, staged in self.pairs if part.number < len(tensors)])
-        for scaled in (each for each in targets if isinstance(each, Scaled)):
-            apply_pairs(operation, [(part.of(scaled.tensors), staged) for part, staged in self.pairs
-                                    if part.number in scaled.tensors], alpha=scaled.factor)
+    def apply(self, operation: str, tensors: Sequence[torch.Tensor], scaled: Sequence[Scaled]) -> None:
+        apply_pairs(operation, [(part.of(tensors), staged) for part, staged in self.pairs])
+        for each in scaled:
+            apply_pairs(operation, [(part.of(each.tensors), staged) for part, staged in self.pairs
+                                    if part.number in each.tensors], alpha=each.factor)
 
 
 class _StagedPiece(_Piece):
@@ -188,9 +184,9 @@ class Stage:
     def load(self) -> None:
         """Starts to copy the shared buffer to the device, where that can be done ahead of `apply`."""
 
-    def apply(self, operation: str, *targets: Target) -> None:
-        """After `load`: copies (`copy_`) or adds (`add_`) the shared buffer to each list, which may end early."""
-        self._piece.apply(operation, targets)
+    def apply(self, operation: str, tensors: Sequence[torch.Tensor], *scaled: Scaled) -> None:
+        """After `load`: copies (`copy_`) or adds (`add_`) the shared buffer to `tensors` and to `scaled`."""
+        self._piece.apply(operation, tensors, scaled)
 
     def wait_until_loaded(self) -> None:
         """Returns when the device does not read the shared buffer any more."""
@@ -243,10 +239,10 @@ class BlockingStage(Stage):
             piece.put(tensors)
             piece.store(self._non_blocking)
 
-    def apply(self, operation: str, *targets: Target) -> None:
+    def apply(self, operation: str, tensors: Sequence[torch.Tensor], *scaled: Scaled) -> None:
         for piece in self._pieces:
             piece.load(self._non_blocking)
-            piece.apply(operation, targets)
+            piece.apply(operation, tensors, scaled)
 
 
 def pin(memory: torch.Tensor, device: torch.device, owner: object) -> bool:
@@ -342,14 +338,14 @@ class CudaStage(BlockingStage):
                 self._pieces[0].load(non_blocking=True)
             self._loaded = self._copied
 
-    def apply(self, operation: str, *targets: Target) -> None:
+    def apply(self, operation: str, tensors: Sequence[torch.Tensor], *scaled: Scaled) -> None:
         if self._in_pieces:
             with self._on_training_stream():
-                super().apply(operation, *targets)
+                super().apply(operation, tensors, *scaled)
             self._loaded = self._used
         else:
             with self._on_training_stream():
-                self._pieces[0].apply(operation, targets)
+                self._pieces[0].apply(operation, tensors, scaled)
 
     def wait_until_loaded(self) -> None:
         self._loaded.synchronize()

@@ -9,10 +9,8 @@ from typing import NamedTuple
 
 from .._sidecar.group import Group
 from .._sidecar.protocol import Message
-from .._types import Options
 from .buffer import SharedBuffer
 from .stage import Ranges
-from .steps import OuterStep
 
 _TIMED_STEPS = 16
 
@@ -44,19 +42,16 @@ class WeightSync:
     For a large model, the sidecar may name a part for the next planned hand-over. All others have the whole model.
     """
 
-    def __init__(self, buffer: SharedBuffer, options: Options, group: Group, send: Callable[[Message], None],
+    def __init__(self, buffer: SharedBuffer, group: Group, send: Callable[[Message], None],
                  before_put: Callable[[], None] = lambda: None,
                  around_add: Callable[[], AbstractContextManager[None]] = nullcontext) -> None:
         """`send` tells the sidecar that it has the buffer, with these fields of "weights"."""
         self.buffer = buffer
-        self.outer = OuterStep.of(options, buffer.slots, buffer.optimizer_weights)
-        self.own_every = self.outer.every if self.outer is not None else options.every  # the job may override it
         self._plan = ExchangePlan()
         self._group = group
         self._send, self._before_put, self._around_add = send, before_put, around_add
         self._at = _At.SIDECAR
         self._steps = 0  # since the last planned hand-over
-        self._stepped_outer = False  # since then
         self._new_steps = 0  # steps since `exchange`
         self._fetches_left = 0  # until the next one
         self._mixed = False  # the sidecar has a change to fetch
@@ -79,8 +74,6 @@ class WeightSync:
 
     def follow(self, plan: ExchangePlan) -> None:
         self._plan = plan
-        if self.outer is not None:
-            self.outer.set_every(plan.every)
 
     def receive(self, add: bool, changes: Ranges = None, next_part: Ranges = None) -> None:
         """The sidecar has handed over the buffer. `add`: it has `changes` to add, not the weights themselves."""
@@ -90,12 +83,10 @@ class WeightSync:
             self.buffer.load(changes)
         else:
             self.buffer.take()
-            if self.outer is not None:
-                self.outer.restart()
 
     def discard_steps(self) -> None:
         """The steps since the last hand-over are lost with the weights, so there is nothing to hand over yet."""
-        self._steps, self._stepped_outer = 0, False
+        self._steps = 0
 
     def note_mixed(self) -> None:
         """An exchange has changed the sidecar's weights since it handed over the buffer."""
@@ -116,8 +107,6 @@ class WeightSync:
         """An optimiser has made a step."""
         self._steps += 1
         self._new_steps += 1
-        if self.outer is not None and self.outer.note_step():
-            self._stepped_outer = True
 
     def add_arrived(self) -> None:
         """Adds the other workers' changes to the model, if the sidecar has sent them."""
@@ -171,8 +160,8 @@ class WeightSync:
         self._add()
 
     def _hand_over_if_due(self) -> None:
-        if self._steps >= self._plan.every if self.outer is None else self._stepped_outer:
-            self._steps, self._stepped_outer, self._fetches_left = 0, False, self._plan.fetches
+        if self._steps >= self._plan.every:
+            self._steps, self._fetches_left = 0, self._plan.fetches
             self._hand_over(due=True)
         elif self._mixed and self._fetches_left > 0:
             self._fetches_left -= 1
@@ -192,7 +181,7 @@ class WeightSync:
         """Adds the other workers' changes to the model, if they are here."""
         if self._at is _At.HERE:
             with self._around_add():
-                self.buffer.add(self.outer.anchors if self.outer is not None else ())
+                self.buffer.add()
             self._at = _At.ADDED
 
     def _hand_over(self, due: bool) -> None:

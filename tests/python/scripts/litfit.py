@@ -87,8 +87,7 @@ if callback:
     import grapevine.lightning
 
     module.network = torch.compile(module.network, backend="aot_eager")  # needs no C++ compiler
-    own = [grapevine.lightning.GossipCallback(lambda: {"own": module.loss((x[500:], y[500:])).item()}, every=20,
-                                              outer=grapevine.Nesterov())]
+    own = [grapevine.lightning.GossipCallback(lambda: {"own": module.loss((x[500:], y[500:])).item()}, every=20)]
 trainer = lightning.Trainer(accelerator="cpu", logger=loggers.CSVLogger("."), enable_progress_bar=False,
                             enable_model_summary=False, callbacks=[kept, *own], **options)
 trainer.fit(module, torch.utils.data.DataLoader(torch.utils.data.TensorDataset(x[:500], y[:500], torch.arange(500)),

@@ -15,8 +15,6 @@ from grapevine._compat.torch import wait_for_gloo
 from grapevine._optimizers.optimizer_weights import OptimizerWeights
 from grapevine._sidecar import group as _group
 from grapevine._weights import buffer, frozen, state
-from grapevine._weights.steps import OuterStep
-from grapevine._weights.tensors import slots
 
 torch.distributed.init_process_group("gloo")
 line = init_device_mesh("cpu", (4,))
@@ -84,20 +82,14 @@ def check_state(kind, other):
     """A member that is sharded in another way makes the same next step."""
     models = [network(kind), network(other)]
     optimizers = [torch.optim.AdamW(each.parameters(), lr=0.1, foreach=False) for each in models]
-    outers = [OuterStep(grapevine.Nesterov(), 1, slots([each])) for each in models]
     step(models[0], optimizers[0])
-    outers[0].note_step()
-    memory = state.write_state({"optimizer": optimizers[0].state_dict(), "outer": outers[0].state_dict()},
-                                models[0].state_dict(), group)
+    memory = state.write_state({"optimizer": optimizers[0].state_dict()}, models[0].state_dict(), group)
     group.meet()
     objects, tensors = state.read_state(memory.map)
     state.load_models([models[1]], tensors)
     state.load_optimizer(optimizers[1], objects["optimizer"])
-    outers[1].load_state_dict(objects["outer"])
-    outers[1].restart()
-    for model, optimizer, outer in zip(models, optimizers, outers, strict=True):
+    for model, optimizer in zip(models, optimizers, strict=True):
         step(model, optimizer)
-        outer.note_step()
     torch.testing.assert_close(*map(flat, models), atol=1e-4, rtol=0)
 
 
