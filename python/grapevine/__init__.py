@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
     from ._types import Error, Refused, Status, Unsupported
 
-__all__ = ["Error", "Refused", "Status", "Unsupported", "advance", "due", "epochs", "finish", "join", "leave",
-           "load_checkpoint", "loader", "log", "share", "status", "stepped", "steps", "turn"]
+__all__ = ["Error", "Refused", "Status", "Unsupported", "due", "epochs", "finish", "join", "leave", "load_checkpoint",
+           "loader", "log", "share", "status", "stepped", "steps", "turn"]
 __version__ = "0.6.0"
 
 _not_shown: set[str] = set()  # names that log() has warned of
@@ -155,14 +155,6 @@ def due(every: int) -> bool:
     It is the same on all ranks and throughout a step. If the chief is lost, another worker takes over.
     """
     return _here().due(_integer("due(): every", every, 1))
-
-
-def advance(scheduler: torch.optim.lr_scheduler.LRScheduler) -> None:
-    """Kept for older scripts: call `scheduler.step()` in the loop over the batches instead, which does the same.
-
-    Steps the scheduler once for each batch that any worker has trained on. Outside a job it steps it once.
-    """
-    _here().advance(scheduler)
 
 
 def stepped() -> None:

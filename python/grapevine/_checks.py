@@ -83,13 +83,6 @@ def check_turn(in_steps: bool) -> None:
         raise Error("turn() is for a loop over grapevine.epochs(n); in a loop over grapevine.steps(n), use due()")
 
 
-def check_advance(scheduler: Any, has_batches: bool) -> None:
-    if not is_scheduler(scheduler):
-        raise Unsupported(f"advance(): {type(scheduler).__name__} does not count its steps; call its step() yourself")
-    if not has_batches:
-        raise Error("call grapevine.loader() or grapevine.share() before advance()")
-
-
 def check_finish(began: bool, finished: bool) -> None:
     if not began:
         raise Error("finish() must come after a loop over grapevine.epochs(n) or grapevine.steps(n)")

@@ -172,10 +172,6 @@ class Standalone:
         if ranks().size > 1:
             atexit.register(wait_for_gloo)
 
-    def advance(self, scheduler: Any) -> None:
-        checks.check_advance(unwrap(scheduler), self._has_batches or self._in_steps)
-        scheduler.step()
-
     def turn(self) -> bool:
         checks.check_turn(self._in_steps)
         return True

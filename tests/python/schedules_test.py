@@ -97,10 +97,6 @@ class Test(SidecarTest):
         schedules.undo_last_step(snapshot)
         self.assertEqual((decay.last_epoch, optimizer.param_groups[0]["lr"]), (0, 10))
 
-    def test_advance_does_the_same(self):
-        with self.job(batches(0, 9), end(80)):
-            self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1), grapevine.advance), [1, 10, 80])
-
     def test_accumulated_batches_are_one_step(self):
         with self.job(batches(0, 3, 9, 25, 38), end(80)):
             self.assertEqual(self.train(lr_scheduler.StepLR(self.optimizer, 1), every=2), [2, 13, 40])

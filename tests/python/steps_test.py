@@ -195,14 +195,14 @@ class Test(SidecarTest):
             self.assertEqual([epoch for epoch in grapevine.epochs(6, start=4) for _ in loader], [0, 1])
             grapevine.finish()
 
-    def test_in_the_loop_advance_works_and_turn_is_an_error(self):
+    def test_in_the_loop_a_scheduler_steps_and_turn_is_an_error(self):
         for where in (self.alone, lambda: self.job(batches(0), end(1))):
             with where():
                 scheduler = lr_scheduler.StepLR(self.optimizer, 1)
                 grapevine.join(self.model, self.optimizer)
                 for _ in grapevine.steps(1):
                     self.optimizer.step()
-                    grapevine.advance(scheduler)
+                    scheduler.step()
                     self.assertRaisesRegex(grapevine.Error, r"use due\(\)", grapevine.turn)
                 grapevine.finish()
             self.assertEqual(scheduler.last_epoch, 1)

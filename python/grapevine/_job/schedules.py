@@ -219,14 +219,6 @@ class LoopSchedules(Schedules):
         self._calls: dict[int, int] = {}
         self._idle_after: dict[int, int] = {}  # the own batches by which the script's next call is expected
         self._between_steps: set[int] = set()  # those that it has called for a batch without a step
-        self._asked = False
-
-    def advance(self, scheduler: Any) -> None:
-        self._asked = True
-        try:
-            scheduler.step()  # accelerate's wrapper knows whether the optimiser has stepped
-        finally:
-            self._asked = False
 
     def finish(self) -> None:
         """Follows the last batches of other workers, except with schedulers that the script has stopped stepping."""
@@ -253,7 +245,7 @@ class LoopSchedules(Schedules):
                 and any(unwrap(scheduler.optimizer) is each for each in self._optimizers)):
             return False
         ends_pass = self._batches.stepped_behind_pass and id(scheduler) in self._added
-        if not (self._asked or self._batches.in_pass or ends_pass):
+        if not (self._batches.in_pass or ends_pass):
             return self.repeats
         if self._batches.extra:
             self.follow(scheduler)

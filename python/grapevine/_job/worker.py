@@ -252,11 +252,6 @@ class Worker:
         yield ScriptChief(self.connection, clock, self.transfer.carry, plateaus), self._schedules
         self._schedules.finish()
 
-    def advance(self, scheduler: Any) -> None:
-        checks.check_advance(wrappers.unwrap(scheduler), self._training_set is not None or self._loop is not None)
-        if self._schedules is not None:  # otherwise no batch is done yet
-            self._schedules.advance(scheduler)
-
     def turn(self) -> bool:
         loop = self._loop
         checks.check_turn(isinstance(loop, StepLoop) and loop.running)

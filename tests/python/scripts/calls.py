@@ -58,12 +58,10 @@ optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
 grapevine.join(model, optimizer, every=EVERY)
 refuse("join() was already called", grapevine.join, model, optimizer)
 refuse("for the training set before", next, grapevine.epochs(1))
-refuse("before advance()", grapevine.advance, torch.optim.lr_scheduler.StepLR(optimizer, 1))
 refuse("must come after a loop", grapevine.finish)
 batches = grapevine.share(torch.utils.data.DataLoader(data, batch_size=8, shuffle=True))
 assert len(batches) == 512 / 8
 refuse("already has a training set", grapevine.loader, data)
-refuse("ReduceLROnPlateau does not count", grapevine.advance, torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer))
 
 in_job = not grapevine.status().alone
 sent = collections.Counter()

@@ -69,7 +69,7 @@ for _ in grapevine.epochs(EPOCHS):
             fabric.backward(loss / TOGETHER)
             if batches % TOGETHER == 0:
                 optimizer.step()
-                grapevine.advance(scheduler)
+                scheduler.step()
                 optimizer.zero_grad()
         seen += numbers.tolist()
 pathlib.Path(os.environ["TRAINED"], str(os.getpid())).write_text("\n".join(map(str, seen)))

@@ -28,7 +28,7 @@ for _ in grapevine.epochs(4):
         optimizer.zero_grad()
         torch.nn.functional.mse_loss(model(x), y).backward()
         optimizer.step()
-        grapevine.advance(scheduler)
+        scheduler.step()
     turns += grapevine.turn()
 with open(os.environ["SAVED"], "a") as saved:
     print(turns, scheduler.last_epoch, torch.initial_seed(), file=saved)

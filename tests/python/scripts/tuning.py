@@ -39,7 +39,7 @@ for _ in grapevine.epochs(1):
         if at % GATHERED == 0:
             rest.step()
             rest.zero_grad()
-            grapevine.advance(schedule)
+            schedule.step()
 
 
 def evaluate():

@@ -51,7 +51,7 @@ for _ in grapevine.epochs(EPOCHS):
         judged = critic(fake)
         judge(judged, torch.ones_like(judged)).backward()
         optimizers[0].step()
-        grapevine.advance(per_batch)
+        per_batch.step()
     per_epoch.step()
     seen.append(sum(len(real) for (real,) in loader))  # once more, to look at all of it
 assert set(seen) == {len(loader.dataset)}, seen
