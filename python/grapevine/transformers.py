@@ -13,10 +13,6 @@ from ._types import Options, Unsupported
 __all__ = ["GossipCallback"]
 
 
-class SpeakersControl(ChiefControl):
-    """The name that release 0.3 had for it."""
-
-
 class GossipCallback(TrainerCallback):
     """Trains the Trainer's model together with the job's other workers. Does nothing outside a job.
 
