@@ -37,7 +37,7 @@ class Status:
     """The distance between the two workers' weights in the last exchange, relative to their norm."""
     alone: bool
     """True outside a job."""
-    step: int = 0
+    step: int = 0  # for one that a script has pickled with release 0.3
     """The optimizer steps that all workers together have made, including those before the loop's `start`."""
 
 

@@ -10,7 +10,7 @@ import unittest
 import torch
 
 import grapevine
-from fake_sidecar import SidecarTest, batches, end
+from fake_sidecar import CHIEF_STATE, SidecarTest, batches, end
 from grapevine._sidecar.activity import Activity, Place
 from grapevine._sidecar.protocol import Memory
 from grapevine._sidecar.ranks import Ranks
@@ -82,7 +82,7 @@ class Test(SidecarTest):
 
     def test_a_chief_that_gets_its_role_back_continues_from_the_chief_in_between(self):
         due = []
-        again = [{**each, "term": 1} for each in batches(21, 30, state={"epochs": 0.5})]
+        again = [{**each, "term": 1} for each in batches(21, 30, state={**CHIEF_STATE, "epochs": 0.5})]
         with self.job(batches(0, 5), again, end(40)) as sidecar:
             grapevine.join(self.model, self.optimizer)
             for step in grapevine.steps(40):

@@ -99,10 +99,6 @@ class Test(SidecarTest):
         self.assertEqual(self.take_over({"epochs": 10 / 20}), [15, 40])
         self.assertEqual(self.take_over({"epochs": 15 / 20}), [40])  # its estimate was ahead
 
-    def test_a_chief_of_release_0_3_publishes_no_step(self):
-        with self.job(batches(0, chief=False), batches(7, chief=False, state={}), batches(8, 12), end(40), member=2):
-            self.assertEqual(self.train([5])[1], [10, 40])
-
     def test_the_worker_with_the_final_model_acts_even_if_a_lost_one_has(self):
         with self.job(batches(0, chief=False, state={"epochs": 2}), end(40, chief=False), member=2):
             self.assertEqual(self.train([5])[1], [40])

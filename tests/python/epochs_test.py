@@ -405,7 +405,7 @@ class StepTest(LoopTest):
                 grapevine.finish()
                 self.assertEqual(grapevine.status().step, 2)
 
-    def test_a_status_of_release_0_3_has_step_0(self):
+    def test_a_status_that_release_0_3_has_pickled_has_step_0(self):
         status = grapevine.Status(1, 2, 3, 0.5, 4, 0.0, 0.0, False)
         del vars(status)["step"]
         self.assertEqual(pickle.loads(pickle.dumps(status)), grapevine.Status(1, 2, 3, 0.5, 4, 0.0, 0.0, False, 0))

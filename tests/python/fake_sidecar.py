@@ -20,7 +20,10 @@ from grapevine._sidecar.protocol import MOST_DRAWS, Memory
 from grapevine._weights.state import read_state
 
 STOPPED = {"kind": "stopped", "how": "over", "reason": "the job needs no new members"}
-_PLAN = {"members": 3, "plan": {"every": 10**6, "fetches": 0, "wait": 0, "lr_scale": "none"}}
+_PLAN = {"members": 3, "plan": {"every": 10**6, "fetches": 0, "wait": 0, "exchange_steps": 0, "lr_scale": "none"}}
+# What the chief of a hand-written loop publishes at its start.
+CHIEF_STATE = {"epochs": 0, "turn": 0, "takes_turns": False, "carry": {}, "plateaus": {}, "set_rate": None,
+               "order": None}
 
 
 def batches(*done, chief=True, state=None):
@@ -64,15 +67,13 @@ def _check_passes_on(state):
 class FakeSidecar:
     """Plays its next message whenever the script waits for the job. Nobody else changes the weights."""
 
-    replicas = 3
-
     def __init__(self, messages, member, settings=None):
         self.unplayed = collections.deque(messages)
         self.published = []  # the states that the script has sent as the chief
         self.model = self.result = None  # what it has sent at the start and at the end
         self.warnings = []  # their reasons
         self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid",
-                                            "replicas": self.replicas, "settings": settings or {}}])
+                                            "replicas": 3, "settings": settings or {}}])
         self._job = {"done": 0, "over": False, "is_chief": False}
         self._member, self._buffer = member, None
         self.donated = self.checkpoint = None  # a state from `donate`, with which the worker starts

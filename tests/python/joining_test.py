@@ -8,6 +8,7 @@ import unittest
 import uuid
 import warnings
 import weakref
+from unittest import mock
 
 import numpy
 import torch
@@ -67,6 +68,11 @@ class Test(SidecarTest):
                 state, _, _ = self.train(make([0, 2, 4, 6]))
                 self.assertEqual(self.train(make([0, 2, 4, 6]), state)[2], [])
                 self.assertEqual(self.train(make([0, 2, 5, 6]), state)[2], ["DatasetsDiffer"])
+
+    def test_a_checkpoint_of_release_0_4_has_settings_of_another_kind_and_without_data(self):
+        with mock.patch("grapevine._job.settings.Settings.state_dict", return_value={"kind": 1, "values": {}}):
+            state, _, _ = self.train(DataLoader(range(4)))
+        self.assertEqual(self.train(DataLoader(range(4)), state)[1:], ([1.5, 12], []))
 
     def test_other_floats_cause_it_only_if_the_script_is_not_seeded(self):
         def train(seed, values, state=None):

@@ -123,11 +123,6 @@ class SkippingTest(StreamTest):
         self.assertEqual(self.train(self.loader(2, 400), [100, 300, 700], own_shards=True), [100, 300, 700])
         self.check_warnings("that needs 3 shards")
 
-    def test_so_it_does_under_an_operator_of_release_0_4(self):
-        with mock.patch("fake_sidecar.FakeSidecar.replicas", 0):
-            self.assertEqual(self.train(self.loader(), [100, 300], own_shards=True), [100, 300])
-        self.check_warnings("needs an operator")
-
     def test_a_stream_that_shuffles_by_the_global_generators_is_the_same_in_all_workers(self):
         class Shuffled(IterableDataset):
             def __iter__(self):
@@ -178,7 +173,7 @@ class SkippingTest(StreamTest):
         self.assertEqual(found[0].tolist(), [124, 125, 126, 127])
         self.check_warnings("has batch_size=4, but the job had 2")
 
-    def test_a_state_of_release_0_4_resumes(self):
+    def test_a_checkpoint_of_release_0_4_resumes(self):
         for parts, own_shards, said in ((1, False, []), (8, False, ["an earlier release"]),
                                         (8, True, ["an earlier release"])):
             self.train(DataLoader(range(10)), [0])
@@ -190,7 +185,7 @@ class SkippingTest(StreamTest):
                 self.assertEqual(self.train(self.loader(), [250], state=self.state), [250])
             self.check_warnings(*said)
 
-    def test_a_state_of_release_0_3_has_no_place(self):
+    def test_a_checkpoint_of_release_0_3_has_no_place(self):
         self.train(DataLoader(range(10)), [0])
         self.assertEqual(self.train(self.loader(), [250], state=self.state), [250])
         self.check_warnings("an earlier release")

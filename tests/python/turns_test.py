@@ -7,11 +7,11 @@ from unittest import mock
 import torch
 
 import grapevine
-from fake_sidecar import SidecarTest, batches, donate, end
+from fake_sidecar import CHIEF_STATE, SidecarTest, batches, donate, end
 
 
 def in_turn(turn, *done):
-    state = {"epochs": 0, "turn": turn, "takes_turns": True}
+    state = {**CHIEF_STATE, "turn": turn, "takes_turns": True}
     return [{**each, "chief_evaluates": True} for each in batches(*done, chief=False, state=state)]
 
 

@@ -44,11 +44,7 @@ class Stream:
         reader.seed = of_leader[0]
         reader.offsets = [0 if own == other else self._group.ranks.rank
                           for own, other in zip(seeds, of_leader, strict=True)]
-        if not own_shards or connection.replicas == 1:
-            return
-        if not connection.replicas:
-            connection.warn("StreamNotDivided", "the workers skip each other's batches instead of reading their own "
-                            "shards: that needs an operator of release 0.5.0 or later")
+        if not own_shards or connection.replicas <= 1:
             return
         if not self._group.meet(shard_count(reader.dataset) >= connection.replicas * reader.processes):
             connection.warn("StreamNotDivided", "the workers skip each other's batches instead of reading their own "
@@ -142,7 +138,7 @@ class Stream:
                 "places": self._group.gather(json.dumps([starts, marks]))}
 
     def load_state_dict(self, state: dict[str, Any] | None, earlier: dict[str, Any] | None) -> None:
-        """`state` is None for a worker or checkpoint of an earlier release. That of 0.4 has `earlier` instead."""
+        """`state` is None for a checkpoint of a release up to 0.4. One of 0.4 has `earlier` instead."""
         reader = self._reader
         if state is None:
             if not self.parts and (earlier is None or earlier["layout"]["parts"] > 1):

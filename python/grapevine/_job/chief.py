@@ -34,8 +34,7 @@ class Chief:
         if not self.active and connection.chief_state != self._text:
             self._text = connection.chief_state
             state = json.loads(self._text)
-            per_epoch = self._clock.steps.per_epoch  # release 0.3 sends no "epochs"
-            self._published = round(state["epochs"] * per_epoch) if "epochs" in state else self._clock.step
+            self._published = round(state["epochs"] * self._clock.steps.per_epoch)
             self.load_state(state)
         active = role.is_named
         if active and not (self.active or self._text or self._clock.over):

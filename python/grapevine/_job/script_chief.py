@@ -114,11 +114,10 @@ class ScriptChief(Chief):
                 "plateaus": plateaus, "set_rate": self.set_rate, "order": self.order}
 
     def load_state(self, state: dict[str, Any]) -> None:
-        self.turn = max(self.turn, state.get("turn", 0))
-        self.takes_turns |= state.get("takes_turns", False)
-        self._inherited, self.set_rate = state.get("carry", {}), state.get("set_rate")
-        self.order = state.get("order")
-        self._plateaus.follow(state.get("plateaus", {}))
+        self.turn = max(self.turn, state["turn"])
+        self.takes_turns |= state["takes_turns"]
+        self._inherited, self.set_rate, self.order = state["carry"], state["set_rate"], state["order"]
+        self._plateaus.follow(state["plateaus"])
 
     def set_role(self, active: bool) -> None:
         self._before = self.step  # nothing is due until the next `advance`

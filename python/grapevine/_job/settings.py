@@ -68,7 +68,7 @@ class Settings:
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         self._of_job = state["values"] if state["kind"] == self._kind else {}
-        if state["kind"] == self._kind and "data" in state:  # release 0.4 sends none
+        if state["kind"] == self._kind:
             self._data_of_job = Data(**state["data"])
 
     def check(self) -> None:

@@ -153,6 +153,7 @@ class StateTransfer:
         return write_state(objects, tensors, self._group)
 
     def load(self, data: mmap.mmap) -> None:
+        """A checkpoint of an earlier release lacks the entries that are read with `get`, and may have unused ones."""
         objects, tensors = read_state(data)
         replica, batches = self._replica, self._batches
         load_models(replica.models, tensors)

@@ -156,7 +156,7 @@ class OptimizerWeights:
         """Around the loading of optimisers, after that of the model. They stay in the mode that the script has set."""
         modes = [each.training for each in self._schedule_free]
         yield
-        saved = state or {"training": modes, "keys": [], "masters": []}  # version 0.3 saves none
+        saved = state or {"training": modes, "keys": [], "masters": []}  # none in a checkpoint of release 0.3
         for each, own, training in zip(self._schedule_free, modes, saved["training"], strict=True):
             if is_wrapper(each.optimizer):
                 each.optimizer.train_mode = training

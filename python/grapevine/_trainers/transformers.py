@@ -258,8 +258,7 @@ class _Chief(Chief):
 
     def load_state(self, state: dict[str, Any]) -> None:
         self._state.best_metric, self._state.best_global_step, self._state.best_model_checkpoint = state["best"]
-        if "counts" in state:  # release 0.3 sends none
-            self._counts.load_state_dict(state["counts"])
+        self._counts.load_state_dict(state["counts"])
         for each in self._stateful:
             for name, value in state["callbacks"].get(type(each).__name__, {}).items():
                 setattr(each, name, value)

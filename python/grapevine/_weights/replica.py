@@ -156,7 +156,7 @@ class Replica:
         self._job_lr_scale = plan["lr_scale"]
         self._update_factor()
         self.sync.follow(ExchangePlan(plan["every"], plan["fetches"], plan["wait"]))
-        self.sync.buffer.optimizer_weights.additions_apart = max(1, plan.get("exchange_steps", 0) / plan["every"])
+        self.sync.buffer.optimizer_weights.additions_apart = max(1, plan["exchange_steps"] / plan["every"])
 
     def _update_factor(self) -> None:
         self.rate_factor = rate_factor(self.lr_scale, min(self.ramp or math.inf, self._connection.workers))

@@ -122,7 +122,7 @@ def slots(models: list[torch.nn.Module], frozen: bool = False, local: Sequence[s
                 if not trained and any(_matches(name, each) for each in local):
                     continue
                 slot = Slot(name, module, key, trained)
-                if not trained and name in of_ddp:  # release 0.4 has averaged it, so it keeps its place
+                if not trained and name in of_ddp:  # it has a place in the layout, which checkpoints must match
                     slot.keep_local()
                 yield slot
 
