@@ -15,6 +15,7 @@ from __future__ import annotations
 import sys
 import types
 
+from . import _job
 from ._job import current as _here
 
 TYPE_CHECKING = False  # as in typing, whose import takes longer than everything else here
@@ -49,6 +50,18 @@ def __getattr__(name: str) -> Any:
     if name in __all__:
         return getattr(importlib.import_module("._types", __name__), name)
     raise AttributeError(f"module 'grapevine' has no attribute {name!r}")
+
+
+def _add_callback_to_trainers() -> None:
+    """Makes Hugging Face's Trainer join the job, if there is one. That library is slow to import, so this does not."""
+    def install() -> None:
+        from . import transformers  # noqa: F401
+
+    if _job.can_join() and not _job.automatic:
+        from ._compat.imports import after_import
+
+        _job.automatic = True
+        after_import("transformers.trainer", install)
 
 
 def _list(one_or_more: Any) -> list[Any]:

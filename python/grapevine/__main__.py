@@ -8,7 +8,7 @@ import signal
 import sys
 from typing import Any, NoReturn
 
-from . import _job
+from . import _add_callback_to_trainers, _job
 
 _USAGE = """usage: python -m grapevine SCRIPT [ARGUMENT...]
        python -m grapevine -m MODULE [ARGUMENT...]
@@ -68,7 +68,7 @@ def main() -> None:
 
         launcher.prepare_environment(arguments)
         launcher.pass_on_sigterm()
-        _job.add_callback_to_trainers()
+        _add_callback_to_trainers()
     sys.argv = arguments[as_module:]
     if as_module:
         sys.path[0] = os.getcwd()

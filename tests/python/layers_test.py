@@ -14,7 +14,7 @@ SOURCES = {path.relative_to(PACKAGE): ast.parse(path.read_text()) for path in PA
 
 
 def imported(path, tree):
-    """The layers that a module imports, also in functions and for type checkers."""
+    """The layers that a module imports, also in functions, by name and for type checkers."""
     package = ".".join(["grapevine", *path.parts[:-1]])
     names = []
     for node in ast.walk(tree):
@@ -23,6 +23,9 @@ def imported(path, tree):
         elif isinstance(node, ast.ImportFrom):
             module = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
             names += [f"{module}.{each.name}" for each in node.names]
+        elif isinstance(node, ast.Call) and ast.unparse(node.func).endswith("import_module"):
+            if isinstance(name := node.args[0], ast.Constant):
+                names.append(importlib.util.resolve_name(name.value, package))
     return {name.split(".")[1] for name in names if name.startswith("grapevine.")} & set(LAYERS)
 
 

@@ -45,15 +45,3 @@ def current() -> Standalone | Worker:
 def can_join() -> bool:
     """Whether a job has started this process, and the script has not joined it yet."""
     return _in_job() and (_current is None or not _current.joined)
-
-
-def add_callback_to_trainers() -> None:
-    """Makes Hugging Face's Trainer join the job, if there is one. That library is slow to import, so this does not."""
-    global automatic
-    if can_join() and not automatic:
-        import importlib
-
-        from .._compat.imports import after_import
-
-        automatic = True
-        after_import("transformers.trainer", lambda: importlib.import_module("grapevine.transformers"))

@@ -23,9 +23,9 @@ finally:
         if _folder == os.path.abspath("grapevine/_job/startup"):  # `python -m` has found it in the current folder
             sys.path.append(os.getcwd())
         try:
-            from grapevine._job import add_callback_to_trainers
+            from grapevine import _add_callback_to_trainers
         except ImportError:
             sys.modules.pop("grapevine", None)  # which may be another version, or a folder of that name
         else:
-            add_callback_to_trainers()
+            _add_callback_to_trainers()
         sys.path[:] = _path
