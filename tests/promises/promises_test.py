@@ -26,7 +26,9 @@ STORED = HERE / "stored"
 PROGRAMS = pathlib.Path(sys.argv.pop(1)).resolve() if len(sys.argv) > 1 else ROOT / "build/release"
 
 # What users of the last release lose, by the beginning of its line. CHANGELOG.md has the upgrade step for each.
-BREAKS = ()
+BREAKS = ("import grapevine.Nesterov:", "import grapevine.advance:", "import grapevine.join.outer:",
+          "import grapevine.lightning.GossipCallback.outer:", "import grapevine.transformers.GossipCallback.outer:",
+          "import grapevine.transformers.SpeakersControl:")  # which the manual did not name
 
 
 def broken(released, today):

@@ -51,8 +51,7 @@ FiniteCheck::FiniteCheck(const store::ParameterLayout& layout) {
 
 FiniteCheck::Allowed FiniteCheck::AllowedIn(const TensorEntry& tensor) const {
   const std::string& name = tensor.name;
-  if (averaged_.contains(name) || name.starts_with("outer.momentum.") ||
-      name.starts_with("optimizer_weights.masters.")) {
+  if (averaged_.contains(name) || name.starts_with("optimizer_weights.masters.")) {
     return Allowed::kOnlyFinite;
   }
   if (name.starts_with("optimizers.") && name.find(".state.") != std::string::npos) {

@@ -45,7 +45,7 @@ class FiniteCheckTest : public CheckpointTest {
 };
 
 TEST_F(FiniteCheckTest, WeightsAndTheOneTensorOptimisersMustBeFinite) {
-  for (const char* name : {"first.weight", "norm.mean", "momentum.first.bias", "outer.momentum.a",
+  for (const char* name : {"first.weight", "norm.mean", "momentum.first.bias",
                            "optimizers.0.state.3.exp_avg", "optimizer_weights.masters.0"}) {
     EXPECT_TRUE(Passes(OneTensor(name, -3e38f))) << name;
     EXPECT_FALSE(Passes(OneTensor(name, -INFINITY))) << name;

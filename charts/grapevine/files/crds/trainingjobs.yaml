@@ -457,7 +457,7 @@ spec:
                       description: >-
                         Number of local steps between the exchanges that a worker on the graph's active side starts.
                         A value above 1 overrides the script's `every` option; 1 has no effect on a script that sets
-                        `every` or `outer`. Defaults to 1, or to the number of steps that an exchange takes.
+                        `every`. Defaults to 1, or to the number of steps that an exchange takes.
                     encoding:
                       type: string
                       enum: [Float32, BFloat16, Int8, Delta4, Delta3]
