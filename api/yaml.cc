@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/strings/str_replace.h"
 #include "api/decimal.h"
 #include "api/field_reader.h"
 #include "boost/endian/conversion.hpp"
@@ -287,7 +288,9 @@ absl::StatusOr<std::vector<json>> ParseYamlDocuments(std::string_view text) {
   if (!whole.ok()) return whole.status();
   std::vector<json> values;
   Converter converter;
-  for (const Document& document : SplitDocuments(*whole)) {
+  // The parser does not take a lone CR for the end of a line.
+  const std::string lines = absl::StrReplaceAll(*whole, {{"\r\n", "\n"}, {"\r", "\n"}});
+  for (const Document& document : SplitDocuments(lines)) {
     try {
       if (HasSecondDocument(document.text)) {
         return absl::InvalidArgumentError(fmt::format(

@@ -170,6 +170,13 @@ TEST(YamlTest, ReadsUtf16WithAByteOrderMark) {
   ExpectRefused("\xFF\xFE\x41", "begins like UTF-16");
 }
 
+TEST(YamlTest, ReadsAllLineEndsAlike) {
+  for (const std::string end : {"\n", "\r\n", "\r"}) {
+    EXPECT_EQ(Parsed("# a comment" + end + "a: |" + end + "  x" + end + "b: 1"),
+              json::parse(R"({"a": "x\n", "b": 1})"));
+  }
+}
+
 TEST(YamlTest, SaysWhereItDoesNotParse) {
   ExpectRefused("a: [1, 2\nb: 3\n", "line");
   ExpectRefused("a: b: c", "line 1");
