@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <deque>
 #include <thread>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "operator/graph/planner.h"
+#include "tests/eventually.h"
 #include "tests/loopback.h"
 
 namespace grapevine::grpc_service {
@@ -38,8 +40,9 @@ class RawWorker {
     call_.set_deadline(std::chrono::system_clock::now() + std::chrono::seconds(60));
     stream_ = stub_->Session(&call_);
   }
-  ~RawWorker() { call_.TryCancel(); }
+  ~RawWorker() { Cancel(); }
 
+  void Cancel() { call_.TryCancel(); }
   bool Say(const WorkerMessage& message) { return stream_->Write(message); }
   // False once the stream has ended.
   bool Hear(HubMessage& message) { return stream_->Read(&message); }
@@ -225,11 +228,19 @@ TEST_F(TopologyServiceTest, SilentStreamsKeepNobodyOut) {
   RawWorker member(server_->port());
   ASSERT_EQ(member.Register("p0"), 1u);
   std::deque<RawWorker> silent;
-  for (int i = 0; i < 3; ++i) silent.emplace_back(server_->port());
-  EXPECT_EQ(silent[0].Finish().error_message(), "it has not registered");
+  std::atomic<int> closed = 0;  // the server may see the streams in any order
+  std::vector<std::jthread> readers;
+  for (int i = 0; i < 3; ++i) {
+    readers.emplace_back([&closed, &worker = silent.emplace_back(server_->port())] {
+      closed += worker.Finish().error_message() == "it has not registered";
+    });
+  }
+  EXPECT_TRUE(Eventually([&] { return closed > 0; }));
+  EXPECT_EQ(closed, 1);
   RawWorker other(server_->port());
   EXPECT_EQ(other.Register("p1"), 2u);
   EXPECT_TRUE(Build(member));
+  for (RawWorker& worker : silent) worker.Cancel();
 }
 
 TEST_F(TopologyServiceTest, TakesWorkersAgainAfterTooManyOpenFiles) {
