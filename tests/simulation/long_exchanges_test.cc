@@ -130,10 +130,11 @@ TEST(LongExchanges, PartnersChangeAndEachWeightOfEachMemberHasItsTurn) {
 }
 
 TEST(LongExchanges, AMemberThatLeavesDoesNotWaitForItsTurn) {
-  for (const MemberId leaver : {2, 4}) {
+  for (const auto& [leaver, steps] :
+       {std::pair<MemberId, int>(2, 300), {4, 300}, {2, 410}, {4, 410}}) {
     SlowJob job({.steps = 100});
     job.world.Kill(3);
-    job.Run(300);
+    job.Run(steps);
     while (!job.world.engine(1).exchange() || job.world.engine(1).exchange()->mixed().first > 0)
       job.Run(1);
     job.world.Tell(leaver, LeaveBegun{});

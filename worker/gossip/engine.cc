@@ -213,7 +213,7 @@ void Engine::On(Time, const ExchangesHeld& event, Effects&) { held_ = event.on; 
 void Engine::On(Time now, const LeaveBegun&, Effects& effects) {
   leaves_since_ = now;
   for (const Neighbour& neighbour : view_.neighbours) {
-    if (cycle_ == Duration()) break;  // their exchanges are hardly throttled either
+    if (round_) break;  // Ready has another meaning there
     Send(neighbour.member, Kind::kReady, {.exchange = {.active = member_}}, effects);
     effects.list.back().header.leaves = true;
   }
@@ -481,6 +481,8 @@ void Engine::NotePeer(Time now, Cause cause, const Exchange& exchange) {
       awaits_until_.reset();
       hand_over_.OnCompleted(peer, exchange.begun_at());
       askers_.erase(peer);
+      // Its next request may come only after the next offer, whose part it would then miss.
+      if (exchange.terms().begun_here && pairing_.Leaves(peer)) askers_.insert(peer);
       if (!exchange.terms().begun_here) accepted_[peer] = exchange.terms().id;
       // A lossy exchange, or one of a part, cannot tell how equal the models are.
       const bool equal = counts_.peer_distance <= kSettledRatio * counts_.weights_norm;

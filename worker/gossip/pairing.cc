@@ -42,14 +42,17 @@ Time Pairing::WakeAt(Time now) const {
   return now < until_ ? until_ : Time::max();
 }
 
+bool Pairing::Leaves(MemberId peer) const {
+  const auto found = peers_.find(peer);
+  return found != peers_.end() && found->second.leaves;
+}
+
 bool Pairing::HasLeaver() const {
   return std::ranges::any_of(peers_, [](const auto& each) { return each.second.leaves; });
 }
 
 bool Pairing::Allows(Time now, MemberId peer) const {
-  if (now >= rests_until_ && (now >= until_ || !excluded_.contains(peer))) return true;
-  const auto found = peers_.find(peer);
-  return found != peers_.end() && found->second.leaves;
+  return (now >= rests_until_ && (now >= until_ || !excluded_.contains(peer))) || Leaves(peer);
 }
 
 std::vector<MemberId> Pairing::OnEnded(Time now, const Exchange& exchange) {

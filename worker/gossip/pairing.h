@@ -43,6 +43,7 @@ class Pairing {
   // Returns the neighbours that are to be told that this member is free.
   std::vector<MemberId> OnEnded(Time now, const Exchange& exchange);
 
+  bool Leaves(MemberId peer) const;
   bool HasLeaver() const;
   bool Allows(Time now, MemberId peer) const;
   // When more are allowed; Time::max() if all are.

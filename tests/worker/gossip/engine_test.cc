@@ -111,7 +111,7 @@ TEST(Engine, TwoActiveMembersThatOfferToEachOtherAreBothBusy) {
 TEST(Engine, AMemberThatLeavesMakesOneMoreExchange) {
   Bench b(Side::kActive, 1, {.per_step = 0});
   b.Tell(LeaveBegun{});
-  EXPECT_THAT(b.Sent(), ElementsAre(Kind::kOffer));
+  EXPECT_THAT(b.Sent(), ElementsAre(Kind::kReady, Kind::kOffer));
   b.Frame(Kind::kBusy, kMine);
   b.now = b.last.wake_at;
   b.Tell(Tick{});
