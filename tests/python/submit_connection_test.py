@@ -22,6 +22,7 @@ from grapevine._cli.submit.connection import kubeconfig as kubeconfigs
 from grapevine._cli.submit.connection.transport import proxy_from_environment
 from grapevine._cli.submit.terminal import Problem
 from logging_in import LoginTest
+from submitting import kubeconfig
 
 PLUGIN = pathlib.Path(__file__).resolve().parent / "scripts/credential_plugin.py"
 PATH = "/apis/grapevine.dev/v1/namespaces/team/trainingjobs/job"
@@ -90,6 +91,13 @@ class ConnectionTest(LoginTest):
             ("certificate", self.certificates / "ann.crt"), ("key", self.certificates / "ann.key"))})
         cluster.get(PATH)
         self.assertEqual((self.server.seen[0]["certificate"], os.listdir(self.home)), ("ann", ["config"]))
+
+    def test_the_password_of_a_malformed_proxy_is_not_shown(self):
+        self.file.write_text(kubeconfig({"server": self.server.url, "proxy-url": "http://ann:secret#x@proxy:1"},
+                                        {"ann": {}}, "team"))
+        with self.assertRaisesRegex(Problem, "a proxy must be") as raised:
+            Cluster(str(self.file), None, None)
+        self.assertNotIn("secret", str(raised.exception))
 
     def test_a_token_with_a_line_break_is_not_shown(self):
         with self.assertRaisesRegex(Problem, "Authorization must be without control characters$"):
@@ -266,7 +274,7 @@ class ProxyChoiceTest(unittest.TestCase):
                 ("https://API.west.example:6443/k8s",
                  ["*", "api.west.example", "west.example", ".west.example", "*.west.example", "a, EXAMPLE ",
                   "x,,west.example:6443"],
-                 ["", ",", "st.example", "api.west.example:443", "10.0.0.0/8", ":6443"]),
+                 ["", ",", "st.example", ".api.west.example", "api.west.example:443", "10.0.0.0/8", ":6443"]),
                 ("https://api", ["api:443"], ["api:80"]),
                 ("https://10.1.2.3", ["*", "10.1.2.3", "10.1.2.3:443", "10.9.9.9/8"],
                  ["10.1.2.30", "11.0.0.0/8", "::/0"]),
@@ -277,6 +285,14 @@ class ProxyChoiceTest(unittest.TestCase):
                 variables = {"HTTPS_PROXY": "proxy:1", "no_proxy": exceptions}
                 with self.subTest(server=server, exceptions=exceptions), mock.patch.dict(os.environ, variables, True):
                     self.assertEqual(proxy_from_environment(server), "" if exceptions in direct else "http://proxy:1")
+
+    def test_a_proxy_of_an_unknown_kind_is_ignored_with_a_warning(self):
+        with contextlib.redirect_stderr(io.StringIO()) as said:
+            for proxy in "ftp://proxy", "http://ann:secret/x@proxy:1":
+                with mock.patch.dict(os.environ, {"HTTPS_PROXY": proxy}, True):
+                    self.assertEqual(proxy_from_environment("https://api"), "")
+        self.assertIn("HTTPS_PROXY is ignored", said.getvalue())
+        self.assertNotIn("secret", said.getvalue())
 
 
 if __name__ == "__main__":

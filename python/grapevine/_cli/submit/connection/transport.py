@@ -5,6 +5,7 @@ in temporary files until the process exits, and lack impersonation and the passw
 """
 
 import copy
+import functools
 import math
 import os
 import pathlib
@@ -21,12 +22,14 @@ from kubernetes.client.rest import should_bypass_proxies
 
 from ..job import Object
 from ..process_exit import TEMPORARY_FILES
-from ..terminal import Problem
+from ..terminal import Problem, say
 from .kubeconfig import Entry
 
 NETWORK_ERRORS = (urllib3.exceptions.HTTPError, OSError)
 _CONNECT_SECONDS = 10
 _CONNECTIONS = 32
+_PROXIES = "http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT"
+_say_once = functools.cache(say)
 
 
 class LoginError(Exception):
@@ -45,16 +48,29 @@ def server_of(cluster: Entry) -> str:
     return url
 
 
+def _is_proxy(text: str) -> bool:
+    try:
+        url = urllib.parse.urlsplit(text)
+        return url.scheme in ("http", "https", "socks5", "socks5h") and bool(url.hostname) and url.port != 0
+    except ValueError:  # which may quote a part of the password
+        return False
+
+
 def proxy_from_environment(server: str) -> str:
     """Empty for a direct connection."""
     url = urllib.parse.urlsplit(server)
     proxy, exceptions = (os.environ.get(name.upper()) or os.environ.get(name, "")
                          for name in (f"{url.scheme}_proxy", "no_proxy"))
     exceptions = re.sub(r"\*(?=\.)|\[([^]]*)\](?!:)", r"\1", exceptions)  # the client knows neither *.a.b nor [::1]
+    # For kubectl, .a.b does not name a.b itself.
+    exceptions = ",".join(each for each in exceptions.split(",") if each.strip().split(":")[0] != f".{url.hostname}")
     address = url.netloc if url.port else f"{url.netloc}:{443 if url.scheme == 'https' else 80}"
     if not proxy or should_bypass_proxies(f"//{address}", f"localhost,127.0.0.0/8,::1,{exceptions}"):
         return ""
-    return proxy if "://" in proxy else f"http://{proxy}"
+    if _is_proxy(proxy := proxy if "://" in proxy else f"http://{proxy}"):
+        return proxy
+    _say_once(f"{url.scheme.upper()}_PROXY is ignored: it must be {_PROXIES}")  # it may be meant for other programs
+    return ""
 
 
 def _tls_context(authority: str | None, with_machine: bool) -> ssl.SSLContext:
@@ -73,8 +89,8 @@ def _tls_context(authority: str | None, with_machine: bool) -> ssl.SSLContext:
 def _pool_manager(proxy: str, authority: str | None, **options: Any) -> urllib3.PoolManager:
     if not proxy:
         return urllib3.PoolManager(**options)
-    if not proxy.startswith(("http://", "https://", "socks5://", "socks5h://")):
-        raise ValueError("a proxy must be http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT")
+    if not _is_proxy(proxy):
+        raise ValueError(f"a proxy must be {_PROXIES}")
     url = urllib.parse.urlsplit(proxy)
     address = url.netloc.rpartition("@")[2]  # errors show it, so it has no password
     user, password = urllib.parse.unquote(url.username or ""), urllib.parse.unquote(url.password or "")
