@@ -430,7 +430,10 @@ Decision Decide(const Observed& observed) {
   const api::TrainingJobSpec& spec = observed.job.spec;
   DecideMembers(observed, standing, decision);
   decision.members_again = decision.requeue_after;
-  if (!decision.directives.leave_finish) LookAgain(decision, WindUp(observed, decision.directives));
+  const bool awaits_rollback = AwaitsRollback(observed);
+  if (!decision.directives.leave_finish && !awaits_rollback) {
+    LookAgain(decision, WindUp(observed, decision.directives));
+  }
   const bool enough = standing.members >= static_cast<size_t>(spec.workers.min_replicas);
   const bool training =
       !observed.coordinator.ending.finish_since || decision.directives.leave_finish;
@@ -451,7 +454,7 @@ Decision Decide(const Observed& observed) {
       observed.gives_way_to || (demand && demand->blocked && demand->can_give_way)) {
     LookAgain(decision, kRefresh);
   }
-  standing.suspended = spec.suspend && standing.members == 0;
+  standing.suspended = spec.suspend && standing.members == 0 && !awaits_rollback;
   FillStatus(observed, standing, decision);
   RecordReplacements(observed, decision.status);
   return decision;

@@ -214,7 +214,8 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
     return Ending{false, "Stopped",
                   fmt::format("stopped by the user, without waiting for the stalled pod {}", *pod)};
   }
-  if (StopRequested(observed) && Members(observed).empty() && !script_runs_on) {
+  if (StopRequested(observed) && Members(observed).empty() && !script_runs_on &&
+      !AwaitsRollback(observed)) {
     return Ending{false, "Stopped", "stopped by the user"};
   }
   if (!failures.failed_start.empty()) return WorkersFailAlike(failures);

@@ -21,12 +21,11 @@ bool AnyHoldsModel(const Observed& observed) {
 }
 
 std::string Remedy(const Observed& observed) {
-  const char* renew =
-      observed.job.spec.scripted
-          ? "use an image or environment with the wheel of release " GRAPEVINE_VERSION
-          : "start new pods with the worker image of release " GRAPEVINE_VERSION;
+  const std::string renew =
+      fmt::format("use {} of release {}",
+                  observed.job.spec.scripted ? "the wheel" : "the worker image", GRAPEVINE_VERSION);
   if (!AwaitsRollback(observed)) return renew;
-  return fmt::format("to lose nothing, roll the operator back; to {}, {}",
+  return fmt::format("to lose nothing, roll the operator back; to {}, {} and delete these pods",
                      observed.job.spec.checkpoint.path.empty()
                          ? "start from the beginning"
                          : "continue from the last checkpoint",
@@ -46,8 +45,7 @@ std::vector<const WorkerPod*> MismatchedPods(const Observed& observed) {
 }
 
 bool AwaitsRollback(const Observed& observed) {
-  return AnyHoldsModel(observed) && ConnectedMembers(observed.coordinator).empty() &&
-         !observed.job.spec.suspend && !StopRequested(observed);
+  return AnyHoldsModel(observed) && ConnectedMembers(observed.coordinator).empty();
 }
 
 std::vector<PodToDelete> MismatchedPodsToRenew(const Observed& observed) {

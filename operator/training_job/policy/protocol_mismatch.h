@@ -17,9 +17,9 @@ inline constexpr char kProtocolMismatch[] = "ProtocolMismatch";
 // The active pods whose workers speak another protocol.
 std::vector<const WorkerPod*> MismatchedPods(const Observed& observed);
 
-// Whether such a pod holds the model, no member is connected, and the user has not asked to suspend
-// or stop the job. Its membership then stays as recorded, and no other worker starts: that one
-// would train from an older state, and its checkpoints would replace newer ones.
+// Whether such a pod holds the model, and no member is connected. The job's membership then stays
+// as recorded, and it neither ends, suspends nor stops. No other worker starts: that one would
+// train from an older state, and its checkpoints would replace newer ones.
 bool AwaitsRollback(const Observed& observed);
 
 // Those whose template has changed. Of those that hold the model, only one goes until a worker has
