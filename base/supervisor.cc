@@ -6,6 +6,13 @@
 #include "fmt/format.h"
 
 namespace grapevine {
+namespace {
+
+absl::Status ErrorOfPart(const Part& part, const absl::Status& status) {
+  return {status.code(), fmt::format("{}: {}", part.name, std::string(status.message()))};
+}
+
+}  // namespace
 
 Supervisor::Supervisor(std::vector<Part> parts) : parts_(std::move(parts)) {
   for (const Part& part : parts_) {
@@ -19,7 +26,7 @@ absl::Status Supervisor::Start() {
   GRAPEVINE_CHECK(running_ == 0);
   for (const Part& part : parts_) {
     if (const absl::Status started = part.start(); !started.ok()) {
-      Fail(part.name, started);
+      error_ = ErrorOfPart(part, started);
       return Stop();
     }
     ++running_;
@@ -30,29 +37,8 @@ absl::Status Supervisor::Start() {
 absl::Status Supervisor::Stop() {
   while (running_ > 0) {
     const Part& part = parts_[--running_];
-    if (const absl::Status stopped = part.stop(); !stopped.ok()) Fail(part.name, stopped);
-  }
-  return error();
-}
-
-void Supervisor::Fail(std::string_view part, const absl::Status& status) {
-  GRAPEVINE_CHECK(!status.ok());
-  MutexLock lock(mutex_);
-  if (!error_.ok()) return;
-  // The distribution's absl::string_view is a type of its own, which fmt does not know.
-  const std::string why(status.message());
-  error_ = absl::Status(status.code(), fmt::format("{}: {}", part, why));
-  failed_.NotifyAll();
-}
-
-absl::Status Supervisor::error() const {
-  MutexLock lock(mutex_);
-  return error_;
-}
-
-absl::Status Supervisor::WaitUntil(Time deadline) {
-  MutexLock lock(mutex_);
-  while (error_.ok() && failed_.WaitUntil(mutex_, deadline)) {
+    if (const absl::Status stopped = part.stop(); !stopped.ok())
+      error_.Update(ErrorOfPart(part, stopped));
   }
   return error_;
 }

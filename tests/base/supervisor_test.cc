@@ -1,7 +1,6 @@
 #include "base/supervisor.h"
 
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "gmock/gmock.h"
@@ -85,24 +84,10 @@ TEST(SupervisorTest, ItsEndStopsWhatStillRuns) {
 
 TEST(SupervisorTest, TheFirstErrorSticks) {
   Journal journal;
-  Supervisor supervisor({journal.FailsToStop("a")});
-  ASSERT_TRUE(supervisor.Start().ok());
-  EXPECT_TRUE(supervisor.error().ok());
-  supervisor.Fail("a", absl::AbortedError("first"));
-  supervisor.Fail("a", absl::InternalError("second"));
-  EXPECT_EQ(supervisor.error(), absl::AbortedError("a: first"));
-  EXPECT_EQ(supervisor.Stop(), absl::AbortedError("a: first"));
-}
-
-TEST(SupervisorTest, AFailureWakesWhoWaits) {
-  Supervisor supervisor({});
-  std::jthread part([&supervisor] { supervisor.Fail("part", absl::InternalError("died")); });
-  EXPECT_EQ(supervisor.WaitUntil(RealClock().Now() + 60s), absl::InternalError("part: died"));
-}
-
-TEST(SupervisorTest, WaitingEndsAtItsDeadline) {
-  Supervisor supervisor({});
-  EXPECT_TRUE(supervisor.WaitUntil(RealClock().Now()).ok());
+  Supervisor supervisor({journal.FailsToStop("a"), journal.FailsToStart("b")});
+  const absl::Status first = supervisor.Start();
+  EXPECT_THAT(std::string(first.message()), ::testing::StartsWith("b: "));
+  EXPECT_EQ(supervisor.Stop(), first);
 }
 
 }  // namespace
