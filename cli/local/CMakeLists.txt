@@ -1,5 +1,5 @@
 grapevine_library(cli_local
-  SOURCES api_server.cc gpus.cc host.cc label_selector.cc pod_output.cc pod_process.cc
+  SOURCES api_server.cc gpus.cc host.cc pod_output.cc pod_process.cc
     private_file.cc probe_port.cc process_kubelet.cc stop_signals.cc visible_gpus.cc
   DEPS api base cli_output operator_controller
   PRIVATE_DEPS fmt::fmt)

@@ -1,5 +1,6 @@
 #include "cli/local/api_server.h"
 
+#include <algorithm>
 #include <charconv>
 #include <chrono>
 #include <optional>
@@ -63,6 +64,20 @@ bool IsGraceful(const json& pod) {
 int GraceSecondsOf(const json& pod) {
   const json& own = At(At(pod, "spec"), "terminationGracePeriodSeconds");
   return own.is_number_integer() ? own.get<int>() : kDefaultPodGraceSeconds;
+}
+
+absl::Status CheckSelector(const std::string& selector) {
+  const bool simple = selector.find_first_of(" !,()<>") == std::string::npos &&
+                      std::ranges::count(selector, '=') <= 1 && !selector.starts_with('=');
+  if (simple) return absl::OkStatus();
+  return absl::InvalidArgumentError(fmt::format("label selector \"{}\"", selector));
+}
+
+bool Selects(const std::string& selector, const json& object) {
+  const size_t equals = selector.find('=');
+  const json& label = At(MetadataAt(object, "labels"), selector.substr(0, equals).c_str());
+  if (equals != std::string::npos) return label == selector.substr(equals + 1);
+  return selector.empty() || !label.is_null();
 }
 
 // All but metadata and status.
@@ -154,13 +169,12 @@ absl::StatusOr<json> ApiServer::Get(const Resource& resource, std::string_view n
 
 absl::StatusOr<json> ApiServer::List(const Resource& resource, std::string_view name_space,
                                      const controller::ListOptions& options) {
-  absl::StatusOr<LabelSelector> wanted = LabelSelector::Parse(options.selector);
-  if (!wanted.ok()) return wanted.status();
+  if (absl::Status status = CheckSelector(options.selector); !status.ok()) return status;
   MutexLock lock(mutex_);
   json items = json::array();
   for (const auto& [key, object] : collections_[{resource.group, resource.plural}]) {
     if (!name_space.empty() && key.name_space != name_space) continue;
-    if (!wanted->Matches(*object)) continue;
+    if (!Selects(options.selector, *object)) continue;
     items.push_back(*object);
     if (options.trim) options.trim(items.back());
   }
@@ -328,12 +342,11 @@ absl::Status ApiServer::Delete(const Resource& resource, std::string_view name_s
 absl::StatusOr<std::unique_ptr<Watch>> ApiServer::OpenWatch(
     const Resource& resource, std::string_view name_space, const WatchOptions& options,
     std::function<void(WatchEvent)> on_event) {
-  absl::StatusOr<LabelSelector> selector = LabelSelector::Parse(options.selector);
-  if (!selector.ok()) return selector.status();
+  if (absl::Status status = CheckSelector(options.selector); !status.ok()) return status;
   auto watcher = std::make_shared<Watcher>();
   watcher->collection = {resource.group, resource.plural};
   watcher->name_space = name_space;
-  watcher->selector = *std::move(selector);
+  watcher->selector = options.selector;
   watcher->on_event = std::move(on_event);
 
   MutexLock lock(mutex_);
@@ -341,7 +354,7 @@ absl::StatusOr<std::unique_ptr<Watch>> ApiServer::OpenWatch(
     watcher->seen = version_;
     for (const auto& [key, object] : collections_[watcher->collection]) {
       if (!name_space.empty() && key.name_space != name_space) continue;
-      if (watcher->selector.Matches(*object)) watcher->initial.push_back(object);
+      if (Selects(watcher->selector, *object)) watcher->initial.push_back(object);
     }
   } else {
     const std::string& text = options.resource_version;
@@ -513,8 +526,8 @@ bool ApiServer::NextEventLocked(Watcher& watcher, WatchEvent& event) {
     if (!watcher.name_space.empty() && KeyOf(*change.last).name_space != watcher.name_space) {
       continue;
     }
-    const bool was = change.before != nullptr && watcher.selector.Matches(*change.before);
-    const bool is = change.now != nullptr && watcher.selector.Matches(*change.now);
+    const bool was = change.before != nullptr && Selects(watcher.selector, *change.before);
+    const bool is = change.now != nullptr && Selects(watcher.selector, *change.now);
     if (!was && !is) continue;
     event.type = !was ? WatchEvent::Type::kAdded
                  : is ? WatchEvent::Type::kModified

@@ -17,7 +17,6 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "base/mutex.h"
-#include "cli/local/label_selector.h"
 #include "nlohmann/json.hpp"
 #include "operator/controller/api_client.h"
 #include "operator/controller/object_store.h"
@@ -39,11 +38,11 @@ struct ApiServerOptions {
 //     it gets a deletionTimestamp, and a Delete with a grace period of 0 then removes it;
 //   - a deleted object with finalizers stays, with a deletionTimestamp, until the last is removed;
 //   - an object is deleted with its owner, or as soon as it is made if the owner is gone.
-// Unlike a real server, it has no schemas, defaults, admission, pages, bookmarks or set-based
-// selectors. It has one field manager: all who call Apply are the same one, and a list is one
-// field. Create keeps a metadata.uid that it is given, where a real server would always make one,
-// so that a job can continue under its old one. All objects are lost with this server. Its watches
-// must be closed before it is destroyed. Thread-safe.
+// Unlike a real server, it has no schemas, defaults, admission, pages or bookmarks, and a selector
+// must be empty, KEY or KEY=VALUE. It has one field manager: all who call Apply are the same one,
+// and a list is one field. Create keeps a metadata.uid that it is given, where a real server would
+// always make one, so that a job can continue under its old one. All objects are lost with this
+// server. Its watches must be closed before it is destroyed. Thread-safe.
 class ApiServer final : public controller::ApiClient {
  public:
   explicit ApiServer(const ApiServerOptions& options = {});
@@ -89,7 +88,7 @@ class ApiServer final : public controller::ApiClient {
   struct Watcher {
     Collection collection;
     std::string name_space;
-    LabelSelector selector;
+    std::string selector;
     std::function<void(controller::WatchEvent)> on_event;
     std::deque<Object> initial;  // sent as added before any change
     uint64_t seen = 0;           // version of the last change looked at

@@ -160,9 +160,7 @@ TEST_P(ApiClientSuite, ListSelectsByLabelAndNamespace) {
   EXPECT_THAT(NamesIn(*client_.List(kJobs, ns_, {})), ElementsAre("a", "b", "c", "d"));
   EXPECT_THAT(NamesIn(*client_.List(kJobs, "", {.selector = "tier=" + ns_ + "-x"})),
               ElementsAre("a", "c"));
-  EXPECT_THAT(NamesIn(*client_.List(kJobs, ns_, {.selector = "tier!=" + ns_ + "-x"})),
-              ElementsAre("b", "d"));
-  EXPECT_THAT(NamesIn(*client_.List(kJobs, ns_, {.selector = "!tier"})), ElementsAre("d"));
+  EXPECT_THAT(NamesIn(*client_.List(kJobs, ns_, {.selector = "tier"})), ElementsAre("a", "b", "c"));
   EXPECT_THAT(NamesIn(*client_.List(kJobs, "other", {})), IsEmpty());
 }
 

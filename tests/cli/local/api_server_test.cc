@@ -196,5 +196,13 @@ TEST(ApiServerTest, RefusesWritesWithoutTheVersionRead) {
             absl::StatusCode::kInvalidArgument);
 }
 
+TEST(ApiServerTest, RefusesASelectorOfAnotherForm) {
+  ApiServer server;
+  for (const char* selector : {"a,b", "=x", "a!=x", "!a", "a in (b)", "a>3", "a==b", "a b"}) {
+    EXPECT_TRUE(absl::IsInvalidArgument(server.List(kJobs, "", {.selector = selector}).status()))
+        << selector;
+  }
+}
+
 }  // namespace
 }  // namespace grapevine::local
