@@ -84,7 +84,6 @@ void Controller::Settle(const Request& request, const absl::StatusOr<Result>& re
   LogAt(conflict ? LogLevel::kDebug : LogLevel::kWarn, "{}: {}/{}: {}; retrying", options_.name,
         request.name_space, request.name, Words(result.status()));
   queue_.AddRateLimited(request);
-  probe_->OnRetried();
   probe_->OnReconciled(request, Probe::Outcome::kError, took);
 }
 

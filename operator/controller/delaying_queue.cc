@@ -73,11 +73,6 @@ size_t DelayingQueue::waiting() {
   return queue_.waiting();
 }
 
-size_t DelayingQueue::delayed() const {
-  MutexLock lock(mutex_);
-  return later_.size();
-}
-
 void DelayingQueue::AddNowLocked(const Request& request, Time due) {
   if (!queue_.Add(request)) return;
   due_since_.emplace(request, due);

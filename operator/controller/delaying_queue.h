@@ -43,7 +43,6 @@ class DelayingQueue {
 
   // How many names Take would hand out at once, including those whose delay has passed.
   size_t waiting();
-  size_t delayed() const;
 
  private:
   void AddAtLocked(const Request& request, Time at) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -52,7 +51,7 @@ class DelayingQueue {
 
   const Clock* const clock_;
 
-  mutable Mutex mutex_;
+  Mutex mutex_;
   CondVar changed_;
   Workqueue queue_ ABSL_GUARDED_BY(mutex_);
   RateLimiter limiter_ ABSL_GUARDED_BY(mutex_);

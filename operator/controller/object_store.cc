@@ -81,11 +81,6 @@ std::vector<Object> ObjectStore::Orphans(const std::string& value) const {
   return FoundLocked(orphans_, value);
 }
 
-size_t ObjectStore::size() const {
-  MutexLock lock(mutex_);
-  return objects_.size();
-}
-
 ObjectChange ObjectStore::Put(json object) {
   MutexLock lock(mutex_);
   return PutLocked(std::move(object));

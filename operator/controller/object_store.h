@@ -52,7 +52,6 @@ class ObjectStore {
   std::vector<Object> OwnedBy(const std::string& uid) const;
   // Those without a controller whose indexed label has this value, in the same order.
   std::vector<Object> Orphans(const std::string& value) const;
-  size_t size() const;
 
   ObjectChange Put(nlohmann::json object);
   // `before` is null if there was no such object.

@@ -16,19 +16,9 @@ class Probe {
 
   virtual ~Probe() = default;
   // A name was added from outside; `waiting` names wait now.
-  virtual void OnAdded(size_t waiting) { static_cast<void>(waiting); }
-  // A name was added again after an error.
-  virtual void OnRetried() {}
-  virtual void OnReconcileStarted(const Request& request, Duration waited, size_t waiting) {
-    static_cast<void>(request);
-    static_cast<void>(waited);
-    static_cast<void>(waiting);
-  }
-  virtual void OnReconciled(const Request& request, Outcome outcome, Duration took) {
-    static_cast<void>(request);
-    static_cast<void>(outcome);
-    static_cast<void>(took);
-  }
+  virtual void OnAdded(size_t /*waiting*/) {}
+  virtual void OnReconcileStarted(const Request&, Duration /*waited*/, size_t /*waiting*/) {}
+  virtual void OnReconciled(const Request&, Outcome, Duration /*took*/) {}
 };
 
 // What a client reports about each call to an API server. Calls must return soon. Thread-safe.

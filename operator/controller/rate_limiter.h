@@ -24,7 +24,6 @@ class RateLimiter {
   Duration Delay(const Request& request, Time now);
   // Call this after a success: it resets the backoff.
   void Forget(const Request& request) { failures_.erase(request); }
-  int failures(const Request& request) const;
 
  private:
   Duration FromBucket(Time now);

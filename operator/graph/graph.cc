@@ -110,11 +110,6 @@ std::span<const MemberId> Graph::NeighboursAt(size_t position) const {
   return std::span(pool_).subspan(slice.begin, slice.end - slice.begin);
 }
 
-bool Graph::HasEdge(MemberId a, MemberId b) const {
-  const std::span<const MemberId> neighbours = Neighbours(a);
-  return std::binary_search(neighbours.begin(), neighbours.end(), b);
-}
-
 std::vector<Edge> Graph::Edges() const {
   std::vector<Edge> edges;
   edges.reserve(edge_count_);

@@ -61,7 +61,6 @@ class Graph {
   std::span<const MemberId> Neighbours(MemberId id) const;
   // The same by position in members(). O(1).
   std::span<const MemberId> NeighboursAt(size_t position) const;
-  bool HasEdge(MemberId a, MemberId b) const;
 
   size_t edge_count() const { return edge_count_; }
   // Ascending by active, then passive member. O(edges), also for a complete graph.

@@ -132,7 +132,7 @@ void FuzzWatch(std::string_view input) {
   for (const controller::Object& object : store.List()) {
     Require(store.Erase(controller::KeyOf(*object)).before != nullptr, "nothing to erase");
   }
-  Require(store.size() == 0 && store.Orphans("y").empty() && store.OwnedBy("j").empty(),
+  Require(store.List().empty() && store.Orphans("y").empty() && store.OwnedBy("j").empty(),
           "something is left in the store");
 }
 

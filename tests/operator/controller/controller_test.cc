@@ -1,5 +1,6 @@
 #include "operator/controller/controller.h"
 
+#include <algorithm>
 #include <atomic>
 #include <functional>
 #include <map>
@@ -55,7 +56,6 @@ class ScriptedReconciler final : public Reconciler {
 
 class RecordingProbe final : public Probe {
  public:
-  void OnRetried() override { ++retried; }
   void OnReconciled(const Request&, Outcome outcome, Duration) override {
     MutexLock lock(mutex_);
     outcomes_.push_back(outcome);
@@ -64,8 +64,6 @@ class RecordingProbe final : public Probe {
     MutexLock lock(mutex_);
     return outcomes_;
   }
-
-  std::atomic<int> retried = 0;
 
  private:
   Mutex mutex_;
@@ -100,7 +98,6 @@ TEST_F(ControllerTest, ComesBackAfterTheTimeThatWasAsked) {
   reconciler.WaitForCalls(kA, 3);
   controller.Stop();
   EXPECT_EQ(reconciler.calls(kA), 3);
-  EXPECT_EQ(probe_.retried, 0);
 }
 
 TEST_F(ControllerTest, TriesAgainAfterAnError) {
@@ -115,7 +112,7 @@ TEST_F(ControllerTest, TriesAgainAfterAnError) {
   reconciler.WaitForCalls(kA, 3);
   controller.Stop();
   EXPECT_EQ(reconciler.calls(kA), 3);
-  EXPECT_EQ(probe_.retried, 2);
+  EXPECT_EQ(std::ranges::count(probe_.outcomes(), Probe::Outcome::kError), 2);
 }
 
 TEST_F(ControllerTest, GivesUpWhatNoRepeatWouldMendUntilItChanges) {

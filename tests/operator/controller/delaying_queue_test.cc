@@ -45,7 +45,6 @@ TEST_F(DelayingQueueTest, OfTwoTimesTheEarlierWins) {
   queue_.AddAfter(kA, 50ms);
   queue_.AddAfter(kA, 20ms);
   queue_.AddAfter(kA, 70ms);
-  EXPECT_EQ(queue_.delayed(), 1u);
   clock_.Advance(20ms);
   EXPECT_THAT(TakeAll(), ElementsAre("a"));
   clock_.Advance(3600s);

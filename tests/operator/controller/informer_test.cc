@@ -63,7 +63,7 @@ TEST_F(InformerTest, FollowsTheWatch) {
   client_.Send({WatchEvent::Type::kDeleted, Named("b", "13")});
   client_.Send({WatchEvent::Type::kDeleted, Named("unseen", "14")});
   EXPECT_THAT(Notes(), ElementsAre("+a", "+b", "*a", "-b"));
-  EXPECT_EQ(informer_.store().size(), 1u);
+  EXPECT_EQ(informer_.store().List().size(), 1u);
 }
 
 TEST_F(InformerTest, TellsDeletionsThatOnlyANewListShows) {
@@ -106,7 +106,7 @@ TEST(InformerOfNamespacesTest, FollowsEachAndNoOther) {
   });
   informer.Start();
   ASSERT_TRUE(informer.WaitForSync(clock.Now() + 60s));
-  EXPECT_EQ(informer.store().size(), 1u);
+  EXPECT_EQ(informer.store().List().size(), 1u);
   make("b");
   {
     MutexLock lock(mutex);
@@ -115,7 +115,7 @@ TEST(InformerOfNamespacesTest, FollowsEachAndNoOther) {
     EXPECT_EQ(from, (std::set<std::string>{"a", "b"}));
   }
   informer.Stop();
-  EXPECT_EQ(informer.store().size(), 2u);
+  EXPECT_EQ(informer.store().List().size(), 2u);
 }
 
 TEST(InformerOfNamespacesTest, HasSyncedWhenAllWereListed) {

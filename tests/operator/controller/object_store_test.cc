@@ -49,7 +49,7 @@ TEST(ObjectStoreTest, FindsByNameAndOwner) {
   EXPECT_THAT(NamesOf(store.List()), ElementsAre("a", "b", "c", "d"));
   EXPECT_THAT(NamesOf(store.OwnedBy("o1")), ElementsAre("a", "b"));
   EXPECT_THAT(store.OwnedBy("bystander"), IsEmpty());
-  EXPECT_EQ(store.size(), 4u);
+  EXPECT_EQ(store.List().size(), 4u);
 }
 
 TEST(ObjectStoreTest, FindsOrphansByLabel) {
@@ -111,7 +111,7 @@ TEST(ObjectStoreTest, ReplaceOfOneNamespaceLeavesTheOthers) {
   EXPECT_THAT(changes, SizeIs(2));
   EXPECT_THAT(NamesOf(store.List()), ElementsAre("added", "stays"));
   EXPECT_THAT(store.Replace({}, "c"), IsEmpty());
-  EXPECT_EQ(store.size(), 2u);
+  EXPECT_EQ(store.List().size(), 2u);
 }
 
 TEST(ObjectStoreTest, ToleratesObjectsOfAnyShape) {
@@ -122,7 +122,7 @@ TEST(ObjectStoreTest, ToleratesObjectsOfAnyShape) {
                           json{{"metadata", {{"ownerReferences", {{{"controller", true}}}}}}}}) {
     store.Put(odd);
   }
-  EXPECT_EQ(store.size(), 2u);
+  EXPECT_EQ(store.List().size(), 2u);
 }
 
 TEST(ObjectStoreTest, IndexesAgreeWithAScanAfterRandomChanges) {

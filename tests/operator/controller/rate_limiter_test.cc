@@ -20,10 +20,8 @@ TEST(RateLimiterTest, DoublesTheDelayOfEachNameUpToTheLast) {
 TEST(RateLimiterTest, ForgetsWithSuccess) {
   RateLimiter limiter({});
   limiter.Delay(kA, Time{});
-  limiter.Delay(kA, Time{});
-  EXPECT_EQ(limiter.failures(kA), 2);
+  EXPECT_EQ(limiter.Delay(kA, Time{}), 10ms);
   limiter.Forget(kA);
-  EXPECT_EQ(limiter.failures(kA), 0);
   EXPECT_EQ(limiter.Delay(kA, Time{}), 5ms);
 }
 

@@ -131,7 +131,9 @@ TEST(RandomRegularTest, JoinsPartsThatHaveNoPathBetweenThem) {
       parts, std::vector<Member>(parts.members().begin(), parts.members().end()), 3, rng);
   EXPECT_THAT(Violations(joined, {.max_degree = 3}), IsEmpty());
   size_t kept = 0;
-  for (const Edge& edge : edges) kept += joined.HasEdge(edge.active, edge.passive);
+  for (const Edge& edge : edges) {
+    kept += std::ranges::binary_search(joined.Neighbours(edge.active), edge.passive);
+  }
   EXPECT_EQ(kept, edges.size() - 2) << "one switch";
 }
 

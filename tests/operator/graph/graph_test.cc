@@ -19,8 +19,6 @@ TEST(GraphTest, SortsMembersAndNeighbours) {
   EXPECT_THAT(graph.Neighbours(4), ElementsAre(2, 9));
   EXPECT_THAT(graph.Neighbours(9), ElementsAre(1, 4));
   EXPECT_THAT(graph.Edges(), ElementsAre(Edge{2, 4}, Edge{9, 1}, Edge{9, 4}));
-  EXPECT_TRUE(graph.HasEdge(4, 9));
-  EXPECT_FALSE(graph.HasEdge(1, 2));
   EXPECT_EQ(graph.Describe(), "1 passive: 9\n2 active: 4\n4 passive: 2 9\n9 active: 1 4\n");
 }
 
@@ -28,8 +26,6 @@ TEST(GraphTest, StrangersHaveNoNeighbours) {
   const Graph graph = *Graph::MakeComplete({{1, kA}, {2, kP}});
   EXPECT_THAT(graph.Neighbours(3), IsEmpty());
   EXPECT_EQ(graph.Find(3), nullptr);
-  EXPECT_FALSE(graph.HasEdge(3, 1));
-  EXPECT_FALSE(graph.HasEdge(1, 3));
 }
 
 TEST(GraphTest, NobodyIsAGraphToo) {

@@ -31,7 +31,7 @@ TEST(SpanningTree, ReachesEveryMemberOfEveryFamilyOverItsEdges) {
         MemberId at = id;
         for (size_t steps = 0; tree.at(at).above != 0; ++steps) {
           ASSERT_LT(steps, members);
-          ASSERT_TRUE(graph.HasEdge(at, tree.at(at).above));
+          ASSERT_TRUE(std::ranges::binary_search(graph.Neighbours(at), tree.at(at).above));
           at = tree.at(at).above;
         }
         EXPECT_EQ(at, 3u) << "the lowest id";
