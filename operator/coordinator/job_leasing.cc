@@ -205,7 +205,6 @@ void Leasing::Fill(JobStats& stats) const {
 void Leasing::Fill(topology::v1::Progress& progress) const {
   if (!dispatcher_) return;
   progress.set_data_epochs(dispatcher_->ledger().ScheduleFraction());
-  progress.set_fraction(dispatcher_->ledger().percent() / 100);
   if (const auto epochs = dispatcher_->stopped_at()) progress.set_stopped_at(*epochs);
 }
 

@@ -202,7 +202,6 @@ std::optional<WorkerMessage> ImitatedWorker::Report() {
   report.mutable_exchanges()->set_completed(batches_done_);
   report.set_bytes_received(bytes_received);
   report.set_settled(finishing_ && settles);
-  report.set_view_epoch(view_.epoch());
   report.set_number(++reports_);
   for (auto& [id, held] : leases_) {
     auto& lease = *report.add_leases();

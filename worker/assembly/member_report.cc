@@ -13,9 +13,7 @@ void FillTraining(const train::TrainerCounts& trainer, const proto::Report& base
                   proto::Report& report) {
   report.set_steps(trainer.steps - baseline.steps());
   report.set_samples(trainer.samples - baseline.samples());
-  report.set_unleased_samples(trainer.unleased_samples - baseline.unleased_samples());
   report.set_loss(trainer.loss);
-  report.set_learning_rate(trainer.learning_rate);
   report.set_samples_per_second(trainer.samples_per_second);
   const double waited = trainer.waited_seconds;
   report.set_trainer_seconds(trainer.trainer_seconds + waited - baseline.trainer_seconds());
@@ -53,8 +51,6 @@ void FillExchanges(const gossip::GossipCounts& gossip, const proto::Report& base
   }
   report.set_exchange_seconds_max(gossip.begun.seconds_max);
   report.set_peer_distance(gossip.peer_distance);
-  report.set_weights_norm(gossip.weights_norm);
-  report.set_view_epoch(gossip.view_epoch);
   report.set_settled(gossip.settled);
   report.set_seen_exchanges(gossip.completed - baseline.seen_exchanges());
   report.set_seen_models(gossip.models - baseline.seen_models());

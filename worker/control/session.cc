@@ -458,7 +458,6 @@ void Session::SendReport() {
   if (train::LeaseQueue* leases = parts_.leases()) {
     FillLeases(leases->Progress(), *report.mutable_leases());
     report.set_number(leases->reports());
-    report.set_lease_batches_left(static_cast<double>(leases->unstarted()));
   }
   news_ = false;
   settled_ = report.settled();

@@ -11,9 +11,7 @@ PartCounts SomeCounts() {
   PartCounts counts;
   counts.trainer.steps = 10;
   counts.trainer.samples = 320;
-  counts.trainer.unleased_samples = 32;
   counts.trainer.loss = 1.5;
-  counts.trainer.learning_rate = 0.5;
   counts.trainer.samples_per_second = 80;
   counts.trainer.trainer_seconds = 4;
   counts.trainer.blocked_seconds = 0.25;
@@ -27,8 +25,6 @@ PartCounts SomeCounts() {
   counts.gossip.begun.seconds_max = 0.75;
   counts.gossip.completed = 9;
   counts.gossip.peer_distance = 2.5;
-  counts.gossip.weights_norm = 20;
-  counts.gossip.view_epoch = 5;
   counts.gossip.settled = true;
   counts.traffic = {.bytes_sent = 1000, .bytes_received = 2000};
   return counts;
@@ -39,9 +35,7 @@ TEST(MemberReport, SaysAllThatWasCounted) {
   FillReport(SomeCounts(), {}, report);
   EXPECT_EQ(report.steps(), 10);
   EXPECT_EQ(report.samples(), 320);
-  EXPECT_EQ(report.unleased_samples(), 32);
   EXPECT_EQ(report.loss(), 1.5);
-  EXPECT_EQ(report.learning_rate(), 0.5);
   EXPECT_EQ(report.samples_per_second(), 80);
   EXPECT_EQ(report.trainer_seconds(), 4);
   EXPECT_EQ(report.blocked_seconds(), 0.25);
@@ -56,8 +50,6 @@ TEST(MemberReport, SaysAllThatWasCounted) {
   EXPECT_EQ(report.exchange_seconds_max(), 0.75);
   EXPECT_EQ(report.seen_exchanges(), 9);
   EXPECT_EQ(report.peer_distance(), 2.5);
-  EXPECT_EQ(report.weights_norm(), 20);
-  EXPECT_EQ(report.view_epoch(), 5u);
   EXPECT_TRUE(report.settled());
   EXPECT_EQ(report.bytes_sent(), 1000);
   EXPECT_EQ(report.bytes_received(), 2000);
@@ -69,7 +61,6 @@ TEST(MemberReport, CountsFromWhereTheMemberBegan) {
   FillReport(counts, {}, baseline);
   counts.trainer.steps += 1;
   counts.trainer.samples += 2;
-  counts.trainer.unleased_samples += 3;
   counts.trainer.loss = 0.5;
   counts.trainer.trainer_seconds += 4;
   counts.trainer.blocked_seconds += 5;
@@ -87,7 +78,6 @@ TEST(MemberReport, CountsFromWhereTheMemberBegan) {
   FillReport(counts, baseline, report);
   EXPECT_EQ(report.steps(), 1);
   EXPECT_EQ(report.samples(), 2);
-  EXPECT_EQ(report.unleased_samples(), 3);
   EXPECT_EQ(report.trainer_seconds(), 4);
   EXPECT_EQ(report.blocked_seconds(), 5);
   EXPECT_EQ(report.staleness_sum(), 6);
@@ -102,9 +92,7 @@ TEST(MemberReport, CountsFromWhereTheMemberBegan) {
   EXPECT_EQ(report.bytes_received(), 15);
   // What is no total stays as it is.
   EXPECT_EQ(report.loss(), 0.5);
-  EXPECT_EQ(report.learning_rate(), 0.5);
   EXPECT_EQ(report.exchange_seconds_max(), 0.75);
-  EXPECT_EQ(report.view_epoch(), 5u);
 }
 
 }  // namespace

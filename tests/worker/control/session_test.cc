@@ -517,7 +517,6 @@ TEST_F(SessionTest, AReportSaysHowFarTheLeasesAre) {
   ASSERT_EQ(report.leases_size(), 1);
   EXPECT_EQ(report.leases(0).lease(), 11u);
   EXPECT_EQ(report.leases(0).batches_done(), 1);
-  EXPECT_EQ(report.lease_batches_left(), 2);
 }
 
 TEST_F(SessionTest, ReportsEarlyAndOnceWhenTheLeasesRunLow) {
