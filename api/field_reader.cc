@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/decimal.h"
+#include "api/object_fields.h"
 #include "base/json_dump.h"
 #include "base/text.h"
 #include "fmt/format.h"
@@ -105,18 +106,14 @@ void FieldReader::Report(const char* name, std::string allowed, std::string hint
 
 const json& FieldReader::Raw(const char* name) {
   if (std::find(known_.begin(), known_.end(), name) == known_.end()) known_.emplace_back(name);
-  if (!value_.is_object()) return Nothing();
-  const auto found = value_.find(name);
-  return found == value_.end() ? Nothing() : *found;
+  return api::Child(value_, name);
 }
 
 FieldReader FieldReader::Child(const char* name) {
   return FieldReader(Raw(name), PathOf(name), violations_);
 }
 
-bool FieldReader::Has(const char* name) const {
-  return value_.is_object() && value_.contains(name) && !value_[name].is_null();
-}
+bool FieldReader::Has(const char* name) const { return !api::Child(value_, name).is_null(); }
 
 bool FieldReader::Require(const char* name, std::string_view allowed) {
   const bool there = !Raw(name).is_null();

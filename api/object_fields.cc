@@ -26,6 +26,11 @@ std::string Text(const json& object, const char* key) {
   return value.is_string() ? value.get<std::string>() : "";
 }
 
+int64_t Integer(const json& object, const char* key) {
+  const json& value = Child(object, key);
+  return value.is_number_integer() ? value.get<int64_t>() : 0;
+}
+
 const json& Entry(const json& object, const char* list, const char* key, const std::string& value) {
   for (const json& entry : Child(object, list)) {
     if (Text(entry, key) == value) return entry;

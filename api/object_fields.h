@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <initializer_list>
 #include <string>
 
@@ -13,6 +14,7 @@ namespace grapevine::api {
 // Null if there is none.
 const nlohmann::json& Child(const nlohmann::json& object, const char* key);
 std::string Text(const nlohmann::json& object, const char* key);
+int64_t Integer(const nlohmann::json& object, const char* key);
 // The first entry of the list `list` whose `key` is `value`; null if there is none.
 const nlohmann::json& Entry(const nlohmann::json& object, const char* list, const char* key,
                             const std::string& value);

@@ -6,6 +6,7 @@
 #include <ctime>
 #include <utility>
 
+#include "api/object_fields.h"
 #include "fmt/chrono.h"
 #include "fmt/format.h"
 
@@ -18,23 +19,13 @@ using nlohmann::json;
 constexpr std::chrono::year kFirstYear(1900);
 constexpr std::chrono::year kLastYear(2261);
 
-template <typename T>
-void Copy(const json& object, const char* key, T& value) {
-  const auto found = object.find(key);
-  if (found == object.end()) return;
-  if constexpr (std::is_same_v<T, std::string>) {
-    if (found->is_string()) value = found->get<std::string>();
-  } else {
-    if (found->is_number_integer()) value = found->get<T>();
+std::map<std::string, std::string> TextsIn(const json& mapping) {
+  std::map<std::string, std::string> texts;
+  if (!mapping.is_object()) return texts;
+  for (const auto& [name, text] : mapping.items()) {
+    if (text.is_string()) texts[name] = text.get<std::string>();
   }
-}
-
-void Copy(const json& object, const char* key, std::map<std::string, std::string>& value) {
-  const auto found = object.find(key);
-  if (found == object.end() || !found->is_object()) return;
-  for (const auto& [name, text] : found->items()) {
-    if (text.is_string()) value[name] = text.get<std::string>();
-  }
+  return texts;
 }
 
 }  // namespace
@@ -85,20 +76,17 @@ std::optional<WallTime> ParseWallTime(std::string_view text) {
 }
 
 ObjectMeta MetadataOf(const json& object) {
-  ObjectMeta result;
-  if (!object.is_object()) return result;
-  const auto metadata = object.find("metadata");
-  if (metadata == object.end() || !metadata->is_object()) return result;
-  Copy(*metadata, "name", result.name);
-  Copy(*metadata, "namespace", result.name_space);
-  Copy(*metadata, "uid", result.uid);
-  Copy(*metadata, "resourceVersion", result.resource_version);
-  Copy(*metadata, "generation", result.generation);
-  Copy(*metadata, "creationTimestamp", result.creation_timestamp);
-  Copy(*metadata, "deletionTimestamp", result.deletion_timestamp);
-  Copy(*metadata, "labels", result.labels);
-  Copy(*metadata, "annotations", result.annotations);
-  return result;
+  const json& metadata = Child(object, "metadata");
+  const json& name_space = Child(metadata, "namespace");
+  return {.name = Text(metadata, "name"),
+          .name_space = name_space.is_string() ? name_space.get<std::string>() : "default",
+          .uid = Text(metadata, "uid"),
+          .resource_version = Text(metadata, "resourceVersion"),
+          .generation = Integer(metadata, "generation"),
+          .creation_timestamp = Text(metadata, "creationTimestamp"),
+          .deletion_timestamp = Text(metadata, "deletionTimestamp"),
+          .labels = TextsIn(Child(metadata, "labels")),
+          .annotations = TextsIn(Child(metadata, "annotations"))};
 }
 
 json ToJson(const ObjectMeta& metadata) {

@@ -2,6 +2,7 @@
 
 #include "api/decimal.h"
 #include "api/labels.h"
+#include "api/object_fields.h"
 
 namespace grapevine::api {
 namespace {
@@ -84,17 +85,9 @@ json ToJson(const Condition& condition) {
           {"lastTransitionTime", condition.last_transition_time}};
 }
 
-// Null if there is no such field, so that nested reads need no checks.
-const json& At(const json& object, const char* key) {
-  static const json kNothing;
-  if (!object.is_object()) return kNothing;
-  const auto found = object.find(key);
-  return found == object.end() ? kNothing : *found;
-}
-
 template <typename T>
 void Take(const json& object, const char* key, T& value) {
-  const json& found = At(object, key);
+  const json& found = Child(object, key);
   if constexpr (std::is_same_v<T, std::string>) {
     if (found.is_string()) value = found.get<std::string>();
   } else if constexpr (std::is_same_v<T, double>) {
@@ -408,24 +401,24 @@ TrainingJobStatus StatusFromJson(const json& status) {
   Take(status, "observedGeneration", result.observed_generation);
   Take(status, "startTime", result.start_time);
   Take(status, "completionTime", result.completion_time);
-  const json& conditions = At(status, "conditions");
+  const json& conditions = Child(status, "conditions");
   if (conditions.is_array()) {
     for (const json& each : conditions) result.conditions.push_back(ConditionFromJson(each));
   }
-  const json& workers = At(status, "workers");
+  const json& workers = Child(status, "workers");
   Take(workers, "desired", result.workers.desired);
   Take(workers, "active", result.workers.active);
   Take(workers, "members", result.workers.members);
   Take(workers, "disrupted", result.workers.disrupted);
   Take(workers, "restarts", result.workers.restarts);
   Take(workers, "selector", result.workers.selector);
-  for (const json& each : At(status, "workerGroups")) {
+  for (const json& each : Child(status, "workerGroups")) {
     WorkerGroupStatus& group = result.worker_groups.emplace_back();
     Take(each, "name", group.name);
     Take(each, "desired", group.desired);
     Take(each, "active", group.active);
   }
-  for (const json& each : At(status, "unhealthyWorkers")) {
+  for (const json& each : Child(status, "unhealthyWorkers")) {
     UnhealthyWorker& worker = result.unhealthy_workers.emplace_back();
     Take(each, "member", worker.member);
     Take(each, "pod", worker.pod);
@@ -434,24 +427,24 @@ TrainingJobStatus StatusFromJson(const json& status) {
     Take(each, "message", worker.message);
     Take(each, "state", worker.state);
   }
-  const json& progress = At(status, "progress");
+  const json& progress = Child(status, "progress");
   Take(progress, "samples", result.progress.samples);
   Take(progress, "dataEpoch", result.progress.data_epoch);
   Take(progress, "percent", result.progress.percent);
   Take(progress, "samplesPerSecond", result.progress.samples_per_second);
   Take(progress, "remainingSeconds", result.progress.remaining_seconds);
-  if (const json& exchange = At(status, "exchange"); exchange.is_object()) {
+  if (const json& exchange = Child(status, "exchange"); exchange.is_object()) {
     result.exchange.emplace();
     Take(exchange, "encoding", result.exchange->encoding);
     Take(exchange, "everySteps", result.exchange->every_steps);
     Take(exchange, "megabitsPerSecond", result.exchange->megabits_per_second);
   }
-  const json& graph = At(status, "graph");
+  const json& graph = Child(status, "graph");
   Take(graph, "epoch", result.graph.epoch);
   Take(graph, "members", result.graph.members);
   Take(graph, "edges", result.graph.edges);
   Take(graph, "spectralGap", result.graph.spectral_gap);
-  const json& outcome = At(status, "result");
+  const json& outcome = Child(status, "result");
   if (outcome.is_object()) {
     result.result.emplace();
     Take(outcome, "loss", result.result->loss);
@@ -459,7 +452,7 @@ TrainingJobStatus StatusFromJson(const json& status) {
     Take(outcome, "samples", result.result->samples);
     Take(outcome, "checkpoint", result.result->checkpoint);
     Take(outcome, "pod", result.result->pod);
-    for (const auto& [name, value] : At(outcome, "metrics").items()) {
+    for (const auto& [name, value] : Child(outcome, "metrics").items()) {
       const auto metric = value.is_string() ? ParseDecimal(value.get<std::string>()) : std::nullopt;
       if (metric) result.result->metrics[name] = *metric;
     }

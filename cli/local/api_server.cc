@@ -7,12 +7,14 @@
 #include <random>
 #include <system_error>
 
+#include "api/object_fields.h"
 #include "api/object_meta.h"
 #include "base/check.h"
 #include "fmt/format.h"
 
 namespace grapevine::local {
 
+using api::Child;
 using controller::DeleteOptions;
 using controller::KeyOf;
 using controller::Request;
@@ -37,16 +39,8 @@ std::string NewUid() {
                      high & 0xfff, 0x8000 | (low >> 50), low & 0xffffffffffff);
 }
 
-// Null if there is no such field or `object` is not a mapping.
-const json& At(const json& object, const char* key) {
-  static const json kNothing;
-  if (!object.is_object()) return kNothing;
-  const auto found = object.find(key);
-  return found == object.end() ? kNothing : *found;
-}
-
 const json& MetadataAt(const json& object, const char* key) {
-  return At(At(object, "metadata"), key);
+  return Child(Child(object, "metadata"), key);
 }
 
 bool HasFinalizers(const json& object) { return !MetadataAt(object, "finalizers").empty(); }
@@ -56,13 +50,14 @@ bool IsBeingDeleted(const json& object) {
 }
 
 bool IsGraceful(const json& pod) {
-  const json& phase = At(At(pod, "status"), "phase");
+  const json& phase = Child(Child(pod, "status"), "phase");
   if (phase == "Succeeded" || phase == "Failed") return false;
-  return At(At(pod, "spec"), "nodeName").is_string() || (phase.is_string() && phase != "Pending");
+  return Child(Child(pod, "spec"), "nodeName").is_string() ||
+         (phase.is_string() && phase != "Pending");
 }
 
 int GraceSecondsOf(const json& pod) {
-  const json& own = At(At(pod, "spec"), "terminationGracePeriodSeconds");
+  const json& own = Child(Child(pod, "spec"), "terminationGracePeriodSeconds");
   return own.is_number_integer() ? own.get<int>() : kDefaultPodGraceSeconds;
 }
 
@@ -75,7 +70,7 @@ absl::Status CheckSelector(const std::string& selector) {
 
 bool Selects(const std::string& selector, const json& object) {
   const size_t equals = selector.find('=');
-  const json& label = At(MetadataAt(object, "labels"), selector.substr(0, equals).c_str());
+  const json& label = Child(MetadataAt(object, "labels"), selector.substr(0, equals).c_str());
   if (equals != std::string::npos) return label == selector.substr(equals + 1);
   return selector.empty() || !label.is_null();
 }
@@ -186,7 +181,7 @@ absl::StatusOr<json> ApiServer::List(const Resource& resource, std::string_view 
 
 absl::StatusOr<json> ApiServer::Create(const Resource& resource, const json& object) {
   if (const std::optional<std::string> pod = PodToBind(resource)) return Bind(*pod, object);
-  if (!At(object, "metadata").is_object() || KeyOf(object).name.empty()) {
+  if (!Child(object, "metadata").is_object() || KeyOf(object).name.empty()) {
     return absl::InvalidArgumentError("metadata.name must be set");
   }
   if (!ResourceVersionOf(object).empty()) {
@@ -219,7 +214,7 @@ absl::StatusOr<json> ApiServer::Create(const Resource& resource, const json& obj
 }
 
 absl::StatusOr<json> ApiServer::Bind(const std::string& pod, const json& binding) {
-  const json& node = At(At(binding, "target"), "name");
+  const json& node = Child(Child(binding, "target"), "name");
   if (!node.is_string()) return absl::InvalidArgumentError("target.name must be set");
   const json& name_space = MetadataAt(binding, "namespace");
   const Request key{name_space.is_string() ? name_space.get<std::string>() : "default", pod};
@@ -228,7 +223,7 @@ absl::StatusOr<json> ApiServer::Bind(const std::string& pod, const json& binding
   absl::StatusOr<Object> found = FindLocked(pods, key);
   if (!found.ok()) return found.status();
   const bool other = !UidOf(binding).empty() && UidOf(binding) != UidOf(**found);
-  if (other || IsBeingDeleted(**found) || At(At(**found, "spec"), "nodeName").is_string()) {
+  if (other || IsBeingDeleted(**found) || Child(Child(**found, "spec"), "nodeName").is_string()) {
     return absl::AbortedError(fmt::format(
         "{} has another UID, has a node already or is being deleted", Named("pods", key)));
   }
@@ -275,7 +270,7 @@ absl::StatusOr<json> ApiServer::UpdateStatus(const Resource& resource, const jso
   absl::StatusOr<Object> found = FindToWriteLocked(resource, object);
   if (!found.ok()) return found.status();
   json now = **found;
-  now["status"] = At(object, "status");
+  now["status"] = Child(object, "status");
   if (now == **found) return now;
   return *StoreLocked(collection, std::move(now));
 }
@@ -386,7 +381,7 @@ absl::StatusOr<ApiServer::Object> ApiServer::FindLocked(const Collection& collec
 
 absl::StatusOr<ApiServer::Object> ApiServer::FindToWriteLocked(const Resource& resource,
                                                                const json& object) const {
-  if (!At(object, "metadata").is_object() || ResourceVersionOf(object).empty()) {
+  if (!Child(object, "metadata").is_object() || ResourceVersionOf(object).empty()) {
     return absl::InvalidArgumentError("metadata.resourceVersion must be set for an update");
   }
   const Collection collection{resource.group, resource.plural};
@@ -407,7 +402,7 @@ bool ApiServer::IsOrphanLocked(const json& object) const {
   const json& owners = MetadataAt(object, "ownerReferences");
   if (!owners.is_array() || owners.empty()) return false;
   for (const json& owner : owners) {
-    const json& uid = At(owner, "uid");
+    const json& uid = Child(owner, "uid");
     if (uid.is_string() && uids_.contains(uid.get<std::string>())) return false;
   }
   return true;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "api/object_fields.h"
 #include "fmt/format.h"
 
 namespace grapevine::authority {
@@ -100,11 +101,8 @@ json ToSecretData(const AuthorityRecord& record) {
 }
 
 absl::StatusOr<AuthorityRecord> FromSecret(const json& secret) {
-  const auto found = secret.find("data");
-  if (found == secret.end() || !found->is_object()) {
-    return absl::InvalidArgumentError("data must be a mapping");
-  }
-  const json& data = *found;
+  const json& data = api::Child(secret, "data");
+  if (!data.is_object()) return absl::InvalidArgumentError("data must be a mapping");
   const absl::StatusOr<std::string> version = Read(data, kVersion);
   if (!version.ok()) return version.status();
   if (!version->empty() && *version != kVersionNow) {

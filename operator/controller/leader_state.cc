@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/object_fields.h"
 #include "base/check.h"
 #include "operator/controller/object_store.h"
 
@@ -17,21 +18,12 @@ constexpr Duration kReleased = 1s;
 }  // namespace
 
 LeaseRecord ReadLease(const json& lease) {
-  LeaseRecord record{.version = ResourceVersionOf(lease)};
-  const auto spec = lease.find("spec");
-  if (spec == lease.end() || !spec->is_object()) return record;
-  const auto holder = spec->find("holderIdentity");
-  if (holder != spec->end() && holder->is_string()) record.holder = holder->get<std::string>();
-  const auto length = spec->find("leaseDurationSeconds");
-  if (length != spec->end() && length->is_number_integer()) {
-    // Any lease expires within a day, whatever was written into it.
-    record.length = std::clamp<int64_t>(length->get<int64_t>(), 0, 86'400) * 1s;
-  }
-  const auto transitions = spec->find("leaseTransitions");
-  if (transitions != spec->end() && transitions->is_number_integer()) {
-    record.transitions = transitions->get<int>();
-  }
-  return record;
+  const json& spec = api::Child(lease, "spec");
+  return {.holder = api::Text(spec, "holderIdentity"),
+          // Any lease expires within a day, whatever was written into it.
+          .length = std::clamp<int64_t>(api::Integer(spec, "leaseDurationSeconds"), 0, 86'400) * 1s,
+          .transitions = static_cast<int>(api::Integer(spec, "leaseTransitions")),
+          .version = ResourceVersionOf(lease)};
 }
 
 LeaderState::LeaderState(LeaderOptions options) : options_(std::move(options)) {

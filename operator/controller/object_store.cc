@@ -2,25 +2,19 @@
 
 #include <utility>
 
+#include "api/object_fields.h"
+
 namespace grapevine::controller {
 namespace {
 
 using nlohmann::json;
 
 std::string MetadataString(const json& object, const char* key) {
-  const auto metadata = object.find("metadata");
-  if (metadata == object.end() || !metadata->is_object()) return "";
-  const auto found = metadata->find(key);
-  return found != metadata->end() && found->is_string() ? found->get<std::string>() : "";
+  return api::Text(api::Child(object, "metadata"), key);
 }
 
 std::string LabelOf(const json& object, const std::string& label) {
-  const auto metadata = object.find("metadata");
-  if (metadata == object.end() || !metadata->is_object()) return "";
-  const auto labels = metadata->find("labels");
-  if (labels == metadata->end() || !labels->is_object()) return "";
-  const auto found = labels->find(label);
-  return found != labels->end() && found->is_string() ? found->get<std::string>() : "";
+  return api::Text(api::Child(api::Child(object, "metadata"), "labels"), label.c_str());
 }
 
 Object Decode(const std::vector<uint8_t>& bytes) {
@@ -40,17 +34,8 @@ std::string ResourceVersionOf(const json& object) {
 }
 
 std::string ControllerUidOf(const json& object) {
-  const auto metadata = object.find("metadata");
-  if (metadata == object.end() || !metadata->is_object()) return "";
-  const auto owners = metadata->find("ownerReferences");
-  if (owners == metadata->end() || !owners->is_array()) return "";
-  for (const json& owner : *owners) {
-    if (!owner.is_object()) continue;
-    const auto controls = owner.find("controller");
-    const auto uid = owner.find("uid");
-    if (controls != owner.end() && *controls == true && uid != owner.end() && uid->is_string()) {
-      return uid->get<std::string>();
-    }
+  for (const json& owner : api::Child(api::Child(object, "metadata"), "ownerReferences")) {
+    if (api::Child(owner, "controller") == true) return api::Text(owner, "uid");
   }
   return "";
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "api/object_fields.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "operator/controller/object_store.h"
@@ -14,17 +15,9 @@ namespace {
 
 using nlohmann::json;
 
-int CodeOf(const json& status) {
-  const auto code = status.find("code");
-  return code != status.end() && code->is_number_integer() ? code->get<int>() : 0;
-}
-
 Duration RetryAfterOf(const json& status) {
-  const auto details = status.find("details");
-  if (details == status.end() || !details->is_object()) return {};
-  const auto seconds = details->find("retryAfterSeconds");
-  if (seconds == details->end() || !seconds->is_number_integer()) return {};
-  return std::clamp<int64_t>(seconds->get<int64_t>(), 0, 3600) * 1s;
+  const int64_t seconds = api::Integer(api::Child(status, "details"), "retryAfterSeconds");
+  return std::clamp<int64_t>(seconds, 0, 3600) * 1s;
 }
 
 }  // namespace
@@ -126,7 +119,7 @@ void Reflector::OnWatchEvent(WatchEvent event) {
   if (event.type == WatchEvent::Type::kError) {
     MutexLock lock(mutex_);
     watch_ended_ = true;
-    end_code_ = CodeOf(event.object);
+    end_code_ = static_cast<int>(api::Integer(event.object, "code"));
     retry_after_ = RetryAfterOf(event.object);
     changed_.NotifyAll();
     return;

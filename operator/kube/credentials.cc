@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "api/object_fields.h"
 #include "api/object_meta.h"
 #include "base/log.h"
 #include "fmt/format.h"
@@ -52,11 +53,6 @@ absl::Status Renew(const Material& material, std::string& text) {
   return absl::OkStatus();
 }
 
-std::string TextAt(const json& object, const char* key) {
-  const auto found = object.find(key);
-  return found != object.end() && found->is_string() ? found->get<std::string>() : "";
-}
-
 // Reads RFC 3339 as Go writes it: in UTC, or with the offset of a time zone, +01:00.
 std::optional<api::WallTime> ParseExpiry(const std::string& text) {
   constexpr size_t kOffset = 6;
@@ -91,27 +87,25 @@ json ExecInfo(const ExecPlugin& plugin, const Access& access, const std::string&
 absl::StatusOr<PluginAnswer> ReadPluginAnswer(const std::string& text,
                                               const std::string& api_version) {
   const json answer = ParseJson(text);
-  if (!answer.is_object() || TextAt(answer, "kind") != "ExecCredential") {
+  if (api::Text(answer, "kind") != "ExecCredential") {
     return absl::UnauthenticatedError("it did not print an ExecCredential");
   }
-  if (TextAt(answer, "apiVersion") != api_version) {
+  if (api::Text(answer, "apiVersion") != api_version) {
     return absl::UnauthenticatedError(fmt::format("it answered in version \"{}\", not {}",
-                                                  TextAt(answer, "apiVersion"), api_version));
+                                                  api::Text(answer, "apiVersion"), api_version));
   }
-  const auto status = answer.find("status");
-  if (status == answer.end() || !status->is_object()) {
-    return absl::UnauthenticatedError("it printed no status");
-  }
-  PluginAnswer result{.token = TextAt(*status, "token"),
-                      .certificate = TextAt(*status, "clientCertificateData"),
-                      .key = TextAt(*status, "clientKeyData")};
+  const json& status = api::Child(answer, "status");
+  if (!status.is_object()) return absl::UnauthenticatedError("it printed no status");
+  PluginAnswer result{.token = api::Text(status, "token"),
+                      .certificate = api::Text(status, "clientCertificateData"),
+                      .key = api::Text(status, "clientKeyData")};
   if (result.certificate.empty() != result.key.empty()) {
     return absl::UnauthenticatedError("it printed only one of certificate and key");
   }
   if (result.token.empty() && result.certificate.empty()) {
     return absl::UnauthenticatedError("it printed neither a token nor a certificate");
   }
-  if (const std::string expires = TextAt(*status, "expirationTimestamp"); !expires.empty()) {
+  if (const std::string expires = api::Text(status, "expirationTimestamp"); !expires.empty()) {
     result.expires = ParseExpiry(expires);
     if (!result.expires) {
       return absl::UnauthenticatedError(

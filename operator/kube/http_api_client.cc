@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "api/object_fields.h"
 #include "base/backoff.h"
 #include "base/json_dump.h"
 #include "base/log.h"
@@ -67,14 +68,10 @@ ApiError ErrorOf(const HttpAnswer& answer, const std::string& body) {
     error.retry_after = std::clamp(seconds, 0, 3600) * 1s;
   }
   const json status = ParseJson(body);
-  if (status.is_object() && status.value("kind", json()) == "Status") {
-    const auto text = [&](const char* key) {
-      const auto found = status.find(key);
-      return found != status.end() && found->is_string() ? found->get<std::string>() : "";
-    };
-    error.reason = text("reason");
-    error.message = text("message");
-    error.details = status.value("details", json());
+  if (api::Text(status, "kind") == "Status") {
+    error.reason = api::Text(status, "reason");
+    error.message = api::Text(status, "message");
+    error.details = api::Child(status, "details");
   }
   if (error.message.empty()) {
     error.message =
@@ -146,13 +143,6 @@ std::string ListQuery(const controller::ListOptions& options, int page,
   if (page > 0) add("limit", std::to_string(page));
   add("continue", EncodeQuery(proceed));
   return query.size() > 1 ? query : "";
-}
-
-std::string ContinueOf(const json& list) {
-  const auto metadata = list.find("metadata");
-  if (metadata == list.end() || !metadata->is_object()) return "";
-  const auto proceed = metadata->find("continue");
-  return proceed != metadata->end() && proceed->is_string() ? proceed->get<std::string>() : "";
 }
 
 }  // namespace
@@ -312,7 +302,7 @@ absl::StatusOr<json> HttpApiClient::ListPages(const Resource& resource, std::str
     if (!read.ok()) return read.status();
     body.decoder.Reset();
     list = *std::move(read);
-    proceed = ContinueOf(list);
+    proceed = api::Text(api::Child(list, "metadata"), "continue");
   } while (!proceed.empty());
   list["items"] = std::move(body.items);
   return list;

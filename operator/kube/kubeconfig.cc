@@ -10,6 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
 #include "api/field_reader.h"
+#include "api/object_fields.h"
 #include "api/yaml.h"
 #include "base/json_dump.h"
 #include "base/log.h"
@@ -116,11 +117,7 @@ class Fields {
   Fields(const Entry& entry, const json& object, std::string where)
       : entry_(entry), object_(object), where_(std::move(where)) {}
 
-  const json& At(const char* name) const {
-    static const json kNone;
-    const auto found = object_.find(name);
-    return found == object_.end() ? kNone : *found;
-  }
+  const json& At(const char* name) const { return api::Child(object_, name); }
 
   const Entry& entry_;
   const json& object_;
@@ -177,10 +174,7 @@ absl::StatusOr<Merged> Merge(const std::vector<ConfigFile>& files) {
     status.Update(Add(file, *config, "users", "user", merged.users));
     status.Update(Add(file, *config, "contexts", "context", merged.contexts));
     if (!status.ok()) return status;
-    const auto current = config->find("current-context");
-    if (merged.current.empty() && current != config->end() && current->is_string()) {
-      merged.current = current->get<std::string>();
-    }
+    if (merged.current.empty()) merged.current = api::Text(*config, "current-context");
   }
   return merged;
 }
@@ -251,12 +245,8 @@ std::optional<ExecPlugin> ReadExec(Fields& user) {
     fields->Fail("apiVersion", "client.authentication.k8s.io/v1 or /v1beta1");
   }
   for (const json& variable : fields->List("env")) {
-    const bool right = variable.is_object() && variable.contains("name") &&
-                       variable["name"].is_string() && variable.contains("value") &&
-                       variable["value"].is_string();
-    if (right) {
-      plugin.environment[variable["name"].get<std::string>()] =
-          variable["value"].get<std::string>();
+    if (api::Child(variable, "name").is_string() && api::Child(variable, "value").is_string()) {
+      plugin.environment[api::Text(variable, "name")] = api::Text(variable, "value");
     } else {
       fields->Fail("env", "a list of mappings with name and value");
     }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "api/object_fields.h"
 #include "operator/kube/json_text.h"
 
 namespace grapevine::kube {
@@ -92,10 +93,8 @@ void ListDecoder::Reset() {
 
 absl::StatusOr<json> ListDecoder::Finish() const {
   json list = ParseJson(rest_);
-  const auto kind = list.is_object() ? list.find("kind") : list.end();
   // An object of another kind must not pass for an empty list.
-  if (kind == list.end() || !kind->is_string() ||
-      !kind->get_ref<const std::string&>().ends_with("List")) {
+  if (!api::Text(list, "kind").ends_with("List")) {
     return absl::DataLossError("the answer is not a list, or was cut off");
   }
   return list;

@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "api/object_fields.h"
 #include "fmt/format.h"
 #include "operator/kube/json_text.h"
 
@@ -13,13 +14,12 @@ using controller::WatchEvent;
 using nlohmann::json;
 
 std::optional<WatchEvent::Type> TypeOf(const json& frame) {
-  const auto type = frame.find("type");
-  if (type == frame.end()) return std::nullopt;
-  if (*type == "ADDED") return WatchEvent::Type::kAdded;
-  if (*type == "MODIFIED") return WatchEvent::Type::kModified;
-  if (*type == "DELETED") return WatchEvent::Type::kDeleted;
-  if (*type == "BOOKMARK") return WatchEvent::Type::kBookmark;
-  if (*type == "ERROR") return WatchEvent::Type::kError;
+  const std::string type = api::Text(frame, "type");
+  if (type == "ADDED") return WatchEvent::Type::kAdded;
+  if (type == "MODIFIED") return WatchEvent::Type::kModified;
+  if (type == "DELETED") return WatchEvent::Type::kDeleted;
+  if (type == "BOOKMARK") return WatchEvent::Type::kBookmark;
+  if (type == "ERROR") return WatchEvent::Type::kError;
   return std::nullopt;
 }
 
@@ -53,13 +53,11 @@ absl::Status WatchDecoder::Feed(std::string_view bytes) {
 absl::Status WatchDecoder::Decode(std::string_view line) {
   if (line.find_first_not_of(" \t\r") == std::string_view::npos) return absl::OkStatus();
   json frame = ParseJson(line);
-  const std::optional<WatchEvent::Type> type =
-      frame.is_object() ? TypeOf(frame) : std::optional<WatchEvent::Type>();
-  const auto object = frame.is_object() ? frame.find("object") : frame.end();
-  if (!type || object == frame.end() || !object->is_object()) {
+  const std::optional<WatchEvent::Type> type = TypeOf(frame);
+  if (!type || !api::Child(frame, "object").is_object()) {
     return absl::DataLossError("the answer is not a watch event");
   }
-  on_event_({*type, std::move(*object)});
+  on_event_({*type, std::move(frame["object"])});
   return absl::OkStatus();
 }
 

@@ -4,57 +4,47 @@
 #include <utility>
 #include <vector>
 
+#include "api/object_fields.h"
 #include "nlohmann/json.hpp"
 
 namespace grapevine::script {
 namespace {
 
 std::optional<double> NumberField(const nlohmann::json& body, const char* name) {
-  const auto found = body.find(name);
-  if (found == body.end() || !found->is_number()) return std::nullopt;
-  return found->get<double>();
-}
-
-int64_t CountField(const nlohmann::json& body, const char* name) {
-  const auto found = body.find(name);
-  return found != body.end() && found->is_number_integer() ? found->get<int64_t>() : 0;
-}
-
-bool FlagField(const nlohmann::json& body, const char* name) {
-  const auto found = body.find(name);
-  return found != body.end() && found->is_boolean() && found->get<bool>();
+  const nlohmann::json& value = api::Child(body, name);
+  return value.is_number() ? std::optional(value.get<double>()) : std::nullopt;
 }
 
 }  // namespace
 
 ScriptReport ReportIn(const nlohmann::json& any) {
-  return {.steps = {.count = CountField(any, "steps"),
+  return {.steps = {.count = api::Integer(any, "steps"),
                     .rate = NumberField(any, "rate_sum").value_or(0),
                     .decay = NumberField(any, "decay_sum").value_or(0),
                     .bound = NumberField(any, "bound_sum").value_or(0),
                     .length = NumberField(any, "step_length")},
-          .done = CountField(any, "done"),
-          .skipped = CountField(any, "skipped"),
-          .resets = CountField(any, "resets"),
-          .training_changed = FlagField(any, "training_changed"),
+          .done = api::Integer(any, "done"),
+          .skipped = api::Integer(any, "skipped"),
+          .resets = api::Integer(any, "resets"),
+          .training_changed = api::Child(any, "training_changed") == true,
           .step_seconds = NumberField(any, "step_seconds"),
           .loss = NumberField(any, "loss"),
           .learning_rate = NumberField(any, "learning_rate")};
 }
 
 HandOver HandOverIn(const nlohmann::json& weights) {
-  return {.due = FlagField(weights, "due"),
-          .waits = FlagField(weights, "waits"),
-          .listens = FlagField(weights, "listens"),
-          .part = FlagField(weights, "part"),
+  return {.due = api::Child(weights, "due") == true,
+          .waits = api::Child(weights, "waits") == true,
+          .listens = api::Child(weights, "listens") == true,
+          .part = api::Child(weights, "part") == true,
           .copy_seconds = NumberField(weights, "copy_seconds").value_or(0)};
 }
 
 ScriptBatches::Request RequestIn(const nlohmann::json& next) {
-  return {.start = CountField(next, "start"),
-          .want = CountField(next, "want"),
-          .waits = FlagField(next, "wait"),
-          .skips = FlagField(next, "skip")};
+  return {.start = api::Integer(next, "start"),
+          .want = api::Integer(next, "want"),
+          .waits = api::Child(next, "wait") == true,
+          .skips = api::Child(next, "skip") == true};
 }
 
 train::ScriptResult ResultIn(const nlohmann::json& finalized) {
@@ -76,11 +66,6 @@ nlohmann::json RangesOf(const Chunks& chunks, const wire::ChunkGrid& grid) {
     ranges.back().second += grid.ElementsOf(chunk);
   }
   return ranges;
-}
-
-std::string TextIn(const nlohmann::json& body, const char* name) {
-  const auto found = body.find(name);
-  return found != body.end() && found->is_string() ? found->get<std::string>() : "";
 }
 
 }  // namespace grapevine::script

@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
 
 #include "nlohmann/json_fwd.hpp"
 #include "worker/script/hand_over_state.h"
@@ -28,7 +27,6 @@ ScriptReport ReportIn(const nlohmann::json& any);
 HandOver HandOverIn(const nlohmann::json& weights);
 ScriptBatches::Request RequestIn(const nlohmann::json& next);
 train::ScriptResult ResultIn(const nlohmann::json& finalized);
-std::string TextIn(const nlohmann::json& body, const char* name);
 
 // As the script gets them: the first element and the end of each range.
 nlohmann::json RangesOf(const Chunks& chunks, const wire::ChunkGrid& grid);

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "api/object_fields.h"
 #include "base/log.h"
 
 namespace grapevine::script {
@@ -118,10 +119,8 @@ void ScriptStates::OnSaved(const Message& message) {
   saves_.pop_front();
   if (const auto error = ErrorIn(message)) return done(absl::DataLossError(*error));
   if (!HasFiles(message)) return done(absl::ResourceExhaustedError(kNoMemory));
-  SavedState saved{.state = BytesOf(message.files[0])};
-  if (const json name = message.body.value("frozen", json()); name.is_string()) {
-    saved.frozen_name = name.get<std::string>();
-  }
+  SavedState saved{.state = BytesOf(message.files[0]),
+                   .frozen_name = api::Text(message.body, "frozen")};
   if (message.files.size() > 1) saved.frozen = BytesOf(message.files[1]);
   done(std::move(saved));
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/health_rules.h"
+#include "api/object_fields.h"
 #include "base/log.h"
 
 namespace grapevine::script {
@@ -308,14 +309,14 @@ void ScriptTrainer::On(const Message& message) {
   } else if (kind == "publish") {
     {
       MutexLock lock(mutex_);
-      chief_message_ = TextIn(body, "text");
+      chief_message_ = api::Text(body, "text");
     }
     options_.on_report_due();
   } else if (kind == "summary") {
-    notices_.SetSummary(TextIn(body, "text"));
+    notices_.SetSummary(api::Text(body, "text"));
     options_.on_report_due();
   } else if (kind == "warning") {
-    notices_.AddWarning(TextIn(body, "reason"), TextIn(body, "text"));
+    notices_.AddWarning(api::Text(body, "reason"), api::Text(body, "text"));
     options_.on_report_due();
   } else if (kind == "finish") {
     state_.OnScriptFinished();

@@ -10,6 +10,7 @@
 #include "api/object_meta.h"
 #include "base/text.h"
 #include "fmt/format.h"
+#include "operator/controller/object_store.h"
 #include "operator/training_job/status/pod_problems.h"
 
 namespace grapevine::training_job {
@@ -41,11 +42,7 @@ bool IsKept(const json& condition) {
 }
 
 bool HasCondition(const json& status, const char* type) {
-  for (const json& condition : api::Child(status, "conditions")) {
-    if (api::Text(condition, "type") == type && api::Text(condition, "status") == "True")
-      return true;
-  }
-  return false;
+  return api::Text(api::Entry(status, "conditions", "type", type), "status") == "True";
 }
 
 bool HasStarted(const json& status) {
@@ -80,13 +77,6 @@ bool IsDisrupted(const json& status) {
   return HasCondition(status, api::kDisruptionTargetCondition) ||
          std::ranges::find(kEnded, api::Text(status, "reason")) != std::end(kEnded) ||
          IsRefused(status);
-}
-
-bool IsControlledBy(const json& metadata, const std::string& uid) {
-  for (const json& owner : api::Child(metadata, "ownerReferences")) {
-    if (api::Text(owner, "uid") == uid && api::Child(owner, "controller") == true) return true;
-  }
-  return false;
 }
 
 // Null if the kubelet has not reported it yet, or if the pod is older than the annotation.
@@ -309,7 +299,7 @@ std::string CauseOf(const json& pod) {
 }  // namespace
 
 std::optional<WorkerPod> ReadWorkerPod(const json& object, const std::string& job_uid) {
-  if (!IsControlledBy(api::Child(object, "metadata"), job_uid)) return std::nullopt;
+  if (controller::ControllerUidOf(object) != job_uid) return std::nullopt;
   const api::ObjectMeta metadata = api::MetadataOf(object);
   const auto slot = ToInt(metadata.labels, api::kSlotLabel);
   const auto incarnation = ToInt(metadata.labels, api::kIncarnationLabel);

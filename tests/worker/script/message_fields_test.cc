@@ -11,14 +11,13 @@ namespace {
 TEST(ScriptMessages, AFieldOfAnotherTypeCountsAsMissing) {
   for (const char* text : {"null", "[1]", "{}"}) {
     nlohmann::json body;
-    for (const char* name : {"steps", "loss", "due", "want", "text"}) {
+    for (const char* name : {"steps", "loss", "due", "want"}) {
       body[name] = nlohmann::json::parse(text);
     }
     EXPECT_EQ(ReportIn(body).steps.count, 0);
     EXPECT_EQ(ReportIn(body).loss, std::nullopt);
     EXPECT_FALSE(HandOverIn(body).due);
     EXPECT_EQ(RequestIn(body).want, 0);
-    EXPECT_EQ(TextIn(body, "text"), "");
   }
 }
 
