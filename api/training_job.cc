@@ -71,11 +71,6 @@ json ToJson(const FailurePolicy& policy) {
   return result;
 }
 
-json ToJson(const UnhealthyWorker& worker) {
-  return {{"member", worker.member}, {"pod", worker.pod},         {"node", worker.node},
-          {"reason", worker.reason}, {"message", worker.message}, {"state", worker.state}};
-}
-
 json ToJson(const Condition& condition) {
   return {{"type", condition.type},
           {"status", condition.status},
@@ -332,6 +327,11 @@ json ToJson(const TrainingJobSpec& spec) {
   }
   if (!spec.managed_by.empty()) result["managedBy"] = spec.managed_by;
   return result;
+}
+
+json ToJson(const UnhealthyWorker& worker) {
+  return {{"member", worker.member}, {"pod", worker.pod},         {"node", worker.node},
+          {"reason", worker.reason}, {"message", worker.message}, {"state", worker.state}};
 }
 
 json ToJson(const TrainingJobStatus& status) {

@@ -240,6 +240,7 @@ struct TrainingJob {
 // Every field is written, defaults too. Numbers with a fraction become decimal strings, which read
 // back as the same number.
 nlohmann::json ToJson(const TrainingJobSpec& spec);
+nlohmann::json ToJson(const UnhealthyWorker& worker);
 nlohmann::json ToJson(const TrainingJobStatus& status);
 nlohmann::json ToJson(const TrainingJob& job);
 

@@ -93,14 +93,7 @@ json Warnings(const std::map<std::string, std::string>& warnings) {
 
 json UnhealthyWorkers(const std::vector<api::UnhealthyWorker>& workers) {
   json list = json::array();
-  for (const api::UnhealthyWorker& worker : workers) {
-    list.push_back({{"member", worker.member},
-                    {"pod", worker.pod},
-                    {"node", worker.node},
-                    {"reason", worker.reason},
-                    {"message", worker.message},
-                    {"state", worker.state}});
-  }
+  for (const api::UnhealthyWorker& worker : workers) list.push_back(api::ToJson(worker));
   return list;
 }
 
