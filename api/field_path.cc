@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <string>
 #include <system_error>
 #include <vector>
 
 #include "api/field_reader.h"
+#include "base/text.h"
 #include "fmt/format.h"
 
 namespace grapevine::api {
@@ -53,13 +53,12 @@ absl::StatusOr<json*> EntryOfList(json& list, const std::string& walked, const s
     return absl::InvalidArgumentError(
         fmt::format("{} must be a list, got {}", walked, Found(list)));
   }
-  size_t index = 0;
-  const char* const end = key.data() + key.size();
-  if (std::from_chars(key.data(), end, index).ec != std::errc() || index > list.size()) {
+  const std::optional<size_t> index = ParseNumber<size_t>(key);
+  if (!index || *index > list.size()) {
     return absl::InvalidArgumentError(
         fmt::format("the index in {} must be at most {}, got {}", walked, list.size(), key));
   }
-  return &list[index];
+  return &list[*index];
 }
 
 }  // namespace

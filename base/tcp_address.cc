@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <memory>
 
+#include "base/text.h"
 #include "fmt/format.h"
 
 namespace grapevine {
@@ -93,13 +93,6 @@ int ConnectTo(const addrinfo& address, Duration patience) {
   return error;
 }
 
-std::optional<int> ParsePort(std::string_view text) {
-  uint16_t port = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return port;
-}
-
 }  // namespace
 
 std::string HostIn(std::string_view address) {
@@ -119,8 +112,9 @@ std::string HostOfGrpcPeer(std::string_view address) {
 
 std::optional<PortRange> ParsePorts(std::string_view text) {
   const size_t dash = text.find('-');
-  const auto first = ParsePort(text.substr(0, dash));
-  const auto last = dash == std::string_view::npos ? first : ParsePort(text.substr(dash + 1));
+  const auto first = ParseNumber<uint16_t>(text.substr(0, dash));
+  const auto last =
+      dash == std::string_view::npos ? first : ParseNumber<uint16_t>(text.substr(dash + 1));
   if (!first || !last || *first > *last || (*first == 0 && *last != 0)) return std::nullopt;
   return PortRange{*first, *last};
 }

@@ -1,12 +1,12 @@
 #include "cli/faults/fault_plan.h"
 
-#include <charconv>
 #include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "base/text.h"
 #include "fmt/format.h"
 
 namespace grapevine::faults {
@@ -16,30 +16,20 @@ constexpr int kMaxWorkers = 1000;
 constexpr double kMaxSlowdown = 1000;
 constexpr double kMaxSeconds = 7 * 24 * 3600;
 
-std::optional<double> ParseNumber(absl::string_view text, double low, double high) {
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  if (!(value >= low && value <= high)) return std::nullopt;
-  return value;
-}
-
-std::optional<int> ParseCount(absl::string_view text, int low) {
-  int value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  if (value < low || value > kMaxWorkers) return std::nullopt;
-  return value;
+template <typename T>
+std::optional<T> ParseWithin(absl::string_view text, T low, T high) {
+  const std::optional<T> value = ParseNumber<T>({text.data(), text.size()});
+  return value >= low && value <= high ? value : std::nullopt;
 }
 
 std::optional<Trigger> ParseTrigger(absl::string_view text) {
   if (absl::ConsumeSuffix(&text, "%")) {
-    const auto percent = ParseNumber(text, 0, 100);
+    const auto percent = ParseWithin<double>(text, 0, 100);
     if (!percent) return std::nullopt;
     return Trigger{.kind = Trigger::Kind::kFraction, .fraction = *percent / 100};
   }
   if (absl::ConsumeSuffix(&text, "s")) {
-    const auto seconds = ParseNumber(text, 0, kMaxSeconds);
+    const auto seconds = ParseWithin<double>(text, 0, kMaxSeconds);
     if (!seconds) return std::nullopt;
     return Trigger{.kind = Trigger::Kind::kElapsed, .elapsed = FromSeconds(*seconds)};
   }
@@ -50,20 +40,20 @@ std::optional<Action> ParseCountTimes(Action::Kind kind, absl::string_view text,
                                       double high) {
   const std::vector<absl::string_view> halves = absl::StrSplit(text, 'x');
   if (halves.size() != 2) return std::nullopt;
-  const auto workers = ParseCount(halves[0], 1);
-  const auto amount = ParseNumber(halves[1], low, high);
+  const auto workers = ParseWithin(halves[0], 1, kMaxWorkers);
+  const auto amount = ParseWithin<double>(halves[1], low, high);
   if (!workers || !amount) return std::nullopt;
   return Action{.kind = kind, .workers = *workers, .amount = *amount};
 }
 
 std::optional<Action> ParseAction(absl::string_view text) {
   if (absl::ConsumePrefix(&text, "scale=")) {
-    const auto workers = ParseCount(text, 1);
+    const auto workers = ParseWithin(text, 1, kMaxWorkers);
     if (!workers) return std::nullopt;
     return Action{.kind = Action::Kind::kScale, .workers = *workers};
   }
   if (absl::ConsumePrefix(&text, "kill=")) {
-    const auto workers = ParseCount(text, 1);
+    const auto workers = ParseWithin(text, 1, kMaxWorkers);
     if (!workers) return std::nullopt;
     return Action{.kind = Action::Kind::kKill, .workers = *workers};
   }

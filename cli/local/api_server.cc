@@ -1,15 +1,14 @@
 #include "cli/local/api_server.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <optional>
 #include <random>
-#include <system_error>
 
 #include "api/object_fields.h"
 #include "api/object_meta.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
 
 namespace grapevine::local {
@@ -353,11 +352,9 @@ absl::StatusOr<std::unique_ptr<Watch>> ApiServer::OpenWatch(
     }
   } else {
     const std::string& text = options.resource_version;
-    const auto [end, error] =
-        std::from_chars(text.data(), text.data() + text.size(), watcher->seen);
-    if (error != std::errc() || end != text.data() + text.size()) {
-      return absl::InvalidArgumentError(fmt::format("resource version \"{}\"", text));
-    }
+    const std::optional<uint64_t> seen = ParseNumber<uint64_t>(text);
+    if (!seen) return absl::InvalidArgumentError(fmt::format("resource version \"{}\"", text));
+    watcher->seen = *seen;
     if (watcher->seen < forgotten_ || watcher->seen > version_) {
       return absl::OutOfRangeError(
           fmt::format("resource version {} is not in {} to {}", text, forgotten_, version_));

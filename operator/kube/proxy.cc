@@ -4,13 +4,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <optional>
 #include <string_view>
 #include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
+#include "base/text.h"
 #include "fmt/format.h"
 
 namespace grapevine::kube {
@@ -71,9 +71,7 @@ std::optional<bool> IsInRange(const std::optional<Ip>& ip, const std::string& te
   const std::string address = text.substr(0, slash);
   const std::optional<Ip> prefix = ParseIp(address);
   const int most = address.find(':') == std::string::npos ? kBitsOfV4 : kBits;
-  int bits = -1;
-  const char* const end = text.data() + text.size();
-  if (std::from_chars(text.data() + slash + 1, end, bits).ptr != end) return std::nullopt;
+  const int bits = ParseNumber<int>(text.substr(slash + 1)).value_or(-1);
   if (!prefix || bits < 0 || bits > most) return std::nullopt;
   return ip && HasPrefix(*ip, *prefix, kBits - most + bits);
 }

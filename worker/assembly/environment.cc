@@ -1,9 +1,9 @@
 #include "worker/assembly/environment.h"
 
-#include <charconv>
 #include <cstdlib>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
 
 namespace grapevine::worker {
@@ -46,9 +46,8 @@ absl::StatusOr<Environment> ReadEnvironment() {
         "to the operator");
   }
   const std::string threads = get("GRAPEVINE_THREADS", "1");
-  const char* end = threads.data() + threads.size();
-  const auto [stop, error] = std::from_chars(threads.data(), end, found.threads);
-  if (error != std::errc() || stop != end || found.threads < 1 || found.threads > 1024) {
+  found.threads = ParseNumber<int>(threads).value_or(0);
+  if (found.threads < 1 || found.threads > 1024) {
     return absl::InvalidArgumentError(
         fmt::format("GRAPEVINE_THREADS must be an integer from 1 to 1024, got '{}'", threads));
   }

@@ -1,7 +1,6 @@
 #include "operator/training_job/pods/pod_reader.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
 #include <string_view>
 
@@ -23,12 +22,7 @@ constexpr int64_t kMostNumbered = 1'000'000'000;
 
 std::optional<int64_t> ToInt(const std::map<std::string, std::string>& map, const char* key) {
   auto it = map.find(key);
-  if (it == map.end()) return std::nullopt;
-  int64_t value = 0;
-  const char* end = it->second.data() + it->second.size();
-  auto [parsed, error] = std::from_chars(it->second.data(), end, value);
-  if (error != std::errc() || parsed != end) return std::nullopt;
-  return value;
+  return it == map.end() ? std::nullopt : ParseNumber<int64_t>(it->second);
 }
 
 // The conditions that a cached pod has.
