@@ -1,14 +1,10 @@
 #include "api/object_meta.h"
 
 #include <algorithm>
-#include <cctype>
-#include <cstdio>
-#include <ctime>
 #include <utility>
 
+#include "absl/time/time.h"
 #include "api/object_fields.h"
-#include "fmt/chrono.h"
-#include "fmt/format.h"
 
 namespace grapevine::api {
 namespace {
@@ -16,8 +12,8 @@ namespace {
 using nlohmann::json;
 
 // Times in these years fit into 64-bit nanoseconds since 1970, and so does their distance from now.
-constexpr std::chrono::year kFirstYear(1900);
-constexpr std::chrono::year kLastYear(2261);
+constexpr int kFirstYear = 1900;
+constexpr int kLastYear = 2261;
 
 std::map<std::string, std::string> TextsIn(const json& mapping) {
   std::map<std::string, std::string> texts;
@@ -31,48 +27,27 @@ std::map<std::string, std::string> TextsIn(const json& mapping) {
 }  // namespace
 
 std::string FormatWallTime(WallTime time) {
-  return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(std::chrono::system_clock::to_time_t(
-                                                  std::chrono::floor<std::chrono::seconds>(time))));
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromChrono(time), absl::UTCTimeZone());
 }
 
 std::string FormatMicroTime(WallTime time) {
-  const auto second = std::chrono::floor<std::chrono::seconds>(time);
-  const auto rest = std::chrono::floor<std::chrono::microseconds>(time - second);
-  std::string text = FormatWallTime(second);
-  text.pop_back();
-  return fmt::format("{}.{:06}Z", text, rest.count());
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E6SZ", absl::FromChrono(time), absl::UTCTimeZone());
 }
 
 std::optional<WallTime> ParseWallTime(std::string_view text) {
-  constexpr std::string_view kForm = "dddd-dd-ddTdd:dd:dd";
-  if (text.size() < kForm.size() + 1 || text.size() > kForm.size() + 11 || !text.ends_with('Z')) {
+  constexpr size_t kLongest = 30;  // with nanoseconds
+  absl::Time time;
+  if (text.size() > kLongest || text.find('Z') + 1 != text.size() ||
+      !absl::ParseTime("%Y-%m-%dT%H:%M:%E*SZ", std::string(text), &time, nullptr)) {
     return std::nullopt;
   }
-  for (size_t i = 0; i < kForm.size(); ++i) {
-    const bool digit = std::isdigit(static_cast<unsigned char>(text[i])) != 0;
-    if (kForm[i] == 'd' ? !digit : text[i] != kForm[i]) return std::nullopt;
-  }
-  const std::string_view fraction = text.substr(kForm.size(), text.size() - kForm.size() - 1);
-  if (!fraction.empty() &&
-      (fraction[0] != '.' || fraction.size() == 1 ||
-       fraction.find_first_not_of("0123456789", 1) != std::string_view::npos)) {
-    return std::nullopt;
-  }
-  const auto number = [&](size_t at, size_t digits) {
-    int value = 0;
-    for (char c : text.substr(at, digits)) value = 10 * value + (c - '0');
-    return value;
-  };
-  const std::chrono::year_month_day date(std::chrono::year(number(0, 4)),
-                                         std::chrono::month(static_cast<unsigned>(number(5, 2))),
-                                         std::chrono::day(static_cast<unsigned>(number(8, 2))));
-  const int hour = number(11, 2);
-  const int minute = number(14, 2);
-  const int second = number(17, 2);
-  if (!date.ok() || date.year() < kFirstYear || date.year() > kLastYear) return std::nullopt;
-  if (hour > 23 || minute > 59 || second > 59) return std::nullopt;
-  return std::chrono::sys_days(date) + std::chrono::hours(hour) + std::chrono::minutes(minute) +
-         std::chrono::seconds(second);
+  const absl::civil_year_t year = absl::ToCivilYear(time, absl::UTCTimeZone()).year();
+  if (year < kFirstYear || year > kLastYear) return std::nullopt;
+  const WallTime second = std::chrono::system_clock::from_time_t(absl::ToTimeT(time));
+  // Abseil also accepts spaces, leap seconds and numbers without their leading zero.
+  const std::string exact = FormatWallTime(second);
+  if (!text.starts_with(exact.substr(0, exact.size() - 1))) return std::nullopt;
+  return second;
 }
 
 ObjectMeta MetadataOf(const json& object) {

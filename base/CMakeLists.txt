@@ -6,7 +6,7 @@ grapevine_library(base
   SOURCES child_process.cc http_server.cc last_message.cc log.cc open_files.cc printable.cc process_tree.cc
     resource_limits.cc run_to_end.cc supervisor.cc tcp_address.cc thread_pool.cc
   DEPS absl::core_headers absl::status absl::statusor absl::synchronization fmt::fmt Threads::Threads
-  PRIVATE_DEPS absl::strings Boost::headers nlohmann_json::nlohmann_json spdlog::spdlog)
+  PRIVATE_DEPS absl::strings absl::time Boost::headers nlohmann_json::nlohmann_json spdlog::spdlog)
 # A target of its own, so that only programs that serve metrics link prometheus-cpp.
 grapevine_library(base_metrics
   SOURCES metrics_exposer.cc

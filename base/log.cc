@@ -1,12 +1,11 @@
 #include "base/log.h"
 
 #include <atomic>
-#include <chrono>
-#include <ctime>
 #include <string_view>
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "base/json_dump.h"
 #include "base/printable.h"
 #include "base/standard_error.h"
@@ -58,13 +57,7 @@ spdlog::level::level_enum SpdlogLevel(LogLevel level) {
 }
 
 std::string UtcTime(spdlog::log_clock::time_point at) {
-  const auto since = std::chrono::duration_cast<std::chrono::milliseconds>(at.time_since_epoch());
-  const std::time_t seconds = static_cast<std::time_t>(since.count() / 1000);
-  std::tm utc{};
-  gmtime_r(&seconds, &utc);
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", utc.tm_year + 1900,
-                     utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
-                     since.count() % 1000);
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromChrono(at), absl::UTCTimeZone());
 }
 
 // Thread-compatible: the sink that owns it calls it under its own lock.
