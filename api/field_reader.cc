@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "api/decimal.h"
 #include "api/object_fields.h"
 #include "base/json_dump.h"
@@ -35,14 +36,6 @@ size_t EditDistance(std::string_view a, std::string_view b) {
     }
   }
   return row.back();
-}
-
-std::string Lower(std::string_view text) {
-  std::string result(text);
-  for (char& c : result) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return result;
 }
 
 std::string Describe(const DecimalBounds& bounds) {
@@ -77,7 +70,8 @@ std::string Nearest(std::string_view name, const std::vector<std::string>& known
   std::string best;
   size_t best_distance = std::max<size_t>(2, name.size() / 3) + 1;
   for (const std::string& candidate : known) {
-    const size_t distance = EditDistance(Lower(name), Lower(candidate));
+    const size_t distance =
+        EditDistance(absl::AsciiStrToLower(std::string(name)), absl::AsciiStrToLower(candidate));
     if (distance < best_distance && distance < candidate.size()) {
       best = candidate;
       best_distance = distance;

@@ -9,6 +9,7 @@
 #include <iomanip>
 #include <system_error>
 
+#include "absl/strings/ascii.h"
 #include "api/checkpoint_file.h"
 #include "base/volume_read.h"
 #include "fmt/format.h"
@@ -49,9 +50,8 @@ absl::StatusOr<std::string> ChooseUid(const std::string& resume, const std::stri
     std::ifstream("/proc/sys/kernel/random/uuid") >> uid;
     return uid;
   }
-  const bool plain = std::ranges::all_of(resume, [](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-';
-  });
+  const bool plain =
+      std::ranges::all_of(resume, [](char c) { return absl::ascii_isalnum(c) || c == '-'; });
   const RunFolder folder(std::filesystem::path(checkpoints) / resume);
   const absl::StatusOr<bool> can_resume = plain ? CanResume(folder) : false;
   if (!can_resume.ok()) return can_resume.status();

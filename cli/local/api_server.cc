@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
-#include <random>
 
 #include "api/object_fields.h"
 #include "api/object_meta.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "boost/uuid/random_generator.hpp"
+#include "boost/uuid/uuid_io.hpp"
 #include "fmt/format.h"
 
 namespace grapevine::local {
@@ -28,15 +29,6 @@ using nlohmann::json;
 namespace {
 
 constexpr int kDefaultPodGraceSeconds = 30;
-
-std::string NewUid() {
-  static thread_local std::mt19937_64 rng{(uint64_t{std::random_device{}()} << 32) ^
-                                          std::random_device{}()};
-  const uint64_t high = rng();
-  const uint64_t low = rng();
-  return fmt::format("{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}", high >> 32, (high >> 16) & 0xffff,
-                     high & 0xfff, 0x8000 | (low >> 50), low & 0xffffffffffff);
-}
 
 const json& MetadataAt(const json& object, const char* key) {
   return Child(Child(object, "metadata"), key);
@@ -196,7 +188,7 @@ absl::StatusOr<json> ApiServer::Create(const Resource& resource, const json& obj
   }
   created.erase("status");
   if (collection == Collection{"", "pods"}) created["status"] = {{"phase", "Pending"}};
-  if (UidOf(object).empty()) metadata["uid"] = NewUid();
+  if (UidOf(object).empty()) metadata["uid"] = to_string(boost::uuids::random_generator()());
   metadata["generation"] = 1;
   metadata["creationTimestamp"] = api::FormatWallTime(std::chrono::system_clock::now());
   metadata.erase("deletionTimestamp");

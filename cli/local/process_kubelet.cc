@@ -144,10 +144,7 @@ void ProcessKubelet::MarkDirty(const Request& pod) {
   Wake();
 }
 
-void ProcessKubelet::Wake() {
-  const uint64_t one = 1;
-  [[maybe_unused]] const ssize_t written = write(wake_fd_, &one, sizeof one);
-}
+void ProcessKubelet::Wake() { eventfd_write(wake_fd_, 1); }
 
 void ProcessKubelet::Run() {
   while (true) {

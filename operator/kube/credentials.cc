@@ -4,6 +4,7 @@
 #include <sstream>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "api/object_fields.h"
 #include "api/object_meta.h"
@@ -28,12 +29,6 @@ absl::StatusOr<std::string> ReadSecret(const std::string& path) {
     return absl::NotFoundError(path + ": cannot be read, or is empty");
   }
   return std::move(text).str();
-}
-
-std::string Stripped(std::string text) {
-  const size_t end = text.find_last_not_of(" \t\r\n");
-  text.resize(end == std::string::npos ? 0 : end + 1);
-  return text;
 }
 
 // Sets `text` to that of `material`, read from its file if it has one. If that cannot be read, the
@@ -149,7 +144,7 @@ bool Credentials::OnUnauthorized(const std::string& token) {
   if (access_.token.file.empty()) return false;
   read_at_.reset();
   const absl::StatusOr<std::string> now = ReadSecret(access_.token.file);
-  return now.ok() && Stripped(*now) != token;
+  return now.ok() && absl::StripTrailingAsciiWhitespace(*now) != token;
 }
 
 absl::Status Credentials::ReadFilesLocked() {
@@ -160,7 +155,7 @@ absl::Status Credentials::ReadFilesLocked() {
   }
   if (!access_.exec || !access_.token.empty()) {
     status.Update(Renew(access_.token, identity_.token));
-    identity_.token = Stripped(std::move(identity_.token));
+    absl::StripTrailingAsciiWhitespace(&identity_.token);
   }
   return status;
 }

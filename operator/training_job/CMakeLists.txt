@@ -11,4 +11,4 @@ grapevine_library(operator_training_job
     status/health_reports.cc status/unhealthy_workers.cc
     status/unconnected_scripts.cc training_job_reconciler.cc view_reconciler.cc
   DEPS base api operator_graph operator_membership operator_controller operator_coordinator
-  PRIVATE_DEPS fmt::fmt)
+  PRIVATE_DEPS absl::strings fmt::fmt)

@@ -51,8 +51,7 @@ ScriptLink::ScriptLink(int socket, std::function<void()> on_gone)
 
 ScriptLink::~ScriptLink() {
   tasks_.Close();
-  const uint64_t one = 1;
-  [[maybe_unused]] const ssize_t written = write(wake_, &one, sizeof one);
+  eventfd_write(wake_, 1);
   thread_.join();
   close(wake_);
   close(socket_);
@@ -87,8 +86,7 @@ void ScriptLink::Send(const nlohmann::json& body, const std::shared_ptr<MappedFi
 
 void ScriptLink::Post(std::function<void()> task) {
   if (!tasks_.Put(std::move(task))) return;
-  const uint64_t one = 1;
-  [[maybe_unused]] const ssize_t written = write(wake_, &one, sizeof one);
+  eventfd_write(wake_, 1);
 }
 
 void ScriptLink::Do(const std::function<void()>& task) {

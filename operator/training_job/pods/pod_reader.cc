@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <string_view>
 
+#include "absl/strings/str_replace.h"
 #include "api/labels.h"
 #include "api/object_fields.h"
 #include "api/object_meta.h"
@@ -159,14 +160,6 @@ std::string_view ExceptionIn(std::string_view text) {
   return "";
 }
 
-std::string Replaced(std::string_view text, std::string_view part, std::string_view instead) {
-  std::string result;
-  for (size_t at; (at = text.find(part)) != text.npos; text.remove_prefix(at + part.size())) {
-    result.append(text.substr(0, at)).append(instead);
-  }
-  return result.append(text);
-}
-
 // The first word of a field in torchrun's summary: "  rank      : 1 (local_rank: 1)".
 std::string_view FieldIn(std::string_view summary, std::string_view name) {
   const size_t colon = summary.find(": ", summary.find(name));
@@ -187,7 +180,8 @@ std::string FailureOfRank(std::string_view text) {
   const size_t own = text.rfind("\nTraceback (most recent call last):", root);
   const std::string_view before = text.substr(0, own == text.npos ? 0 : own);
   for (const std::string& traceback :
-       {Replaced(summary, "\n  ", "\n"), Replaced(before, fmt::format("[rank{}]: ", rank), "")}) {
+       {absl::StrReplaceAll(std::string(summary), {{"\n  ", "\n"}}),
+        absl::StrReplaceAll(std::string(before), {{fmt::format("[rank{}]: ", rank), ""}})}) {
     const std::string_view exception = ExceptionIn(traceback);
     if (!exception.empty()) return fmt::format("rank {}: {}", rank, exception);
   }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "boost/endian/conversion.hpp"
 #include "worker/builtin/dataset/file_set.h"
 #include "worker/builtin/dataset/image_table.h"
 #include "worker/builtin/dataset/input_file.h"
@@ -23,11 +24,6 @@ constexpr uint32_t kMnistClasses = 10;
 constexpr uint32_t kImagesMagic = 0x803;  // unsigned bytes, 3 dimensions
 constexpr uint32_t kLabelsMagic = 0x801;
 constexpr uint32_t kMaxSamples = 1'000'000;
-
-uint32_t BigEndian(std::span<const uint8_t> bytes, size_t offset) {
-  return uint32_t{bytes[offset]} << 24 | uint32_t{bytes[offset + 1]} << 16 |
-         uint32_t{bytes[offset + 2]} << 8 | uint32_t{bytes[offset + 3]};
-}
 
 struct IdxFile {
   std::string path;
@@ -56,18 +52,18 @@ absl::StatusOr<IdxFile> ReadIdx(const std::string& path, uint32_t magic,
   }
   std::vector<uint8_t> header(idx.header);
   if (auto status = idx.bytes->Read(0, header); !status.ok()) return status;
-  if (BigEndian(header, 0) != magic) {
+  if (boost::endian::load_big_u32(&header[0]) != magic) {
     return invalid(fmt::format(
         "the magic number must be {:#010x} (IDX, unsigned bytes, {} dimensions), got {:#010x}",
-        magic, 1 + extents.size(), BigEndian(header, 0)));
+        magic, 1 + extents.size(), boost::endian::load_big_u32(&header[0])));
   }
-  idx.count = BigEndian(header, 4);
+  idx.count = boost::endian::load_big_u32(&header[4]);
   if (idx.count == 0 || idx.count > kMaxSamples) {
     return invalid(
         fmt::format("the number of samples must be from 1 to {}, got {}", kMaxSamples, idx.count));
   }
   for (size_t i = 0; i < extents.size(); ++i) {
-    const uint32_t found = BigEndian(header, 8 + 4 * i);
+    const uint32_t found = boost::endian::load_big_u32(&header[8 + 4 * i]);
     if (found != extents[i]) {
       return invalid(fmt::format("dimension {} must be {}, got {}", i + 1, extents[i], found));
     }
