@@ -7,9 +7,9 @@
 #include <fstream>
 #include <sstream>
 #include <string_view>
-#include <system_error>
 
 #include "base/run_to_end.h"
+#include "base/volume_read.h"
 
 namespace grapevine::local {
 namespace {
@@ -17,13 +17,7 @@ namespace {
 constexpr Duration kNvidiaSmiTimeout = 60s;  // it initialises each idle GPU
 
 std::vector<std::filesystem::path> FilesIn(const std::filesystem::path& folder) {
-  std::vector<std::filesystem::path> files;
-  std::error_code error;
-  for (std::filesystem::directory_iterator each(folder, error), end; !error && each != end;
-       each.increment(error)) {
-    files.push_back(each->path());
-  }
-  return files;
+  return ListFolder(folder).value_or(std::vector<std::filesystem::path>());
 }
 
 // A container or a cgroup may show a device file and still refuse to open it.

@@ -7,6 +7,7 @@
 
 #include "api/object_fields.h"
 #include "base/secret.h"
+#include "base/volume_read.h"
 #include "fmt/format.h"
 
 namespace grapevine::nodes {
@@ -29,12 +30,9 @@ std::string FingerprintOf(const fs::path& file) {
 
 // The first ones by name, without hidden ones.
 std::vector<fs::path> EntriesOf(const fs::path& folder) {
-  std::vector<fs::path> entries;
-  std::error_code error;
-  for (fs::directory_iterator it(folder, error); !error && it != fs::directory_iterator();
-       it.increment(error)) {
-    if (!it->path().filename().string().starts_with('.')) entries.push_back(it->path());
-  }
+  std::vector<fs::path> entries = ListFolder(folder).value_or(std::vector<fs::path>());
+  std::erase_if(entries,
+                [](const fs::path& each) { return each.filename().string().starts_with('.'); });
   std::ranges::sort(entries);
   entries.resize(std::min(entries.size(), kMostFiles));
   return entries;

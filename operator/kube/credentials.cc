@@ -1,7 +1,5 @@
 #include "operator/kube/credentials.h"
 
-#include <fstream>
-#include <sstream>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -9,6 +7,7 @@
 #include "api/object_fields.h"
 #include "api/object_meta.h"
 #include "base/log.h"
+#include "base/volume_read.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
 #include "operator/kube/json_text.h"
@@ -22,13 +21,11 @@ constexpr size_t kMaxFile = 1 << 20;
 constexpr auto kBeforeExpiry = std::chrono::seconds(10);
 
 absl::StatusOr<std::string> ReadSecret(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream text;
-  text << file.rdbuf();
-  if (!file || !text || text.str().empty() || text.str().size() > kMaxFile) {
+  std::string text = ReadWholeFile(path).value_or("");
+  if (text.empty() || text.size() > kMaxFile) {
     return absl::NotFoundError(path + ": cannot be read, or is empty");
   }
-  return std::move(text).str();
+  return text;
 }
 
 // Sets `text` to that of `material`, read from its file if it has one. If that cannot be read, the

@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
@@ -14,6 +13,7 @@
 #include "api/yaml.h"
 #include "base/json_dump.h"
 #include "base/log.h"
+#include "base/volume_read.h"
 #include "fmt/format.h"
 #include "operator/kube/https.h"
 #include "operator/kube/proxy.h"
@@ -311,11 +311,9 @@ void ReadUser(Fields fields, Access& access, absl::Status& error) {
 }
 
 absl::StatusOr<std::string> ReadFile(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream text;
-  text << file.rdbuf();
-  if (!file || !text) return absl::NotFoundError(path + ": cannot be read");
-  return std::move(text).str();
+  std::string text = ReadWholeFile(path).value_or("");
+  if (text.empty()) return absl::NotFoundError(path + ": cannot be read");
+  return text;
 }
 
 bool ExistsButIsUnreadable(const std::string& path) {
