@@ -1,4 +1,4 @@
-# Runs all parts of `.ci/run all` each week. Each has a job of its own: together they exceed a job's time limit.
+# Runs all parts of `.ci/run all` each week, each in a job of its own.
 name: all
 
 on:

@@ -1,16 +1,13 @@
-# Two tests for each program: see README.md. Those with the label comparison_quick run for every change.
-set(quick_with_three changing_dataset lightning_same_loader shuffled_stream)
-# The quick ones must fit into 10 minutes on two cores.
-set(never_quick adafactor lightning_binary_network lightning_inner_optimizer lightning_iterable lightning_nan_validation
-  lightning_pruning listed_batches previewed_batch small_shards sparse_tensors trainer_loss_parameters
-  trainer_merged_adapter trl_dpo_reference)
+# Two tests for each program: see README.md. These run for every change, one for each kind of training loop.
+set(each_change one_accelerate_accumulation one_language_model_by_steps one_lightning_plateau one_resumed_epochs
+  one_trainer_best_model one_trl_sft three_changing_dataset three_lightning_same_loader)
 file(GLOB programs CONFIGURE_DEPENDS programs/*.py)
 foreach(program ${programs})
   get_filename_component(name ${program} NAME_WE)
   foreach(way one three)
     set(labels comparison slow)
-    if((way STREQUAL one AND NOT name IN_LIST never_quick) OR name IN_LIST quick_with_three)
-      list(APPEND labels comparison_quick)
+    if(${way}_${name} IN_LIST each_change)
+      list(APPEND labels each_change)
     endif()
     set(processors 1)
     if(way STREQUAL three)

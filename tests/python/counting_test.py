@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow
 """Compares a job of one worker with the script alone, for many ways in which batches, steps and epochs divide."""
 
 import itertools

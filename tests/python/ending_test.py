@@ -1,4 +1,4 @@
-# labels: slow each_change two_cores
+# labels: slow two_cores
 """Tests how the members of a script's job meet at its end."""
 
 import os

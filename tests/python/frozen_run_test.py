@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow
 """Tests the checkpoints of a job whose model has a frozen base."""
 
 import json

@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow
 """Tests that two members get along whatever their scripts do."""
 
 import unittest

@@ -1,4 +1,4 @@
-# labels: slow each_change frameworks two_cores
+# labels: slow frameworks two_cores
 """Tests the loops that people write themselves: plain ones, accelerate's and Fabric's."""
 
 import collections

@@ -1,4 +1,4 @@
-# labels: slow each_change also_oldest
+# labels: slow also_oldest
 """Tests the state that workers copy from each other and that checkpoints hold."""
 
 import collections

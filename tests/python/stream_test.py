@@ -1,4 +1,4 @@
-# labels: slow each_change frameworks
+# labels: slow frameworks
 """Tests exactly which samples of a stream a worker trains on, against a fake sidecar."""
 
 import contextlib

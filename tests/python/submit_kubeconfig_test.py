@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow
 """Runs one table of kubeconfigs through `grapevine submit` and through the operator's client, as `grapevine wait`.
 
 A case of tests/operator/kube/kubeconfig_cases.json has these keys. Its texts may use the variables of `prepare`.
