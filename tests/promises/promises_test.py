@@ -26,7 +26,7 @@ STORED = HERE / "stored"
 PROGRAMS = pathlib.Path(sys.argv.pop(1)).resolve() if len(sys.argv) > 1 else ROOT / "build/release"
 
 # What users of the last release lose, by the beginning of its line. CHANGELOG.md has the upgrade step for each.
-BREAKS = ("import grapevine.Nesterov:", "import grapevine.advance:", "import grapevine.join.outer:",
+BREAKS = ("protocol.", "import grapevine.Nesterov:", "import grapevine.advance:", "import grapevine.join.outer:",
           "import grapevine.lightning.GossipCallback.outer:", "import grapevine.transformers.GossipCallback.outer:",
           "import grapevine.transformers.SpeakersControl:")  # which the manual did not name
 
@@ -50,6 +50,8 @@ class PromisesTest(unittest.TestCase):
                          "if users gain by this break, list it in BREAKS, and give the upgrade step in CHANGELOG.md")
         self.assertEqual([each for each in BREAKS if not any(line.startswith(each) for line in lines)], [],
                          "BREAKS has what has not changed")
+        changed = {line.partition(":")[0] for line in lines}
+        self.assertTrue("protocol.number" in changed or "protocol.messages" not in changed, "raise api::kProtocol")
 
     def test_the_run_of_each_release_resumes(self):
         reports = sorted(STORED.glob("*/job.json"))

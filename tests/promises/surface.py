@@ -4,6 +4,7 @@ So the comparison in schemas.py finds what is gone or stricter here too.
 """
 
 import ast
+import hashlib
 import re
 import subprocess
 
@@ -120,6 +121,14 @@ def reasons(tree):
     return named(set(REASON.findall(sources)) & set(re.findall(r"`(\w+)`", manual)))
 
 
+def protocol(tree):
+    """Its number, and a digest of the files that define its messages, without their comments."""
+    text = "".join((tree / file).read_text() for file in ("api/topology.proto", "worker/wire/message.h"))
+    digest = hashlib.sha256(re.sub(r"//.*|\s", "", text).encode()).hexdigest()[:16]
+    number = re.search(r"kProtocol = (\d+)", (tree / "api/protocol.h").read_text())[1]
+    return {"type": "object", "properties": {"number": {"default": number}, "messages": {"default": digest}}}
+
+
 def surface(tree, programs):
     package = tree / "python/grapevine"
     parts = {
@@ -129,6 +138,7 @@ def surface(tree, programs):
         "import grapevine": exported(package),
         "import grapevine.lightning": module(package / "lightning.py"),
         "import grapevine.transformers": module(package / "transformers.py"),
+        "protocol": protocol(tree),
         **names(tree),
         "reasons": reasons(tree),
     }
