@@ -1,7 +1,10 @@
 #include <algorithm>
+#include <fstream>
 #include <string>
 #include <vector>
 
+#include "api/communication_graph.h"
+#include "api/labels.h"
 #include "api/pod_template.h"
 #include "api/training_job.h"
 #include "api/validation.h"
@@ -136,6 +139,29 @@ TEST_F(TrainingJobCrdTest, TakesAndGivesBackAllThatTheOperatorWrites) {
   SetStatus(written.at("status"));
   EXPECT_EQ(Get().at("spec"), written.at("spec"));
   EXPECT_EQ(Get().at("status"), written.at("status"));
+}
+
+TEST_F(TrainingJobCrdTest, TheServerAndTheOperatorKeepAllOfStoredJobsAndGraphs) {
+  std::ifstream file(cluster::SourceRoot() + "/tests/promises/stored/0.5.0/resources.jsonl");
+  int objects = 0;
+  for (std::string line; std::getline(file, line); ++objects) {
+    json stored = json::parse(line);
+    stored["metadata"] = {{"name", stored["metadata"]["name"]}};
+    json object = json::parse(Kubectl({"create", "-o", "json"}, stored.dump()));
+    object["status"] = stored["status"];
+    object = json::parse(Kubectl({"replace", "--subresource=status", "-o", "json"}, object.dump()));
+    const json read = stored["kind"] == api::kTrainingJobKind
+                          ? ToJson(api::TrainingJobFromJson(object).value())
+                          : ToJson(api::CommunicationGraphFromJson(object).value());
+    for (const char* part : {"spec", "status"}) {
+      if (!stored.contains(part)) continue;
+      EXPECT_EQ(object.at(part), stored[part]);
+      for (const json& change : json::diff(stored[part], read.at(part))) {
+        EXPECT_EQ(change["op"], "add") << change;  // the operator fills in defaults
+      }
+    }
+  }
+  EXPECT_EQ(objects, 3);
 }
 
 TEST_F(TrainingJobCrdTest, TakesTheStatusOfAJobThatHasJustBegun) {
