@@ -81,7 +81,7 @@ membership::Decision DecideRoster(const Observed& observed) {
   for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
     membership::Registrant& registrant = observation.registrants.emplace_back(view.rules);
     if (view.awaited && observed.coordinator.mismatched.contains(registrant.pod)) {
-      registrant.leaving = "its protocol differs";
+      registrant.leaving = "the protocols differ";
     }
     registrant.pod = PodKey(registrant.pod, view.pod_uid, uids);
   }

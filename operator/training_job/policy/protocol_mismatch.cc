@@ -21,15 +21,15 @@ bool AnyHoldsModel(const Observed& observed) {
 }
 
 std::string Remedy(const Observed& observed) {
-  const std::string renew =
-      fmt::format("use {} of release {}",
-                  observed.job.spec.scripted ? "the wheel" : "the worker image", GRAPEVINE_VERSION);
-  if (!AwaitsRollback(observed)) return renew;
-  return fmt::format("to lose nothing, roll the operator back; to {}, {} and delete these pods",
-                     observed.job.spec.checkpoint.path.empty()
-                         ? "start from the beginning"
-                         : "continue from the last checkpoint",
-                     renew);
+  const std::string needed =
+      fmt::format("{} of release {}", observed.job.spec.scripted ? "the wheel" : "the worker image",
+                  GRAPEVINE_VERSION);
+  if (!AwaitsRollback(observed)) return "use " + needed;
+  return fmt::format(
+      "to lose nothing, roll the operator back; to {}, delete these pods (new ones need {})",
+      observed.job.spec.checkpoint.path.empty() ? "start from the beginning"
+                                                : "continue from the last checkpoint",
+      needed);
 }
 
 }  // namespace

@@ -363,6 +363,10 @@ void FillStatus(const Observed& observed, const Standing& standing, Decision& de
   status.graph.edges = static_cast<int32_t>(standing.edges);
   status.unhealthy_workers = ListUnhealthyWorkers(observed, standing.ending.has_value());
   FillProgress(observed.coordinator, standing.returning, status.progress);
+  if (AwaitsRollback(observed)) {
+    status.progress.samples_per_second = 0;
+    status.progress.remaining_seconds = 0;
+  }
   if (observed.coordinator.exchange) status.exchange = observed.coordinator.exchange;
   status.result = FinalResult(observed);
   if (status.result) RoundResult(*status.result);
