@@ -54,7 +54,8 @@ GraphProgress ReadProgress(const json& object) {
   }
   if (object.contains("batchSize")) {
     progress.batching = {.samples = SignedCount(object.at("samplesPerDataEpoch")),
-                         .batch_size = SignedCount(object.at("batchSize"))};
+                         .batch_size = SignedCount(object.at("batchSize")),
+                         .step_batches = SignedCount(object.value("stepBatches", json(1)))};
   }
   return progress;
 }
@@ -105,6 +106,7 @@ json ToJson(const GraphProgress& progress) {
     written["samplesPerDataEpoch"] = progress.batching.samples;
     written["batchSize"] = progress.batching.batch_size;
   }
+  if (progress.batching.step_batches > 1) written["stepBatches"] = progress.batching.step_batches;
   return written;
 }
 

@@ -1,8 +1,11 @@
 #include "api/training_job.h"
 
+#include <algorithm>
+
 #include "api/decimal.h"
 #include "api/labels.h"
 #include "api/object_fields.h"
+#include "api/validation.h"
 
 namespace grapevine::api {
 namespace {
@@ -287,6 +290,14 @@ std::optional<SampleShape> ShapeNeededBy(Model model) {
   return std::nullopt;
 }
 
+int32_t WorldSizeOf(const TrainingJob& job) {
+  if (!job.spec.scripted) return 1;
+  if (job.status.world_size > 0) return job.status.world_size;
+  if (IsTrue(job.status.conditions, kInitialized)) return 1;  // by a release before 0.6
+  return job.spec.script.world_size.value_or(
+      std::clamp<int32_t>(AllReplicas(job.spec), 1, kMaxReplicas));
+}
+
 json ToJson(const TrainingJobSpec& spec) {
   json result = {
       {"algorithm", ToString(spec.algorithm)},
@@ -310,6 +321,11 @@ json ToJson(const TrainingJobSpec& spec) {
   if (script.learning_rate_ramp) result["script"]["learningRateRamp"] = *script.learning_rate_ramp;
   if (script.exchange_frozen) result["script"]["exchangeFrozen"] = *script.exchange_frozen;
   if (!script.local_buffers.empty()) result["script"]["localBuffers"] = script.local_buffers;
+  if (!script.averaged_buffers.empty()) {
+    result["script"]["averagedBuffers"] = script.averaged_buffers;
+  }
+  if (script.world_size) result["script"]["worldSize"] = *script.world_size;
+  if (script.even_shares) result["script"]["evenShares"] = *script.even_shares;
   if (script.own_shards) result["script"]["ownShards"] = *script.own_shards;
   if (script.wait_for_turns) result["script"]["waitForTurns"] = *script.wait_for_turns;
   for (const WorkerGroup& group : spec.worker_groups) {
@@ -376,6 +392,7 @@ json ToJson(const TrainingJobStatus& status) {
   if (!status.start_time.empty()) result["startTime"] = status.start_time;
   if (!status.completion_time.empty()) result["completionTime"] = status.completion_time;
   if (!status.checkpoint_path.empty()) result["checkpointPath"] = status.checkpoint_path;
+  if (status.world_size > 0) result["worldSize"] = status.world_size;
   if (status.result) {
     json& outcome = result["result"] = {{"checkpoint", status.result->checkpoint}};
     if (status.result->samples > 0) outcome["samples"] = status.result->samples;
@@ -403,6 +420,7 @@ TrainingJobStatus StatusFromJson(const json& status) {
   Take(status, "startTime", result.start_time);
   Take(status, "completionTime", result.completion_time);
   Take(status, "checkpointPath", result.checkpoint_path);
+  Take(status, "worldSize", result.world_size);
   const json& conditions = Child(status, "conditions");
   if (conditions.is_array()) {
     for (const json& each : conditions) result.conditions.push_back(ConditionFromJson(each));

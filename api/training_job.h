@@ -118,12 +118,15 @@ struct CheckpointSpec {
   bool operator==(const CheckpointSpec&) const = default;
 };
 
-// Overrides of the options that a training script passes to `grapevine.join`.
+// Settings for a training script. Some override the options that it passes to `grapevine.join`.
 struct ScriptSpec {
+  std::optional<int32_t> world_size;  // see WorldSizeOf
+  std::optional<bool> even_shares;
   std::optional<LearningRateScaling> learning_rate_scaling;
   std::optional<bool> learning_rate_ramp;
   std::optional<bool> exchange_frozen;
-  std::vector<std::string> local_buffers;  // patterns of names, besides the script's own
+  std::vector<std::string> local_buffers;     // patterns of names, besides the script's own
+  std::vector<std::string> averaged_buffers;  // patterns of names
   std::optional<bool> own_shards;
   std::optional<bool> wait_for_turns;
 
@@ -179,6 +182,10 @@ struct TrainingJob {
 
   bool operator==(const TrainingJob&) const = default;
 };
+
+// The number of workers for which a script's lengths and steps count, as they do for the processes
+// of DDP. It is fixed once the job has had pods. 1 for a built-in model.
+int32_t WorldSizeOf(const TrainingJob& job);
 
 // Every field is written, defaults too. Numbers with a fraction become decimal strings, which read
 // back as the same number.

@@ -63,6 +63,7 @@ struct TrainingJobStatus {
   std::string start_time;  // RFC 3339; empty until then
   std::string completion_time;
   std::string checkpoint_path;  // chosen by the operator, since the spec has none
+  int32_t world_size = 0;       // of a script's job that has had pods; otherwise 0
   std::vector<Condition> conditions;
   WorkersStatus workers;
   std::vector<WorkerGroupStatus> worker_groups;

@@ -398,14 +398,21 @@ void ReadScript(FieldReader& spec, TrainingJobSpec& result, Violations* violatio
     result.script.learning_rate_ramp = on;
   }
   if (bool on = false; script.Boolean("exchangeFrozen", on)) result.script.exchange_frozen = on;
-  script.List("localBuffers", kMostPatterns, [&](const json& value, const std::string& path) {
-    const std::string pattern = value.is_string() ? value.get<std::string>() : "";
-    if (pattern.empty() || pattern.size() > kLongestPattern || !IsUtf8(pattern)) {
-      violations->push_back({path, Found(value), "the name of a buffer, or a pattern with *"});
-      return;
-    }
-    result.script.local_buffers.push_back(pattern);
-  });
+  for (const auto& list : {std::pair("localBuffers", &result.script.local_buffers),
+                           std::pair("averagedBuffers", &result.script.averaged_buffers)}) {
+    script.List(list.first, kMostPatterns, [&](const json& value, const std::string& path) {
+      const std::string pattern = value.is_string() ? value.get<std::string>() : "";
+      if (pattern.empty() || pattern.size() > kLongestPattern || !IsUtf8(pattern)) {
+        violations->push_back({path, Found(value), "the name of a buffer, or a pattern with *"});
+        return;
+      }
+      list.second->push_back(pattern);
+    });
+  }
+  if (int32_t size = 0; script.Integer("worldSize", size, 1, kMaxReplicas)) {
+    result.script.world_size = size;
+  }
+  if (bool on = false; script.Boolean("evenShares", on)) result.script.even_shares = on;
   if (bool on = false; script.Boolean("ownShards", on)) result.script.own_shards = on;
   if (bool on = false; script.Boolean("waitForTurns", on)) result.script.wait_for_turns = on;
   script.Finish();

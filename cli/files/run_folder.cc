@@ -93,6 +93,22 @@ std::string RunFolder::RecordAlgorithm(const std::string& algorithm) const {
   return before;
 }
 
+absl::StatusOr<int> RunFolder::RecordWorldSize(std::optional<int> asked, int workers) const {
+  const std::string path = path_ + "/world-size";
+  int first = 0;
+  if (resumes_) std::ifstream(path) >> first;
+  if (first > 0 && asked.value_or(first) != first) {
+    return absl::InvalidArgumentError(fmt::format(
+        "spec.script.worldSize must be {}, as at the job's first start, got {}; to change only the "
+        "number of workers, use --workers",
+        first, *asked));
+  }
+  // Without the file it is a folder of an earlier release, or a copy. Workers check the checkpoint.
+  if (resumes_) return first > 0 ? first : asked.value_or(1);
+  std::ofstream(path) << asked.value_or(workers) << '\n';
+  return asked.value_or(workers);
+}
+
 absl::StatusOr<std::string> MakeProfileFolder(const std::string& path) {
   std::error_code error;
   std::filesystem::create_directories(path, error);

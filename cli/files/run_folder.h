@@ -36,6 +36,9 @@ class RunFolder {
   absl::StatusOr<std::optional<std::string>> ReadHeadState() const;
   // Records the job's algorithm, and returns the one recorded before --resume; empty if none.
   std::string RecordAlgorithm(const std::string& algorithm) const;
+  // Records and returns the world size of a script's job: that of its first start if it resumes,
+  // else `asked`, else `workers`. InvalidArgument if `asked` differs from the first.
+  absl::StatusOr<int> RecordWorldSize(std::optional<int> asked, int workers) const;
 
  private:
   std::string path_;

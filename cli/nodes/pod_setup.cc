@@ -76,6 +76,9 @@ void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& co
   const size_t threads = OwnProcessors(setup) / std::max(1, setup.workers) / RanksOf(setup, pod);
   SetDefault("OMP_NUM_THREADS", std::to_string(std::max<size_t>(threads, 1)), command);
   SetDefault("PYTHONUNBUFFERED", "1", command);  // so that what it prints is in its log at once
+  const auto container = pod.value("/spec/containers/0"_json_pointer, nlohmann::json());
+  const nlohmann::json& seed = api::Entry(container, "env", "name", "GRAPEVINE_SEED");
+  if (!seed.is_null()) SetDefault("PYTHONHASHSEED", api::Text(seed, "value"), command);
   slurm::HideOtherTasks(setup.task, command.environment);
 }
 

@@ -13,6 +13,7 @@
 #include "api/labels.h"
 #include "api/object_fields.h"
 #include "api/training_job.h"
+#include "api/validation.h"
 #include "base/clock.h"
 #include "base/json_dump.h"
 #include "base/program_exit.h"
@@ -146,6 +147,21 @@ absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
   return absl::OkStatus();
 }
 
+// The other tasks of `srun` are taken to have as many GPUs as this one.
+absl::Status FixWorldSize(const RunOptions& options, Plan& plan) {
+  api::TrainingJobSpec& spec = plan.file.job.spec;
+  const int for_gpus = nodes::WorkersForGpus(plan.pods, spec.workers.pod_template);
+  const int of_task = options.job.workers > 0 ? *options.job.workers : std::max(1, for_gpus);
+  const int others = options.listen ? (options.task.tasks - 1) * of_task : 0;
+  const int workers = std::max(1, (plan.own_workers ? api::AllReplicas(spec) : 0) + others);
+  const auto size = plan.folder.RecordWorldSize(spec.script.world_size,
+                                                std::min<int>(workers, api::kMaxReplicas));
+  if (!size.ok()) return size.status();
+  spec.script.world_size = *size;
+  plan.file.object["spec"]["script"]["worldSize"] = *size;
+  return absl::OkStatus();
+}
+
 absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   Plan plan{.pods = {.task = options.task}, .own_workers = options.job.workers != 0};
   if (!plan.own_workers && !options.listen) {
@@ -185,6 +201,9 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   plan.pods.workers = api::AllReplicas(spec);
   plan.pods.groups = spec.worker_groups;
   if (absl::Status status = OpenFolder(options, plan); !status.ok()) return status;
+  if (spec.scripted) {
+    if (absl::Status status = FixWorldSize(options, plan); !status.ok()) return status;
+  }
   for (const std::string& warning : plan.file.warnings) {
     plan.messages.push_back(output::Warning(warning));
   }

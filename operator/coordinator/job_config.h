@@ -29,6 +29,8 @@ struct JobConfig {
   api::FailurePolicy failure_policy;
   std::string checkpoint_folder;  // of this job, with a final slash; empty if it keeps none
   bool self_contained = false;    // each checkpoint has a script's frozen tensors itself
+  int32_t world_size = 1;         // see api::WorldSizeOf
+  bool even_shares = false;       // however long members wait for each other
 };
 
 }  // namespace grapevine::coordinator

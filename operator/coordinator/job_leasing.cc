@@ -4,11 +4,17 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "operator/coordinator/plan.h"
 #include "operator/graph/star.h"
 
 namespace grapevine::coordinator {
+namespace {
+
+constexpr size_t kLongestInputs = 64;
+
+}  // namespace
 
 topology::v1::JobProgress Leasing::Progress() const {
   return dispatcher_ ? dispatcher_->Progress() : topology::v1::JobProgress();
@@ -20,6 +26,10 @@ std::string Leasing::WhyUnlike(const topology::v1::Built& built) const {
   }
   if (!config_.scripted && built.has_script()) {
     return "this worker runs a script, but the job's spec.training names a built-in model";
+  }
+  if (const int64_t own = std::max<int64_t>(built.script().world_size(), 1);
+      own != config_.world_size) {
+    return fmt::format("its world size is {}, the job's is {}", own, config_.world_size);
   }
   if (layout_hash_ && built.layout_hash() != *layout_hash_) {
     if (built.parameters() == parameters_) {
@@ -53,6 +63,7 @@ bool Leasing::OnBuilt(Registrant& registrant, const topology::v1::Built& built) 
     dispatcher_.emplace(plan, [this](MemberId member, const HubMessage& message) {
       registrants_.Send(member, message);
     });
+    UpdateWorld();
     restored = RestoreRecord();
     // The dispatcher has no members yet, so these two send nothing.
     UpdateCentre(Time{});
@@ -147,8 +158,16 @@ bool Leasing::RecallAll(Time now) {
   return first;
 }
 
+void Leasing::UpdateWorld() {
+  dispatcher_->SetWorld({.size = config_.world_size,
+                         .first_members = std::min(config_.world_size, config_.replicas),
+                         .always_even = config_.even_shares});
+}
+
 void Leasing::Tick(Time now) {
-  if (dispatcher_) dispatcher_->Tick(now);
+  if (!dispatcher_) return;
+  UpdateWorld();
+  dispatcher_->Tick(now);
 }
 
 void Leasing::Forgive(Duration pause) {
@@ -159,7 +178,24 @@ bool Leasing::OnReport(Registrant& registrant, const topology::v1::Report& repor
   registrant.last_report = report.number();
   if (!dispatcher_) return false;
   dispatcher_->OnReport(registrant.id, report, now);
-  return MilestonesChanged();
+  const bool refused = RefuseSameData(registrant, report.inputs());
+  return MilestonesChanged() || refused;
+}
+
+bool Leasing::RefuseSameData(Registrant& member, const std::string& inputs) {
+  if (inputs.empty() || !member.inputs.empty() || unfit_) return false;
+  member.inputs = Beginning(inputs, kLongestInputs);
+  const auto same = std::ranges::find_if(registrants_.by_id, [&](const auto& other) {
+    return other.first != member.id && other.second.inputs == member.inputs;
+  });
+  if (same == registrants_.by_id.end()) return false;
+  unfit_ = {member.rules.pod, "SameData",
+            fmt::format("its first steps have the same inputs as those of pod {}, so all workers "
+                        "would train on the same data. RANK, WORLD_SIZE and a DistributedSampler "
+                        "cover only one worker; pass the batches to grapevine.share()",
+                        same->second.rules.pod)};
+  SetGranting(false, Time{});
+  return true;
 }
 
 bool Leasing::OnReturn(MemberId member, const topology::v1::LeaseReturn& answer, Time now) {

@@ -85,7 +85,9 @@ class Leasing {
   bool HasWorkers() const;  // that have built their model
 
   // All of these require dispatcher_.
+  void UpdateWorld();
   bool RestoreRecord();
+  bool RefuseSameData(Registrant& member, const std::string& inputs);
   absl::Status RestoreCheckpoint(const std::string& path,
                                  const std::vector<topology::v1::Checkpoint>& checkpoints);
   void Refuse(const Registrant* loader, const std::string& checkpoint, const absl::Status& why);

@@ -31,6 +31,7 @@ std::vector<progress::BatchRange> ReadRanges(
 HubMessage ToMessage(const progress::Lease& lease) {
   HubMessage message;
   message.mutable_lease()->set_lease(lease.id);
+  if (lease.place) message.mutable_lease()->set_place(*lease.place);
   for (const progress::BatchRange& range : lease.ranges) {
     WriteRange(range, message.mutable_lease()->add_ranges());
   }
@@ -49,7 +50,7 @@ progress::Progress FromProto(const topology::v1::JobProgress& progress) {
   return {.samples = progress.samples(),
           .data_epoch = progress.data_epoch(),
           .done = ReadRanges(progress.done()),
-          .batching = {progress.batching().samples(), progress.batching().batch_size()}};
+          .batching = FromProto(progress.batching())};
 }
 
 LeaseDispatcher::LeaseDispatcher(const progress::LedgerOptions& options,
@@ -58,13 +59,40 @@ LeaseDispatcher::LeaseDispatcher(const progress::LedgerOptions& options,
   ledger_.SetSuspended(true);
 }
 
+void LeaseDispatcher::SetStep(MemberId member, int64_t samples) {
+  ledger_.SetStep(member, samples);
+  const progress::LedgerOptions& job = ledger_.options();
+  if (samples * world_.size != job.step_batches * job.batch_size) other_size_.insert(member);
+}
+
+bool LeaseDispatcher::AwaitsFirstMembers(Time now) {
+  if (!starts_ || members_.empty()) return starts_;
+  first_member_at_ = first_member_at_.value_or(now);
+  starts_ = std::ssize(members_) < world_.first_members &&
+            (world_.always_even || now - *first_member_at_ < kStartWait);
+  if (!starts_) first_member_at_.reset();
+  return starts_;
+}
+
+void LeaseDispatcher::UpdateShares(Time now) {
+  const auto is_alike = [this](MemberId member) { return !other_size_.contains(member); };
+  if (world_.size == 1 || std::ssize(members_) != world_.size || !hung_.empty() ||
+      !std::ranges::all_of(members_, is_alike)) {
+    pace_.reset();
+  } else if (!pace_) {
+    pace_.emplace(now);
+  }
+  if (!pace_ || !(pace_->even() || world_.always_even)) return shares_.reset();
+  if (!shares_ || !shares_->Holds(members_)) shares_.emplace(ledger_, members_);
+}
+
 bool LeaseDispatcher::HasEnough(MemberId member) const {
   const progress::Ledger::Held& held = ledger_.HeldBy(member);
   if (held.leases.size() >= kMostLeases) return true;
   const std::optional<double> seconds = ledger_.SecondsFor(member, held.unreported);
   const int64_t step = ledger_.BatchesInStep(member);
   if (held.unreported < step) return false;
-  if (ledger_.options().by_data_epoch && ledger_.NextDataEpochBegins(member)) {
+  if (!shares_ && ledger_.options().by_data_epoch && ledger_.NextDataEpochBegins(member)) {
     return held.unreported > kLastOfDataEpoch * step &&
            seconds.value_or(1) > ToSeconds(kNearlyDone);
   }
@@ -77,13 +105,20 @@ bool LeaseDispatcher::HasEnough(MemberId member) const {
 void LeaseDispatcher::Serve(MemberId member, Time now) {
   hungry_.erase(member);
   if (!members_.contains(member) || hung_.contains(member) || member == centre_) return;
-  if (!stopping_.empty() || HasEnough(member)) return;
-  if (std::optional<progress::Lease> lease = ledger_.Grant(member, members_.size())) {
-    send_(member, ToMessage(*lease));
+  if (AwaitsFirstMembers(now)) {
+    hungry_.insert(member);
     return;
   }
+  UpdateShares(now);
+  if (!stopping_.empty() || HasEnough(member)) return;
+  const auto lease = shares_ ? shares_->Grant(member) : ledger_.Grant(member, members_.size());
+  if (lease) return send_(member, ToMessage(*lease));
   hungry_.insert(member);
-  if (ledger_.HeldBy(member).leases.empty()) Recall(member, now);
+  if (!shares_ && ledger_.HeldBy(member).leases.empty()) Recall(member, now);
+}
+
+void LeaseDispatcher::ServeAll(Time now) {
+  for (MemberId member : members_) Serve(member, now);
 }
 
 // Recalls only if another member needs longer for all its remaining batches than `idle` for a step.
@@ -115,11 +150,12 @@ void LeaseDispatcher::ServeHungry(Time now, MemberId last) {
 
 void LeaseDispatcher::AddMember(MemberId member, Time now) {
   members_.insert(member);
+  if (starts_) return ServeAll(now);
   Serve(member, now);
 }
 
 void LeaseDispatcher::RemoveMember(MemberId member) {
-  members_.erase(member);
+  if (members_.erase(member) > 0) pace_.reset();
   hungry_.erase(member);
   recalled_at_.erase(member);
   hung_.erase(member);
@@ -128,13 +164,15 @@ void LeaseDispatcher::RemoveMember(MemberId member) {
 void LeaseDispatcher::Release(MemberId member, Time now) {
   steps_.erase(member);
   stopping_.erase(member);
+  other_size_.erase(member);
   ledger_.Release(member);
   ServeHungry(now);
 }
 
 void LeaseDispatcher::Credit(MemberId member, uint64_t lease, int64_t batches_done, Time now) {
   // Fails if another member owns the lease by now. This is why each sample counts only once.
-  ledger_.Report(member, lease, batches_done, now).IgnoreError();
+  const absl::StatusOr<int64_t> samples = ledger_.Report(member, lease, batches_done, now);
+  if (samples.ok() && pace_ && members_.contains(member)) pace_->NoteDone(member, *samples);
 }
 
 void LeaseDispatcher::OnReport(MemberId member, const topology::v1::Report& report, Time now) {
@@ -173,6 +211,7 @@ void LeaseDispatcher::OnReturn(MemberId member, const topology::v1::LeaseReturn&
 }
 
 void LeaseDispatcher::Adopt(MemberId member, const topology::v1::Register& registration) {
+  starts_ = false;
   for (const topology::v1::LeaseClaim& claim : registration.leases()) {
     const progress::Lease lease{
         .id = claim.lease(), .owner = member, .ranges = ReadRanges(claim.ranges())};
@@ -218,7 +257,8 @@ void LeaseDispatcher::SetGranting(bool granting, Time now) {
   if (ledger_.suspended() == !granting) return;
   ledger_.SetSuspended(!granting);
   if (!granting) return;
-  for (MemberId member : std::set<MemberId>(members_)) Serve(member, now);
+  pace_.reset();
+  ServeAll(now);
 }
 
 void LeaseDispatcher::RecallAll(Time now) { SendRecalls(ledger_.RecallAll(now)); }
@@ -234,7 +274,24 @@ void LeaseDispatcher::Tick(Time now) {
     hungry_.erase(lease.owner);
     hung_.insert(lease.owner);
   }
+  if (pace_ && !ledger_.suspended()) {
+    const bool was_even = pace_->even();
+    const auto is_idle = [this](MemberId id) { return ledger_.HeldBy(id).leases.empty(); };
+    pace_->Tick(std::ranges::count_if(hungry_, is_idle), world_.size, now);
+    if (pace_->even() != was_even && !world_.always_even && !ledger_.Finished()) {
+      LogInfo("{}", was_even
+                        ? "a worker is slower than the others, so they get a part of its batches"
+                        : "the workers are equally fast again, so they get even shares");
+      ServeAll(now);
+    }
+  }
   ServeHungry(now);
+}
+
+void LeaseDispatcher::Reset(int64_t batches_before) {
+  ledger_.Reset(batches_before);
+  shares_.reset();
+  starts_ = true;
 }
 
 topology::v1::JobProgress LeaseDispatcher::Progress() const {
@@ -249,6 +306,8 @@ topology::v1::JobProgress LeaseDispatcher::Progress() const {
 
 absl::Status LeaseDispatcher::Restore(const progress::Progress& progress) {
   const absl::StatusOr<progress::Progress> continued = Continue(progress, ledger_.options());
+  shares_.reset();
+  starts_ = true;
   return continued.ok() ? ledger_.Restore(*continued) : continued.status();
 }
 

@@ -12,6 +12,8 @@
 #include "base/clock.h"
 #include "operator/coordinator/sink.h"
 #include "operator/progress/ledger.h"
+#include "operator/progress/pace.h"
+#include "operator/progress/shares.h"
 
 namespace grapevine::coordinator {
 
@@ -21,15 +23,24 @@ progress::Progress FromProto(const topology::v1::JobProgress& progress);
 
 // Keeps every member supplied with batches: grants a lease before the previous one runs out,
 // recalls leases when nothing is left to grant, and reassigns returned batches. The ledger records
-// what is done and who owns what. Thread-compatible.
+// what is done and who owns what. While there are as many members of one size as the world size
+// says, and none is slow, they get even shares. Thread-compatible.
 class LeaseDispatcher {
  public:
   // `send` sends a message to a member, if it has a stream.
   LeaseDispatcher(const progress::LedgerOptions& options,
                   std::function<void(MemberId, const HubMessage&)> send);
+  LeaseDispatcher(const LeaseDispatcher&) = delete;  // shares_ refers to it
+
+  struct World {
+    int64_t size = 1;
+    int64_t first_members = 1;  // that wait for each other at the start
+    bool always_even = false;   // however long members wait
+  };
+  void SetWorld(const World& world) { world_ = world; }
 
   // See Ledger::SetStep. Call it before AddMember.
-  void SetStep(MemberId member, int64_t samples) { ledger_.SetStep(member, samples); }
+  void SetStep(MemberId member, int64_t samples);
   // From now on `member` may be granted leases. REQUIRES: it has a stream.
   void AddMember(MemberId member, Time now);
   // `member` keeps its leases, but gets no more.
@@ -60,7 +71,7 @@ class LeaseDispatcher {
   void Forgive(Duration pause) { ledger_.Forgive(pause); }
 
   // Sets progress to the first batches, or to `progress`, and drops all leases.
-  void Reset(int64_t batches_before) { ledger_.Reset(batches_before); }
+  void Reset(int64_t batches_before);
   absl::Status Restore(const progress::Progress& progress);  // errors: see progress::Continue
 
   topology::v1::JobProgress Progress() const;
@@ -76,8 +87,12 @@ class LeaseDispatcher {
   static constexpr int64_t kLastOfDataEpoch = 2;  // steps
   static constexpr Duration kNearlyDone = 100ms;
   static constexpr Duration kRecallPause = 100ms;  // between recalls for the same idle member
+  static constexpr Duration kStartWait = 30s;      // see World::first_members
 
  private:
+  bool AwaitsFirstMembers(Time now);
+  void UpdateShares(Time now);
+  void ServeAll(Time now);
   bool HasEnough(MemberId member) const;
   void Credit(MemberId member, uint64_t lease, int64_t batches_done, Time now);
   void EndIfStopped();
@@ -88,11 +103,17 @@ class LeaseDispatcher {
 
   const std::function<void(MemberId, const HubMessage&)> send_;
   progress::Ledger ledger_;
+  World world_;
   std::set<MemberId> members_;
+  std::set<MemberId> other_size_;           // whose steps differ from those of the first member
+  bool starts_ = true;                      // the first members are still coming
+  std::optional<Time> first_member_at_;     // while they are
+  std::optional<progress::Pace> pace_;      // while the members can have even shares
+  std::optional<progress::Shares> shares_;  // while they have them
   std::optional<MemberId> centre_;
   std::set<MemberId> stopping_;  // whose last report said that they stop early
   std::optional<double> stopped_at_;
-  std::set<MemberId> hungry_;          // those in members_ for which nothing was free
+  std::set<MemberId> hungry_;          // those in members_ that got no lease
   std::map<MemberId, int64_t> steps_;  // as last reported
   std::set<MemberId> hung_;  // a lease of theirs expired, and no step since: they get no more
   std::map<MemberId, Time> recalled_at_;  // by idle member

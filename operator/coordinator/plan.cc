@@ -17,30 +17,34 @@ constexpr int64_t kMostSamples = 1'000'000'000;
 constexpr int64_t kMostBatchSize = 1'000'000;
 constexpr int64_t kMostDataEpochs = 100'000;
 
-api::Batching ReadBatching(const topology::v1::Batching& batching) {
-  return {.samples = batching.samples(), .batch_size = batching.batch_size()};
-}
-
 api::Batching OwnBatching(const topology::v1::Built& built) {
-  return {.samples = built.samples(), .batch_size = built.script().batch_size()};
+  const topology::v1::Script& script = built.script();
+  const int64_t step = (script.step_samples() - 1) / std::max<int64_t>(script.batch_size(), 1) + 1;
+  return {.samples = built.samples(),
+          .batch_size = script.batch_size(),
+          .step_batches = script.world_size() > 1 ? script.world_size() * step : 1};
 }
 
-// Whether a script can cut these batches into its own. With another batch size, each of the two may
-// have rounded the number of samples to whole batches.
+// Whether a script can cut these batches into its own. With another size, each of the two may have
+// rounded the number of samples to whole batches or steps.
 bool CanCut(const topology::v1::Built& built, const api::Batching& job) {
   const api::Batching own = OwnBatching(built);
-  if (job.batch_size == own.batch_size) return job.samples == own.samples;
+  if (job.batch_size == own.batch_size && job.step_batches == own.step_batches) {
+    return job.samples == own.samples;
+  }
   return job.batch_size >= 1 && job.batch_size <= kMostBatchSize && job.samples >= 1 &&
-         std::abs(job.samples - own.samples) < job.batch_size + own.batch_size;
+         job.step_batches >= 1 && job.step_batches <= kMostBatchSize &&
+         std::abs(job.samples - own.samples) <
+             job.batch_size * job.step_batches + own.batch_size * own.step_batches;
 }
 
 // The number of the job's batches that are as much as so many of a script's own.
 int64_t InBatchesOf(const api::Batching& job, const topology::v1::Built& built, int64_t batches) {
   const api::Batching own = OwnBatching(built);
-  const int64_t per_epoch = progress::BatchesPerEpoch(own);
+  const int64_t per_epoch = own.batches();
   batches = std::clamp<int64_t>(batches, 0, per_epoch * built.script().data_epochs());
   const int64_t rest = (batches % per_epoch * own.batch_size + job.batch_size - 1) / job.batch_size;
-  const int64_t jobs_per_epoch = progress::BatchesPerEpoch(job);
+  const int64_t jobs_per_epoch = job.batches();
   return batches / per_epoch * jobs_per_epoch + std::min(rest, jobs_per_epoch);
 }
 
@@ -60,6 +64,9 @@ std::string WhyOutOfBounds(const topology::v1::Built& built) {
     return fmt::format("the script's samples per step must be from 1 to {}, got {}", kMostSamples,
                        script.step_samples());
   }
+  if (script.world_size() > kMostBatchSize || OwnBatching(built).step_batches > kMostBatchSize) {
+    return fmt::format("a step of all workers must have at most {} batches", kMostBatchSize);
+  }
   if (script.data_epochs() < 1 || script.data_epochs() > kMostDataEpochs) {
     return fmt::format("the script's epochs must be from 1 to {}, got {}", kMostDataEpochs,
                        script.data_epochs());
@@ -69,7 +76,7 @@ std::string WhyOutOfBounds(const topology::v1::Built& built) {
 
 std::string WhyOtherScript(const topology::v1::Built& built, const progress::LedgerOptions& plan) {
   const topology::v1::Script& script = built.script();
-  if (script.has_job_batching() && ReadBatching(script.job_batching()) != plan.batching()) {
+  if (script.has_job_batching() && FromProto(script.job_batching()) != plan.batching()) {
     return fmt::format("its leases count batches of {} samples, the job's of {}",
                        script.job_batching().batch_size(), plan.batch_size);
   }
@@ -97,9 +104,9 @@ progress::LedgerOptions PlanOf(const JobConfig& config, const topology::v1::Buil
             .data_epochs = config.data_epochs};
   }
   const topology::v1::Script& script = built.script();
-  const api::Batching stored = ReadBatching(built.checkpoint().progress().batching());
-  const api::Batching resized{.samples = built.samples(), .batch_size = stored.batch_size};
-  const std::array known{recorded, ReadBatching(script.job_batching()), stored, resized,
+  const api::Batching stored = FromProto(built.checkpoint().progress().batching());
+  const api::Batching resized{built.samples(), stored.batch_size, stored.step_batches};
+  const std::array known{recorded, FromProto(script.job_batching()), stored, resized,
                          OwnBatching(built)};
   const api::Batching batching =
       *std::ranges::find_if(known, [&](const api::Batching& each) { return CanCut(built, each); });
@@ -109,7 +116,8 @@ progress::LedgerOptions PlanOf(const JobConfig& config, const topology::v1::Buil
           .batches = InBatchesOf(batching, built, script.batches()),
           .batches_before = InBatchesOf(batching, built, script.batches_before()),
           .by_data_epoch = script.by_data_epoch(),
-          .near_data_epoch = !script.by_data_epoch()};
+          .near_data_epoch = !script.by_data_epoch(),
+          .step_batches = batching.step_batches};
 }
 
 std::string WhyUnlike(const topology::v1::Built& built, const progress::LedgerOptions* plan) {
@@ -125,7 +133,12 @@ topology::v1::Batching ToProto(const api::Batching& batching) {
   topology::v1::Batching written;
   written.set_samples(batching.samples);
   written.set_batch_size(batching.batch_size);
+  if (batching.step_batches > 1) written.set_step_batches(batching.step_batches);
   return written;
+}
+
+api::Batching FromProto(const topology::v1::Batching& batching) {
+  return {batching.samples(), batching.batch_size(), std::max<int64_t>(batching.step_batches(), 1)};
 }
 
 }  // namespace grapevine::coordinator

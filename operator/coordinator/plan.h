@@ -20,5 +20,6 @@ progress::LedgerOptions PlanOf(const JobConfig& config, const topology::v1::Buil
 std::string WhyUnlike(const topology::v1::Built& built, const progress::LedgerOptions* plan);
 
 topology::v1::Batching ToProto(const api::Batching& batching);
+api::Batching FromProto(const topology::v1::Batching& batching);
 
 }  // namespace grapevine::coordinator

@@ -54,6 +54,7 @@ struct Registrant {
   std::string address;
   std::string device;          // as reported in Built
   std::string unfrozen;        // the same
+  std::string inputs;          // see topology::v1::Report::inputs
   std::shared_ptr<Sink> sink;  // null while the stream is broken
   bool built = false;
   int64_t batches_before = 0;  // as reported in Built, but in batches of the job's size

@@ -15,6 +15,7 @@ bool IsCount(int64_t number) { return number >= 0 && number <= kMostCount; }
 
 bool HasOnlyCounts(const Progress& progress) {
   return IsCount(progress.data_epoch) && IsCount(progress.batching.samples) &&
+         IsCount(progress.batching.step_batches) &&
          std::ranges::all_of(progress.done, [](const BatchRange& range) {
            return IsCount(range.data_epoch) && IsCount(range.first_batch) &&
                   IsCount(range.end_batch);
@@ -30,16 +31,11 @@ int64_t Reach(const Progress& progress, int64_t batches_per_epoch) {
   return reach;
 }
 
-int64_t SamplesBefore(int64_t batch, const api::Batching& batching) {
-  return std::min(std::min(batch, BatchesPerEpoch(batching)) * batching.batch_size,
-                  batching.samples);
-}
-
 // `stored`, in epochs of another number of samples. Its own `samples` are not updated.
 Progress Resize(Progress stored, const LedgerOptions& job) {
   if (job.data_epochs == 1 && stored.data_epoch == 1 && stored.done.empty()) {
     stored.data_epoch = 0;
-    stored.done = {{0, 0, BatchesPerEpoch(stored.batching)}};
+    stored.done = {{0, 0, stored.batching.batches()}};
   }
   stored.batching = job.batching();
   return stored;
@@ -47,10 +43,9 @@ Progress Resize(Progress stored, const LedgerOptions& job) {
 
 int64_t CountSamples(const Progress& progress) {
   const api::Batching& batching = progress.batching;
-  int64_t samples = progress.data_epoch * SamplesBefore(BatchesPerEpoch(batching), batching);
+  int64_t samples = progress.data_epoch * batching.SamplesBefore(batching.batches());
   for (const BatchRange& range : progress.done) {
-    samples +=
-        SamplesBefore(range.end_batch, batching) - SamplesBefore(range.first_batch, batching);
+    samples += batching.SamplesBefore(range.end_batch) - batching.SamplesBefore(range.first_batch);
   }
   return samples;
 }
@@ -86,7 +81,7 @@ absl::StatusOr<Progress> Continue(const Progress& stored, const LedgerOptions& j
   Progress progress = resized ? Resize(stored, job) : stored;
 
   Ledger ledger(job);
-  const int64_t per_epoch = BatchesPerEpoch(job.batching());
+  const int64_t per_epoch = job.batching().batches();
   const int64_t total = ledger.batches_total();
   const int64_t reach = Reach(progress, per_epoch);
   // Without the stored batch size, a batch beyond the epoch's end may be one of another size.

@@ -63,14 +63,6 @@ std::vector<Interval> IntervalSet::Within(Interval interval) const {
   return parts;
 }
 
-Interval IntervalSet::TakeLowest(int64_t count) {
-  GRAPEVINE_CHECK(!empty() && count > 0);
-  const Interval lowest = first();
-  const Interval taken{lowest.begin, std::min(lowest.end, lowest.begin + count)};
-  Remove(taken);
-  return taken;
-}
-
 std::vector<Interval> IntervalSet::ToVector() const {
   std::vector<Interval> intervals;
   intervals.reserve(by_begin_.size());

@@ -29,10 +29,6 @@ class IntervalSet {
   // The parts of `interval` that are in the set, ascending. O(log k + parts).
   std::vector<Interval> Within(Interval interval) const;
 
-  // Removes and returns the lowest integers: at most `count`, and none after the first gap.
-  // REQUIRES: !empty(), count > 0.
-  Interval TakeLowest(int64_t count);
-
   int64_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
   // The lowest interval. REQUIRES: !empty().

@@ -37,13 +37,6 @@ void ForEachPart(const std::vector<Interval>& batches, int64_t from, int64_t to,
 
 }  // namespace
 
-int64_t BatchesPerEpoch(const api::Batching& batching) {
-  GRAPEVINE_CHECK(batching.samples >= 1 && batching.batch_size >= 1);
-  const int64_t whole = batching.samples / batching.batch_size;
-  const int64_t rest = batching.samples % batching.batch_size;
-  return whole + (rest > 1 || whole == 0 ? 1 : 0);
-}
-
 int64_t Lease::batches() const {
   int64_t count = 0;
   for (const BatchRange& range : ranges) count += range.size();
@@ -52,7 +45,7 @@ int64_t Lease::batches() const {
 
 Ledger::Ledger(const LedgerOptions& options)
     : options_(options),
-      batches_per_epoch_(BatchesPerEpoch(options.batching())),
+      batches_per_epoch_(options.batching().batches()),
       total_batches_(options.batches > 0
                          ? std::min(options.batches, batches_per_epoch_ * options.data_epochs)
                          : batches_per_epoch_ * options.data_epochs) {
@@ -61,11 +54,12 @@ Ledger::Ledger(const LedgerOptions& options)
 }
 
 int64_t Ledger::SamplesIn(Interval batches) const {
-  const int64_t last =
-      std::min(options_.batch_size,
-               options_.samples_per_epoch - (batches_per_epoch_ - 1) * options_.batch_size);
-  const int64_t last_ones = batches.end / batches_per_epoch_ - batches.begin / batches_per_epoch_;
-  return batches.size() * options_.batch_size - last_ones * (options_.batch_size - last);
+  const api::Batching batching = options_.batching();
+  const auto before = [&](int64_t batch) {
+    return batch / batches_per_epoch_ * batching.SamplesBefore(batches_per_epoch_) +
+           batching.SamplesBefore(batch % batches_per_epoch_);
+  };
+  return before(batches.end) - before(batches.begin);
 }
 
 int64_t Ledger::samples_total() const { return SamplesIn({0, total_batches_}); }
@@ -137,22 +131,32 @@ bool Ledger::NextDataEpochBegins(MemberId member) const {
   return last.end <= NextDataEpoch().begin;
 }
 
-std::vector<Interval> Ledger::Take(int64_t batches) {
-  std::vector<Interval> taken;
+std::vector<Interval> Ledger::NextFree(int64_t batches) const {
+  std::vector<Interval> next;
   const int64_t end = options_.by_data_epoch ? NextDataEpoch().end : total_batches_;
-  while (batches > 0 && !free_.empty() && free_.first().begin < end && taken.size() < kMaxRanges) {
-    const int64_t left_of_epoch = batches_per_epoch_ - free_.first().begin % batches_per_epoch_;
-    taken.push_back(free_.TakeLowest(std::min(batches, left_of_epoch)));
-    batches -= taken.back().size();
+  for (Interval free : free_.Within({0, end})) {
+    while (batches > 0 && free.size() > 0 && next.size() < kMaxRanges) {
+      const int64_t left_of_epoch = batches_per_epoch_ - free.begin % batches_per_epoch_;
+      next.push_back({free.begin, free.begin + std::min({batches, free.size(), left_of_epoch})});
+      batches -= next.back().size();
+      free.begin = next.back().end;
+    }
   }
-  return taken;
+  return next;
 }
 
 std::optional<Lease> Ledger::Grant(MemberId member, size_t members) {
   GRAPEVINE_CHECK(members > 0);
   if (suspended_ || free_.empty()) return std::nullopt;
-  Holding holding{.owner = member, .batches = Take(LeaseBatches(member, members))};
-  for (const Interval& interval : holding.batches) holding.size += interval.size();
+  return Grant(member, NextFree(LeaseBatches(member, members)), std::nullopt);
+}
+
+Lease Ledger::Grant(MemberId member, std::vector<Interval> batches, std::optional<int64_t> place) {
+  Holding holding{.owner = member, .batches = std::move(batches), .place = place};
+  for (const Interval& interval : holding.batches) {
+    free_.Remove(interval);
+    holding.size += interval.size();
+  }
   return Hold(next_lease_++, std::move(holding));
 }
 
@@ -337,7 +341,7 @@ Lease Ledger::ToLease(LeaseId id, const Holding& holding) const {
   std::vector<Interval> batches;
   ForEachPart(holding.batches, 0, holding.size,
               [&batches](Interval part) { batches.push_back(part); });
-  return Lease{id, holding.owner, ToRanges(batches)};
+  return Lease{id, holding.owner, ToRanges(batches), holding.place};
 }
 
 std::vector<Lease> Ledger::LeasesOf(MemberId member) const {

@@ -26,6 +26,7 @@ struct Lease {
   LeaseId id = 0;
   MemberId owner = 0;
   std::vector<BatchRange> ranges;  // at most kMaxRanges
+  std::optional<int64_t> place{};  // see Shares
   int64_t batches() const;
 };
 
@@ -53,18 +54,15 @@ struct LedgerOptions {
   bool by_data_epoch = false;
   // Members stay near the same data epoch, since what they do may depend on its number.
   bool near_data_epoch = false;
+  int64_t step_batches = 1;  // see api::Batching
 
-  api::Batching batching() const { return {samples_per_epoch, batch_size}; }
+  api::Batching batching() const { return {samples_per_epoch, batch_size, step_batches}; }
 };
-
-// A last batch of one sample is left out, unless it is all there is. REQUIRES: both numbers >= 1.
-int64_t BatchesPerEpoch(const api::Batching& batching);
 
 // Records who trains on which batch, and which batches are done. Each batch of each data epoch
 // counts once, even if members join, leave, are late or are lost. The batches of all data epochs
 // are numbered in one sequence. Each is free, leased or done, and only a report from the lease's
-// current owner makes it done. The last batch of a data epoch may be short; if it has only one
-// sample, it is left out (batch normalisation needs two).
+// current owner makes it done. api::Batching says which samples a batch has.
 //
 // The ledger does not know the roster: a member that leaves keeps its leases until the coordinator
 // calls Release(). Lost or recalled leases are removed, so that later reports of their old owner
@@ -96,6 +94,8 @@ class Ledger {
   // epoch / (2 x members)). A member may hold several leases. nullopt if nothing is free or while
   // suspended; then see Recall(). `members` is the roster's size.
   std::optional<Lease> Grant(MemberId member, size_t members);
+  // REQUIRES: these batches are free, and in at most kMaxRanges parts of one data epoch each.
+  Lease Grant(MemberId member, std::vector<Interval> batches, std::optional<int64_t> place);
 
   // `batches_done` counts from the lease's start and only grows; a repeated or older value credits
   // 0. Returns the number of samples credited now. NotFound: the lease is not, or no longer, this
@@ -136,6 +136,7 @@ class Ledger {
 
   bool Finished() const { return done_.size() == total_batches_; }
   bool NothingFree() const { return free_.empty(); }
+  const IntervalSet& free() const { return free_; }  // numbered over all data epochs
   // True if the next free batch is of a later data epoch than all that `member` has.
   bool NextDataEpochBegins(MemberId member) const;
   int64_t samples_done() const { return samples_done_; }
@@ -190,12 +191,13 @@ class Ledger {
     bool begun = false;               // the owner said so of all its batches
     std::optional<Time> asked_at;     // set while a recall is unanswered
     std::optional<Time> quiet_since;  // once begun: time of the last progress
+    std::optional<int64_t> place;
   };
   using Holdings = std::map<LeaseId, Holding>;
 
   int64_t SamplesIn(Interval batches) const;
   Interval NextDataEpoch() const;
-  std::vector<Interval> Take(int64_t batches);
+  std::vector<Interval> NextFree(int64_t batches) const;
   int64_t LeaseBatches(MemberId member, size_t members) const;
   absl::StatusOr<Holdings::iterator> FindOwned(MemberId member, LeaseId lease, int64_t count);
   // The only functions that add and remove leases. They keep `held_` up to date.

@@ -60,7 +60,9 @@ coordinator::JobConfig ConfigOf(const api::TrainingJob& job) {
       .has_centre = job.spec.algorithm == api::Algorithm::kApSgd,
       .guessing_loss = GuessingLoss(job.spec),
       .failure_policy = job.spec.failure_policy,
-      .self_contained = job.spec.checkpoint.self_contained};
+      .self_contained = job.spec.checkpoint.self_contained,
+      .world_size = api::WorldSizeOf(job),
+      .even_shares = job.spec.script.even_shares.value_or(false)};
   if (!job.spec.checkpoint.path.empty()) {
     const std::string file = api::CheckpointFile(job.spec.checkpoint.path, job.metadata.uid, 0);
     config.checkpoint_folder = file.substr(0, file.rfind('/') + 1);

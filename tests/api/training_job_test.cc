@@ -129,5 +129,21 @@ TEST(TrainingJobTest, KnowsTheShapeOfEachDataset) {
   EXPECT_EQ(ClassesOf({.name = DatasetName::kImageNet}), 0);
 }
 
+TEST(WorldSizeTest, IsFixedOnceTheJobHasHadPods) {
+  TrainingJob job;
+  job.spec.workers.replicas = 3;
+  EXPECT_EQ(WorldSizeOf(job), 1);  // a built-in model
+  job.spec.scripted = true;
+  job.spec.worker_groups.push_back({.name = "more", .replicas = 2});
+  EXPECT_EQ(WorldSizeOf(job), 5);
+  job.spec.script.world_size = 8;
+  EXPECT_EQ(WorldSizeOf(job), 8);
+  job.status.conditions.push_back({.type = kInitialized, .status = "True"});
+  EXPECT_EQ(WorldSizeOf(job), 1);  // an earlier release has started it
+  job.status.world_size = 4;
+  job.status = StatusFromJson(ToJson(job.status));
+  EXPECT_EQ(WorldSizeOf(job), 4);
+}
+
 }  // namespace
 }  // namespace grapevine::api

@@ -41,12 +41,14 @@ int main(int argc, char** argv) {
   std::printf("GRAPEVINE_PROFILE=%s\n", Variable("GRAPEVINE_PROFILE").c_str());
   std::printf("CUDA_VISIBLE_DEVICES=%s\n", Variable("CUDA_VISIBLE_DEVICES").c_str());
   for (int i = 1; i < argc; ++i) std::printf("argument %s\n", argv[i]);
-  grapevine::programs::StreamedWorker worker({.name_space = Variable("GRAPEVINE_NAMESPACE"),
-                                              .job = Variable("GRAPEVINE_JOB"),
-                                              .name = Variable("GRAPEVINE_POD"),
-                                              .uid = Variable("GRAPEVINE_POD_UID"),
-                                              .script_epochs = 4},
-                                             Coordinator, [] { return true; });
+  grapevine::programs::StreamedWorker worker(
+      {.name_space = Variable("GRAPEVINE_NAMESPACE"),
+       .job = Variable("GRAPEVINE_JOB"),
+       .name = Variable("GRAPEVINE_POD"),
+       .uid = Variable("GRAPEVINE_POD_UID"),
+       .script_epochs = 4,
+       .world_size = std::stoll(Variable("GRAPEVINE_WORLD_SIZE"))},
+      Coordinator, [] { return true; });
   while (!worker.finalized() && !worker.stopped()) std::this_thread::sleep_for(10ms);
   if (worker.finalized()) {
     std::this_thread::sleep_for(1s);

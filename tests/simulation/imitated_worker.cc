@@ -56,6 +56,7 @@ topology::v1::Built ImitatedWorker::Built() const {
     built.mutable_script()->set_step_samples(kBatchSize);
     built.mutable_script()->set_data_epochs(pod_.script_epochs);
     built.mutable_script()->set_unfrozen(unfrozen_);
+    built.mutable_script()->set_world_size(pod_.world_size);
   }
   return built;
 }

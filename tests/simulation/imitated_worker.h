@@ -28,6 +28,7 @@ class ImitatedWorker {
     std::string name;
     std::string uid;
     int64_t script_epochs = 0;  // it is the child of a script that trains so many; 0: of none
+    int64_t world_size = 1;
   };
 
   explicit ImitatedWorker(Pod pod) : pod_(std::move(pod)) {}

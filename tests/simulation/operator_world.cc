@@ -7,6 +7,7 @@
 #include "cli/local/pod_process.h"
 #include "fmt/format.h"
 #include "operator/training_job/apply.h"
+#include "tests/simulation/pod_world_size.h"
 
 namespace grapevine::simulation {
 
@@ -300,12 +301,13 @@ void OperatorWorld::StepPod(const std::string& name, Pod& pod) {
                         {"target", {{"name", fmt::format("node-{}", node)}}}};
   (void)server_.Create({"", "v1", fmt::format("pods/{}/binding", name)}, binding);
   pods_[name].node = static_cast<int>(node);
-  workers_[pod.uid] =
-      std::make_unique<Worker>(ImitatedWorker::Pod{.name_space = kSpace,
-                                                   .job = kJob,
-                                                   .name = name,
-                                                   .uid = pod.uid,
-                                                   .script_epochs = scripted_ ? kEpochs : 0});
+  workers_[pod.uid] = std::make_unique<Worker>(
+      ImitatedWorker::Pod{.name_space = kSpace,
+                          .job = kJob,
+                          .name = name,
+                          .uid = pod.uid,
+                          .script_epochs = scripted_ ? kEpochs : 0,
+                          .world_size = WorldSizeOfPod(*server_.Get(kPods, kSpace, name))});
   WriteStatus(name, [this](json& now) { return local::RunningStatus(now, Wall()); });
 }
 

@@ -10,6 +10,7 @@
 #include "cli/local/pod_process.h"
 #include "fmt/format.h"
 #include "operator/training_job/apply.h"
+#include "tests/simulation/pod_world_size.h"
 
 namespace grapevine::simulation {
 namespace {
@@ -226,7 +227,8 @@ void ScriptedCluster::Start(const json& pod, Pod& own) {
                             .job = kJob,
                             .name = controller::KeyOf(pod).name,
                             .uid = controller::UidOf(pod),
-                            .script_epochs = scripted ? kScriptEpochs : 0});
+                            .script_epochs = scripted ? kScriptEpochs : 0,
+                            .world_size = WorldSizeOfPod(pod)});
   }
   WriteStatus(bound, local::RunningStatus(bound, Wall()));
 }

@@ -10,6 +10,7 @@
 #include "api/object_fields.h"
 #include "api/readiness.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "operator/training_job/pods/claims.h"
 #include "operator/training_job/pods/node_timeout.h"
@@ -284,6 +285,19 @@ void AddEnvironment(const json& spec, const std::string& job, const WorkerLaunch
   variables.push_back(FromField("GRAPEVINE_POD_UID", "metadata.uid"));
 }
 
+// What all scripts of a job have alike from their first line.
+void AddScriptStart(const api::TrainingJob& job, const WorkerLaunch& launch, json& container) {
+  constexpr uint64_t kSeeds = uint64_t{1} << 31;
+  const std::string seed = std::to_string(Fnv1a(job.metadata.uid) % kSeeds);
+  json& variables = List(container, "env");
+  if (launch.pod_network) {  // to the front: the template may say otherwise
+    variables.insert(variables.begin(), json({{"name", "PYTHONHASHSEED"}, {"value", seed}}));
+  }
+  variables.push_back({{"name", "GRAPEVINE_SEED"}, {"value", seed}});
+  variables.push_back(
+      {{"name", "GRAPEVINE_WORLD_SIZE"}, {"value", std::to_string(api::WorldSizeOf(job))}});
+}
+
 }  // namespace
 
 std::string PodName(const std::string& job, const PodToCreate& pod) {
@@ -400,6 +414,7 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
       }
     }
   }
+  if (job.spec.scripted) AddScriptStart(job, launch, containers[0]);
   AddEnvironment(spec, job.metadata.name, launch, containers[0]);
   if (launch.pod_network) NameMetricsPort(spec, containers[0]);
   if (launch.trusted) {

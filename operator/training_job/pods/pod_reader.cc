@@ -253,6 +253,14 @@ std::string LastWords(std::string_view text) {
   return std::string(Beginning(text, kMost));
 }
 
+// PyTorch's error does not say who has the port.
+std::string WithRemedy(std::string words) {
+  if (words.find("EADDRINUSE") == std::string::npos) return words;
+  return words +
+         "; the workers of a node cannot share a fixed MASTER_PORT, so start the script with "
+         "`torchrun --standalone`, or let it choose a free port";
+}
+
 // When the pod ended; empty if unknown.
 std::string EndOf(const json& pod) {
   std::string end = api::Text(Terminated(pod), "finishedAt");
@@ -302,7 +310,7 @@ std::string CauseOf(const json& pod) {
   if (const std::string reason = api::Text(terminated, "reason"); reason != "Error") add(reason);
   const json& code = api::Child(terminated, "exitCode");
   if (code.is_number_integer()) add(DescribeExit(code.get<int64_t>()));
-  add(LastWords(api::Text(terminated, "message")));
+  add(WithRemedy(LastWords(api::Text(terminated, "message"))));
   return cause;
 }
 

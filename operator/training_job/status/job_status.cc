@@ -252,6 +252,9 @@ void FillConditions(const Observed& observed, const Standing& standing, Decision
                      .message = waiting ? problems : "",
                      .observed_generation = observed.job.metadata.generation},
                     observed.wall);
+  if (initialized && observed.job.spec.scripted) {
+    decision.status.world_size = api::WorldSizeOf(observed.job);
+  }
   conditions.Set(api::kInitialized, initialized, initialized ? "PodsMade" : "Waiting", "");
   SetSaving(observed, trouble, decision);
   SetUnconnected(observed, over, decision);

@@ -107,5 +107,19 @@ TEST_F(RunFolderTest, AFolderForProfilesIsMadeUnlessItIsThere) {
   }
 }
 
+TEST_F(RunFolderTest, AResumedJobKeepsItsWorldSize) {
+  const auto record = [&](std::optional<int> asked, int workers) {
+    return RunFolder::Create(checkpoints_, "uid")->RecordWorldSize(asked, workers);
+  };
+  EXPECT_EQ(record(4, 2).value(), 4);
+  EXPECT_EQ(record(std::nullopt, 3).value(), 3);
+  std::ofstream(checkpoints_ + "/uid/10.safetensors") << "x";
+  EXPECT_EQ(record(std::nullopt, 8).value(), 3);
+  EXPECT_THAT(std::string(record(8, 8).status().message()),
+              HasSubstr("spec.script.worldSize must be 3"));
+  std::filesystem::remove(checkpoints_ + "/uid/world-size");  // as an earlier release has left it
+  EXPECT_EQ(record(std::nullopt, 8).value(), 1);
+}
+
 }  // namespace
 }  // namespace grapevine::files

@@ -53,6 +53,29 @@ TEST_F(JobTest, ANewCoordinatorTellsAScriptWithOtherBatchesThoseOfTheRecord) {
   EXPECT_EQ(after.batching, (api::Batching{100, 10}));
 }
 
+TEST_F(JobTest, RefusesAnotherWorldSizeAndWorkersWithTheSameInputs) {
+  Make({.uid = "u1", .spec_json = "{}", .scripted = true, .world_size = 3});
+  WorkerMessage built = BuiltMessage();
+  topology::v1::Script& script = *built.mutable_built()->mutable_script();
+  script.set_batch_size(4);
+  script.set_step_samples(4);
+  script.set_data_epochs(1);
+  EXPECT_EQ(Tell(Register("old"), built).status().message(), "its world size is 1, the job's is 3");
+  script.set_world_size(3);
+  const std::vector<Worker> workers{Register("a"), Register("b"), Register("c")};
+  for (const Worker& worker : workers) ASSERT_TRUE(Tell(worker, built).ok());
+  Publish(workers);
+  const auto fails_after = [&](const Worker& worker, const char* inputs) {
+    WorkerMessage message;
+    message.mutable_report()->set_inputs(inputs);
+    EXPECT_TRUE(Tell(worker, message).ok());
+    return job_->Observe().unfit.value_or(Snapshot::Unfit()).reason;
+  };
+  EXPECT_EQ(fails_after(workers[0], "1"), "");
+  EXPECT_EQ(fails_after(workers[1], "2"), "");
+  EXPECT_EQ(fails_after(workers[2], "1"), "SameData");
+}
+
 class ResumedJobTest : public JobTest {
  protected:
   ResumedJobTest() {

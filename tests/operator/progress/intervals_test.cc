@@ -36,15 +36,6 @@ TEST(IntervalSetTest, EmptyIntervalsChangeNothing) {
   EXPECT_TRUE(set.Covers({4, 4}));
 }
 
-TEST(IntervalSetTest, TakesTheLowestUpToTheFirstGap) {
-  IntervalSet set;
-  set.Add({2, 4});
-  set.Add({6, 9});
-  EXPECT_EQ(set.TakeLowest(5), (Interval{2, 4}));
-  EXPECT_EQ(set.TakeLowest(2), (Interval{6, 8}));
-  EXPECT_EQ(set.first(), (Interval{8, 9}));
-}
-
 TEST(IntervalSetTest, WithinCutsAtBothEnds) {
   IntervalSet set;
   for (const Interval interval : {Interval{2, 4}, {6, 9}, {12, 20}}) set.Add(interval);

@@ -77,6 +77,12 @@ spec:
                 !has(oldSelf.status.conditions) ||
                 !oldSelf.status.conditions.exists(c, c.type == 'Initialized' && c.status == 'True')
               message: spec.exchange.encryption cannot change once the job has started
+            - rule: >-
+                !has(self.spec.script) || !has(self.spec.script.worldSize) || !has(oldSelf.status) ||
+                !has(oldSelf.status.worldSize) || self.spec.script.worldSize == oldSelf.status.worldSize ||
+                (has(oldSelf.spec.script) && has(oldSelf.spec.script.worldSize) &&
+                self.spec.script.worldSize == oldSelf.spec.script.worldSize)
+              message: spec.script.worldSize cannot change once the job has started
           properties:
             apiVersion:
               type: string
@@ -91,8 +97,8 @@ spec:
             spec:
               type: object
               description: >-
-                What to train and with how many workers. algorithm, training, checkpoint.path and exchange.encryption
-                are immutable once the job has started; all other fields can be changed at any time.
+                What to train and with how many workers. algorithm, training, script.worldSize, checkpoint.path and
+                exchange.encryption are immutable once the job has started; all other fields can be changed at any time.
               x-kubernetes-validations:
                 # The schema does not know what is in a pod template. The operator looks for the command.
                 - rule: >-
@@ -387,14 +393,29 @@ spec:
                       description: Random seed of the training.
                 script:
                   type: object
-                  description: Overrides for the options of a training script. Must be unset for a built-in model.
+                  description: Settings for a training script. Must be unset for a built-in model.
                   properties:
+                    worldSize:
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 10000
+                      description: >-
+                        The number of workers for which the script's lengths and steps count, as they do for the
+                        processes of DDP. Scaling does not change it. Unset means the workers that the job asks for at
+                        its first start.
+                    evenShares:
+                      type: boolean
+                      description: >-
+                        Whether workers wait for each other as long as it takes, so that all make the same number of
+                        steps while there are `worldSize` of them. Unset means that they wait for up to 30 seconds at
+                        the start, and then for at most a tenth of the time.
                     learningRateScaling:
                       type: string
                       enum: [Linear, Sqrt, None]
                       description: >-
                         How the learning rate grows with the number of ready workers: linearly, with the square root, or
-                        not at all. Overrides the script's `lr_scale` option, which defaults to the square root.
+                        not at all. Overrides the script's `lr_scale` option, whose default gives the rate of DDP.
                     learningRateRamp:
                       type: boolean
                       description: >-
@@ -417,9 +438,21 @@ spec:
                         maxLength: 200
                         description: The name of a buffer, or a pattern.
                       description: >-
-                        Buffers of the model that workers do not average, such as queues and memory banks. Each item is
-                        a name as in `state_dict`, in which `*` matches any text. Adds to the script's `local_buffers`
-                        option. It must stay the same throughout a job.
+                        Buffers of the model of which each worker keeps its own, instead of following the chief's. Each
+                        item is a name as in `state_dict`, in which `*` matches any text. Adds to the script's
+                        `local_buffers` option. It must stay the same throughout a job.
+                    averagedBuffers:
+                      type: array
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        minLength: 1
+                        maxLength: 200
+                        description: The name of a buffer, or a pattern.
+                      description: >-
+                        Buffers of the model that workers average like weights, instead of following the chief's. The
+                        items are as in `localBuffers`. The statistics of normalisation layers are always averaged.
                     ownShards:
                       type: boolean
                       description: >-
@@ -775,6 +808,12 @@ spec:
                   format: date-time
                   maxLength: 40
                   description: When the job started, or was last resumed.
+                worldSize:
+                  type: integer
+                  format: int32
+                  minimum: 1
+                  maximum: 2147483647
+                  description: The world size of a script's job, from its first start. See `script.worldSize`.
                 checkpointPath:
                   type: string
                   maxLength: 8192

@@ -162,6 +162,11 @@ TEST(ReadWorkerPod, TheCauseOfALaunchersFailureIsTheExceptionOfItsChild) {
             "exit code 1: subprocess.CalledProcessError: status 1");
 }
 
+TEST(ReadWorkerPod, APortThatIsInUseGetsARemedy) {
+  const std::string cause = Read(EndedPod("DistNetworkError: port: 23461, name: EADDRINUSE")).cause;
+  EXPECT_TRUE(cause.ends_with("`torchrun --standalone`, or let it choose a free port")) << cause;
+}
+
 TEST(ReadWorkerPod, ItRunsSinceTheWorkersOwnContainerHasStarted) {
   const std::string time = "2026-05-01T12:00:00Z";
   const json started = {{"running", {{"startedAt", time}}}};

@@ -1,0 +1,80 @@
+#include "operator/progress/shares.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace grapevine::progress {
+
+Shares::Shares(Ledger& ledger, const std::set<MemberId>& members)
+    : ledger_(ledger),
+      divided_(ledger.free()),
+      members_(std::ssize(members)),
+      free_(divided_.size()) {
+  for (const MemberId member : members) {
+    Share share{.slot = std::ssize(shares_)};
+    if (free_ > 0) BeginAt(divided_.first().begin / ledger.options().batching().batches(), share);
+    shares_[member] = share;
+  }
+}
+
+bool Shares::Holds(const std::set<MemberId>& members) const {
+  return free_ == ledger_.free().size() && std::ssize(members) == members_ &&
+         std::ranges::all_of(members, [this](MemberId each) { return shares_.contains(each); });
+}
+
+Interval Shares::BatchesOf(int64_t data_epoch) const {
+  const int64_t batches = ledger_.options().batching().batches();
+  return {data_epoch * batches, std::min((data_epoch + 1) * batches, ledger_.batches_total())};
+}
+
+// Finds the first share from this data epoch on that is not empty. That of a data epoch which has
+// begun ends where a whole one would.
+void Shares::BeginAt(int64_t data_epoch, Share& share) const {
+  const int64_t step = ledger_.options().step_batches / members_;
+  for (; share.left == 0 && BatchesOf(data_epoch).size() > 0; ++data_epoch) {
+    const Interval all = BatchesOf(data_epoch);
+    int64_t free = 0;
+    for (const Interval part : divided_.Within(all)) free += part.size();
+    const int64_t whole = free / (step * members_) * step;
+    share.left = whole + std::clamp<int64_t>(free - whole * members_ - share.slot * step, 0, step);
+    share.data_epoch = data_epoch;
+    share.place = std::max(all.begin / members_, all.end / members_ - share.left);
+  }
+}
+
+int64_t Shares::LeaseBatches(MemberId member) const {
+  const int64_t step = ledger_.BatchesInStep(member);
+  const std::optional<double> seconds = ledger_.SecondsFor(member, step);
+  if (!seconds) return ledger_.FirstBatches(member) / step * step;
+  const double steps = std::min(ToSeconds(kLeaseTime) / *seconds, static_cast<double>(free_));
+  return std::max<int64_t>(static_cast<int64_t>(steps), 2) * step;
+}
+
+std::optional<Lease> Shares::Grant(MemberId member) {
+  Share& share = shares_.at(member);
+  const int64_t place = share.place;
+  int64_t wanted = LeaseBatches(member);
+  const bool leads = std::ranges::any_of(shares_, [&](const auto& other) {
+    return other.second.left > 0 && place - other.second.place > kMostLead * wanted;
+  });
+  if (share.left == 0 || leads || ledger_.suspended()) return std::nullopt;
+  std::vector<Interval> batches;
+  for (int64_t end = place; share.left > 0 && share.place == end;) {
+    for (const Interval part : ledger_.free().Within(BatchesOf(share.data_epoch))) {
+      const int64_t count = std::min({part.size(), share.left, wanted});
+      if (count == 0 || batches.size() == Ledger::kMaxRanges) break;
+      batches.push_back({part.begin, part.begin + count});
+      wanted -= count;
+      share.left -= count;
+      share.place += count;
+      free_ -= count;
+    }
+    if (share.left > 0) break;
+    end = share.place;
+    BeginAt(share.data_epoch + 1, share);
+  }
+  return ledger_.Grant(member, std::move(batches), place);
+}
+
+}  // namespace grapevine::progress
