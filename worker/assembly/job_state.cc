@@ -1,5 +1,6 @@
 #include "worker/assembly/job_state.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <span>
@@ -23,7 +24,7 @@ checkpoint::Manifest ManifestOf(const JobParts& job, const proto::JobProgress& p
                                 .samples = progress.samples(),
                                 .data_epoch = progress.data_epoch()};
   if (job.script) {
-    manifest.batching = {progress.batching().samples(), progress.batching().batch_size()};
+    manifest.batching = BatchingOf(progress.batching());
   }
   for (const proto::BatchRange& range : progress.done()) {
     manifest.done.push_back({range.data_epoch(), range.first_batch(), range.end_batch()});
@@ -58,6 +59,10 @@ std::optional<Unfit> FindCheckpoint(const JobParts& job, const std::set<std::str
                            found->file, wanted, ModelName(job), found->manifest.layout_hash)};
 }
 
+api::Batching BatchingOf(const proto::Batching& batching) {
+  return {batching.samples(), batching.batch_size(), std::max<int64_t>(batching.step_batches(), 1)};
+}
+
 proto::Checkpoint Describe(const checkpoint::Found& found) {
   proto::Checkpoint checkpoint;
   checkpoint.set_path(found.file);
@@ -68,6 +73,7 @@ proto::Checkpoint Describe(const checkpoint::Found& found) {
   if (const api::Batching& batching = found.manifest.batching; batching.batch_size > 0) {
     progress.mutable_batching()->set_samples(batching.samples);
     progress.mutable_batching()->set_batch_size(batching.batch_size);
+    progress.mutable_batching()->set_step_batches(batching.step_batches);
   }
   for (const api::BatchRange& done : found.manifest.done) {
     proto::BatchRange& range = *progress.add_done();

@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "api/batch_range.h"
 #include "api/topology.pb.h"
 #include "worker/assembly/job_parts.h"
 #include "worker/checkpoint/retention.h"
@@ -23,6 +24,8 @@ std::optional<Unfit> FindCheckpoint(const JobParts& job, const std::set<std::str
 
 // The checkpoint as it is announced to the coordinator.
 topology::v1::Checkpoint Describe(const checkpoint::Found& found);
+
+api::Batching BatchingOf(const topology::v1::Batching& batching);
 
 // REQUIRES: nobody trains.
 void LoadSeed(JobParts& job);

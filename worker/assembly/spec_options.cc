@@ -79,6 +79,7 @@ script::ScriptOverrides ScriptOverridesOf(const api::TrainingJobSpec& spec) {
 nlohmann::json ScriptSettingsOf(const api::TrainingJobSpec& spec) {
   const api::ScriptSpec& script = spec.script;
   nlohmann::json settings{{"local_buffers", script.local_buffers}};
+  if (!script.averaged_buffers.empty()) settings["averaged_buffers"] = script.averaged_buffers;
   if (spec.exchange.every_steps) settings["every_steps"] = *spec.exchange.every_steps;
   if (script.learning_rate_ramp) settings["lr_ramp"] = *script.learning_rate_ramp;
   if (script.exchange_frozen) settings["exchange_frozen"] = *script.exchange_frozen;

@@ -139,6 +139,7 @@ void Worker::BuildParts(const proto::Assign& assign,
       built.mutable_script()->set_batches(job->script->batches);
       built.mutable_script()->set_batches_before(job->script->batches_before);
       built.mutable_script()->set_by_data_epoch(job->script->by_epoch);
+      built.mutable_script()->set_world_size(job->script->world_size);
       built.mutable_script()->set_unfrozen(assign.unfrozen());
     }
     if (found.ok()) *built.mutable_checkpoint() = Describe(*found);
@@ -186,7 +187,7 @@ void Worker::Begin(const proto::Start& start) {
   if (start.from() != proto::Start::FROM_HELD) admitted_ = false;
   if (const proto::Batching& batching = start.batching();
       job_->script_trainer != nullptr && batching.batch_size() > 0) {
-    job_->script_trainer->SetBatching({batching.samples(), batching.batch_size()});
+    job_->script_trainer->SetBatching(BatchingOf(batching));
   }
   // The control thread must go on reporting, however long the volume takes.
   switch (start.from()) {
@@ -448,6 +449,7 @@ void Worker::FillReport(proto::Report& report) {
     report.set_awaits_script(script->states().saves());
     report.set_says(script->chief_message());
     report.set_unfrozen(script->notices().unfrozen());
+    report.set_inputs(script->notices().inputs());
     report.set_stops_early(script->stops_early());
     if (script->activity().role().is_chief) report.set_summary(script->notices().summary());
   }

@@ -46,6 +46,7 @@ std::map<std::string, std::string> EncodeManifest(const Manifest& manifest) {
     progress["samplesPerDataEpoch"] = manifest.batching.samples;
     progress["batchSize"] = manifest.batching.batch_size;
   }
+  if (manifest.batching.step_batches > 1) progress["stepBatches"] = manifest.batching.step_batches;
   std::map<std::string, std::string> metadata{
       {"format", fmt::format("{}{}", kFormatPrefix, kFormat)},
       {"jobUid", manifest.job_uid},
@@ -97,10 +98,12 @@ absl::StatusOr<Manifest> DecodeManifest(const std::map<std::string, std::string>
   manifest.data_epoch = progress["dataEpoch"].get<int64_t>();
   if (progress.contains("batchSize")) {
     const json samples = progress.value("samplesPerDataEpoch", json());
-    if (!IsCount(samples) || !IsCount(progress["batchSize"])) {
+    const json step = progress.value("stepBatches", json(1u));
+    if (!IsCount(samples) || !IsCount(progress["batchSize"]) || !IsCount(step) || step == 0) {
       return absl::InvalidArgumentError("the batch size in its metadata is malformed");
     }
-    manifest.batching = {samples.get<int64_t>(), progress["batchSize"].get<int64_t>()};
+    manifest.batching = {samples.get<int64_t>(), progress["batchSize"].get<int64_t>(),
+                         step.get<int64_t>()};
   }
   for (const json& range : progress["done"]) {
     if (!range.is_array() || range.size() != 3 ||

@@ -380,7 +380,8 @@ void Session::OnLease(const proto::Lease& lease) {
   for (const proto::BatchRange& range : lease.ranges()) {
     ranges.push_back({range.data_epoch(), range.first_batch(), range.end_batch()});
   }
-  const absl::Status status = parts_.leases()->Add(lease.lease(), std::move(ranges));
+  const auto place = lease.has_place() ? std::optional(lease.place()) : std::nullopt;
+  const absl::Status status = parts_.leases()->Add(lease.lease(), std::move(ranges), place);
   if (!status.ok()) LogError("invalid batch assignment: {}", std::string(status.message()));
   asked_for_lease_ = false;
 }

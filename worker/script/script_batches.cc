@@ -14,22 +14,27 @@ constexpr size_t kOrdersKept = 2;  // the next epoch opens while the last one en
 
 void ScriptBatches::SetBatching(const api::Batching& job) {
   job_ = job;
-  leases_.SetBatchesPerEpoch(
-      std::max<int64_t>(train::BatchesPerEpoch(job.samples, job.batch_size), 1));
+  leases_.SetBatchesPerEpoch(job.batches());
 }
 
 std::optional<nlohmann::json> ScriptBatches::Answer(const Request& request) {
   nlohmann::json drawn = nlohmann::json::array();
   nlohmann::json started = nlohmann::json::array();
-  for (int64_t place = 0; place < std::min(request.want, kMostDraws); ++place) {
-    Batch batch = Cut(/*even_short=*/request.waits && place == 0);
+  for (int64_t number = 0; number < std::min(request.want, kMostDraws); ++number) {
+    Batch batch = Cut(/*even_short=*/request.waits && number == 0);
     if (batch.empty()) break;
-    drawn.push_back(WriteOrder(batch, place));
+    drawn.push_back(WriteOrder(batch, number));
     drawn_.push_back(std::move(batch));
   }
   for (int64_t i = 0; i < request.start && !drawn_.empty(); ++i) started.push_back(Start());
   if (request.waits && drawn.empty() && started.empty()) return std::nullopt;
   return nlohmann::json{{"drawn", std::move(drawn)}, {"started", std::move(started)}};
+}
+
+std::pair<int64_t, int64_t> ScriptBatches::SamplesOf(const Piece& piece) const {
+  const int64_t earlier = piece.draw.batch * job_.batch_size - job_.SamplesBefore(piece.draw.batch);
+  const int64_t end = job_.SamplesBefore(piece.draw.batch + 1);
+  return {std::min(piece.first - earlier, end), std::min(piece.end - earlier, end)};
 }
 
 std::optional<ScriptBatches::Piece> ScriptBatches::NextPiece() {
@@ -41,6 +46,7 @@ std::optional<ScriptBatches::Piece> ScriptBatches::NextPiece() {
   const auto draw = leases_.TryNext();
   if (!draw) return std::nullopt;
   const int64_t first = draw->batch * job_.batch_size;
+  if (job_.step_batches > 1) return Piece{*draw, first, first + job_.batch_size};
   const int64_t end = first + train::BatchSamples(draw->batch, job_.samples, job_.batch_size);
   // The job may count more samples than there are, if it has rounded them up to whole batches.
   const int64_t own_end = std::max(model_.samples, model_.dataset_samples);
@@ -98,8 +104,9 @@ ScriptBatches::Work ScriptBatches::WorkOf(int64_t count) const {
   Work work;
   for (auto batch = started_.begin(); count > 0 && batch != started_.end(); --count, ++batch) {
     for (const Piece& piece : *batch) {
-      work.samples += piece.end - piece.first;
-      if (!piece.draw.leased()) work.unleased += piece.end - piece.first;
+      const auto [first, end] = SamplesOf(piece);
+      work.samples += end - first;
+      if (!piece.draw.leased()) work.unleased += end - first;
     }
   }
   return work;
@@ -136,13 +143,16 @@ ScriptBatches::Work ScriptBatches::Skip() {
   }
 }
 
-nlohmann::json ScriptBatches::WriteOrder(const Batch& batch, int64_t place) {
+nlohmann::json ScriptBatches::WriteOrder(const Batch& batch, int64_t number) {
   const train::Draw& draw = batch[0].draw;
-  const std::span<int32_t> out = model_.order().subspan(place * model_.step_samples());
+  const std::span<int32_t> out = model_.order().subspan(number * model_.step_samples());
   int64_t samples = 0;
   for (const Piece& piece : batch) {
-    for (int64_t i = piece.first; i < piece.end; ++i) out[samples++] = static_cast<int32_t>(i);
+    const auto [first, end] = SamplesOf(piece);
+    for (int64_t i = first; i < end; ++i) out[samples++] = static_cast<int32_t>(i);
   }
+  // An epoch's last step may have fewer samples than there are workers.
+  if (samples == 0) out[samples++] = static_cast<int32_t>(draw.batch % job_.samples);
   if (model_.dataset_samples > 0) {
     if (model_.shuffled && !orders_.contains(draw.epoch)) {
       if (orders_.size() == kOrdersKept) orders_.erase(orders_.begin());
@@ -154,7 +164,10 @@ nlohmann::json ScriptBatches::WriteOrder(const Batch& batch, int64_t place) {
       if (order != nullptr) sample = (*order)[sample];
     }
   }
-  return {draw.epoch, std::ranges::min(batch, {}, &Piece::first).first, samples, draw.leased()};
+  const int64_t lowest = SamplesOf(std::ranges::min(batch, {}, &Piece::first)).first;
+  nlohmann::json written{draw.epoch, lowest, samples, draw.leased()};
+  if (draw.place) written.push_back(*draw.place);
+  return written;
 }
 
 }  // namespace grapevine::script

@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "nlohmann/json.hpp"
@@ -22,7 +23,7 @@ class ScriptBatches {
  public:
   // `seed`: for the order of samples, the same for all members.
   ScriptBatches(uint64_t seed, const ScriptModel& model, train::LeaseQueue& leases)
-      : seed_(seed), model_(model), leases_(leases), job_{model.samples, model.batch_size} {}
+      : seed_(seed), model_(model), leases_(leases), job_(model.batching()) {}
 
   // The job's batches, if they are not of the script's own size.
   void SetBatching(const api::Batching& job);
@@ -33,7 +34,8 @@ class ScriptBatches {
     bool waits = false;  // for at least one, even a short one
     bool skips = false;  // all that are left in the job: the script has stopped early
   };
-  // "drawn": [epoch, its lowest position in it, samples, whether it is leased] for each batch.
+  // "drawn": [epoch, its lowest position in it, samples, whether it is leased] for each batch,
+  // and then its place if it has one: see topology::v1::Lease.
   // Its samples are then in ScriptModel::order(), one batch after the other: their numbers, or
   // their positions if the script draws by itself. "started": for each batch in turn, whether it
   // may start. nullopt if there is none and the request waits.
@@ -53,7 +55,8 @@ class ScriptBatches {
   bool working() const { return !started_.empty(); }
 
  private:
-  // Positions [first, end) of an epoch, all in one of the job's batches.
+  // Positions [first, end) of an epoch, all in one of the job's batches. They count the batches of
+  // an epoch's last step as whole ones, so that each stays a batch of its own.
   struct Piece {
     train::Draw draw;
     int64_t first = 0;
@@ -62,10 +65,11 @@ class ScriptBatches {
   };
   using Batch = std::vector<Piece>;
 
+  std::pair<int64_t, int64_t> SamplesOf(const Piece& piece) const;  // [first, end)
   std::optional<Piece> NextPiece();
   Batch Cut(bool even_short);
   bool Start();
-  nlohmann::json WriteOrder(const Batch& batch, int64_t place);
+  nlohmann::json WriteOrder(const Batch& batch, int64_t number);
 
   const uint64_t seed_;
   const ScriptModel& model_;

@@ -53,12 +53,13 @@ namespace grapevine::script {
 //   summary          script   text: see ScriptNotices
 //   warning          script   reason, text: the same
 //   unfrozen         script   text: the same
+//   inputs           script   text: the same
 //   state            sidecar  whole: with the weights; stored: see          state: whole, frozen;
 //                             ScriptStates; memory: digests to leave out;   memory: see SavedState;
 //                             untrained: see gossip::ScriptState::read      resets: of optimisers.
 //                                                                           Or: error.
-//   copy_carry       script   number: of the chief's publication            carry: memory, or none
-//   carry_state      sidecar  for another worker's copy_carry               carry_state: number,
+//   copy_carry       script   number: of the chief's publication            carry: number; memory
+//   carry_state      sidecar  number: of another worker's copy_carry        carry_state: number,
 //                                                                           memory
 //   frozen           script   memory: its digests, which have changed
 //   load             sidecar  memory: such a state                          loaded

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "fmt/format.h"
-#include "worker/train/permutation.h"
 
 namespace grapevine::script {
 namespace {
@@ -58,8 +57,11 @@ size_t BufferBytes(const ScriptModel& model) {
 
 double ScriptModel::total_epochs() const {
   if (batches == 0) return static_cast<double>(epochs);
-  return static_cast<double>(batches) /
-         static_cast<double>(train::BatchesPerEpoch(samples, batch_size));
+  const api::Batching own = batching();
+  const int64_t whole = batches / own.batches();
+  return static_cast<double>(whole) +
+         static_cast<double>(own.SamplesBefore(batches % own.batches())) /
+             static_cast<double>(own.SamplesBefore(own.batches()));
 }
 
 std::span<float> ScriptModel::weights() const {
@@ -105,7 +107,11 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
                                             {"batches_before", 0, &model->batches_before}}) {
     if (absl::Status status = ReadCount(text, field, least, *value); !status.ok()) return status;
   }
-  if (model->batch_size > kMostElements / model->processes)
+  if (text.contains("world_size")) {
+    const absl::Status status = ReadCount(text, "world_size", 1, model->world_size);
+    if (!status.ok()) return status;
+  }
+  if (model->batch_size > kMostElements / model->processes / model->world_size)
     return Wrong("its batches are too large");
   model->shuffled = text.value("shuffle", json(false)) == true;
   model->by_epoch = text.value("by_data_epoch", json(false)) == true;

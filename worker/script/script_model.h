@@ -7,6 +7,7 @@
 #include <span>
 
 #include "absl/status/statusor.h"
+#include "api/batch_range.h"
 #include "worker/driver/script_state.h"
 #include "worker/script/mapped_file.h"
 #include "worker/script/script_link.h"
@@ -24,6 +25,7 @@ struct ScriptModel {
   int64_t dataset_samples = 0;    // that batches are drawn from; 0: the script draws by itself
   int64_t batch_size = 0;         // of one process
   int64_t processes = 1;          // batches in a draw: for each rank, and in a row
+  int64_t world_size = 1;
   int64_t epochs = 0;
   int64_t batches = 0;         // of the whole job; 0: all of its epochs
   int64_t batches_before = 0;  // that were done before the job began
@@ -36,6 +38,9 @@ struct ScriptModel {
   std::shared_ptr<MappedFile> buffer;
 
   int64_t step_samples() const { return batch_size * processes; }
+  api::Batching batching() const {
+    return {samples, batch_size, world_size > 1 ? world_size * processes : 1};
+  }
   double total_epochs() const;  // not whole if the job ends in the middle of one
   std::span<float> weights() const;
   std::span<int32_t> order() const;

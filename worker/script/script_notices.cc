@@ -2,25 +2,34 @@
 
 #include <sstream>
 
+#include "api/object_fields.h"
 #include "base/log.h"
 
 namespace grapevine::script {
 
-void ScriptNotices::SetSummary(const std::string& lines) {
-  std::istringstream text(lines);
-  for (std::string line; std::getline(text, line);) LogInfo("script: {}", line);
+bool ScriptNotices::Take(const nlohmann::json& message) {
+  const std::string kind = api::Text(message, "kind");
+  const std::string text = api::Text(message, "text");
   MutexLock lock(mutex_);
-  summary_ = lines;
+  if (kind == "summary") {
+    std::istringstream lines(text);
+    for (std::string line; std::getline(lines, line);) LogInfo("script: {}", line);
+    summary_ = text;
+  } else if (kind == "warning") {
+    warnings_.try_emplace(api::Text(message, "reason"), text);
+  } else if (kind == "unfrozen") {
+    unfrozen_ = text;
+  } else if (kind == "inputs") {
+    inputs_ = text;
+  } else {
+    return false;
+  }
+  return true;
 }
 
-void ScriptNotices::AddWarning(const std::string& reason, const std::string& text) {
+std::string ScriptNotices::inputs() const {
   MutexLock lock(mutex_);
-  warnings_.try_emplace(reason, text);
-}
-
-void ScriptNotices::SetUnfrozen(const std::string& selection) {
-  MutexLock lock(mutex_);
-  unfrozen_ = selection;
+  return inputs_;
 }
 
 std::string ScriptNotices::unfrozen() const {

@@ -5,30 +5,32 @@
 
 #include "absl/base/thread_annotations.h"
 #include "base/mutex.h"
+#include "nlohmann/json.hpp"
 
 namespace grapevine::script {
 
 // What a script has to tell the job and its user: a summary of what the job does with it, warnings
-// that concern the result, and what it has unfrozen. Reports carry them to the coordinator.
+// that concern the result, what it has unfrozen, and its first inputs. Reports carry them to the
+// coordinator.
 //
 // Thread-safe.
 class ScriptNotices {
  public:
-  // Also logs each line.
-  void SetSummary(const std::string& lines);
-  // Only the first text of each reason is kept.
-  void AddWarning(const std::string& reason, const std::string& text);
-  // See topology::v1::Report::unfrozen.
-  void SetUnfrozen(const std::string& selection);
+  // Returns false if the script's message is none of these. Logs each line of a summary, and keeps
+  // only the first warning of each reason.
+  bool Take(const nlohmann::json& message);
 
   std::string summary() const;
+  // See topology::v1::Report for these two.
   std::string unfrozen() const;
+  std::string inputs() const;
   std::map<std::string, std::string> warnings() const;  // by reason
 
  private:
   mutable Mutex mutex_;
   std::string summary_ ABSL_GUARDED_BY(mutex_);
   std::string unfrozen_ ABSL_GUARDED_BY(mutex_);
+  std::string inputs_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, std::string> warnings_ ABSL_GUARDED_BY(mutex_);
 };
 

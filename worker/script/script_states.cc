@@ -78,10 +78,11 @@ std::optional<gossip::SharedBytes> ScriptStates::ForJoiner(const gossip::Digests
 std::optional<gossip::SharedBytes> ScriptStates::Carry(uint64_t publication) {
   {
     MutexLock lock(mutex_);
-    if (carry_ && carry_->publication >= publication) return carry_->state;
+    const std::optional<Recent>& carry = carry_[publication >= kBuffers];
+    if (carry && carry->publication >= publication) return carry->state;
     if (std::exchange(asked_for_carry_, true)) return std::nullopt;
   }
-  link_.Send({{"kind", "carry_state"}});
+  link_.Send({{"kind", "carry_state"}, {"number", publication}});
   return std::nullopt;
 }
 
@@ -89,9 +90,9 @@ void ScriptStates::OnCarry(const Message& message) {
   MutexLock lock(mutex_);
   asked_for_carry_ = false;
   if (!HasFiles(message)) return LogError("cannot pass on the script's objects: {}", kNoMemory);
-  carry_ = {.state = BytesOf(message.files[0]),
-            .at = clock_.Now(),
-            .publication = PublicationIn(message.body)};
+  const uint64_t publication = PublicationIn(message.body);
+  carry_[publication >= kBuffers] = {
+      .state = BytesOf(message.files[0]), .at = clock_.Now(), .publication = publication};
 }
 
 void ScriptStates::Offer(gossip::SharedBytes state) {
@@ -108,7 +109,9 @@ void ScriptStates::DropOld() {
   const Time now = clock_.Now();
   MutexLock lock(mutex_);
   std::erase_if(recent_, [now](const auto& entry) { return now - entry.second.at >= kLasts; });
-  if (carry_ && now - carry_->at >= kLasts) carry_.reset();
+  for (std::optional<Recent>& carry : carry_) {
+    if (carry && now - carry->at >= kLasts) carry.reset();
+  }
 }
 
 void ScriptStates::Save(std::optional<std::vector<std::string>> stored, Saved done) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -42,7 +43,9 @@ class ScriptStates {
   // `has`. nullopt if there is no recent one; the script is then asked for it.
   // `untrained`: see gossip::ScriptState::read.
   std::optional<gossip::SharedBytes> ForJoiner(const gossip::Digests& has, bool untrained = false);
-  // The same for gossip::ScriptState::read_carry.
+  // The same for gossip::ScriptState::read_carry. Publications of the chief's buffers have their
+  // own numbers, from kBuffers on.
+  static constexpr uint64_t kBuffers = uint64_t{1} << 52;
   std::optional<gossip::SharedBytes> Carry(uint64_t publication);
   // Until EndOffer, ForJoiner returns this whole state, so that another worker can write it.
   void Offer(gossip::SharedBytes state);
@@ -93,7 +96,7 @@ class ScriptStates {
   // By the tensors that they leave out, so that joiners with the same ones share a state.
   std::map<LeftOut, Recent> recent_ ABSL_GUARDED_BY(mutex_);
   std::optional<LeftOut> asked_ ABSL_GUARDED_BY(mutex_);
-  std::optional<Recent> carry_ ABSL_GUARDED_BY(mutex_);
+  std::array<std::optional<Recent>, 2> carry_ ABSL_GUARDED_BY(mutex_);  // objects, and buffers
   bool asked_for_carry_ ABSL_GUARDED_BY(mutex_) = false;
   std::optional<gossip::SharedBytes> offered_ ABSL_GUARDED_BY(mutex_);
 };

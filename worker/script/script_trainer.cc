@@ -298,14 +298,7 @@ void ScriptTrainer::On(const Message& message) {
   } else if (kind == "publish") {
     chief_.Publish(api::Text(body, "text"));
     options_.on_report_due();
-  } else if (kind == "summary") {
-    notices_.SetSummary(api::Text(body, "text"));
-    options_.on_report_due();
-  } else if (kind == "warning") {
-    notices_.AddWarning(api::Text(body, "reason"), api::Text(body, "text"));
-    options_.on_report_due();
-  } else if (kind == "unfrozen") {
-    notices_.SetUnfrozen(api::Text(body, "text"));
+  } else if (notices_.Take(body)) {
     options_.on_report_due();
   } else if (kind == "finish") {
     state_.OnScriptFinished();
@@ -321,9 +314,10 @@ void ScriptTrainer::On(const Message& message) {
 
 void ScriptTrainer::CopyCarry(uint64_t publication) {
   gossip::Neighbour chief = chief_.peer();
-  if (chief.address.empty()) return link_.Send({{"kind", "carry"}});
-  options_.copy_carry(std::move(chief), publication, [this](const absl::Status& status) {
-    link_.Send({{"kind", "carry"}}, status.ok() ? ReleaseState() : nullptr);
+  const json answer{{"kind", "carry"}, {"number", publication}};
+  if (chief.address.empty()) return link_.Send(answer);
+  options_.copy_carry(std::move(chief), publication, [this, answer](const absl::Status& status) {
+    link_.Send(answer, status.ok() ? ReleaseState() : nullptr);
   });
 }
 

@@ -23,12 +23,13 @@ void LeaseQueue::SetBatchesPerEpoch(int64_t batches) {
   batches_per_epoch_ = batches;
 }
 
-absl::Status LeaseQueue::Add(uint64_t id, std::vector<BatchRange> ranges) {
+absl::Status LeaseQueue::Add(uint64_t id, std::vector<BatchRange> ranges,
+                             std::optional<int64_t> place) {
   const int64_t per_epoch = [this] {
     MutexLock lock(mutex_);
     return batches_per_epoch_;
   }();
-  Lease lease{.id = id};
+  Lease lease{.id = id, .place = place};
   for (const BatchRange& range : ranges) {
     if (range.data_epoch < 0 || range.first_batch < 0 || range.end_batch <= range.first_batch ||
         range.end_batch > per_epoch) {
@@ -218,6 +219,7 @@ std::optional<Draw> LeaseQueue::NextLeasedLocked() {
   for (Lease& lease : leases_) {
     if (lease.next >= lease.batches) continue;
     Draw draw{.lease = lease.id, .position = lease.next++, .generation = generation_};
+    if (lease.place) draw.place = *lease.place + draw.position;
     int64_t skip = draw.position;
     for (const BatchRange& range : lease.ranges) {
       const int64_t batches = range.size();

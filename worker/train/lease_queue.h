@@ -68,8 +68,9 @@ class LeaseQueue {
   void SetBatchesPerEpoch(int64_t batches);
 
   // Does nothing if the lease is known already. InvalidArgument, and nothing added, if the id is 0
-  // or a range is empty or outside its epoch.
-  absl::Status Add(uint64_t lease, std::vector<BatchRange> ranges);
+  // or a range is empty or outside its epoch. `place`: see topology::v1::Lease.
+  absl::Status Add(uint64_t lease, std::vector<BatchRange> ranges,
+                   std::optional<int64_t> place = std::nullopt);
 
   // Ends the lease before its first batch that was not started. {lease, 0, 0} if it is unknown.
   LeaseReturn Recall(uint64_t lease);
@@ -130,6 +131,7 @@ class LeaseQueue {
   // 0 <= done <= started <= next, started <= batches; next may be beyond batches after a recall.
   struct Lease {
     uint64_t id = 0;
+    std::optional<int64_t> place;
     std::vector<BatchRange> ranges;
     int64_t batches = 0;
     int64_t next = 0;

@@ -101,6 +101,23 @@ TEST(OwnBatches, OneOfTheJobsIsDoneWithItsLastSample) {
   EXPECT_EQ(cutter.leases.Progress()[0].batches_done, 1);
 }
 
+TEST(OwnBatches, TheLastStepOfAllWorkersDividesTheSamplesThatAreLeft) {
+  Cutter cutter({17, 4, /*step_batches=*/3}, 4);
+  ASSERT_TRUE(cutter.leases.Add(1, {{0, 2, 6}}, /*place=*/7).ok());
+  EXPECT_EQ(cutter.Ask({.start = 4, .want = 4})["drawn"],
+            json::parse("[[0, 8, 4, true, 7], [0, 12, 1, true, 8], [0, 13, 2, true, 9], "
+                        "[0, 15, 2, true, 10]]"));
+  EXPECT_EQ(cutter.batches.Done(4).samples, 9);
+}
+
+TEST(OwnBatches, AWorkerForWhichNoSampleIsLeftRepeatsOne) {
+  Cutter cutter({13, 4, /*step_batches=*/3}, 4);
+  cutter.Lease(1, 3, 4);
+  EXPECT_EQ(cutter.Ask({.start = 1, .want = 1})["drawn"], json::parse("[[0, 12, 1, true]]"));
+  EXPECT_EQ(cutter.batches.Done(1).samples, 0);
+  EXPECT_EQ(cutter.leases.Progress()[0].batches_done, 1);
+}
+
 TEST(OwnBatches, AShortOneWaitsForTheNextLeaseWhileTheScriptHasWork) {
   Cutter cutter({100, 2}, 3, /*processes=*/2);
   cutter.Lease(1, 0, 4);

@@ -47,8 +47,8 @@ TEST(ScriptModel, PutsTrainedTensorsFirst) {
 TEST(ScriptModel, AJobNeedNotEndWithAnEpoch) {
   json text = Sound();
   EXPECT_EQ((*Read(text, kBufferBytes))->total_epochs(), 3);
-  text["batches"] = 4;  // an epoch has 3
-  EXPECT_DOUBLE_EQ((*Read(text, kBufferBytes))->total_epochs(), 4.0 / 3);
+  text["batches"] = 4;  // an epoch has 3, of which the last is short
+  EXPECT_DOUBLE_EQ((*Read(text, kBufferBytes))->total_epochs(), 1.4);
 }
 
 TEST(ScriptModel, NamesWhatIsWrong) {
