@@ -80,7 +80,7 @@ if CHECKPOINT.exists():
     first_step = checkpoint["step"]
 grapevine.join(model, optimizer, scaler)
 
-for step in grapevine.steps(STEPS, start=first_step):  # the steps of all workers together
+for step in grapevine.steps(STEPS, start=first_step):
     for group in optimizer.param_groups:
         group["lr"] = learning_rate(step)
     if grapevine.due(EVAL_INTERVAL):  # on one worker only

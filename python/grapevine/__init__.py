@@ -40,7 +40,7 @@ sys.modules.update({f"{__name__}.{old}": sys.modules[__name__] for old in ("_err
 sys.modules[f"{__name__}._nesterov"] = types.ModuleType(f"{__name__}._nesterov")
 vars(sys.modules[f"{__name__}._nesterov"]).update(Nesterov=types.SimpleNamespace)  # as in Lightning's hyperparameters
 
-_job.keep_files_of_job()
+_job.prepare_script()
 
 
 def __getattr__(name: str) -> Any:
@@ -84,7 +84,7 @@ def _integer(name: str, value: Any, least: int | None = None) -> int:
 
 def join(model: torch.nn.Module | Sequence[torch.nn.Module],
          optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer], *carry: Any,
-         every: int | None = None, lr_scale: Literal["none", "sqrt", "linear"] = "sqrt",
+         every: int | None = None, lr_scale: Literal["auto", "none", "sqrt", "linear"] = "auto",
          exchange_frozen: bool = False, local_buffers: Sequence[str] = ()) -> None:
     """Registers the model and the optimizer with the job. Call it once, before the training loop. It does not wait.
 
@@ -97,11 +97,13 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
             checkpoints get their state.
         every: Optimizer steps between two exchanges. By default as few as possible, while exchanges take at most 15 %
             of the time. The job's spec can override it with a value above 1.
-        lr_scale: How the learning rate grows with the number of workers. The job's spec can override it.
+        lr_scale: The factor of the learning rate for n workers: 1 for "none", √n for "sqrt", n for "linear". "auto"
+            gives the rate of DDP: it is √n for optimizers such as Adam, and √(n / world size) for those such as SGD.
+            The job's spec can override it.
         exchange_frozen: Whether to average frozen parameters too. Set it if you change them while they are frozen, or
             to avoid a restart when you unfreeze them. The job's spec can override it.
-        local_buffers: Buffers that are not averaged, such as queues and memory banks: their names in `state_dict`, in
-            which `*` matches any text. The job's spec can add others.
+        local_buffers: Buffers of which each worker keeps its own, instead of following the chief's: their names in
+            `state_dict`, in which `*` matches any text. The job's spec can add others.
     """
     from ._compat.wrappers import unwrap
     from ._types import Options
@@ -114,8 +116,8 @@ def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]
     """Returns a DataLoader that divides the training set among the workers, so each sample counts once an epoch.
 
     `dataset` must be map-style, and `batch_size` is that of one rank. `options` are those of DataLoader, except
-    `sampler` and `batch_sampler`. The loader's length counts the batches of all workers. Under torchrun each rank gets
-    different batches, as with a DistributedSampler. Outside a job it yields all samples.
+    `sampler` and `batch_sampler`. Each rank of each worker gets different batches, as with a DistributedSampler, and
+    the loader has the length that it has with that. Outside a job, one process gets all samples.
     """
     return _here().loader(dataset, batch_size, **options)
 
@@ -123,12 +125,11 @@ def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]
 def share(batches: Iterable[Any], length: int | None = None, *, own_shards: bool = False) -> Iterable[Any]:
     """Like `loader`, for your own DataLoader or any other iterable of batches. Returns the iterable to loop over.
 
-    An epoch ends when all workers together have drawn `length` batches, by default `len(batches)`. With a map-style
-    dataset, each batch comes once an epoch. With an iterable dataset, each comes once in a pass over the dataset:
-    a worker skips the batches of the others. With `own_shards` it reads only a part of the dataset's shards instead,
-    which is faster, but samples may be repeated or left out. The job's spec can override that.
-    A list, tuple, range, tensor or array is divided by index. From any other iterable, each worker draws independently.
-    Outside a job, only `length` has an effect.
+    A worker has `length` batches in an epoch, by default `len(batches)` divided by the job's world size. A map-style
+    dataset, list, tuple, range, tensor or array is divided by index. Of an iterable dataset or any other iterable, each
+    worker reads all batches and skips those of the others. With `own_shards` it reads only a part of the dataset's
+    shards instead, or its own copy of another iterable. That is faster, but samples may be repeated or left out. The
+    job's spec can override it. Outside a job, only `length` has an effect.
 
     Under torchrun, pass this rank's batches, as from a DistributedSampler. One batch of each rank then counts as one.
     """
@@ -139,7 +140,8 @@ def epochs(count: int, start: int = 0, max_steps: int | None = None, accumulate:
     """Yields the numbers of the job's `count` epochs. Outside a job it is `range(start, count)`.
 
     It first waits for the job's weights, and raises `Refused` if this script does not match the job. A worker that
-    joins late starts at the current epoch, and a worker skips an epoch in which it gets no batches; but see `turn`.
+    joins late starts at the current epoch. While workers are uneven, a slow one may skip a number, and a fast one may
+    repeat one; but see `turn`.
 
     Args:
         count: The number of epochs.
@@ -152,15 +154,20 @@ def epochs(count: int, start: int = 0, max_steps: int | None = None, accumulate:
                           _integer("epochs(): accumulate", accumulate, 1))
 
 
-def steps(count: int, start: int = 0) -> Iterator[int]:
+def steps(count: int, start: int = 0, accumulate: int = 1) -> Iterator[int]:
     """For a loop that counts optimizer steps instead of epochs. Outside a job it is `range(start, count)`.
 
-    All workers together make `count - start` steps. Each gets the number of steps that the job has made so far, so its
-    numbers have gaps. The loop needs no `loader` or `share`: each worker draws its own random batches.
+    Even workers get each number once, as the processes of DDP do. Otherwise a worker gets the job's step, so a slow one
+    skips numbers and a fast one repeats them. The loop draws random batches, or takes them from an iterator of the
+    `loader` or `share`. A job whose workers all read the same batches is refused.
 
-    `start` is for a script that resumes from a checkpoint of its own. Only that of the job's first worker counts.
+    Args:
+        count: The number of steps.
+        start: For a script that resumes from a checkpoint of its own. Only that of the job's first worker counts.
+        accumulate: The batches that each step takes from the `loader` or `share`.
     """
-    return _here().steps(_integer("steps(): count", count), _integer("steps(): start", start, 0))
+    return _here().steps(_integer("steps(): count", count), _integer("steps(): start", start, 0),
+                         _integer("steps(): accumulate", accumulate, 1))
 
 
 def due(every: int) -> bool:
@@ -182,7 +189,7 @@ def stepped() -> None:
 
 
 def turn() -> bool:
-    """Returns True on the chief in each epoch, and always outside a job: `if grapevine.turn(): validate()`.
+    """Returns True on the chief once in each epoch, and always outside a job: `if grapevine.turn(): validate()`.
 
     The chief's loop then skips no epoch, and a new chief repeats those whose turn a lost one had not finished. If the
     job has no batch for it in an epoch, the loader yields an extra one, whose step has a learning rate of 0. After the

@@ -50,6 +50,7 @@ def _run_command(program: str, arguments: list[str]) -> NoReturn:
         from ._job import launcher
 
         launcher.prepare_environment(arguments)
+        os.environ.pop("GRAPEVINE_SEEDED", None)  # the script has yet to start
         launcher.supervise(program, arguments)
     except OSError as error:
         sys.exit(f"python -m grapevine: cannot start {program}: {error.strerror}")

@@ -29,8 +29,8 @@ def check_join(joined: bool, models: list[Any], optimizers: list[Any], carry: li
         raise ValueError(f"join(): every must be at least 1, got {options.every}")
     if isinstance(options.local_buffers, str) or not all(isinstance(each, str) for each in options.local_buffers):
         raise TypeError(f"join(): local_buffers must be a list of names, got {options.local_buffers!r}")
-    if options.lr_scale not in ("none", "sqrt", "linear"):
-        raise ValueError(f'join(): lr_scale must be "none", "sqrt" or "linear", got {options.lr_scale!r}')
+    if options.lr_scale not in ("auto", "none", "sqrt", "linear"):
+        raise ValueError(f'join(): lr_scale must be "auto", "none", "sqrt" or "linear", got {options.lr_scale!r}')
 
 
 def check_first_set(call: str, has_batches: bool) -> None:
@@ -66,12 +66,6 @@ def check_first_epoch(began: bool, joined: bool, has_batches: bool) -> None:
         raise Error("call grapevine.join(model, optimizer) before the training loop")
     if not has_batches:
         raise Error("call grapevine.loader() or grapevine.share() for the training set before the first epoch")
-
-
-def check_steps(has_batches: bool) -> None:
-    if has_batches:
-        raise Unsupported("steps() cannot be used with loader() or share(); loop over grapevine.epochs(n), or draw "
-                          "random batches in the loop")
 
 
 def check_due(in_loop: bool) -> None:

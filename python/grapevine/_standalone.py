@@ -20,7 +20,7 @@ from ._optimizers.hooks import StepHooks, is_capturing
 from ._sidecar.process import last_error
 from ._sidecar.ranks import ranks
 from ._types import Options, Status, Unsupported
-from ._weights.tensors import check_local_buffers
+from ._weights.tensors import BufferRules
 
 
 def _distributed_loader(dataset: Any, batch_size: int, shuffle: bool | None = None, **options: Any) -> DataLoader[Any]:
@@ -145,8 +145,7 @@ class Standalone:
             if trains and self._is_over():
                 return
 
-    def steps(self, count: int, start: int) -> Iterator[int]:
-        checks.check_steps(self._has_batches)
+    def steps(self, count: int, start: int, accumulate: int = 1) -> Iterator[int]:
         self._begin(has_batches=True)
         self._in_steps = True
         try:
@@ -166,7 +165,7 @@ class Standalone:
         shards.reshard(shards.fsdp_modules(self._models))
         if self._by_rank:
             shards.check_data_parallel(self._models)
-        check_local_buffers(self._models, self._options.local_buffers)
+        BufferRules(self._options.local_buffers).check(self._models)
         self._began = True
         atexit.register(self._warn_unless_finished)
         if ranks().size > 1:
@@ -184,7 +183,7 @@ class Standalone:
 
     def status(self) -> Status:
         return Status(member=0, members=1, data_epoch=self._epoch, progress=self._progress, exchanges=0,
-                      staleness=0.0, distance=0.0, alone=True, step=self._step)
+                      staleness=0.0, distance=0.0, alone=True, step=self._step, world_size=ranks().size)
 
     def _warn_unless_finished(self) -> None:
         if not (self._finished or self._left or last_error()):

@@ -38,13 +38,18 @@ class Status:
     alone: bool
     """True outside a job."""
     step: int = 0  # for one that a script has pickled with release 0.3
-    """The optimizer steps that all workers together have made, including those before the loop's `start`."""
+    """The steps that the job has made, as a process of DDP counts them, including those before the loop's `start`."""
+    world_size: int = 1
+    """The processes of DDP that the job stands for: its world size, times this worker's ranks. Scaling keeps it."""
+    chief: bool = True
+    """Whether this worker is the chief now; before the loop, whether it is the job's first worker. True on all its
+    ranks, and outside a job."""
 
 
 class Options(NamedTuple):
     """The keyword arguments of `grapevine.join`."""
 
     every: int | None = None
-    lr_scale: str = "sqrt"
+    lr_scale: str = "auto"
     exchange_frozen: bool = False
     local_buffers: Sequence[str] = ()

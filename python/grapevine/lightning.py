@@ -7,7 +7,7 @@ from ._compat import lightning as compat
 from ._compat.lightning import pl
 from ._job import can_join
 from ._job.settings import Values, floats_in
-from ._trainers.lightning import Fit, check_trainer
+from ._trainers.lightning import Fit, check_trainer, shortened
 from ._trainers.loop import connect
 from ._types import Options
 
@@ -17,8 +17,8 @@ __all__ = ["GossipCallback"]
 class GossipCallback(compat.EarlyCallback):
     """Trains the module together with the job's other workers. Does nothing outside a job.
 
-    Every Trainer in a job has this callback, so pass it only to set its arguments. The Trainer's steps and epochs count
-    the work of all workers. One worker, the chief, validates, saves and logs. After the last step `fit` returns on one
+    Every Trainer in a job has this callback, so pass it only to set its arguments. The Trainer's steps and epochs are
+    those of DDP. One worker, the chief, validates, saves and logs. After the last step `fit` returns on one
     worker, and the others exit. After Ctrl-C or a time limit, the Trainer ends its epoch, and `fit` raises
     `KeyboardInterrupt` there.
 
@@ -27,7 +27,7 @@ class GossipCallback(compat.EarlyCallback):
     """
 
     def __init__(self, evaluate: Callable[[], Any] | None = None, *, every: int | None = None,
-                 lr_scale: Literal["none", "sqrt", "linear"] = "sqrt", exchange_frozen: bool = False,
+                 lr_scale: Literal["auto", "none", "sqrt", "linear"] = "auto", exchange_frozen: bool = False,
                  local_buffers: Sequence[str] = ()) -> None:
         self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, local_buffers)
         self._sanity_steps: int | None = None  # the Trainer's own number, if this run joins a job
@@ -42,6 +42,7 @@ class GossipCallback(compat.EarlyCallback):
             return
         check_trainer(trainer)
         trainer.callbacks = [self, *(each for each in trainer.callbacks if each not in own)]
+        compat.change_training_loaders(shortened)
         first = connect().connection.role.is_expected
         self._sanity_steps = trainer.num_sanity_val_steps
         trainer.num_sanity_val_steps = self._sanity_steps if first else 0

@@ -7,7 +7,7 @@ from transformers import TrainerCallback, TrainerControl, TrainerState, Training
 
 from . import _job
 from ._compat.transformers import install
-from ._trainers.transformers import ChiefControl, Training
+from ._trainers.transformers import ChiefControl, Training, share_loader
 from ._types import Options, Unsupported
 
 __all__ = ["GossipCallback"]
@@ -17,7 +17,7 @@ class GossipCallback(TrainerCallback):
     """Trains the Trainer's model together with the job's other workers. Does nothing outside a job.
 
     `python -m grapevine` adds this callback to every Trainer, so pass it only to set its arguments. The Trainer's steps
-    and epochs count the work of all workers. One worker, the chief, evaluates, saves and logs. After the last step
+    and epochs are those of DDP. One worker, the chief, evaluates, saves and logs. After the last step
     `train` returns on one worker, and the others exit. After Ctrl-C or a time limit, the Trainer saves a checkpoint,
     and `train` raises `KeyboardInterrupt` there.
 
@@ -26,7 +26,7 @@ class GossipCallback(TrainerCallback):
     """
 
     def __init__(self, evaluate: Callable[[], Any] | None = None, *, every: int | None = None,
-                 lr_scale: Literal["none", "sqrt", "linear"] = "sqrt", exchange_frozen: bool = False,
+                 lr_scale: Literal["auto", "none", "sqrt", "linear"] = "auto", exchange_frozen: bool = False,
                  local_buffers: Sequence[str] = ()) -> None:
         self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, local_buffers)
         self.handler: Any = None  # which has the Trainer's list of callbacks
@@ -60,4 +60,4 @@ def _put_first(handler: Any) -> None:
 
 
 if _job.can_join():
-    install(_joins, _put_first)
+    install(_joins, _put_first, share_loader)

@@ -88,9 +88,10 @@ class ArgumentsTest(RunTest):
         output = (self.folder / "output").read_text()
         self.assertIn("\nwarning: the final loss is not finite, although the final weights are", output)
         self.assertEqual(report["summary"], [
-            "averaged: 3 weights", "not averaged: the optimizer's state",
-            "data: in each epoch, each of the loader's 4 batches goes to one worker",
-            "learning rate: 0.1, times the square root of the number of workers (1 with 1 worker)"])
+            "steps: 4, divided among all workers (script.worldSize=1)", "averaged: 3 weights",
+            "not averaged: the optimizer's state",
+            "data: in each epoch, each of the loader's batches goes to one worker",
+            "learning rate: 0.1, times a factor for DDP's rate (1 with 1 worker)"])
         logs = "".join(each.read_text() for each in self.folder.glob("checkpoints/*/logs/*"))
         for line in report["summary"]:
             self.assertIn(line, output)

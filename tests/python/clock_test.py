@@ -12,7 +12,8 @@ PLAN = Plan(samples=36, batch_size=8, batches=5)  # the last batch of an epoch i
 class LastStepTest(unittest.TestCase):
     def setUp(self):
         self.done = 0  # according to the coordinator's last message
-        self.batches = types.SimpleNamespace(plan=PLAN, last=None, done_by_job=lambda: self.done)
+        self.batches = types.SimpleNamespace(plan=PLAN, last=None, place=None, counts_own=True,
+                                             done_by_job=lambda: self.done)
 
     def step_on(self, clock, number, alone=True, leased=True):
         """Makes a step on the job's batch of this number, from 0, and returns the step that the script sees."""

@@ -5,12 +5,8 @@ import contextlib
 import io
 import itertools
 import os
-import pathlib
 import pickle
-import runpy
-import textwrap
 import unittest
-import uuid
 import warnings
 from unittest import mock
 
@@ -200,7 +196,7 @@ class TurnTest(LoopTest):
         """Like `lost_in_epoch_2`, and the file of the large objects that a worker has copied after the second turn."""
         def on_turn(epoch):
             if epoch == 2:
-                _job.current().connection._receive({"kind": "carry_state"})
+                _job.current().connection._receive({"kind": "carry_state", "number": 1})
                 raise InterruptedError
             for each in carry[:2]:
                 each.value = each.value + each.value[:1]
@@ -340,43 +336,11 @@ class StepTest(LoopTest):
         with self.job(batches(0, 1, 2), end(20)[:1]), self.assertWarnsRegex(UserWarning, "batches that were left"):
             train(epochs=2, last=1)
 
-    def test_a_test_for_the_last_batch_causes_a_warning(self):
-        with self.job(batches(0), end(10)[:1]), self.assertWarnsRegex(UserWarning, r"batch at epochs_test.py:\d+,"):
-            self.join()
-            for _ in grapevine.epochs(1):
-                for index, _ in enumerate(self.loader):
-                    if index % 4 == 0 or index + 1 == len(self.loader):
-                        self.optimizer.step()
-
-    def test_so_does_one_for_certain_steps_of_the_job(self):
-        with self.job(batches(0), end(10)[:1]), self.assertWarnsRegex(UserWarning, r"step at [\w.:]+, [\w.:]+, but"):
-            self.join()
-            for _ in grapevine.epochs(1):
-                for _ in self.loader:
-                    step = grapevine.status().step
-                    if step >= 0:
-                        self.optimizer.step()
-                    if step == 7:
-                        self.optimizer.zero_grad()
-                    if (grapevine.status().step + 1) % 4 == 0:
-                        self.optimizer.zero_grad()
-
     def test_the_worker_with_the_last_batches_sees_the_last_steps_before_the_coordinator_reports_them(self):
         played = [{**each, "position": position} for each, position in zip(batches(0, 1, 2, 3), (0, 20, 27, 29),
                                                                            strict=True)]
         with self.job(played, end(30)):
             self.assertEqual(self.train()[0], [1, 12, 24, 28])  # 26 and 29 follow a multiple of 4, which is due
-
-    def test_other_tests_of_a_length_cause_none(self):
-        with self.job(batches(0), end(10)[:1]) as sidecar:
-            self.join()
-            for epoch in grapevine.epochs(1):
-                for index, batch in enumerate(self.loader):
-                    if len(batch) == 1 and index < len(self.loader) and epoch != len(self.loader) - 1:
-                        self.optimizer.step()
-                    if index == len(self.loader) - 1:
-                        print("last")
-        self.assertEqual(sidecar.warnings, [])
 
     def test_in_a_job_it_counts_the_steps_of_all_workers(self):
         with self.job(batches(0, 2, 5, 6, 12, 24), end(25)) as sidecar:
@@ -480,125 +444,6 @@ class StepTest(LoopTest):
                         scheduler.last_epoch += calls
                 grapevine.finish()
                 self.assertEqual(said.getvalue().split(",")[0], warns * "grapevine: a scheduler resumes at step 14")
-
-
-class OwnCountsTest(LoopTest):
-    def check(self, reason, lines, outer=None):
-        """`lines`: each follows the beginning of a loop, with whether it causes the warning."""
-        loop = "total = 0\nfor index, batch in enumerate(loader):\n    step()\n    total += 1\n"
-        loop = f"{outer}:\n{textwrap.indent(loop, '    ')}" if outer else loop
-        for line, warns in lines.items():
-            (file := pathlib.Path(f"{uuid.uuid4().hex}.py").absolute()).write_text(loop + line)
-            with self.subTest(line), self.job(batches(0, 1), end(10)[:1]) as sidecar, warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                self.join()
-                for _ in grapevine.epochs(1):
-                    runpy.run_path(str(file), {"loader": self.loader, "step": self.optimizer.step, "losses": [0],
-                                               "train_set": [0], "size": len(self.loader), "phase": "train",
-                                               "sizes": {"train": len(self.loader.dataset), "val": 3}})
-                self.assertEqual(sidecar.warnings, warns * [reason])
-
-    def test_a_sum_over_own_batches_that_is_divided_by_the_length_of_all_causes_a_warning(self):
-        self.check("MeanByLength", {
-            "mean = total / len(loader)": True, "total /= len(loader.dataset)": True,
-            "mean = 100 * total / len(train_set)": True, "mean = total / len(losses)": False,
-            "total = 5; mean = total / len(loader)": False, "mean = 3 / len(loader)": False,
-            "total = total / len(loader)": True, "if total: total, n = 5, 0; mean = total / len(loader)": False,
-            "    train_set.append(0)\nmean = total / len(train_set)": False,
-            "mean = total / len(list(loader))": True, "mean = total / size": True, "mean = total / sizes[phase]": True,
-            "mean = total / sizes['val']": False, "size = 2; mean = total / size": False, "total / 10": False})
-
-    def test_that_division_may_follow_an_outer_loop_but_not_the_function(self):
-        self.check("MeanByLength", {"total / len(loader)": True}, outer="for _ in [0]")
-        self.check("MeanByLength", {"train(); 0 and total / len(loader)": False}, outer="def train()")
-
-    def test_so_does_a_schedule_by_a_counter_but_not_a_mean_or_a_speed(self):
-        self.check("ScheduleFromOwnSteps", {
-            "    beta = min(1, total / size)": True, "    epsilon = 0 and linear_schedule(1, 0, total)": True,
-            "    mean = size / total": False, "    seconds = 2; speed = total / seconds": False,
-            "    total = 7; beta = total / size": False, "    size += len(batch); share = size / 10": False,
-            "    speed = total / 1000; f'{speed}'": False, "    beta = total / size; f'{beta}'; 2 * beta": True,
-            "    if total > 9: share = total / size; print(share)": False})
-
-    def test_so_does_saving_or_evaluating_by_the_index_of_a_batch(self):
-        self.check("StepsByRemainder", {
-            "    if total and (index + 1) % 7 == 0: torch.save()": True, "    if index % 7 == 6: validate()": True,
-            "    if index % 7 == 6: print()": False, "    if index % 7 == 6: step(); due(5) and save()": False})
-
-    def test_so_does_a_test_for_an_epoch_that_this_worker_has_skipped(self):
-        loop = "for epoch in grapevine.epochs(4):\n    for _ in loader: step()\n    "
-        for number, (line, warns) in enumerate({
-                "if epoch == 2: flip = False": True, "if epoch + 1 in [3, 9]: flip = False": True,
-                "if epoch == args.last: flip = False": True, "if epoch >= 2: flip = False": False,
-                "if epoch == 4 - args.last: flip = False": True, "epochs += 1": True, "epoch += 1": False,
-                "if epoch: epochs += 1": False, "epochs += 1\n    if epoch: epochs = 0": False,
-                "chief = grapevine.turn()\n    if chief and epoch == 2: flip = False": False,
-                "if epoch == 1: flip = False": False, "if epoch == 2: print()": False,
-                "if grapevine.turn() and epoch == 2: flip = False": False,
-                "if not grapevine.turn(): continue\n    if epoch == 2: flip = False": False}.items()):
-            (file := pathlib.Path(f"{number}.py").absolute()).write_text(loop + line)
-            with (self.subTest(line), self.job(batches(0, 10, 30, chief=False), end(40, chief=False)[:1]) as sidecar,
-                  warnings.catch_warnings()):
-                warnings.simplefilter("ignore")
-                self.join()
-                runpy.run_path(str(file), {"grapevine": grapevine, "loader": self.loader, "step": self.optimizer.step,
-                                           "args": mock.Mock(last=2), "epochs": 0})
-                self.assertEqual(sidecar.warnings, warns * ["EpochSkipped"])
-
-    def test_reading_the_source_neither_raises_nor_changes_what_locals_has_returned(self):
-        def train(decay_at):
-            config = locals()
-            for epoch in grapevine.epochs(1):
-                for _ in self.loader:
-                    self.optimizer.step()
-                if epoch == decay_at:
-                    self.optimizer.zero_grad()
-            return set(config)
-
-        for context in (contextlib.nullcontext(), mock.patch("ast.unparse", side_effect=ValueError)):
-            with self.job(batches(0, 1), end(10)[:1]), context:
-                self.join()
-                self.assertEqual(train(5), {"decay_at", "self"})
-
-
-class RateTest(LoopTest):
-    def warnings_of(self, before_step):
-        """`before_step` gets the epoch and the number of own steps."""
-        with self.job(batches(0, 1, 2, 3, 10, 11, 12), end(20)), warnings.catch_warnings(record=True) as found, \
-                mock.patch("grapevine._weights.replica.rate_factor", side_effect=range(2, 99)):
-            warnings.simplefilter("always")
-            self.join()
-            own = 0
-            for epoch in grapevine.epochs(2):
-                for _ in self.loader:
-                    before_step(epoch, own := own + 1)
-                    self.optimizer.step()
-            grapevine.finish()
-        return sum("`step = grapevine.status().step`" in str(each.message) for each in found)
-
-    def set_rate(self, rate):
-        self.optimizer.param_groups[0]["lr"] = rate
-
-    def test_a_rate_from_a_counter_causes_one_warning(self):
-        self.assertEqual(self.warnings_of(lambda _, own: self.set_rate(1 / own)), 1)
-
-    def test_so_it_does_if_the_script_reads_only_the_number_of_workers(self):
-        self.assertEqual(self.warnings_of(lambda _, own: self.set_rate(grapevine.status().members / own)), 1)
-
-    def test_so_does_a_warm_up_by_hand_beside_a_scheduler(self):
-        scheduler = lr_scheduler.StepLR(self.optimizer, 1)
-        self.assertEqual((self.warnings_of(lambda _, own: self.set_rate(own)), scheduler.last_epoch), (1, 0))
-
-    def test_a_rate_from_the_epoch_or_the_jobs_step_causes_none(self):
-        self.assertEqual(self.warnings_of(lambda epoch, _: self.set_rate(epoch + 1)), 0)
-        self.assertEqual(self.warnings_of(lambda *_: self.set_rate(grapevine.status().step + 1)), 0)
-
-    def test_schedulers_cause_none(self):
-        exponential = lr_scheduler.ExponentialLR(self.optimizer, 0.5)
-        plateau = lr_scheduler.ReduceLROnPlateau(self.optimizer, patience=0, eps=0)
-        restarts = lr_scheduler.CosineAnnealingWarmRestarts(self.optimizer, 100)
-        for step in (lambda *_: exponential.step(), lambda *_: plateau.step(1), lambda _, own: restarts.step(own)):
-            self.assertEqual(self.warnings_of(step), 0)
 
 
 if __name__ == "__main__":

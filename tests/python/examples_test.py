@@ -38,7 +38,7 @@ class Test(RunTest):
         self.assertLess(report["loss"], 1.5)  # of 1.9 by guessing
         self.assertIn("perplexity", report["metrics"])
         self.load_final_model(report, "characters.pt")
-        self.assertEqual((report["samples"], torch.load(self.folder / "characters.pt")["step"]), (100, 100))
+        self.assertEqual((report["samples"], torch.load(self.folder / "characters.pt")["step"]), (200, 100))
 
     def test_the_script_that_was_written_for_ddp(self):
         report = self.run_sizes(["ddp:2:32"], script=EXAMPLES / "ddp.py", arguments=["4"])
@@ -54,11 +54,6 @@ class Test(RunTest):
         self.assertEqual(len(added), 5)
         example = (EXAMPLES / "cifar10.py").read_text().replace("EPOCHS", "30").splitlines()
         self.assertEqual([line for line in added if line not in example], [])
-
-    def test_the_lines_for_ddp_in_the_docs_are_those_of_the_example(self):
-        block = re.search(r"```python\n(.*?)```", (ROOT / "docs/guides/own-loop.md").read_text(), re.DOTALL)[1]
-        example = (EXAMPLES / "ddp.py").read_text()
-        self.assertEqual([line for line in block.splitlines() if line not in example], ["    ..."])
 
 
 if __name__ == "__main__":

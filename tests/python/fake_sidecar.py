@@ -23,7 +23,7 @@ STOPPED = {"kind": "stopped", "how": "over", "reason": "the job needs no new mem
 _PLAN = {"members": 3, "plan": {"every": 10**6, "fetches": 0, "wait": 0, "exchange_steps": 0, "lr_scale": "none"}}
 # What the chief of a hand-written loop publishes at its start.
 CHIEF_STATE = {"epochs": 0, "number": 1, "turn": 0, "takes_turns": False, "carry": {}, "large": {}, "plateaus": {},
-               "set_rate": None, "order": None}
+               "order": None}
 
 
 def batches(*done, chief=True, state=None):
@@ -33,6 +33,11 @@ def batches(*done, chief=True, state=None):
     """
     published = {} if state is None else {"chief_state": json.dumps(state)}
     return [{"kind": "next", "done": each, "over": False, "is_chief": chief, **published} for each in done]
+
+
+def even(steps, world, rank=0, first=0, chief=True):
+    """This worker's batches of a job in which `world` workers have even shares."""
+    return [{**batches(step * world + rank, chief=chief)[0], "place": step} for step in range(first, steps)]
 
 
 def end(done, chief=True, finalizes=True):
@@ -72,6 +77,7 @@ class FakeSidecar:
         self.published = []  # the states that the script has sent as the chief
         self.model = self.result = None  # what it has sent at the start and at the end
         self.warnings = []  # their reasons
+        self.told = {}  # its summary and the digest of its inputs, by the kind of message
         self.unfrozen = []  # the selections that it has reported
         self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid",
                                             "replicas": 3, "settings": settings or {}}])
@@ -121,7 +127,10 @@ class FakeSidecar:
             self.carry = os.dup(files[0])
         elif kind == "copy_carry":
             self.copies.append(message["number"])
-            self._answers.append({"kind": "carry", **({"file": self.carry} if self.carry else {})})
+            self._answers.append({"kind": "carry", "number": message["number"],
+                                  **({"file": self.carry} if self.carry else {})})
+        elif kind in ("inputs", "summary"):
+            self.told[kind] = message["text"]
         elif kind == "unfrozen":
             self.unfrozen.append(message["text"])
         elif kind == "status":
@@ -167,7 +176,7 @@ class FakeSidecar:
         epoch, first = divmod(self._job.get("position", self._job["done"]) * size, self.model["samples"])
         samples_at = len(self._buffer) - 4 * MOST_DRAWS * size
         struct.pack_into(f"{size}i", self._buffer, samples_at, *range(first, first + size))
-        return [epoch, first, size, self._job.get("leased", True)]
+        return [epoch, first, size, self._job.get("leased", True), self._job.get("place")]
 
 
 class SidecarTest(unittest.TestCase):
@@ -180,14 +189,15 @@ class SidecarTest(unittest.TestCase):
         os.chdir(folder.name)
 
     @contextlib.contextmanager
-    def job(self, *messages, member=1, **settings):
+    def job(self, *messages, member=1, world=1, **settings):
         """Makes this process a worker whose sidecar plays these lists. All of them must be played."""
         sidecar = FakeSidecar([each for some in messages for each in some], member, settings)
         with contextlib.ExitStack() as stack:
             stack.callback(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
             stack.callback(undo_patches)
             stack.enter_context(mock.patch.dict(_global_optimizer_post_hooks))
-            stack.enter_context(mock.patch.dict(os.environ, GRAPEVINE_HUB="fake", GRAPEVINE_POD="train-0-0"))
+            stack.enter_context(mock.patch.dict(os.environ, GRAPEVINE_HUB="fake", GRAPEVINE_POD="train-0-0",
+                                                GRAPEVINE_WORLD_SIZE=str(world)))
             stack.enter_context(mock.patch.object(_job, "_current", None))
             stack.enter_context(mock.patch("grapevine._sidecar.group.Sidecar", lambda: sidecar))
             self.at_exit = stack.enter_context(mock.patch("grapevine._job.worker.atexit")).register

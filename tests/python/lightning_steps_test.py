@@ -22,7 +22,7 @@ from lightning.pytorch.utilities.types import LRSchedulerConfig
 from lightning_utilities.core.rank_zero import rank_zero_only
 
 import grapevine.lightning
-from fake_sidecar import SidecarTest, batches, donate, end
+from fake_sidecar import SidecarTest, batches, donate, end, even
 from grapevine._compat import lightning as compat
 
 logging.getLogger("lightning.pytorch").setLevel(logging.ERROR)
@@ -218,42 +218,6 @@ class Test(SidecarTest):
             trainer.global_step < 5 and setattr(trainer, "limit_val_batches", 1.0)))
         with self.job(batches(0, 7, 12, chief=False), batches(16, 23), end(40)):
             self.assertEqual(self.fit(others=[enables], limit_val_batches=0).validated, [(0, 20), (1, 40)])
-
-    def test_a_rate_that_depends_on_this_workers_steps_causes_a_warning(self):
-        class Multiplies(Module):
-            def on_before_optimizer_step(self, optimizer):
-                optimizer.param_groups[0]["lr"] *= 0.99
-
-        class AtOneStep(Module):
-            def training_step(self, batch, index):
-                if self.global_step == 10:
-                    self.optimizers().param_groups[0]["lr"] = 0.1
-                return super().training_step(batch, index)
-
-        class Computes(Module):
-            def on_before_optimizer_step(self, optimizer):
-                optimizer.param_groups[0]["lr"] = 0.99**self.global_step
-                optimizer.param_groups[0]["lr"] *= 0.5
-
-        class AfterWarmUp(Module):
-            def on_before_optimizer_step(self, optimizer):
-                for group in optimizer.param_groups:
-                    if self.global_step < 5:
-                        group["lr"] = 0.01 * self.global_step
-                    else:
-                        group["lr"] = max(0.99 * group["lr"], 1e-6)
-
-        class Floor(Module):
-            def on_before_optimizer_step(self, optimizer):
-                if self.global_step == 10:
-                    self.log("reached", 1.0)
-                else:
-                    optimizer.param_groups[0]["lr"] = max(optimizer.param_groups[0]["lr"], 1e-6)
-
-        for kind, warns in {Multiplies: 1, AtOneStep: 1, AfterWarmUp: 1, Computes: 0, Floor: 0}.items():
-            with self.subTest(kind), self.job(batches(0, 11, 33), end(40)) as sidecar:
-                self.fit(kind())
-            self.assertEqual(sidecar.warnings, warns * ["RateFromOwnSteps"], kind)
 
     def test_a_reloaded_loader_of_another_length_causes_a_warning_and_each_epoch_is_still_validated(self):
         class Reloading(Module):
@@ -499,22 +463,35 @@ class Test(SidecarTest):
         self.assertEqual(sidecar.warnings, ["SettingsDiffer"])
         self.assertIn(": optimizer.rate is 0.25 instead of 0.5;", log.warn_explicit.call_args.args[0])
 
-    def test_each_worker_calls_the_scripts_on_train_batch_end_for_each_step_since_it_joined(self):
-        class Steps(lightning.Callback):
-            def on_train_batch_start(self, *_):
-                self.begun = True
+    def test_an_even_worker_has_the_steps_of_a_rank(self):
+        class Steps(Module):
+            def training_step(self, batch, index):
+                seen.append((self.global_step, index, self.trainer.estimated_stepping_batches))
+                return super().training_step(batch, index)
 
-            def on_train_batch_end(self, trainer, module, outputs, batch, index):
-                del self.begun
-                module.log("seen", 1.0 * trainer.global_step, on_step=True, batch_size=1)
-                seen.append(trainer.global_step)
+        seen = []
+        with self.job(even(10, 4, rank=1), end(40), world=4):
+            module = self.fit(Steps())
+        self.assertEqual(seen, [(step, step % 5, 10) for step in range(10)])
+        self.assertEqual((module.validated, self.scheduled()), ([(0, 5), (1, 10)], 10))
 
-        for chief, last in ((True, 40), (False, 39)):
-            seen = []
-            with (self.job(batches(3, 4, 12, 27, 33, chief=chief), end(40, chief, finalizes=chief)),
-                  contextlib.suppress(SystemExit)):
-                self.fit(Module(), [Steps()])
-            self.assertEqual(seen, list(range(4, last + 1)))
+    def test_a_synchronized_sum_covers_all_workers(self):
+        class Sums(Module):
+            def training_step(self, batch, index):
+                self.log("all", 1.0, on_step=True, on_epoch=True, reduce_fx="sum", sync_dist=True)
+                self.log("own", 1.0, on_step=False, on_epoch=True, reduce_fx="sum")
+                return super().training_step(batch, index)
+
+        for messages, own in ((even(10, 4), 5), (batches(0, 20, 30), 2)):
+            with self.job(messages, end(40), world=4):
+                self.fit(Sums())
+            self.assertEqual([self.trainer.callback_metrics[name].item() for name in ("all_step", "all_epoch", "own")],
+                             [4, 20, own])
+
+    def test_a_checkpoint_of_another_world_size_is_refused(self):
+        self.fit()
+        with self.job(world=4), self.assertRaisesRegex(grapevine.Refused, "script.worldSize=1,"):
+            self.fit(resume="kept/epoch=1-step=40.ckpt", max_epochs=20)
 
     def test_a_hook_that_reads_a_metric_which_only_the_chief_has_is_warned(self):
         class Reading(lightning.Callback):

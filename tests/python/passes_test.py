@@ -158,7 +158,7 @@ class Test(SidecarTest):
 
     def test_a_script_that_takes_as_many_batches_as_the_loader_is_long_fails_with_a_remedy(self):
         model = torch.nn.Linear(1, 1)
-        with self.job(batches(1), end(4)[:1]), self.assertRaisesRegex(StopIteration, "batches of all workers"):
+        with self.job(batches(1), end(4)[:1]), self.assertRaisesRegex(StopIteration, "other workers have made them"):
             loader = grapevine.loader(range(4))
             grapevine.join(model, torch.optim.SGD(model.parameters(), lr=1))
             for _ in grapevine.epochs(1):

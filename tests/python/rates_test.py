@@ -18,7 +18,7 @@ class RatesTest(unittest.TestCase):
 
     def hooks(self, factor):
         self.counted, self.warned = [], set()
-        return StepHooks([self.optimizer], lambda _: None, self.counted.append, factor,
+        return StepHooks([self.optimizer], lambda _: None, self.counted.append, lambda _: factor(),
                          warn=lambda reason, _: self.warned.add(reason))
 
     def steps(self, count):

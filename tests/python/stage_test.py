@@ -233,16 +233,16 @@ class Test(unittest.TestCase):
     def test_a_buffer_that_the_model_replaces_under_inference_mode_is_still_averaged(self):
         for device in ("cpu", "cuda"):
             model = network(device)
-            model.register_buffer("mean", torch.zeros(1, device=device))
+            model.register_buffer("running_mean", torch.zeros(1, device=device))
             buffer = buffer_of(model)
             with torch.inference_mode():
-                model.mean = model.mean + 5
+                model.running_mean = model.running_mean + 5
             exchange(buffer)
             with torch.no_grad(), buffer.keep_weights():
                 buffer._flat.fill_(9)
                 buffer.take()
-                self.assertEqual(model.mean.item(), 9)
-            self.assertEqual(model.mean.item(), 6)
+                self.assertEqual(model.running_mean.item(), 9)
+            self.assertEqual(model.running_mean.item(), 6)
 
     def test_a_variable_keeps_it_in_pieces(self):
         for value, expected in (("1", 2 * BYTES), ("0", 0), ("", 0)):

@@ -1,9 +1,6 @@
 """Tests steps(), due() and a loop's start exactly: outside a job, and against a fake sidecar."""
 
-import pathlib
-import runpy
 import unittest
-import uuid
 import warnings
 from unittest import mock
 
@@ -101,45 +98,6 @@ class Test(SidecarTest):
                         each.step()
             self.assertEqual(sidecar.warnings, expected)
 
-    def warnings_of_loop(self, numbers, head, body):
-        path = pathlib.Path(f"{uuid.uuid4().hex}.py").absolute()  # Python caches sources by their path
-        path.write_text(f"steps = grapevine.steps(99)\n{head}:\n    optimizer.step()\n    {body}\n")
-        with self.job(batches(*numbers), end(99)[:1]), warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always")
-            grapevine.join(self.model, self.optimizer)
-            runpy.run_path(str(path), {"grapevine": grapevine, "optimizer": self.optimizer, "target": mock.Mock(),
-                                       "pairs": [(0, 1)] * 99, "rates": [0.1] * 99, "tokens": torch.zeros(999),
-                                       "progress": lambda steps: (each for each in steps)})
-        return [str(each.message).replace(path.name, "FILE") for each in caught]
-
-    def test_a_remainder_in_the_loop_is_named_once_a_number_is_left_out(self):
-        for head, body in (("for step in steps", "if step % 5 == 0: target.update()"),
-                           ("for _, it in enumerate(steps)", "if it > 2 and (it + 1) % 5 == 0: target.update()"),
-                           ("for step in progress(steps)", "target.update(copy=step % 5 == 4)")):
-            with self.subTest(head):
-                (text,) = self.warnings_of_loop([0, 2, 4, 9], head, body)
-                self.assertIn("step % k at FILE:4,", text)
-                self.assertEqual(self.warnings_of_loop([6, 7, 8], head, body), [])
-
-    def test_other_remainders_and_logging_cause_no_warning(self):
-        for body in ("if own % 5 == 0: target.update()", "if step % 5 == 0: target.log(step); target.a.info(step)",
-                     "if step % 5 == 0: loss = target.item(); target.log(loss)",
-                     "target.update('%d' % step == '1', [0, 1][step % 2])"):
-            with self.subTest(body):
-                self.assertEqual(self.warnings_of_loop([0, 2, 4, 9], "for own, step in enumerate(steps)", body), [])
-
-    def test_data_that_is_chosen_by_the_step_is_named_but_a_schedule_is_not(self):
-        for body, warns in {"pairs[step - 1]": True, "at = step * 4; tokens[at:at + 4]": True, "rates[step]": False,
-                            "tokens[step]": False, "pairs[step] = 0, 0": False, "pairs[3]": False,
-                            "rates.append(1); rates[step - 5:step]": False}.items():
-            with self.subTest(body):
-                found = self.warnings_of_loop([0, 2, 4], "for step in steps", body)
-                self.assertEqual(["data by the step at FILE:4," in each for each in found], warns * [True])
-
-    def test_a_schedule_by_a_counter_of_the_script_is_named(self):
-        (text,) = self.warnings_of_loop([0, 2, 4], "own = 0\nfor step in steps", "own += 4; epsilon = 1 - own / 400")
-        self.assertIn("counter of its own at FILE:5,", text)
-
     def test_an_iteration_without_an_optimizer_step_is_reported_before_the_next_one(self):
         with self.job(batches(0, 1, 2), end(3)[:1]) as sidecar, mock.patch.object(sidecar, "send", wraps=sidecar.send):
             grapevine.join(self.model, self.optimizer)
@@ -231,8 +189,6 @@ class Test(SidecarTest):
                 self.assertRaisesRegex(ValueError, "every must be at least 1, got 0", grapevine.due, 0)
                 self.assertRaisesRegex(grapevine.Error, "inside a loop over", grapevine.due, 1)
                 self.assertRaisesRegex(grapevine.Error, r"call grapevine.join\(", next, grapevine.steps(5))
-                grapevine.loader(range(4))
-                self.assertRaisesRegex(grapevine.Unsupported, "cannot be used with loader", next, grapevine.steps(5))
 
 
 if __name__ == "__main__":

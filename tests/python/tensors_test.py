@@ -31,10 +31,11 @@ class Test(ExchangeTest):
             worker().replica.check()
         return sidecar
 
-    def test_a_changing_buffer_is_averaged_with_a_warning_unless_the_worker_is_alone(self):
-        self.assertEqual(self.trained().warnings, ["BuffersAveraged"])
+    def test_a_buffer_is_averaged_only_if_the_job_says_so(self):
+        self.trained()
+        self.assertEqual(self.model.queue.tolist(), 4 * [1])
+        self.trained(settings={"averaged_buffers": ["q*"]})
         self.assertEqual(self.model.queue.tolist(), 4 * [4])
-        self.assertEqual(self.trained(members=1).warnings, [])
 
     def test_the_script_the_job_and_the_list_of_ddp_keep_a_buffer_local(self):
         def check(**options):
@@ -52,10 +53,10 @@ class Test(ExchangeTest):
             self.trained(local_buffers=["qeue"])
         self.assertRaisesRegex(TypeError, "must be a list of names", self.trained, local_buffers="queue")
 
-    def test_statistics_cause_no_warning(self):
+    def test_statistics_are_averaged(self):
         self.model = torch.nn.Sequential(torch.nn.BatchNorm1d(2), spectral_norm(torch.nn.Linear(2, 2)),
                                          parametrizations.spectral_norm(torch.nn.Linear(2, 2)))
-        self.assertEqual(self.trained().warnings, [])
+        self.assertRegex(self.trained().told["summary"], "weights, and the buffers 0.running_mean, .* and 3 more")
 
     def test_a_frozen_parameter_that_the_script_changes_causes_a_warning_unless_it_is_averaged(self):
         frozen = self.model[0].weight.requires_grad_(False)

@@ -15,7 +15,7 @@ import transformers
 from transformers.trainer_callback import CallbackHandler
 
 import grapevine.transformers
-from fake_sidecar import STOPPED, SidecarTest, batches, donate, end
+from fake_sidecar import STOPPED, SidecarTest, batches, donate, end, even
 from grapevine._weights.buffer import SharedBuffer
 
 STEPS = {"eval_strategy": "steps", "eval_steps": 5, "save_steps": 5}
@@ -269,22 +269,34 @@ class Test(SidecarTest):
             self.assertRaisesRegex(SystemExit, "^0$", self.train, kind=Searching)
         self.assertIsNone(sidecar.model)
 
-    def test_each_worker_calls_the_scripts_on_step_end_once_for_each_step_since_it_joined(self):
+    def test_callbacks_run_once_for_each_own_step(self):
         class Steps(transformers.TrainerCallback):
             def on_step_begin(self, *_, **__):
                 self.begun = True
 
             def on_step_end(self, args, state, control, **_):
                 del self.begun
-                assert not control.should_save or state.global_step % 5 == 0
                 seen.append((state.global_step, state.epoch))
 
-        for chief, last in ((True, 40), (False, 39)):
+        for world, messages, steps in ((1, batches(3, 4, 19, 27, 33), [4, 15, 20, 30, 40]),
+                                       (4, even(10, 4, rank=3), range(1, 11))):
             seen = []
-            with (self.job(batches(3, 4, 19, 19, 19, 27, 33, chief=chief), end(40, chief, finalizes=chief)),
-                  contextlib.suppress(SystemExit)):
+            with self.job(messages, end(40), world=world):
                 self.train([Steps()], **STEPS)
-            self.assertEqual(seen, [(step, step / 20) for step in range(4, last + 1)])
+            self.assertEqual(seen, [(step, step * world / 20) for step in steps])
+
+    def test_with_a_world_size_the_numbers_are_those_of_ddp(self):
+        for messages in (even(20, 2), batches(0, 1, 2, 9, 19, 20, 21, 22, 39)):
+            with self.job(messages, end(40), world=2):
+                trainer = self.train(**COUNTS)
+            self.assertEqual(counted(trainer), [(10, 20, 140), (20, 40, 280)])
+            self.assertEqual((trainer.state.max_steps, trainer.lr_scheduler.last_epoch), (20, 20))
+            self.assertEqual(self.output[:2], (20, 1))
+
+    def test_a_checkpoint_of_another_world_size_is_refused(self):
+        self.train(max_steps=12, save_steps=12)
+        with self.job(world=2), self.assertRaisesRegex(grapevine.Refused, "script.worldSize=1,"):
+            self.train(resume=True)
 
     def test_a_callback_may_cancel_a_checkpoint(self):
         class Late(transformers.TrainerCallback):

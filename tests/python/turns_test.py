@@ -122,41 +122,6 @@ class Test(SidecarTest):
         self.assertEqual(sidecar.warnings, ["StepsNotCounted"])
         self.assertIn("outside of the first pass", str(log.write.call_args_list))
 
-    def test_a_rate_that_the_script_sets_on_the_chief_only_causes_a_warning(self):
-        def warnings_of_other_worker(end_epoch):
-            self.optimizer.param_groups[0]["lr"] = 1
-            with self.job(batches(1, chief=False), batches(2, 11, 12, chief=False, state=chief.published[-1]),
-                          end(20, chief=False)[:1], member=2) as sidecar, warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                self.train(end_epoch)
-            return sidecar.warnings
-
-        def lower():
-            self.optimizer.param_groups[0]["lr"] /= 4
-
-        with self.job(batches(0, 10), end(20)[:2]) as chief:
-            self.train(lambda: grapevine.turn() and lower())
-        self.assertEqual(chief.warnings, [])
-        self.assertEqual(warnings_of_other_worker(lambda: grapevine.turn() and lower()), ["RatesDiffer"])
-        self.assertEqual(warnings_of_other_worker(lower), [])
-
-    def test_so_does_one_that_a_resumed_script_multiplies_once_more(self):
-        def warnings_after_resuming(rate):
-            def begin_epoch(epoch):
-                self.optimizer.param_groups[0]["lr"] = rate(epoch, self.optimizer.param_groups[0]["lr"])
-
-            with self.job(batches(0, 10, 11), end(14)[:1]) as first:
-                self.train(begin_epoch=begin_epoch)
-                saved = donate()
-            with self.job(batches(14, 15, 20, 21), end(30)[:1]) as second, warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                second.donated = saved
-                self.train(begin_epoch=begin_epoch)
-            return first.warnings, second.warnings
-
-        self.assertEqual(warnings_after_resuming(lambda _, rate: rate / 2), ([], ["RatesDiffer"]))
-        self.assertEqual(warnings_after_resuming(lambda epoch, _: 0.5**epoch), ([], []))
-
     def test_it_does_not_wait_for_a_chief_that_is_slow_elsewhere_or_if_the_job_says_so(self):
         self.assertEqual(self.waits([{**each, "chief_evaluates": False} for each in in_turn(0, 5, 40)]), (0, []))
         self.assertEqual(self.waits(in_turn(1, 5, 30), wait_for_turns=False), (0, []))

@@ -1,8 +1,9 @@
 """Lightning's private names and patches: the counters of its loops, and what only rank 0 does."""
 
-import contextlib
 import csv
 import functools
+import importlib
+import inspect
 import math
 import pathlib
 import sys
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import torch
 from lightning_utilities.core.rank_zero import rank_zero_only
 
-from . import Library, changed, patch, subclass
+from . import Library, patch, subclass
 
 if TYPE_CHECKING or "pytorch_lightning" not in sys.modules or "lightning.pytorch" in sys.modules:
     import lightning.pytorch as pl
@@ -24,7 +25,7 @@ __all__ = ["pl"]
 
 LIGHTNING = Library("lightning", "2.6", "2.6")._replace(package=pl.__name__)
 _NAMES = [f"{owner}.{name}" for owner, names in {
-    ":Trainer": "_logger_connector _teardown", ":LightningModule": "_current_fx_name",
+    ":Trainer": "_logger_connector _teardown", "loops:fit_loop": "_process_dataloader",
     "callbacks:ModelCheckpoint": "_every_n_train_steps",
     "callbacks:StochasticWeightAveraging": "_average_model _init_n_averaged _latest_update_epoch _scheduler_state "
                                            "_swa_scheduler _model_contains_batch_norm _max_epochs",
@@ -38,6 +39,7 @@ _NAMES = [f"{owner}.{name}" for owner, names in {
     "loops.optimization:_ManualOptimization": "optim_step_progress",
     "loops.progress:_BatchProgress": "is_last_batch total current",
     "trainer.connectors.callback_connector:_CallbackConnector": "_attach_model_logging_functions",
+    "trainer.connectors.logger_connector.result:_ResultMetric": "_forward_cache meta",
     "trainer.connectors.logger_connector:_LoggerConnector": "_callback_metrics"}.items() for name in names.split()]
 
 
@@ -123,7 +125,10 @@ class FitLoop:
 
     def around_validation_check(self, handle: Callable[[Callable[[], bool]], bool]) -> None:
         """`handle` gets each call in which Lightning decides whether to validate now."""
-        intercept_hook(self._batches, "_should_check_val_fx", handle)
+        kind, batches = type(self._batches), self._batches
+        check = kind._should_check_val_fx  # of the class, so that the loop can still be copied and saved
+        patch(kind, "_should_check_val_fx",
+              lambda own, *args: handle(lambda: check(own, *args)) if own is batches else check(own, *args))
 
     def validate_if_due(self) -> None:
         if self._batches._should_check_val_fx(self._fit._data_fetcher):
@@ -184,24 +189,35 @@ class WeightAverage:
         self.callback._latest_update_step = step
 
 
-def in_hook(module: Any, name: str) -> contextlib.AbstractContextManager[None]:
-    """Within, the module's `log` behaves as it does in the hook of this name."""
-    return changed(module, _current_fx_name=name)
+def change_training_loaders(change: Callable[[Any], Any]) -> None:
+    """Lightning then counts its batches with the loaders that `change` returns."""
+    loop: Any = pl.loops.fit_loop
+    process = inspect.unwrap(loop._process_dataloader)
+    patch(loop, "_process_dataloader", functools.wraps(process)(lambda *args: change(process(*args))))
 
 
-def intercept_hook(owner: Any, name: str, handle: Callable[[Callable[[], Any]], Any]) -> None:
-    """`handle` gets each call of this hook. The class is patched, so that the owner can still be copied and saved."""
-    own = getattr(owner, name)
+def scale_sums(trainer: Any, share: Callable[[bool], float]) -> None:
+    """Of what training logs with `sync_dist`. `share`: this worker's, of a step's sum or of an epoch's."""
+    kind: Any = importlib.import_module(f"{pl.__name__}.trainer.connectors.logger_connector.result")._ResultMetric
+    update, compute, log = kind.update, kind.compute, pl.LightningModule.log
+    names: set[str] = set()  # with one device, Lightning forgets that they are synchronised
 
-    @functools.wraps(own)
-    def handled(*args: Any, **kwargs: Any) -> Any:
-        return handle(lambda: own(*args, **kwargs))
+    def log_name(own: Any, name: str, *args: Any, **options: Any) -> None:
+        if options.get("sync_dist") and not options.get("rank_zero_only"):
+            names.add(name)
+        log(own, name, *args, **options)
 
-    if name in vars(owner):  # as in a LambdaCallback
-        return patch(owner, name, handled)
-    of_class = getattr(type(owner), name)
-    patch(type(owner), name, functools.wraps(of_class)(
-        lambda self, *args, **kwargs: handled(*args, **kwargs) if self is owner else of_class(self, *args, **kwargs)))
+    def is_sum(own: Any) -> bool:
+        return bool(own.meta.name in names and trainer.training and own.is_tensor and own.meta.is_sum_reduction)
+
+    def update_sum(own: Any, *args: Any) -> None:
+        update(own, *args)
+        if own.meta.on_step and is_sum(own):
+            own._forward_cache = own._forward_cache / share(False)
+
+    patch(pl.LightningModule, "log", log_name)
+    patch(kind, "update", update_sum)
+    patch(kind, "compute", lambda own: compute(own) / share(True) if is_sum(own) else compute(own))
 
 
 def interrupt(trainer: Any, then: Callable[[], None]) -> NoReturn:

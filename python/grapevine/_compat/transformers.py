@@ -13,20 +13,23 @@ from accelerate import skip_first_batches
 from transformers import trainer, trainer_utils
 from transformers.trainer_callback import CallbackHandler
 
-from . import Library, patch
+from . import Library, changed, force, patch
 from .wrappers import is_redirected
 
 TRANSFORMERS = Library("transformers", "4.57", "5.27")
 _NAMES = ("trainer:skip_first_batches", "trainer:get_last_checkpoint", "trainer_utils:get_last_checkpoint",
           "trainer_callback:CallbackHandler.on_train_begin", "trainer_callback:CallbackHandler.callbacks",
-          "trainer_callback:CallbackHandler.call_event", "trainer_callback:CallbackHandler.on_optimizer_step",
+          "trainer:TrainOutput", "trainer:Trainer.get_total_train_batch_size",
           "trainer_callback:TrainerState.best_global_step", "trainer:Trainer.current_flos",
           "trainer:Trainer.set_initial_training_values")
 STATE_FILE = "trainer_state.json"  # the last file that is written to a checkpoint
 
 
-def install(joins: Callable[[CallbackHandler], bool], on_train_begin: Callable[[CallbackHandler], None]) -> None:
+def install(joins: Callable[[CallbackHandler], bool], on_train_begin: Callable[[CallbackHandler], None],
+            share_loader: Callable[[Any, Any], int]) -> None:
     """Checks and patches the library. `on_train_begin` is called before any callback's.
+
+    `share_loader` gets the arguments and the loader before the Trainer counts its steps, and returns the world size.
 
     A Trainer that `joins` the job loops until it is told to stop. Its own count of epochs would end too early, since a
     worker's pass may end before the job's epoch does.
@@ -35,10 +38,12 @@ def install(joins: Callable[[CallbackHandler], bool], on_train_begin: Callable[[
     begin, initial_values = CallbackHandler.on_train_begin, trainer.Trainer.set_initial_training_values
     epochs: dict[CallbackHandler, int] = {}  # that the Trainer has computed, until it begins
 
-    def with_endless_epochs(own: Any, *args: Any, **kwargs: Any) -> tuple[Any, ...]:
-        values = initial_values(own, *args, **kwargs)
+    def with_endless_epochs(own: Any, args: Any, loader: Any, *of_version_4: int) -> tuple[Any, ...]:
         if not joins(own.callback_handler):
-            return values
+            return tuple(initial_values(own, args, loader, *of_version_4))
+        samples = own.get_total_train_batch_size(args) * share_loader(args, loader)  # in a step
+        with changed(type(own), get_total_train_batch_size=lambda *_: samples):
+            values = initial_values(own, args, loader, *[samples][:len(of_version_4)])
         epochs[own.callback_handler] = values[0]
         return sys.maxsize, *values[1:]
 
@@ -49,6 +54,9 @@ def install(joins: Callable[[CallbackHandler], bool], on_train_begin: Callable[[
 
     patch(trainer.Trainer, "set_initial_training_values", with_endless_epochs)
     patch(CallbackHandler, "on_train_begin", begin_after)
+    # If the worker has not made the job's steps, a callback can correct only the metric. It is made after the job.
+    force(trainer, "TrainOutput", lambda step, loss, metrics: trainer_utils.TrainOutput(
+        step, metrics.get("train_loss", loss), metrics))
     for module in (trainer, trainer_utils):  # a worker may start while the chief writes a checkpoint
         patch(module, "get_last_checkpoint", _last_complete_checkpoint)
     # A worker trains on the batches that it is assigned, wherever its checkpoint was.

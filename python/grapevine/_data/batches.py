@@ -11,6 +11,7 @@ from .._compat import is_asked_by_loop
 from .._compat.datasets import Selection
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import MOST_DRAWS, Message
+from .._sidecar.ranks import world_size
 from .._types import Unsupported
 from .._weights.replica import Replica
 from .order import Order
@@ -22,6 +23,7 @@ from .stream import Stream
 # PyTorch keeps all cores busy.
 _ASK_SECONDS = 0.04
 _HELD_SECONDS = 0.05  # between two requests while the worker must not start a batch
+_END = object()
 
 
 class Source(NamedTuple):
@@ -45,7 +47,10 @@ class Batches:
         self.on_start: Callable[[], None] = lambda: None  # called before each pass, and when this worker finishes
         self.before_early_stop: Callable[[], None] = lambda: None
         self.ranks, self.activity, self.warn = connection.group.ranks, connection.activity, connection.warn
+        self.before_last: Callable[[], None] = lambda: None  # the script gets the last batch of its even share
+        self.world = world_size()
         self.plan = Plan(0, 0, 0)  # until `set_plan`
+        self.source = Source(self._no_data)  # of the script's loader
         self.order: Order | None = None  # of the script's own sampler
         self.stream: Stream | None = None
         self.selection = Selection()
@@ -55,9 +60,14 @@ class Batches:
         self.epoch = 0
         self.training = False  # the epoch has batches left; otherwise a loader yields its whole dataset
         self.own_shards = False  # the script asks for them, of a stream
+        self.is_plain_iterable = False  # with `own_shards`, each worker then reads all of its own
         self._pass: int | None = None  # the number of the script's loop over them, while it is in that
         self._outside_of_loop: Iterator[Any] | None = None  # that pass, if the script has begun it with `next`
         self.passes = 0  # such loops that it has begun
+        self.goes_on = False  # the last one was full, and this worker has another one in the same epoch
+        self._short = 0  # the batches of the last one, if it was short
+        self.for_step: deque[Any] | None = None  # in a loop over steps: what the script's loader yields next
+        self.read_in_step = 0  # from that loader
         self.over = False  # the job has no more batches
         self.stopped_early = False  # by the script of any worker
         self.taken = 0  # batches delivered in all
@@ -70,7 +80,8 @@ class Batches:
         self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
         self.extra = False  # it has got that batch, which does not count as progress
         self.last = Draw(0, 0, False, [])  # that was delivered
-        self._skipped_to = 0, 0  # an epoch, and a position in it
+        self._skipped_to = 0, 0  # an epoch, and a batch in it
+        self._ahead: int | None = None  # the place of a batch that the script trains on after the job's end
         self._extra_draws: list[Draw] = []
         self._drawn: deque[Draw] = deque()
         self._prepared: deque[Draw] = deque()
@@ -91,6 +102,37 @@ class Batches:
         """Since the last batch."""
         return self.taken == self._taken_by_step
 
+    @property
+    def length(self) -> int:
+        """Of the script's loader. After a short pass it is that of the pass, so that a mean over it is right."""
+        return self._short or self.plan.batches
+
+    @property
+    def place(self) -> int | None:
+        """While shares are even: the batches of the loop that this worker has done, counted from the job's start."""
+        if (upcoming := self._prepared or self._drawn) and not self._delivered:
+            return upcoming[0].place
+        return None if self.last.place is None else self.last.place + 1 - self._delivered
+
+    @property
+    def counts_own(self) -> bool:
+        """Whether each batch of this worker takes the loop at least one batch further."""
+        return self.world == 1 or self.place is not None
+
+    @property
+    def has_last(self) -> bool:
+        """Whether the script has got the last batch of its even share."""
+        return self.last.place == self.total - 1
+
+    @property
+    def in_this_pass(self) -> int:
+        return self.taken - self._taken_before_pass
+
+    def room(self, epoch: int) -> int:
+        """The batches that a pass of this epoch has at most."""
+        skipped = self._skipped_to[1] if epoch == self._skipped_to[0] else 0
+        return min(self.plan.batches, self.total - epoch * self.plan.batches) - skipped
+
     def set_plan(self, plan: Plan, generator: torch.Generator | None = None) -> None:
         self.plan, self._generator = plan, generator
 
@@ -101,7 +143,7 @@ class Batches:
     def start_within(self, epoch: int, batches: int) -> None:
         """The script's own checkpoint has had so many batches of this epoch. They count as done without a step."""
         self.plan = self.plan._replace(before=epoch * self.plan.batches + batches)
-        self._skipped_to = epoch, batches * self.plan.batch_size * self.plan.parts
+        self._skipped_to = epoch, batches
 
     def end_at(self, batches: int) -> None:
         """The job ends after so many batches of the script's loop."""
@@ -130,21 +172,28 @@ class Batches:
         if self.order is not None:
             seed = self._group.agree(self.order.seed)
             self.order.reseed(seed, self.order.seed - seed if plan.parts == 1 else 0)
+        own_shards = self._connection.settings.get("own_shards", self.own_shards)
+        if own_shards and self.is_plain_iterable:
+            self.stream = None
         if self.stream is not None:
-            self.stream.begin(self._connection.settings.get("own_shards", self.own_shards))
+            self.stream.begin(own_shards)
         seed_for_this_worker(self._generator)
         return {"samples": plan.samples, "batch_size": plan.batch_size, "dataset": plan.dataset,
                 "processes": plan.parts * plan.together, "shuffle": plan.shuffle, "data_epochs": epochs,
-                "by_data_epoch": plan.by_epoch,
+                "by_data_epoch": plan.by_epoch, "world_size": plan.world,
                 "batches": plan.of_all_parts(plan.total), "batches_before": plan.of_all_parts(plan.before)}
 
     def skip_to(self, epoch: int) -> None:
         """To the epoch of a state that was loaded. Before training, that replaces the script's own start."""
         self.epoch = max(self.epoch, epoch) if self._replica.began else epoch
+        self.last = self.last._replace(place=None)  # the job may have gone back
+        for draws in (self._drawn, self._prepared):
+            for at, each in enumerate(list(draws)):
+                draws[at] = each._replace(place=None)
 
     def begin_epoch(self, epoch: int) -> None:
         self._end_pass()  # a loop may keep the iterator of the last epoch
-        self.epoch, self.training = epoch, True
+        self.epoch, self.training, self.goes_on, self._short = epoch, True, False, 0
 
     def has_batch(self) -> bool:
         """Whether the batch that `peek` has found is one for this worker's epoch."""
@@ -153,18 +202,22 @@ class Batches:
     def ends_short_step(self, accumulated: int) -> bool:
         """Whether the script has the last batch of an epoch whose last step has fewer batches than the others."""
         draw, self.shares_short_steps = self.last, True
-        return (self.in_pass and not self.extra and self.plan.batches % accumulated > 0 and draw.leased
-                and batches_in(self.plan.samples - draw.position, self.plan.batch_size) <= self.plan.parts)
+        if self.world == 1:
+            is_last = batches_in(self.plan.samples - draw.position, self.plan.batch_size) <= self.plan.parts
+        else:
+            is_last = self.in_this_pass == self.plan.batches
+        return self.in_pass and not self.extra and self.plan.batches % accumulated > 0 and draw.leased and is_last
 
     def epochs_begun(self) -> int:
         """The epochs that `done_by_job` amounts to, rounded up."""
         return -(-self.done_by_job() // self.plan.batches)
 
     def done_by_job(self) -> int:
-        """The batches that all workers together have done, as far as this one knows."""
+        """The job's position in batches of the loop, as far as this worker knows. With even shares it is its own."""
         skipped = self.plan.before if self._skipped_to[1] else 0  # the coordinator may not have heard of them yet
-        known = max(self._job_batches, skipped) + self._since_message
-        return min(known, self.total)
+        if (place := self._ahead if self.over else self.place) is not None:
+            return max(place, skipped)
+        return min(max(self._job_batches, skipped) + self._since_message // self.world, self.total)
 
     def job_has_trained(self) -> bool:
         return self.done_by_job() > self.plan.before
@@ -175,7 +228,7 @@ class Batches:
     @property
     def interrupted(self) -> bool:
         """Whether the job was stopped before its end, as by Ctrl-C, and not by a script."""
-        return self.over and not self.stopped_early and self.left_in_job() > 0
+        return self.over and not self.stopped_early and self._ahead is None and self.left_in_job() > 0
 
     @property
     def total(self) -> int:
@@ -184,20 +237,36 @@ class Batches:
     def iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         """This worker's batches in its epoch.
 
-        A pass that begins inside that one or after it, such as an evaluation, has the `whole` training set instead.
+        A pass that begins inside that one or after it, such as an evaluation, has batches of `whole` instead.
         """
-        return self._iterate(source, whole) if self.training else whole()
+        return self._iterate(source, whole) if self.training and self.for_step is None else self._other_pass(whole)
+
+    def _other_pass(self, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
+        """The script may keep it for a loop over steps, which has the job's batches for it."""
+        rest, assigned, self._short = None, 0, 0
+        while assigned < max(self.plan.batches, 1):
+            if self.for_step:
+                batch, assigned = self.for_step.popleft(), assigned + 1
+            elif (batch := next(rest := whole() if rest is None else rest, _END)) is _END:
+                return
+            self.read_in_step += 1
+            yield batch
+
+    def _no_data(self) -> Iterator[None]:
+        self.prepare()
+        if self.deliver():
+            yield None
 
     def _iterate(self, source: Source, whole: Callable[[], Iterator[Any]]) -> Generator[Any, None, str]:
         """A script that does not expect the StopIteration fails with the returned text."""
         if self.in_pass:
             yield from self._inner_pass(whole)
         else:
-            own = self._own_pass(source)
+            own = self.own_pass(source)
             self._outside_of_loop = None if is_asked_by_loop() else own
             yield from own
-        return ("len(loader) counts the batches of all workers, and this one has had all of its own; take them with a "
-                "`for` loop, or with itertools.islice")
+        return ("a pass has fewer than len(loader) batches if other workers have made them; take them with a `for` "
+                "loop, or with itertools.islice")
 
     def _inner_pass(self, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
         """A script may look at a batch with `next`, and keep that iterator. The loop that trains then continues it."""
@@ -218,14 +287,14 @@ class Batches:
     def _pass_has_step(self) -> bool:
         return self._taken_by_step > self._taken_before_pass
 
-    def _own_pass(self, source: Source) -> Iterator[Any]:
+    def own_pass(self, source: Source) -> Iterator[Any]:
         self.on_start()
         number = self._pass = self.passes = self.passes + 1
         self._taken_before_pass = self.taken
         try:
             self._end_iteration()  # the script may have left its last pass early
-            while (draw := self.peek(wait=True)) is not None and draw.epoch <= self.epoch:
-                if draw.leased and draw.epoch == self._skipped_to[0] and draw.position < self._skipped_to[1]:
+            while (draw := self.next_in_pass(wait=True)) is not None:
+                if self._is_skipped(draw):
                     self.prepare()
                     if self._start() and draw.last:
                         self._skipped += 1
@@ -235,17 +304,49 @@ class Batches:
                 self.needs_batch, self.extra = False, True
                 self._extra_draws = [self.plan.extra_draw(self.epoch, self.passes)]
                 yield from self._serve(source)
-            self.training = False
+            self.training, self.goes_on = False, self.epoch_goes_on()
+            if (count := self.in_this_pass + self.extra) < self.room(self.epoch):
+                self._short = count
         finally:
             if self._pass == number:
                 self._end_pass()
             if not self.in_pass:
                 source.end_pass()
 
+    def _is_skipped(self, draw: Draw) -> bool:
+        epoch, batches = self._skipped_to
+        number = draw.position // self.plan.samples_at_once if draw.place is None else draw.place % self.plan.batches
+        return draw.leased and draw.epoch == epoch and number < batches
+
+    def next_in_pass(self, wait: bool, want: int = 1) -> Draw | None:
+        """Like `peek`, but None at the end of the script's pass."""
+        if not self.extra and self.in_this_pass + len(self._prepared) >= max(self.room(self.epoch), 1):
+            return None
+        draw = self.peek(wait, want)
+        return draw if draw is not None and draw.epoch <= self.epoch else None
+
+    def epoch_goes_on(self) -> bool:
+        """After a pass: whether it was full, and so much of the epoch is left that the next one would begin too early.
+
+        A few batches that a lost or slow worker has left go into the next epoch's pass instead.
+        """
+        if self.in_this_pass < self.room(self.epoch) or (draw := self.peek(wait=True)) is None:
+            return False
+        left = (self.epoch + 1 - draw.epoch) * self.plan.batches - draw.position // self.plan.samples_at_once
+        return draw.epoch <= self.epoch and draw.leased and 2 * left > self.room(self.epoch + 1)
+
+    def end_ahead(self) -> bool:
+        """Counts the script's last batch as done already, and waits. Returns whether the job is complete then."""
+        if self.peek(wait=True) is None and not (self.stopped_early or self.interrupted):
+            self._ahead = self.last.place
+        return self._ahead is not None
+
     def _serve(self, source: Source) -> Iterator[Any]:
         for batch in self.activity.watch(source.available):
             if self.on_batch is not None:
                 self.on_batch(batch)
+            if self.has_last and not self.extra:
+                self.before_last()
             yield batch
             self._end_iteration()
 
@@ -315,7 +416,7 @@ class Batches:
         return not self._delivered and self.is_held()
 
     def note_step(self) -> None:
-        self._since_message += self._delivered
+        self._since_message, self._ahead = self._since_message + self._delivered, None
         self._count_delivered()
         if not self.has_stepped:
             self.steps, self.stepped_behind_pass = self.steps + 1, not self.in_pass
@@ -332,8 +433,11 @@ class Batches:
     def finish(self) -> None:
         """Tells the job that this worker trains no more. A script that stops early ends the job for all workers."""
         self.on_start()
-        self.training = False
-        self._end_pass()
+        if self._ahead is None:
+            self.training = False
+            self._end_pass()
+        if self.has_last:  # the script has not stopped early, so the other workers finish their shares
+            self.peek(wait=True)
         if not self.over:
             self._connection.check_thread()
             self.before_early_stop()
@@ -380,7 +484,7 @@ class Batches:
             self._job_batches = max(self._job_batches, self.plan.batches_at(message["stopped_at"]))
         else:
             self._job_batches, self._since_message = self.plan.batches_at(message["data_epochs"]), 0
-        for number, (epoch, position, count, leased) in enumerate(message.get("drawn", [])):
+        for number, (epoch, position, count, leased, *place) in enumerate(message.get("drawn", [])):
             samples = self._replica.sync.buffer.samples(number, count)
-            self._drawn += self.plan.split(Draw(epoch, position, leased, samples))
+            self._drawn += self.plan.split(Draw(epoch, position, leased, samples, True, *place))
         self._may_start.extend(message.get("started", []))

@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import torch
-from torch.utils.data import DataLoader, IterableDataset, IterDataPipe
+from torch.utils.data import BatchSampler, DataLoader, IterableDataset, IterDataPipe, RandomSampler, SequentialSampler
 
-from .._checks import check_loader, known_length
-from .._compat import changed, force, patch
+from .._checks import check_loader, epoch_length, known_length
+from .._compat import changed, force, patch, subclass
 from .._compat.datasets import selection_of
 from .._compat.wrappers import (
     KeptProcesses,
@@ -25,9 +25,10 @@ from .._compat.wrappers import (
     unshard,
     unwrap_loader,
 )
+from .._sidecar.ranks import world_size
 from .batches import Batches, Source
 from .order import Endless, Order
-from .plan import Draw, Plan, batches_in
+from .plan import Draw, Plan, batches_in, share_of
 from .signals import shield
 from .stream import Stream
 
@@ -83,7 +84,7 @@ class _AssignedSampler(_Wrapper):
     def __iter__(self) -> Iterator[list[Any]]:
         assigned = self._assigned
         # Does not wait while there are prepared batches that the script can train on.
-        while (draw := assigned.peek(not assigned.has_prepared(), self._ahead)) and draw.epoch <= assigned.epoch:
+        while assigned.next_in_pass(not assigned.has_prepared(), self._ahead):
             yield self._samples(assigned.prepare())
 
 
@@ -128,7 +129,8 @@ def warn_of_new_size(assigned: Batches) -> None:
 def _next_of_stream(assigned: Batches, stream: Stream) -> Iterator[Any]:
     draw, plan = assigned.prepare(), assigned.plan
     if not (assigned.over or assigned.extra):
-        stream.seek(draw.epoch * plan.batches + draw.position // plan.batch_size if draw.leased else None)
+        number = draw.epoch * plan.batches * plan.world + draw.position // plan.batch_size
+        stream.seek(number if draw.leased else None)
     if assigned.deliver():
         yield stream.read()
 
@@ -141,13 +143,37 @@ def _indexed(loader: Any) -> Unsharded | None:
     return unshard(inner.batch_sampler)
 
 
-def plan_of(loader: Any, batch_size: int, batches: int) -> Plan:
+def _drops(loader: Any) -> bool:
+    inner = unwrap_loader(loader)
+    return any(getattr(each, "drop_last", False) for each in (inner, inner.batch_sampler))
+
+
+def shorten(loader: Any, together: int = 1) -> None:
+    """Gives a framework's DataLoader the length that it has under DDP. `together`: see `Plan`."""
+    if (world := world_size()) > 1 and known_length(loader):
+        kind, drops = type(loader), _drops(loader)
+        force(loader, "__class__",
+              subclass(kind, __len__=lambda own: share_of(kind.__len__(own), world, drops, together)))
+
+
+def _part_of(batches: Callable[[], Iterator[Any]], count: int | None, every: int) -> Callable[[], Iterator[Any]]:
+    """For a pass that does not train the job. As under DDP, it has a part of the data, and the loader's length."""
+    return batches if every == 1 or not count else lambda: itertools.islice(batches(), 0, count * every, every)
+
+
+def plan_of(loader: Any, batch_size: int, batches: int, together: int = 1) -> Plan:
     """For a loop over the script's own DataLoader, with so many batches in an epoch. They count whatever is in them."""
-    found = _indexed(loader)
-    if found is None or found.parts == 1:
-        return Plan(batches * batch_size, batch_size, batches)
-    count = len(found.batch_sampler) if known_length(loader) == batches else batches * found.parts
-    return Plan(count * batch_size, batch_size, batches, parts=found.parts, part=found.part)
+    found = _indexed(loader) or Unsharded(None)
+    plan = Plan(0, batch_size, batches, parts=found.parts, part=found.part, together=together, world=world_size())
+    if plan.world == 1:
+        is_whole = found.parts > 1 and known_length(loader) == batches
+        return plan._replace(samples=(len(found.batch_sampler) if is_whole else batches * found.parts) * batch_size)
+    samples, own = -(-batches // together) * together * plan.samples_at_once, found.batch_sampler
+    # The workers divide the last samples of PyTorch's own samplers. Of any other, they repeat whole batches.
+    if (type(own) is BatchSampler and isinstance(own.sampler, (RandomSampler, SequentialSampler)) and together == 1
+            and own.batch_size == batch_size and 0 < samples - len(own.sampler) < plan.samples_at_once):
+        samples = len(own.sampler)
+    return plan._replace(samples=samples)
 
 
 def _pick(plan: Plan, positions: list[int], batch: Callable[[int], list[Any]], fewest: int) -> list[Any]:
@@ -183,7 +209,7 @@ def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Source:
 
     def batch(epoch: int, number: int) -> list[Any]:
         if not continues:
-            return order.batch(epoch, number)
+            return order.batch(epoch, number % length if length else number)
         place = epoch * count + number % count
         return order.batch(*divmod(place, length)) if length else order.batch(0, place)  # it has no end
 
@@ -192,7 +218,7 @@ def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Source:
 
     def end_pass() -> None:
         source.end_pass()
-        if length == count and not (assigned.training or assigned.over):
+        if (length == count or plan.world > 1 and not continues) and not (assigned.training or assigned.over):
             order.end_epoch()
 
     return Source(source.available, end_pass)
@@ -201,7 +227,8 @@ def _assign_to(assigned: Batches, loader: Any, continues: bool) -> Source:
 def lease_in_place(assigned: Batches, loader: Any) -> None:
     """For loops that already have the DataLoader. It may be of any class, and keeps its length."""
     own, source = functools.partial(type(loader).__iter__, loader), _assign_to(assigned, loader, continues=False)
-    redirect(loader, lambda: assigned.iterate(source, own), assign=patch)
+    whole = _part_of(own, known_length(loader), assigned.world)
+    redirect(loader, lambda: assigned.iterate(source, whole), assign=patch)
 
 
 class _Batches(_Wrapper, IterableDataset[Any]):
@@ -237,37 +264,46 @@ def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any
     shuffle, drop_last = bool(options.get("shuffle")), bool(options.get("drop_last"))
     loader: DataLoader[Any] = DataLoader(dataset, batch_size, **options)
     samples = len(dataset)
-    counted = samples - samples % batch_size if drop_last else samples
-    count = batches_in(counted, batch_size)
-    if count < len(loader):
-        assigned.warn("LastSampleLeftOut", "the last batch of each epoch has one sample, which grapevine.loader() "
-                      f"leaves out in a job, so an epoch has {count} batches instead of {count + 1}; pass "
-                      "drop_last=True, or keep it with grapevine.share(DataLoader(...))")
     rank, size = assigned.ranks
-    assigned.set_plan(plan := Plan(counted, batch_size, -(-count // size), samples, shuffle, parts=size, part=rank))
+    if (world := assigned.world) > 1:
+        batches = share_of(len(loader), world * size, drop_last)
+        count, counted = batches * size, min(samples, batches * world * size * batch_size)
+    else:
+        counted = samples - samples % batch_size if drop_last else samples
+        count = batches_in(counted, batch_size)
+        batches = -(-count // size)
+        if count < len(loader):
+            assigned.warn("LastSampleLeftOut", "the last batch of each epoch has one sample, which grapevine.loader() "
+                          f"leaves out in a job, so an epoch has {count} batches instead of {count + 1}; pass "
+                          "drop_last=True, or keep it with grapevine.share(DataLoader(...))")
+    assigned.set_plan(plan := Plan(counted, batch_size, batches, samples, shuffle, parts=size, part=rank, world=world))
     fewest = min(plan.fewest(drop_last), samples)
 
     def own_samples(draw: Draw) -> list[int]:
         own = plan.own_part(draw)
         return own + random.Random(own[0]).sample(range(samples), fewest - len(own)) if len(own) < fewest else own
 
-    whole = functools.partial(DataLoader.__iter__, loader)
-    source = _sampled(assigned, loader, whole, own_samples)
+    own = functools.partial(DataLoader.__iter__, loader)
+    source = assigned.source = _sampled(assigned, loader, own, own_samples)
+    whole = _part_of(own, batches, world * size if world > 1 else 1)
     if size > 1:  # outside a job it is a DistributedSampler
         force(loader.sampler, "set_epoch", lambda epoch: None)
     return redirect(loader, lambda: assigned.iterate(source, whole),
-                    lambda: count if awaits_prepare(loader) else plan.batches, is_last=assigned.ends_short_step)
+                    lambda: count if awaits_prepare(loader) else assigned.length, is_last=assigned.ends_short_step)
 
 
-def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Iterable[Any]:
-    """The script's own batches, with `count` in an epoch of all workers together. `assigned` is None outside a job."""
+def share(assigned: Batches | None, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
+    """The script's own batches, with the arguments of `grapevine.share`. `assigned` is None outside a job."""
+    count, every = epoch_length(batches, length), assigned.world if assigned is not None and length is None else 1
+
     def changed_copy(own: DataLoader[Any], read: Any) -> DataLoader[Any]:
         loader, plain = copy.copy(own), _FixedLength(read, count)
         if assigned is None:
             return redirect(loader, plain.__iter__, plain.__len__)
         batch_size = own.batch_size or getattr(own.batch_sampler, "batch_size", None) or 1
-        assigned.set_plan(plan_of(read, batch_size, count), own.generator)
-        source = _assign_to(assigned, loader if read is own else read, continues=True)
+        assigned.set_plan(plan := plan_of(read, batch_size, share_of(count, every, _drops(own))), own.generator)
+        continues = every == 1 and (plan.world == 1 or plan.samples % plan.samples_at_once == 0)
+        source = assigned.source = _assign_to(assigned, loader if read is own else read, continues)
         if assigned.stream is None and saves_position(own):
             assigned.warn("LoaderPositionIgnored", "the job assigns the batches, so the position of the "
                           "StatefulDataLoader is neither saved nor restored; to resume the script's own checkpoint "
@@ -279,12 +315,12 @@ def share(assigned: Batches | None, batches: Iterable[Any], count: int) -> Itera
             assigned.stream.close()  # a DataPipe has only one valid iterator
             return iter(_FixedLength(read, count))
 
-        return redirect(loader, lambda: assigned.iterate(source, whole), plain.__len__,
-                        is_last=assigned.ends_short_step)
+        return redirect(loader, lambda: assigned.iterate(source, _part_of(whole, plan.batches, every)),
+                        lambda: assigned.length, is_last=assigned.ends_short_step)
 
     if (loader := replace_loader(batches, changed_copy)) is not None:
         return loader
-    return _FixedLength(batches, count) if assigned is None else _SharedIterable(assigned, batches, count)
+    return _FixedLength(batches, count) if assigned is None else _SharedIterable(assigned, batches, count, every)
 
 
 def _is_sequence(batches: Any) -> bool:
@@ -295,27 +331,43 @@ def _is_sequence(batches: Any) -> bool:
 
 
 class _SharedIterable(_FixedLength):
-    """Batches that come from no DataLoader. Those of a sequence are divided; otherwise each worker draws its own."""
+    """Batches that come from no DataLoader. Those of a sequence are divided by index, and any others as a stream."""
 
-    def __init__(self, assigned: Batches, batches: Iterable[Any], count: int) -> None:
+    def __init__(self, assigned: Batches, batches: Iterable[Any], count: int, every: int) -> None:
+        """`count`: the batches of an epoch, of which `every` workers have a part."""
         super().__init__(batches, count)
-        self._assigned, batch_size = assigned, getattr(batches, "batch_size", None) or 1
-        assigned.set_plan(Plan(count * batch_size, batch_size, count), getattr(batches, "generator", None))
-        assigned.sequence = batches if _is_sequence(batches) else None
-        self._size = known_length(assigned.sequence)
+        self._assigned, self._every, batch_size = assigned, every, getattr(batches, "batch_size", None) or 1
+        own = share_of(count, every)
+        assigned.set_plan(Plan(own * assigned.world * batch_size, batch_size, own, world=assigned.world),
+                          getattr(batches, "generator", None))
+        assigned.source, self._size = Source(self._available), known_length(batches)
+        if _is_sequence(batches):
+            assigned.sequence = batches
+        else:
+            assigned.is_plain_iterable = True
+            stream = assigned.set_stream(IterableLoader(batches), lambda: iter(batches))
+            stream.can_go_back = not isinstance(batches, Iterator)
+
+    def __len__(self) -> int:
+        return self._assigned.length
 
     def __iter__(self) -> Iterator[Any]:
-        return self._assigned.iterate(Source(self._available), self.whole_pass)
+        assigned = self._assigned
+        return assigned.iterate(assigned.source, _part_of(self.whole_pass, assigned.plan.batches, self._every))
 
     def _available(self) -> Iterator[Any]:
-        assigned, draw = self._assigned, self._assigned.prepare()
+        assigned, plan = self._assigned, self._assigned.plan
+        if assigned.stream is not None:
+            yield from _next_of_stream(assigned, assigned.stream)
+            return
+        draw = assigned.prepare()
         if not assigned.deliver():
             return
         if assigned.sequence is not None:
             if len(self._wrapped) != self._size:
                 warn_of_new_size(assigned)
-            epoch = draw.epoch - assigned.plan.before // self._length  # the script alone begins at the first element
-            number = epoch * self._length + draw.position // assigned.plan.batch_size
+            epoch = draw.epoch - plan.before // plan.batches  # the script alone begins at the first element
+            number = epoch * self._length * plan.world // self._every + draw.position // plan.batch_size
             yield self._wrapped[number % len(self._wrapped)]
         else:
             yield next(self._source)

@@ -34,6 +34,7 @@ class Stream:
         self._layout = {"num_workers": self._reader.processes, "batch_size": batch_size,
                         "ranks": self._group.ranks.size}
         self.parts = 0  # of which each worker reads one at a time; 0: it skips
+        self.can_go_back = True  # unlike a generator
         self._began: float | None = None
         self._skipped_seconds = 0.0
 
@@ -97,8 +98,8 @@ class Stream:
         exact = mark if reader.marks_are_exact else start
         nearest = exact.place if passed else max(exact.place, reader.place)
         jumps = mark.place - nearest > _MOST_READ_AGAIN
-        if not self._group.meet(not passed or jumps or place - nearest <= _MOST_READ_AGAIN):
-            self._warn_of_repeats("a worker took over batches that it had passed long ago, and trains on later ones")
+        if not self._group.meet(not passed or self.can_go_back and (jumps or place - nearest <= _MOST_READ_AGAIN)):
+            self._warn_of_repeats("a worker took over batches that it had passed, and trains on later ones")
             return False
         if not self._group.meet(not jumps):
             self._warn_of_repeats("a worker continues from the state of the dataset, which lacks the samples of its "

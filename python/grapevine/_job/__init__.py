@@ -26,9 +26,13 @@ def keeps_files() -> bool:
     return os.environ.get("GRAPEVINE_KEEP_FILES") != "0"
 
 
-def keep_files_of_job() -> None:
-    """Until this process begins to train. See late_start.py."""
+def prepare_script() -> None:
+    """Before it runs. See seeds.py and late_start.py."""
     global _late_start
+    if _in_job() and "GRAPEVINE_SEED" in os.environ:
+        from .seeds import seed_alike
+
+        seed_alike()
     if _in_job() and "GRAPEVINE_JOB_FOLDER" in os.environ and keeps_files():
         from .late_start import LateStart
 

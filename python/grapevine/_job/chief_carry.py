@@ -9,7 +9,7 @@ import torch
 from .._checks import is_scheduler
 from .._compat import shards
 from .._sidecar.connection import Connection
-from .._sidecar.protocol import Memory, Message
+from .._sidecar.protocol import BUFFER_COPIES, Memory, Message
 from .._weights.encoding import bytes_of, unpack
 from .._weights.frozen import checksum
 from .._weights.state import read_state, write_state
@@ -138,7 +138,9 @@ class ChiefCarry:
             if self._is_copying:
                 self._connection.group.send_at_once({"kind": "copy_carry", "number": max(self._large.values())})
 
-    def _supply(self, _: Message) -> None:
+    def _supply(self, message: Message) -> None:
+        if message["number"] >= BUFFER_COPIES:
+            return
         group = self._connection.group
         states = {at: self.state_of(int(at)) for at, number in self._large.items() if number}
         with self._connection.activity.working_on_state():
@@ -147,6 +149,8 @@ class ChiefCarry:
         memory.close()
 
     def _receive(self, message: Message) -> None:
+        if message["number"] >= BUFFER_COPIES:
+            return
         self._is_copying = False
         if "file" in message:
             memory = Memory(message["file"])

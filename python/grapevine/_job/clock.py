@@ -1,4 +1,4 @@
-"""The job's step, as one worker knows it."""
+"""The job's step, as one worker knows it. A step has a batch of each of `world_size` workers, whoever makes them."""
 
 from typing import NamedTuple
 
@@ -51,7 +51,7 @@ class Clock:
 
     @property
     def reported(self) -> int:
-        """The steps that all workers have finished, as far as this one knows. Unlike `step`, it may decrease."""
+        """The steps that the job has finished, as far as this worker knows. Unlike `step`, it may decrease."""
         return self.steps.made_by(self._batches.done_by_job())
 
     @property
@@ -71,7 +71,9 @@ class Clock:
     @property
     def epoch(self) -> int:
         """The epoch that this worker is in, or that in which the job has ended."""
-        return max(self._batches.done_by_job() - 1, 0) // self.steps.batches if self.over else self._batches.epoch
+        batches = self._batches
+        before = max(batches.done_by_job() - 1, 0) if self.over else batches.epoch * batches.plan.batches
+        return before // self.steps.batches  # a loop over steps has one epoch, whatever its loader has
 
     @property
     def epoch_start(self) -> int:
@@ -104,7 +106,11 @@ class Clock:
         A loop that sees its last step may stop. So only a worker that is `alone` gets there, since its count is exact.
         """
         draw, plan, total = self._batches.last, self._batches.plan, self.steps.total
-        in_order = self.steps.made_by(draw.epoch * plan.batches + draw.position // (plan.batch_size * plan.parts) + 1)
+        if self._batches.place is not None:
+            self.step = max(self.step, min(self.reported, total if self.over else total - 1))
+            return
+        own *= self._batches.counts_own
+        in_order = self.steps.made_by(draw.epoch * plan.batches + draw.position // plan.samples_at_once + 1)
         is_current = own and draw.leased and not self.loads  # a batch may have been drawn before the job went back
         step = max(self.reported, self.step + own, at_least(in_order, total) if is_current else 0)
         self._counted = max(self.reported, self._counted + (own if draw.leased else 0))
@@ -119,6 +125,7 @@ class Clock:
         """
         step = self.reported
         if not self.over:
+            own *= self._batches.counts_own
             end = min(self.epoch_start + self.steps.per_epoch, self.steps.total)
             step = end if ends_epoch else min(max(step, self.epoch_start, self.step + own), end - 1)
         self.step = max(self.step, step)

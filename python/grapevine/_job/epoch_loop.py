@@ -9,10 +9,9 @@ from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._weights.replica import Replica
 from .clock import Clock
-from .loop_checks import OrderCheck, check_counters
+from .loop_checks import OrderCheck
 from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
-from .source import epoch_counters, epoch_tests, index_intervals, job_step_tests, last_index_tests, means_by_length
 from .transfer import StateTransfer
 
 _LONG_WAIT = 0.5  # seconds; a shorter one may only be for news of the chief
@@ -23,6 +22,8 @@ class EpochLoop:
 
     So the chief skips no epoch, and a new chief repeats the epochs since the last turn that was finished. The job may
     have no batch for it in either case. Scripts rely on having one, so the loader then yields an extra batch.
+
+    A worker that has more batches than a process of DDP repeats an epoch's number. Its turn follows the last pass.
     """
 
     def __init__(self, connection: Connection, replica: Replica, batches: Batches, transfer: StateTransfer,
@@ -36,8 +37,8 @@ class EpochLoop:
         self._answer: bool | None = None  # of the last `turn` in this epoch
         self._asked = False  # this rank has called `turn`
         self._all_ranks_ask = False  # as of the last epoch
+        self._has_passed = False  # over the job's batches, in the last epoch
         self._left_pass = False  # the script has ended the last epoch inside its pass over the job's batches
-        self._has_read_source = False
         self._order = OrderCheck(batches.sequence, chief, connection.warn) if batches.sequence is not None else None
         self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
@@ -56,27 +57,20 @@ class EpochLoop:
 
     def run(self, count: int) -> Iterator[int]:
         self.running = True
-        tests, counters = epoch_tests(), epoch_counters()
-        first = last = self._batches.plan.before // max(self._batches.plan.batches, 1)
+        batches, schedules = self._batches, self._schedules
         try:
             for number, epoch in enumerate(self._epochs(count)):
-                for each in sorted(each for each in tests if last < each < epoch):
-                    self._connection.warn("EpochSkipped", f"the script tests for epoch {each} at {tests[each]}, but a "
-                                          "worker has skipped that epoch or joined later; test with >= for a change "
-                                          "that all workers need, and use turn() for what one worker does")
-                if counters and epoch > first + number:
-                    self._connection.warn("EpochSkipped", f"the script counts the epochs itself at {counters}, but a "
-                                          "worker has skipped some or joined later, so its number is too low; use the "
-                                          "number that grapevine.epochs() gives")
-                last = epoch
                 if number == 0:
                     self._begin(epoch)
+                schedules.begin_pass(again=False)
                 yield from self._run_epoch(epoch)
-                self._schedules.repeats = True
-                while (missed := self._next_turn(count)) <= epoch:
-                    self._batches.begin_epoch(self._batches.epoch)
-                    yield from self._run_epoch(missed)
-                self._schedules.repeats = False
+                while ((again := self._has_passed and batches.epoch_goes_on())
+                       or self._next_turn(count) <= epoch):
+                    schedules.repeats = not again
+                    schedules.begin_pass(again=True)
+                    batches.begin_epoch(batches.epoch)
+                    yield from self._run_epoch(epoch if again else self._next_turn(count))
+                schedules.repeats = False
             self._left_turns = not self.chief.active
         finally:
             self.running = self._schedules.repeats = False
@@ -115,7 +109,6 @@ class EpochLoop:
     def _begin(self, epoch: int) -> None:
         """The job's progress is known now. Its first worker may have had a lower start than this one."""
         self.chief.turn = self._state.turn = min(self.epoch, epoch) if self._state.turn is None else self._state.turn
-        self.chief.set_rate = self._state.set_rate
         self._restart_clock(self._clock.first)
 
     def _restart_clock(self, step: int) -> None:
@@ -145,13 +138,14 @@ class EpochLoop:
             yield epoch
         finally:
             self._batches.needs_batch = self._batches.extra = False
-        self._left_pass = self._batches.training and self._batches.passes > passes
+        self._has_passed = self._batches.passes > passes
+        self._left_pass = (self._batches.training and self._has_passed
+                           and self._batches.in_this_pass < self._batches.room(self._batches.epoch))
         if self._uncounted > len(self._replica.optimizers) and (self._connection.had_peers
                                                                 or self._batches.passes == passes):
             self._connection.warn("StepsNotCounted", "the script makes steps outside of the first pass over the loader "
                                   "that grapevine has returned, so each worker makes all of them, and the job counts "
-                                  "none; train in one `for batch in loader` in each epoch, which has fewer batches "
-                                  "than len(loader)")
+                                  "none; train in one `for batch in loader` in each epoch")
         # A script may call `turn` on rank 0 only.
         asked, answer = group.agree([self._asked, self._answer])
         chief.takes_turns |= bool(asked)
@@ -167,7 +161,8 @@ class EpochLoop:
 
     def turn(self) -> bool:
         self._asked = True
-        self._answer = self.chief.turn == self.epoch and self.chief.begin_turn()
+        is_early = self._batches.goes_on and self.epoch == self._batches.epoch
+        self._answer = self.chief.turn == self.epoch and not is_early and self.chief.begin_turn()
         return self._answer
 
     def is_last_turn(self) -> bool:
@@ -186,35 +181,15 @@ class EpochLoop:
         """The script comes for its next batch."""
         if self._order is not None and self._connection.had_peers:
             self._order.check(self.epoch)
-        if self._has_read_source or not self._connection.had_peers or self._stepped_at[0] != self._batches.passes:
-            return
-        self._has_read_source = True
-        check_counters(self._connection.warn)
-        if places := last_index_tests():
-            self._connection.warn("LastBatchByLength", f"the script tests for an epoch's last batch at {places}, but "
-                                  "len(loader) counts the batches of all workers, so a worker rarely gets that far; "
-                                  "move the code behind the loop over the batches, also a step with the gradients that "
-                                  "are left")
-        plan = self._batches.plan
-        samples = range(plan.samples - plan.batch_size + 1, plan.samples + plan.batch_size)  # it may be rounded
-        if places := means_by_length({plan.batches, *samples}):
-            self._connection.warn("MeanByLength", f"the script divides a sum over this worker's batches by the length "
-                                  f"of the whole training set at {places}, so that mean is too low; divide by the "
-                                  "batches or samples that the loop has counted")
-        if places := index_intervals():
-            self._connection.warn("StepsByRemainder", f"the script saves or evaluates at multiples of a batch's index "
-                                  f"at {places}, but that counts only this worker's batches, so it may never get that "
-                                  "far; use grapevine.due(k)")
-        if places := job_step_tests():
-            self._connection.warn("StepsByRemainder", f"the script tests for certain values of status().step at "
-                                  f"{places}, but each worker's numbers have gaps, so it misses some of them; test "
-                                  "with >=, or use grapevine.due(k) for what one worker does")
 
     def note_step(self) -> None:
         """With several optimisers, only the first step after a batch counts."""
         self._uncounted += not self._batches.in_pass
         if self.running and self._stepped_at != (now := (self._batches.passes, self._batches.taken)):
             self._stepped_at = now
+            # A script that sees the last step may stop. With several optimisers, the iteration may not be over yet.
+            if self._batches.has_last and len(self._replica.optimizers) == 1:
+                self._batches.peek(wait=True)
             self._advance(own=int(self._batches.last.leased and not self._batches.extra))
 
     def _advance(self, own: int) -> None:
@@ -222,7 +197,7 @@ class EpochLoop:
             self.chief.go_back()
         self._clock.follow(own, alone=not self._connection.had_peers)
         self.chief.next_step()
-        self._state.set_rate, self._state.turn = self.chief.set_rate, self.chief.turn
+        self._state.turn = self.chief.turn
 
     def _waits_for_chief(self) -> bool:
         """Otherwise its turns for earlier epochs would all have the final model."""

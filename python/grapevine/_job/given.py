@@ -102,6 +102,9 @@ class Given:
             raise Refused(f"the job cannot continue from its checkpoint: {what}; pass the same to join(), or start a "
                           "new job, which can take the weights with grapevine.load_checkpoint()")
 
+        if (world := objects.get("world_size", 1)) != self._batches.world:
+            raise Refused(f"the job cannot continue from its checkpoint: its world size is {world}, but the job's is "
+                          f"{self._batches.world}; use --set script.worldSize={world}")
         for name, own, stored in (("optimizers", self._optimizers, objects["optimizers"]),
                                   ("further objects", self._carry, objects["carry"])):
             if len(own) != len(stored):
@@ -120,13 +123,13 @@ class Given:
         before = recorded["carry"][at] if recorded is not None and at in self._states else None
         return before is not None and before["kind"] != type(self._carry[at]).__name__
 
-    def apply(self, objects: dict[str, Any], with_rates: bool) -> bool:
-        """Call it when this checkpoint has been loaded. Returns whether the user has changed anything.
+    def apply(self, objects: dict[str, Any], with_rates: bool) -> None:
+        """Call it when this checkpoint has been loaded.
 
         A scheduler that changes is taken back to the beginning of the epoch, and removed from `objects["before"]`.
         `with_rates`: false if the rates and the schedulers that count steps are the script's already.
         """
-        recorded, own, changed = objects.get("given"), self._own(), False
+        recorded, own = objects.get("given"), self._own()
         self._of_job = None
         if recorded is None and with_rates:
             self._warn("SettingsKept", "the checkpoint is of an earlier release, which has not recorded what the "
@@ -137,15 +140,14 @@ class Given:
             self._of_job = recorded if with_rates else None
         elif recorded is not None:
             for number in range(len(self._optimizers)):
-                changed |= self._apply_to(number, own, objects, with_rates)
+                self._apply_to(number, own, objects, with_rates)
         for at in self._states if with_rates else ():
             if type(self._carry[at]) is LambdaLR:
-                changed |= self._follow_function(at, objects)
-        return changed
+                self._follow_function(at, objects)
 
-    def _apply_to(self, number: int, own: Record, objects: dict[str, Any], with_rates: bool) -> bool:
+    def _apply_to(self, number: int, own: Record, objects: dict[str, Any], with_rates: bool) -> None:
         recorded, optimizer = objects["given"], self._optimizers[number]
-        rates, changed, restarts = _rates(optimizer), False, False
+        rates, restarts = _rates(optimizer), False
         for group, given, texts, before in zip(optimizer.param_groups, self._groups[number],
                                                own["optimizers"][number]["groups"],
                                                recorded["optimizers"][number]["groups"], strict=False):
@@ -153,7 +155,7 @@ class Given:
             if "initial_lr" in values and group["initial_lr"]:  # until a schedule that cannot be repeated steps again
                 values["lr"] = float(group["lr"]) * values["initial_lr"] / float(group["initial_lr"])
             group.update(settings_for(group, values))
-            changed, restarts = changed or bool(values), restarts or any(name.endswith("lr") for name in values)
+            restarts |= any(name.endswith("lr") for name in values)
         counting, replaced = [], False
         for at in self._schedules[number]:
             schedule, given = self._carry[at], self._states[at]
@@ -166,13 +168,10 @@ class Given:
                 restarts |= bool(names)
             elif names and not self.replaces(at, recorded):
                 carried.load(schedule, carried.state_of(schedule) | {name: given[name] for name in names}, "", {})
-                changed = True
         if with_rates and (replaced or restarts and counting):
             # A scheduler may ignore the rate that it finds, so the one that has set the rate last is the last again.
             counting.sort(key=lambda at: _text(objects["carry"][at].get("_last_lr")) == rates)
             self._repeat(number, counting, objects)
-            return True
-        return changed
 
     def _repeat(self, number: int, places: list[int], objects: dict[str, Any]) -> None:
         """Most schedulers compute a rate from the last one, so they make all their steps again."""
@@ -184,7 +183,7 @@ class Given:
             for scheduler, steps in _counters(self._carry[at], _take_state(at, objects), objects["data_epoch"]):
                 replay(scheduler, steps)
 
-    def _follow_function(self, at: int, objects: dict[str, Any]) -> bool:
+    def _follow_function(self, at: int, objects: dict[str, Any]) -> None:
         """No state has the function of a LambdaLR. It has changed if it gives other rates than it has set."""
         def computed() -> list[float]:
             return [float(base) * each(scheduler.last_epoch)
@@ -194,10 +193,9 @@ class Given:
         last = scheduler.get_last_lr()
         if _text(last) != _rates(scheduler.optimizer) or all(math.isclose(one, other, rel_tol=1e-6)
                                                              for one, other in zip(last, computed(), strict=True)):
-            return False
+            return
         scheduler.last_epoch = _take_state(at, objects)["last_epoch"] - 1
         replay(scheduler, scheduler.last_epoch + 1)
-        return True
 
     def _warn_of_held(self, own: Record, recorded: Record, with_rates: bool) -> None:
         """Only of values that training has not changed: the others differ because the script begins elsewhere."""

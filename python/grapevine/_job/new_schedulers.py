@@ -31,12 +31,12 @@ class NewSchedulers:
             if self._epoch == batches.epoch and not self._pass:
                 self._set_rates(self._rates_before)
             self._pass, self._epoch, self._rates_before = batches.passes + 1, batches.epoch, self._rates()
-        if self._connection.had_peers:
+        if self._connection.had_peers and batches.place is None:
             self._warn()
 
     def _warn(self) -> None:
-        self._connection.warn("SchedulerMadeInLoop", "the script makes a scheduler inside its loop, which misses steps "
-                              "of other workers, and a worker that joins, resumes or becomes the chief may train at a "
+        self._connection.warn("SchedulerMadeInLoop", "the script makes a scheduler inside its loop, so a worker "
+                              "that joins, resumes or becomes the chief may train at a "
                               "very different learning rate; make all schedulers before the loop, pass them to join(), "
                               "and step a warm-up such as LinearLR in all epochs")
 

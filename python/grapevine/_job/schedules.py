@@ -1,4 +1,4 @@
-"""Keeps learning rate schedulers where they would be if one process had made the steps of all workers."""
+"""Keeps learning rate schedulers at the job's position, however many steps this worker has made."""
 
 import contextlib
 import contextvars
@@ -94,7 +94,6 @@ class Plateaus:
         self._optimizers = optimizers
         self.is_chief: Callable[[], bool] = lambda: True
         self.on_step: Callable[[], None] = lambda: None
-        self.changes = 0  # of the rates, by what the chief has done
         self._states: dict[str, Any] = {}  # by the optimiser's number: its scheduler's state, rates and factors
         self._newer: set[str] = set()  # of these, those whose scheduler here does not have its state
         self._stepping = False
@@ -140,7 +139,6 @@ class Plateaus:
             groups = self._optimizers[int(number)].param_groups
             if state == self._states.get(number):
                 continue
-            self.changes += 1
             for group, own, factor, rate in zip(groups, self._factors(number), state["factors"], state["rates"],
                                                 strict=True):
                 now = float(group["lr"])  # no factor leads away from 0, as in a warm-up
@@ -228,9 +226,10 @@ class LoopSchedules(Schedules):
         self.on_batch_step: Callable[[Any], None] = lambda _: None  # gets a scheduler that follows the batches
         # Of a scheduler, if others are stepped between batches.
         self.around_epoch_step: Callable[[Any], contextlib.AbstractContextManager[Any]] = contextlib.nullcontext
-        self._steps = 0  # of any scheduler
+        self._in_this_pass: set[int] = set()  # the schedulers that the script has stepped once for the epoch
+        self._in_earlier_pass: set[int] = set()
         self._loads = 0  # of the clock, at the last count
-        self._done = self._own = 0  # batches of all workers, and of this one
+        self._done = self._own = 0  # batches of the job, and of this worker
         self._calls: dict[int, int] = {}
         self._idle_after: dict[int, int] = {}  # the own batches by which the script's next call is expected
         self._between_steps: set[int] = set()  # those that it has called for a batch without a step
@@ -241,15 +240,14 @@ class LoopSchedules(Schedules):
             if self._batches.taken <= self._idle_after[key]:
                 self.follow(scheduler)
 
-    @property
-    def changes(self) -> int:
-        """Grows whenever a scheduler or a loaded state may have changed a rate."""
-        return self._steps + self._plateaus.changes + self._clock.loads
+    def begin_pass(self, again: bool) -> None:
+        """`again`: of the same epoch, for which a scheduler makes only one step."""
+        self._in_earlier_pass = self._in_earlier_pass | self._in_this_pass if again else set()
+        self._in_this_pass = set()
 
     def _intercept(self, scheduler: Any, step: Callable[[], Any], has_arguments: bool) -> Any:
-        self._steps += 1
         if isinstance(scheduler, ReduceLROnPlateau):
-            return self._plateaus.step(scheduler, step)
+            return None if self._batches.goes_on and not self.repeats else self._plateaus.step(scheduler, step)
         if self._batches.in_pass or self._following or not self._added or not is_scheduler(scheduler):
             return super()._intercept(scheduler, step, has_arguments)
         with self.around_epoch_step(scheduler):
@@ -261,7 +259,9 @@ class LoopSchedules(Schedules):
             return False
         ends_pass = self._batches.stepped_behind_pass and id(scheduler) in self._added
         if not (self._batches.in_pass or ends_pass):
-            return self.repeats
+            if not (skips := self.repeats or self._batches.goes_on or id(scheduler) in self._in_earlier_pass):
+                self._in_this_pass.add(id(scheduler))
+            return skips
         if self._batches.extra:
             self.follow(scheduler)
             return True
@@ -296,13 +296,14 @@ class LoopSchedules(Schedules):
         if steps.accumulated == 1 or not own_steps:
             return by_batches
         # This worker may have had more or less than its share of the short steps that end an epoch.
-        by_steps = max((steps.made_by(done) - steps.made_by(before)) * -(-calls // own_steps), calls)
+        by_steps = max((steps.made_by(done) - steps.made_by(before)) * -(-calls // own_steps),
+                       min(calls, by_batches))
         follows_steps = self._batches.shares_short_steps and key not in self._between_steps and calls % own_steps == 0
         return by_steps if follows_steps else min(by_batches, by_steps)
 
     def _count(self) -> int:
-        """The batches of all workers. Those of others are known up to a second late."""
-        own, self._own = self._batches.taken - self._own, self._batches.taken
+        """The job's batches. Those of other workers are known up to a second late."""
+        own, self._own = (self._batches.taken - self._own) * self._batches.counts_own, self._batches.taken
         if self._loads != self._clock.loads:
             self._loads, self._done = self._clock.loads, 0
         known = self._batches.done_by_job()  # without the batches that no step has followed yet

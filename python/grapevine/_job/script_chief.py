@@ -22,7 +22,6 @@ class ScriptChief(Chief):
         plateaus.is_chief, plateaus.on_step = lambda: bool(self.active), self.note_change
         self.turn = 0  # the first epoch whose turn no chief has finished
         self.takes_turns = False  # the script calls turn(), here or on an earlier chief
-        self.set_rate: list[Any] | None = None  # the last one by the chief's script: epoch, rate, batches in an epoch
         self.order: list[int] | None = None  # the chief's last epoch, and a digest of its sequence of batches in that
         self._intervals: dict[int, int] = {}  # each with its multiples in a row at which the script has not asked
         self._asked = False  # for any interval, at this step
@@ -66,10 +65,6 @@ class ScriptChief(Chief):
         self.turn += 1
         self.note_change()
 
-    def note_rate(self, epoch: int, rate: float) -> None:
-        self.set_rate = [epoch, rate, self._clock.steps.batches]
-        self.note_change()
-
     def note_order(self, epoch: int, digest: int) -> None:
         if self.order != [epoch, digest]:
             self.order = [epoch, digest]
@@ -82,12 +77,12 @@ class ScriptChief(Chief):
     def state(self) -> dict[str, Any]:
         plateaus = self._plateaus.state_dict()
         return {**super().state(), **self._carry.publish(_MOST_CARRY - len(json.dumps(plateaus))), "turn": self.turn,
-                "takes_turns": self.takes_turns, "plateaus": plateaus, "set_rate": self.set_rate, "order": self.order}
+                "takes_turns": self.takes_turns, "plateaus": plateaus, "order": self.order}
 
     def load_state(self, state: dict[str, Any]) -> None:
         self.turn = max(self.turn, state["turn"])
         self.takes_turns |= state["takes_turns"]
-        self.set_rate, self.order = state["set_rate"], state["order"]
+        self.order = state["order"]
         self._carry.follow(state)
         self._plateaus.follow(state["plateaus"])
 

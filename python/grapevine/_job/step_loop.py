@@ -1,59 +1,84 @@
-"""A hand-written loop over the job's steps. To the job it is one epoch, with a batch of one sample for each step."""
+"""A hand-written loop over the job's steps. Without a loader, the job has one epoch of batches of one sample."""
 
+import itertools
+from collections import deque
 from collections.abc import Callable, Iterator
+from typing import Any
 
-from .._data.batches import Batches, Source
-from .._data.plan import Draw, Plan
-from .clock import Clock, at_least
+from .._data.batches import Batches
+from .._data.plan import Plan
+from .._types import Unsupported
+from .clock import Clock, Steps, at_least
 from .script_chief import ScriptChief
 
-
-def plan_of_steps(count: int, start: int) -> Plan:
-    total = max(count, 1)  # a job cannot be empty, but it can begin at its end
-    return Plan(total, 1, total, total=total, before=start if start < count else total)
+_ODD_STEPS = 3  # in a row; a single one may have an evaluation
 
 
-def _near_end(step: int, draw: Draw, last: int) -> int:
-    """Corrects the estimated step near the end of the job, so that one worker gets the last number."""
-    if draw.leased and draw.position == last:
-        return last
-    return max(min(max(step, at_least(draw.position, last) if draw.leased else 0), last - 1), 0)
+def plan_steps(batches: Batches, count: int, start: int, accumulate: int) -> Steps:
+    """`accumulate`: the batches of a step, if the script has a loader."""
+    count, start = max(count, 1), start if start < count else max(count, 1)  # a job can only begin at its end
+    if batches.plan.batches:
+        batches.for_step = deque()
+    else:
+        accumulate = 1
+        batches.set_plan(Plan(count * batches.world, 1, count, world=batches.world))
+    batches.plan = batches.plan._replace(total=count * accumulate, before=start * accumulate)
+    return Steps(count * accumulate, accumulate, count)
 
 
 class StepLoop:
-    def __init__(self, batches: Batches, clock: Clock, chief: ScriptChief, on_gap: Callable[[], None]) -> None:
-        """Waits until the job's progress is known. `on_gap` is called before a number that leaves others out."""
-        self._on_gap = on_gap
-        self._batches, self._clock, self.chief = batches, clock, chief
-        batches.begin_epoch(0)
+    def __init__(self, batches: Batches, clock: Clock, chief: ScriptChief, on_step: Callable[[], None]) -> None:
+        """Waits until the job's progress is known. `on_step` is called after each iteration."""
+        self._batches, self._clock, self.chief, self._on_step = batches, clock, chief, on_step
         batches.peek(wait=True)
         clock.step = clock.first - 1
         chief.go_back()
-        self._step: int | None = None  # that the script got last
-
-    @property
-    def running(self) -> bool:
-        return self._batches.in_pass
+        self.running = False
+        self._step = 0  # that the script got last
+        self._read: deque[int] = deque(maxlen=_ODD_STEPS)  # batches from the script's loader, in the last steps
 
     @property
     def step(self) -> int:
-        return self._clock.reported if self._clock.over else self._step or 0
+        return self._clock.reported if self._clock.over and not self.running else self._step
 
     def __iter__(self) -> Iterator[int]:
-        return self._batches.iterate(Source(self._next_step), lambda: iter(()))
+        batches, drawn, size = self._batches, self._drawn(), self._clock.steps.accumulated
+        self.running = True
+        try:
+            while len(own := list(itertools.islice(drawn, size))) == size:
+                if batches.for_step is not None:
+                    batches.for_step, batches.read_in_step = deque(own), 0
+                self._step = self._next_step()
+                yield self._step
+                batches.note_step()  # also without an optimiser's step, as while a replay buffer is filled
+                self.chief.publish()
+                self._check_read(size)
+                self._on_step()
+        finally:
+            self.running = False
 
-    def _next_step(self) -> Iterator[int]:
-        draw, clock, chief = self._batches.prepare(), self._clock, self.chief
-        if not self._batches.deliver():
-            return
+    def _drawn(self) -> Iterator[Any]:
+        batches = self._batches
+        while (draw := batches.peek(wait=True)) is not None:
+            batches.begin_epoch(max(batches.epoch, draw.epoch))
+            yield from batches.own_pass(batches.source)
+
+    def _next_step(self) -> int:
+        draw, plan, clock, chief = self._batches.last, self._batches.plan, self._clock, self.chief
         if clock.rewind():
             chief.go_back()
         clock.advance(1 if draw.leased else 0)  # the job does not count steps that are made without the coordinator
-        step = chief.next_step()
-        step = step if chief.has_work() else _near_end(step, draw, clock.steps.total - 1)
-        if self._step is not None and step > self._step + 1:
-            self._on_gap()
-        self._step = step
-        yield step
-        self._batches.note_step()  # also without an optimiser's step, as while a replay buffer is filled
-        chief.publish()
+        step, last = chief.next_step(), clock.steps.total - 1
+        if draw.place is not None or chief.has_work():
+            return min(step, last)
+        # The step is an estimate. Near the end the batches correct it, so that the job's last ones get the last number.
+        in_order = clock.steps.made_by(draw.epoch * plan.batches + draw.position // plan.samples_at_once)
+        if draw.leased and in_order == last:
+            return last
+        return max(min(max(step, at_least(in_order, last) if draw.leased else 0), last - 1), 0)
+
+    def _check_read(self, declared: int) -> None:
+        self._read.append(read := self._batches.read_in_step)
+        if self._batches.for_step is not None and read not in (0, declared) and self._read.count(read) == _ODD_STEPS:
+            raise Unsupported(f"the script takes {read} batches in each step, but the job has {declared} for it; write "
+                              f"`grapevine.steps(..., accumulate={read})`")

@@ -2,12 +2,12 @@
 
 from .._compat.torch import own_tensors
 from .._data.batches import Batches
-from .._optimizers.hooks import rate_factor
 from .._optimizers.measures import rate_of
 from .._weights.replica import Replica
-from .._weights.tensors import modules, some_of
+from .._weights.tensors import following_buffers, modules, some_of
 
-_FACTORS = {"sqrt": "the square root of the number of workers", "linear": "the number of workers"}
+_FACTORS = {"auto": "a factor for DDP's rate", "sqrt": "the square root of the number of workers",
+            "linear": "the number of workers"}
 
 
 def _counted(count: int, noun: str) -> str:
@@ -24,11 +24,20 @@ def _averaged(replica: Replica) -> str:
 def _local(replica: Replica) -> str:
     averaged = {id(each.full()) for each in replica.sync.buffer.slots}
     frozen = sum(each.numel() for model in replica.models for each in model.parameters() if id(each) not in averaged)
+    following = dict(following_buffers(replica.models, replica.buffers))
     buffers = [prefix + key for prefix, module in modules(replica.models)
                for key, each in own_tensors(module, parameters=False).items()
-               if each is not None and id(each) not in averaged and each.is_floating_point()]
+               if each is not None and id(each) not in averaged and each.is_floating_point()
+               and prefix + key not in following]
     return "not averaged: the optimizer's state" + "".join([
-        f"; {_counted(frozen, 'frozen weight')}" * bool(frozen), f"; the buffers {some_of(buffers)}" * bool(buffers)])
+        f"; {_counted(frozen, 'frozen weight')}" * bool(frozen), f"; the buffers {some_of(buffers)}" * bool(buffers),
+        f"; the buffers {some_of(list(following))}, which follow the chief's" * bool(following)])
+
+
+def _steps(steps: int, world: int) -> str:
+    if world == 1:
+        return f"steps: {steps:,}, divided among all workers (script.worldSize=1)"
+    return f"steps: each of {world} workers makes {steps:,}, as a process of DDP does (script.worldSize={world})"
 
 
 def _data(batches: Batches) -> str:
@@ -40,7 +49,7 @@ def _data(batches: Batches) -> str:
     if plan.dataset:
         return f"data: in each epoch, each of the {_counted(plan.dataset, 'sample')} goes to one worker"
     if batches.order is not None or batches.sequence is not None:
-        return f"data: in each epoch, each of the loader's {_counted(plan.batches, 'batch')} goes to one worker"
+        return "data: in each epoch, each of the loader's batches goes to one worker"
     return "data: not divided; each worker draws its own batches, with other seeds for the global random generators"
 
 
@@ -51,8 +60,9 @@ def _rate(replica: Replica, workers: int) -> str:
         return "learning rate: chosen by the optimizer, without a factor"
     if replica.lr_scale not in _FACTORS:
         return f"learning rate: {some_of(rates)}, without a factor"
+    factors = " and ".join(dict.fromkeys(f"{replica.factor_of(each, workers):.3g}" for each in replica.optimizers))
     return (f"learning rate: {some_of(rates)}, times {_FACTORS[replica.lr_scale]} "
-            f"({rate_factor(replica.lr_scale, workers):.3g} with {_counted(workers, 'worker')})"
+            f"({factors} with {_counted(workers, 'worker')})"
             + ", after a ramp" * (replica.ramp is not None))
 
 
@@ -65,6 +75,6 @@ def _exchanges(replica: Replica, job_every: int | None) -> list[str]:
             f"exchange.everySteps={job_every}, which counts if it is above 1"]
 
 
-def summary(replica: Replica, batches: Batches, workers: int, job_every: int | None) -> list[str]:
-    return [_averaged(replica), _local(replica), _data(batches), _rate(replica, workers),
+def summary(replica: Replica, batches: Batches, steps: int, workers: int, job_every: int | None) -> list[str]:
+    return [_steps(steps, batches.world), _averaged(replica), _local(replica), _data(batches), _rate(replica, workers),
             *_exchanges(replica, job_every)]

@@ -42,7 +42,6 @@ class EpochState:
     """What a hand-written loop over epochs has in a state. The loop and `StateTransfer.load` write it."""
 
     turn: int | None = None  # the first epoch whose turn() no chief has finished
-    set_rate: list[Any] | None = None  # see ScriptChief
     schedulers: list[Any] | None = None  # at the beginning of the script's epoch: see EpochSchedules.snapshot
     loaded_schedulers: list[Any] | None = None  # the same of a state that was loaded, until the loop has used it
     received: bool = False  # a donor's or a checkpoint's state
@@ -73,7 +72,7 @@ class StateTransfer:
     def find_frozen(self) -> list[int]:
         """Call it before training begins. Returns the digests of the tensors that a donor need not send."""
         replica = self._replica
-        averaged = [*slots(replica.models, local=replica.options.local_buffers), *replica.averaged_frozen]
+        averaged = [*slots(replica.models, buffers=replica.buffers), *replica.averaged_frozen]
         self._frozen.find(self._tensors(), {each.name for each in averaged if each.is_averaged})
         return list(self._frozen.digests.values())
 
@@ -158,7 +157,7 @@ class StateTransfer:
         objects = {"optimizers": [_scheduled(each) if untrained else each.state_dict() for each in replica.optimizers],
                    "carry": carry, "data_epoch": batches.epoch,
                    "before": self.epochs.schedulers or self.epochs.loaded_schedulers,  # before its first epoch
-                   "set_rate": self.epochs.set_rate,
+                   "world_size": batches.world,
                    "order": batches.order.seed if batches.order is not None else None, "pace": self._steps_per_epoch,
                    "optimizer_weights": None if untrained else replica.optimizer_weights.state_dict(with_weights),
                    "parameter_types": [parameter_types(each) for each in replica.optimizers],
@@ -223,11 +222,10 @@ class StateTransfer:
             batches.stream.load_state_dict(objects.get("stream_places"), objects.get("stream"))
         batches.skip_to(objects["data_epoch"])
         self.epochs.received, self.epochs.turn = True, objects.get("turn")
-        self.epochs.set_rate = objects.get("set_rate")
         if not resumes:
             self._given.take_from_donor(objects.get("given") if alike else None)
-        elif self._given.apply(objects, with_rates=alike):
-            self.epochs.set_rate = None
+        else:
+            self._given.apply(objects, with_rates=alike)
         self.epochs.loaded_schedulers = objects.get("before") if alike else None
         self._on_load()
 

@@ -22,24 +22,25 @@ from .._sidecar.process import record_error_for_torchrun
 from .._sidecar.protocol import Message
 from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
+from .._weights.chief_buffers import ChiefBuffers
 from .._weights.replica import Replica
 from . import note_first_batch
 from .chief_carry import ChiefCarry, Publications
 from .clock import Clock, Steps
 from .ending import Ending
 from .epoch_loop import EpochLoop
+from .first_inputs import FirstInputs
 from .initial_weights import InitialWeights
 from .leaving import Leaving
-from .loop_checks import AccumulationCheck, OtherOptimizers, RateCheck, WatchedStatus
+from .loop_checks import AccumulationCheck, OtherOptimizers
 from .new_schedulers import NewSchedulers
 from .recovery import Recovery
-from .remainders import RemainderCheck
 from .saves import Saves
 from .schedules import EpochSchedules, LoopSchedules, Plateaus, Start
 from .script_chief import ScriptChief
 from .settings import Data, Settings, Values, check_assigned_gpus
 from .statistics import Statistics
-from .step_loop import StepLoop, plan_of_steps
+from .step_loop import StepLoop, plan_steps
 from .summary import summary
 from .transfer import StateTransfer
 
@@ -65,14 +66,13 @@ class Worker:
         self._clock: Clock | None = None  # from `begin` on
         self._schedules: LoopSchedules | None = None
         self._loop: EpochLoop | StepLoop | None = None  # None under a framework
-        self._rates: RateCheck | None = None  # in a loop over epochs
         self._accumulation: AccumulationCheck | None = None
-        self._remainders = RemainderCheck(self.connection.warn)
+        self._buffers = ChiefBuffers(self.connection)
         self._step_is_used = False  # by a loop over epochs
-        self._averaged = False  # the last turn has begun with the final average
+        self._averaged = False  # the last turn or iteration has begun with the final average
         self._stopped_at: int | None = None  # the step at which this script has ended the job early
         self._saves: Saves | None = None  # from the first batch on
-        self.batches.on_start = self._allow_writes
+        self.batches.on_start, self.batches.before_last = self._allow_writes, self._before_last_batch
         self._handled: BaseException | None = None  # the exception whose handler has the whole loop
         shield_all_loaders()
         atexit.register(record_error_for_torchrun)
@@ -100,9 +100,11 @@ class Worker:
             note_first_batch()
             self._saves = Saves(self.connection)
 
-    def _rate_factor(self) -> float:
+    def _rate_factor(self, optimizer: torch.optim.Optimizer) -> float:
         """A CUDA graph keeps the factor of its capture for all later batches."""
-        return 0.0 if self.batches.extra and not is_capturing() else self.replica.rate_factor
+        if self.batches.extra and not is_capturing():
+            return 0.0
+        return 1.0 if self._averaged else self.replica.factor_of(optimizer)
 
     def _with_gradients(self) -> None:
         if not is_capturing():
@@ -110,16 +112,12 @@ class Worker:
             self._initial.note_step()
 
     def _before_step(self, optimizer: torch.optim.Optimizer) -> None:
-        if self._rates is not None:
-            self._rates.before_step(optimizer)
         if not is_capturing():
             self.replica.before_step(optimizer)
 
     def _after_step(self, optimizer: torch.optim.Optimizer) -> None:
         if is_capturing():
             return
-        if self._rates is not None:
-            self._rates.note_step(optimizer)
         self.replica.after_step(optimizer)
         self._count_step()
 
@@ -129,11 +127,12 @@ class Worker:
         self.replica.end_iteration()
 
     def _count_step(self) -> None:
-        if self._averaged:
+        if self._averaged and not self.batches.in_pass:
             return
         if not self.batches.extra:
             self.batches.note_step()
-            self.replica.note_step()
+            if not self._averaged:
+                self.replica.note_step()
         if isinstance(self._loop, EpochLoop) and self._accumulation is not None:
             self._accumulation.note_step(self._step_is_used)
             self._loop.note_step()
@@ -141,6 +140,8 @@ class Worker:
     def _end_iteration(self) -> None:
         self._hooks.forget_failed_steps()
         self.replica.end_iteration()
+        if not self.batches.over:
+            self._buffers.follow()
         if isinstance(self._loop, EpochLoop):
             self._loop.end_iteration()
         self.leaving.end_iteration()
@@ -170,7 +171,7 @@ class Worker:
         checks.check_first_set("share", self._training_set is not None)
         wrappers.check()
         self.batches.own_shards = own_shards
-        self._training_set = share(self.batches, batches, checks.epoch_length(batches, length))
+        self._training_set = share(self.batches, batches, length)
         return self._training_set
 
     def begin(self, epochs: int, clock: Clock, extras: dict[str, Any], hyperparameters: Values) -> None:
@@ -188,6 +189,7 @@ class Worker:
         check_assigned_gpus(connection.warn)
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
+        self._buffers.begin(replica.models, replica.buffers)
         settings = Settings(connection, replica.optimizers, plan.batch_size, hyperparameters,
                             Data(*self.batches.selection, torch.initial_seed()))
         self.transfer.extras = dict(settings=settings, limits=replica.limits, unfrozen=replica.unfreezing, **extras)
@@ -201,7 +203,8 @@ class Worker:
             self.batches.on_batch = self._statistics.note_batch
         settings.check()
         torch_compat.before_loads(lambda _: self.ending.before_load())
-        connection.summarize(summary(replica, self.batches, max(connection.replicas, connection.workers),
+        connection.summarize(summary(replica, self.batches, clock.steps.total,
+                                     max(connection.replicas, connection.workers),
                                      connection.settings.get("every_steps")))
         if connection.group.ranks.size > 1:
             connection.group.ask({"kind": "status"})
@@ -221,7 +224,6 @@ class Worker:
         with self._around_loop(count, clock, epoch_schedules=by_epoch) as (chief, schedules):
             self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules,
                                    by_epoch)
-            self._rates = RateCheck(batches, self.replica.optimizers, schedules, chief, warn)
             schedules.on_other_start, schedules.around_epoch_step = self._warn_of_other_start, by_epoch.around_step
             with wrappers.intercepted_skipping(self._loop.skips):
                 for epoch in self._loop.run(count):
@@ -234,11 +236,14 @@ class Worker:
         if self._step_is_used or self.batches.plan.before:
             self.connection.warn("ResumedAtOtherStep", checks.other_start(of_scheduler, of_job))
 
-    def steps(self, count: int, start: int) -> Iterator[int]:
-        checks.check_steps(self._training_set is not None)
-        self.batches.set_plan(plan := plan_of_steps(count, start))
-        with self._around_loop(1, clock := Clock(self.batches, Steps(plan.total, 1, plan.total), -1)) as (chief, _):
-            self._loop = StepLoop(self.batches, clock, chief, self._remainders.note_gap)
+    def steps(self, count: int, start: int, accumulate: int = 1) -> Iterator[int]:
+        batches = self.batches
+        checks.check_first_epoch(self.replica.began, self.joined, has_batches=True)
+        clock = Clock(batches, plan_steps(batches, count, start, accumulate), -1)
+        with self._around_loop(-(-batches.plan.total // batches.plan.batches), clock) as (chief, _):
+            finds_own_data = self._training_set is None and batches.world > 1
+            inputs = FirstInputs(self.connection, self.replica.models if finds_own_data else [])
+            self._loop = StepLoop(batches, clock, chief, inputs.end_step)
             yield from self._loop
 
     def due(self, every: int) -> bool:
@@ -276,12 +281,17 @@ class Worker:
             self._allow_writes()
             self.replica.before_evaluation()
         if loop.is_last_turn() and not self._averaged:
-            self._average_for_last_turn()
+            assert self._schedules is not None
+            self._schedules.finish()
+            self._average()
         return turn
 
-    def _average_for_last_turn(self) -> None:
-        assert self._schedules is not None
-        self._schedules.finish()
+    def _before_last_batch(self) -> None:
+        """The script's mask or clamp holds in the final model only if the script runs once more after the average."""
+        if self._loop and self._loop.chief.active and self.replica.has_constraints and self.batches.end_ahead():
+            self._average()
+
+    def _average(self) -> None:
         self.replica.sync.flush()  # the script may have made a step after its last batch
         self.ending.final_average()
         self._averaged = True
@@ -294,22 +304,21 @@ class Worker:
         self.leaving.leave()
 
     def status(self) -> Status:
+        connection, loop = self.connection, self._loop
+        world = self.batches.world * connection.group.ranks.size
         if self._clock is None:
-            return Status(member=self.connection.wait_for_id(), members=self.connection.workers, data_epoch=0,
-                          progress=0.0, exchanges=0, staleness=0.0, distance=0.0, alone=False)
-        found, loop = self.connection.status(), self._loop
+            return Status(member=connection.wait_for_id(), members=connection.workers, data_epoch=0, progress=0.0,
+                          exchanges=0, staleness=0.0, distance=0.0, alone=False, world_size=world,
+                          chief=connection.role.is_expected)
+        found = connection.status()
         step = loop.step if loop is not None else self._clock.reported
-        step = step if self._stopped_at is None else self._stopped_at
-        status = Status(member=found["member"], members=found["members"], step=step,
-                        data_epoch=loop.epoch if isinstance(loop, EpochLoop) else self.batches.epoch,
-                        progress=found["progress"], exchanges=found["exchanges"], staleness=found["staleness"],
-                        distance=found["distance"], alone=False)
-        return WatchedStatus(status, self._note_step_read)
-
-    def _note_step_read(self) -> None:
         self._step_is_used |= self.batches.in_pass
-        if self._rates is not None:
-            self._rates.knows_step = True
+        return Status(member=found["member"], members=found["members"],
+                      step=step if self._stopped_at is None else self._stopped_at,
+                      data_epoch=loop.epoch if isinstance(loop, EpochLoop) else self.batches.epoch,
+                      progress=found["progress"], exchanges=found["exchanges"], staleness=found["staleness"],
+                      distance=found["distance"], alone=False, world_size=world,
+                      chief=bool(loop.chief.active) if loop is not None else connection.role.is_named)
 
     def _has_restored(self) -> bool:
         """Whether the script has loaded the weights that it wants as the final model."""
@@ -339,6 +348,7 @@ class Worker:
 
         if self._loop is not None and not self.batches.over:
             checks.check_no_exception(self._handled)
+        if self._loop is not None and not (self.batches.over or self.batches.has_last):
             self._stopped_at = self._loop.step if isinstance(self._loop, StepLoop) else self._loop.steps_done
         averaged, self._averaged = self._averaged, False
         self.ending.undo_loads()

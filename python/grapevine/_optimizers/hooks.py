@@ -13,7 +13,7 @@ from .._compat.torch import around_step, never_compiled, was_written
 from .._types import Unsupported
 from .probe import inner_optimizers, parameters
 
-_POWERS = {"none": 0.0, "sqrt": 0.5, "linear": 1.0}
+_POWERS = {"auto": 0.5, "none": 0.0, "sqrt": 0.5, "linear": 1.0}
 _STEPS_TO_DOUBLE = 50  # as in worker/builtin/optimizer/schedule.h
 
 
@@ -47,9 +47,9 @@ class StepHooks:
     """
 
     def __init__(self, optimizers: list[Any], before: Callable[[Any], None], after: Callable[[Any], None],
-                 factor: Callable[[], float] = lambda: 1.0, with_gradients: Callable[[], None] = lambda: None,
+                 factor: Callable[[Any], float] = lambda _: 1.0, with_gradients: Callable[[], None] = lambda: None,
                  warn: Callable[[str, str], None] = lambda *_: None) -> None:
-        """`before` and `after` get one of `optimizers`. `with_gradients`: see `around_step`."""
+        """`before`, `after` and `factor` get one of `optimizers`. `with_gradients`: see `around_step`."""
         self._before, self._after, self._factor, self._warn = before, after, factor, warn
         self._depth = dict.fromkeys(map(id, optimizers), 0)  # calls of step() that have not returned
         # By optimiser: each scaled group, its own rate, the scaled rate, and the factor.
@@ -105,7 +105,7 @@ class StepHooks:
 
     def _scale(self, optimizer: Any) -> None:
         key = id(optimizer)
-        if self._depth[key] and key not in self._rates and (factor := self._factor()) != 1:
+        if self._depth[key] and key not in self._rates and (factor := self._factor(optimizer)) != 1:
             groups = [each for each in optimizer.param_groups if each.get("lr") is not None]
             self._rates[key] = [(each, each["lr"], each["lr"] * factor, factor) for each in groups]
             for group, _, scaled, _ in self._rates[key]:

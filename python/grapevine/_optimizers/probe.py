@@ -27,6 +27,7 @@ _STEPS = 12  # before and after the change; Lookahead uses its slow weights once
 _STILL, _MOVING = 1e-7, 1e-2  # learning rates at which the weights stay in place, and at which they do not
 _WEIGHT = -0.375  # far from sums of gradients and of their squares, which could be taken for a copy
 _CHANGE = 0.5
+_LARGER = 16.0  # a gradient, besides that of 1
 _NEAR = 0.05  # the largest difference between the weights and a copy of them
 _UNDONE = 0.1  # the smallest share of the change whose loss counts
 _LONG_STEPS = 60  # after which an optimiser that keeps pulling the weights back has undone nearly all of the change
@@ -131,6 +132,22 @@ def probe(optimizer: Any) -> Finding | None:
             return None
 
 
+def grows_with_gradient(optimizer: Any) -> bool:
+    """Whether a larger gradient gives a longer step, as with SGD and unlike Adam."""
+    lengths = []
+    with _without_side_effects(), eagerly():
+        try:
+            for gradient in (1.0, _LARGER):
+                small = _copy(optimizer, _corner, {})
+                small.state.clear()  # of the script's own checkpoint
+                before = _flat(parameters(small))
+                _step(small, _MOVING, gradient=gradient)
+                lengths.append((_flat(parameters(small)) - before).norm())
+        except Exception:  # any error of the optimiser's own code
+            return any(isinstance(each, torch.optim.SGD) for each in (optimizer, *inner_optimizers(optimizer)))
+    return bool(lengths[1] > _LARGER**0.5 * lengths[0])
+
+
 @contextlib.contextmanager
 def _without_side_effects() -> Iterator[None]:
     """The script keeps its random numbers, and sees no output of the copy."""
@@ -226,10 +243,10 @@ def _copies(small: Any) -> list[torch.Tensor]:
             and ((each.detach() - weights[each.shape]).abs() < _NEAR).reshape(-1, each.numel()).all(1).any()]
 
 
-def _step(small: Any, rate: float, count: int = _STEPS) -> None:
+def _step(small: Any, rate: float, count: int = _STEPS, gradient: float = 1.0) -> None:
     def closure() -> torch.Tensor:
         for each in parameters(small):
-            each.grad = torch.ones_like(each) if each.requires_grad else None
+            each.grad = torch.full_like(each, gradient) if each.requires_grad else None
         return torch.ones(())
 
     torch.default_generator.manual_seed(0)

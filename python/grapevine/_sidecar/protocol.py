@@ -20,6 +20,7 @@ Message = dict[str, Any]
 MOST_DRAWS = 16  # batches whose samples fit into the shared buffer; kMostDraws in worker/script/script_model.h
 MOST_METRICS = 50  # of a job's result; kMostMetrics in operator/coordinator/job_ending.cc
 MOST_CHIEF_STATE = 16 << 10  # characters; kLongestChiefState in operator/coordinator/job_broadcast.cc
+BUFFER_COPIES = 1 << 52  # their first number, as kBuffers of worker/script/script_states.h
 MOST_RANKS = 256  # whose activity is watched; kMostRanks in worker/script/script_activity.h
 _MOST_BYTES = 64 << 10  # of one message; kMostBytes in worker/script/script_link.h
 _ONE_FILE = socket.CMSG_LEN(array.array("i").itemsize)

@@ -22,6 +22,11 @@ def ranks() -> Ranks:
     return Ranks(int(rank), size) if rank and size > 1 else Ranks()
 
 
+def world_size() -> int:
+    """Of the job: the workers for which the script's numbers count."""
+    return int(os.environ.get("GRAPEVINE_WORLD_SIZE") or 1)
+
+
 def ranks_of_one_node() -> Ranks:
     """Like `ranks`, but raises unless they can be one worker of a job."""
     own = ranks()

@@ -1,5 +1,6 @@
 """One call of `fit` of Lightning's Trainer in a job."""
 
+import copy
 import json
 import math
 import os
@@ -13,19 +14,17 @@ from .._compat import changed
 from .._compat import lightning as compat
 from .._compat.lightning import pl
 from .._compat.shards import fsdp1
-from .._data.loader import IterableLoader, lease_in_place, warn_of_new_size
+from .._data.loader import IterableLoader, lease_in_place, shorten, warn_of_new_size
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
 from .._job.settings import Values
-from .._job.source import rates_by_own_steps
 from .._sidecar.protocol import MOST_CHIEF_STATE
-from .._sidecar.ranks import ranks, several_hosts
+from .._sidecar.ranks import ranks, several_hosts, world_size
 from .._types import Options, Unsupported
 from .._weights.state import decode, encode
 from .lightning_averages import Averages, stochastic_averages
-from .lightning_hooks import BatchHooks
 from .lightning_schedulers import NEVER, Schedulers
-from .loop import Loop, connect
+from .loop import Loop, check_checkpoint, connect
 
 
 def check_trainer(trainer: Any) -> None:
@@ -46,6 +45,14 @@ def check_trainer(trainer: Any) -> None:
             raise Unsupported("BackboneFinetuning is not supported, since it adds a parameter group during training; "
                               "give the optimizer a group for the backbone from the start, and unfreeze it in "
                               "on_train_epoch_start")
+
+
+def shortened(loader: Any) -> Any:
+    """A copy with the length that it has under DDP. The script may validate with its own too."""
+    if world_size() > 1 and known_length(loader):
+        loader = copy.copy(loader) if isinstance(loader, torch.utils.data.DataLoader) else IterableLoader(loader)
+        shorten(loader)
+    return loader
 
 
 def _steps_of(trainer: Any, automatic: bool, added_epochs: int) -> Steps:
@@ -83,6 +90,8 @@ class Fit(pl.Callback):
             connect().leaving.handle_sigterm()
         stochastic, size = stochastic_averages(trainer), loader.batch_size or 1
         steps = _steps_of(trainer, self._automatic, sum(each.adds_epoch for each in stochastic))
+        if trainer.num_training_batches != math.inf:  # a checkpoint's epoch may be the next one already
+            check_checkpoint(start, trainer.current_epoch, steps.per_epoch, slack=steps.per_epoch)
         self._averages = Averages(trainer, stochastic, steps.per_epoch)
         self._schedulers = Schedulers(trainer, steps, stochastic)
         self._loop = loop = Loop([module], list(trainer.optimizers), schedulers, loader, size, steps, start, options,
@@ -92,11 +101,15 @@ class Fit(pl.Callback):
         self._fit.around_validation_check(self._validates)
         loop.begin_epoch()
         self._chief = _Chief(loop, trainer)
-        self._hooks = BatchHooks(trainer, loop.worker.connection.warn)
-        in_step = module.training_step, module.on_before_optimizer_step, module.optimizer_step
-        self._own_rates = ", ".join(filter(None, map(rates_by_own_steps, in_step)))  # places that are yet to be named
-        self._called = loop.step  # the last step for which the script's on_train_batch_end has run
+        compat.scale_sums(trainer, self._share_of_sums)
         self._chief.update()
+
+    def _share_of_sums(self, of_epoch: bool) -> float:
+        """Each batch of another worker counts as much as those of this one do on average."""
+        worker, batches = self._loop.worker, self._loop.worker.batches
+        if of_epoch and batches.in_this_pass and (worker.connection.had_peers or batches.world > 1):
+            return batches.in_this_pass / (batches.room(batches.epoch) * batches.world)
+        return 1 / batches.world
 
     def _longest_loader(self) -> Any:
         """The loader whose batches make an epoch. Shorter ones start again at their end."""
@@ -146,16 +159,10 @@ class Fit(pl.Callback):
     def on_before_optimizer_step(self, *_: Any, **__: Any) -> None:
         self._schedulers.update(self._loop.step)
 
-    def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, batch: Any, *_: Any, **__: Any) -> None:
+    def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, *_: Any, **__: Any) -> None:
         if self._estimating:
             return
         self._taken = self._loop.worker.batches.taken
-        self._hooks.note_batch(outputs, batch)
-        if self._own_rates and (connection := self._loop.worker.connection).had_peers:
-            connection.warn("RateFromOwnSteps", f"the script changes the learning rate at {self._own_rates}, but that "
-                            "code runs only in this worker's steps; use a scheduler, or compute the rate from "
-                            "global_step alone")
-            self._own_rates = ""
         if isinstance(outputs, dict) and isinstance(outputs.get("loss"), torch.Tensor):
             self._loop.worker.log(outputs["loss"] * self._loop.steps.accumulated)
         if (made := trainer.global_step - self._global_step) or not self._automatic:  # else gradients accumulate
@@ -165,51 +172,24 @@ class Fit(pl.Callback):
         else:
             self._chief.keep_role()  # checkpoints may be due by time
 
-    def _end_step(self, last: bool, has_batch: bool = True) -> None:
+    def _end_step(self, last: bool) -> None:
         """Moves the Trainer to its next step. That is in an earlier epoch if the chief has to make up for one."""
         loop, chief, trainer, steps = self._loop, self._chief, self._trainer, self._loop.steps
         loop.advance(1, last)
         loop.warn_if_stream_ended("set the Trainer's limit_train_batches={}")
         if loop.over:
-            self._call_script(loop.step - 1, has_batch)  # the last step has the final model
-            self._finish()
+            self._finish()  # the last step has the final model
         before, saves = chief.step, self._fit.checkpoint_intervals()
         intervals = [steps.per_epoch, steps.per_epoch * (trainer.check_val_every_n_epoch or 1)]
         stops = [last_multiple(loop.step, every) for every in intervals + (saves if self._automatic else [])]
         step = chief.advance([stops[1]] if last else [*stops, self._last_validation(loop.step)])
         epoch = min(loop.epoch, (step - 1) // steps.per_epoch) if chief.due(step) else loop.epoch
-        self._call_script(step - has_batch, has_batch)  # with a batch, Lightning calls them for `step`
-        self._called = max(self._called, step)
         self._ended = last or loop.over or step == (epoch + 1) * steps.per_epoch
         self._fit.set_position(epoch, self._position(step, epoch), self._ended)
         due = self._validation_is_due = chief.due(self._last_validation(step))
         self._validated = self._last_validation(step) if due else step
         self._set_step(step, last_multiple(step, trainer.log_every_n_steps, before) or step, saves)
         self._averages.follow_steps()
-
-    def _call_script(self, last: int, in_batch: bool) -> None:
-        """Calls the script's hooks for the steps of other workers up to this one.
-
-        `in_batch`: Lightning has called `on_train_batch_start`, and will call `on_train_batch_end`.
-        """
-        first, self._called = self._called + 1, max(self._called, last)
-        if not self._hooks.has_batch or first > last:
-            return
-        for step in range(first, last + 1):
-            if not in_batch:
-                self._start_other_step(step)
-            self._fit.set_global_step(self._global_step_at(step))
-            self._hooks.end(self._batch_index(step))
-            if in_batch:
-                self._start_other_step(step + 1)
-        self._fit.set_global_step(self._global_step)
-
-    def _start_other_step(self, step: int) -> None:
-        self._fit.set_global_step(self._global_step_at(step - 1))
-        self._hooks.start(self._batch_index(step))
-
-    def _batch_index(self, step: int) -> int:
-        return self._position(step, (step - 1) // self._loop.steps.per_epoch) - 1
 
     def _global_step_at(self, step: int) -> int:
         return step * self._optimizer_steps // self._own if self._own else step
@@ -268,7 +248,7 @@ class Fit(pl.Callback):
             if self._has_run_out():
                 self._fit.repeat_epoch()
             else:  # other workers have made the remaining steps
-                self._end_step(last=True, has_batch=False)
+                self._end_step(last=True)
                 self._fit.validate_if_due()
         self._set_step(chief.step, chief.step + 1)
         self._averages.follow_epochs(self._finished)

@@ -20,7 +20,8 @@ from .._job.worker import Worker
 from .._optimizers.masters import outside_of
 from .._optimizers.probe import parameters
 from .._sidecar.connection import Connection
-from .._types import Options
+from .._sidecar.ranks import world_size
+from .._types import Options, Refused
 
 
 def connect() -> Worker:
@@ -31,6 +32,15 @@ def connect() -> Worker:
     os.environ.setdefault("WANDB_RUN_ID", worker.connection.job)  # every chief logs to the same run
     os.environ.setdefault("WANDB_RESUME", "allow")
     return worker
+
+
+def check_checkpoint(step: int, epoch: float, per_epoch: int, slack: float) -> None:
+    """A framework's own checkpoint is at this step and epoch. `slack`: the steps by which those may disagree."""
+    if (world := world_size()) > 1 and step and abs(step - epoch * per_epoch) > slack:
+        likely = max(round(world * max(epoch, 0.5) * per_epoch / step), 1)
+        raise Refused(f"the script resumes at step {step} in epoch {epoch:.3g}, but with the world size {world} an "
+                      f"epoch has {per_epoch} steps; resume with the world size of that checkpoint, probably by "
+                      f"--set script.worldSize={likely}, or load only its weights")
 
 
 def _further_parameters(models: list[Any], optimizers: list[Any]) -> list[torch.nn.Module]:
@@ -72,8 +82,8 @@ class Loop(Clock):
         super().__init__(worker.batches, steps, start)
         self.schedules, self.last_chief = Schedules(), LastChief(worker.connection)
         total = steps.batches_for(steps.total)
-        worker.batches.set_plan(plan_of(loader, batch_size, steps.batches)._replace(
-            total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch, together=together))
+        worker.batches.set_plan(plan_of(loader, batch_size, steps.batches, together)._replace(
+            total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch))
         lease_in_place(worker.batches, loader)
         worker.join([*models, *_further_parameters(models, optimizers)], optimizers, carry, options)
         worker.begin(-(-total // steps.batches), self, {**extras, "chief": self.last_chief}, hyperparameters)
@@ -85,7 +95,8 @@ class Loop(Clock):
     def warn_if_stream_ended(self, remedy: str) -> None:
         """For a framework that would end its epoch there. `remedy` has a field for the stream's length."""
         stream = self.worker.batches.stream
-        if stream is not None and not stream.parts and (length := stream.length) and length < self.steps.batches:
+        length = -(-(stream.length or 0) // self.worker.batches.world) if stream is not None and not stream.parts else 0
+        if 0 < length < self.steps.batches:
             self.worker.connection.warn(
                 "StreamEndsInEpoch", f"the stream ends after {length} batches, where the script alone begins a new "
                 f"epoch, but an epoch of the job has {self.steps.batches}, so what follows an epoch comes too late; "

@@ -1,8 +1,6 @@
 """One call of `train` of Hugging Face's Trainer in a job."""
 
 import contextlib
-import copy
-import functools
 import json
 import os
 import pathlib
@@ -17,12 +15,13 @@ from .._checks import is_scheduler, known_length, only_numbers
 from .._compat import patch
 from .._compat.transformers import STATE_FILE, Counters, RunningMoments, remove_unfinished_checkpoints, trainer_of
 from .._compat.wrappers import unwrap
+from .._data.loader import shorten
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
 from .._job.settings import Values, chosen, floats_in
+from .._sidecar.ranks import world_size
 from .._types import Error, Options
-from .loop import Loop, connect
-from .repeats import Repeats
+from .loop import Loop, check_checkpoint, connect
 
 
 class ChiefControl(TrainerControl):
@@ -55,6 +54,8 @@ class Training(TrainerCallback):
         model, optimizer = objects["model"], unwrap(objects["optimizer"])
         if state.is_hyper_param_search:
             _join_search()
+        if self._has_length and state.epoch:
+            check_checkpoint(state.global_step, state.epoch, steps.per_epoch, slack=1.5)
         self._counts = counts = _Counts(Counters(trainer := trainer_of(handler)), state.global_step, steps.per_epoch)
         self._loop = loop = Loop([model], [optimizer], [scheduler], loader, args.train_batch_size, steps,
                                  state.global_step, options, _hyperparameters(args),
@@ -65,71 +66,23 @@ class Training(TrainerCallback):
         state.global_step, state.epoch = loop.step, self._epoch(loop.step)
         self._chief = _Chief(loop, handler, args, state, control, objects, counts)
         self._chief.update()
-        self._called = loop.step  # the last step for which the script's callbacks have run
-        self._begun = False  # they have had `on_step_begin` since
-        self._repeats = Repeats(loop.worker.connection.warn)
-        self._stepped = loop.step - 1  # the last `global_step` that they have seen in `on_optimizer_step`
-        patch(handler, "on_optimizer_step", self._follow_optimizer_step)
+        self._call_all = handler.on_step_end
         patch(handler, "on_step_end", self._end_step)
 
-    def _follow_optimizer_step(self, *_: Any, **__: Any) -> Any:
-        """In place of all callbacks' `on_optimizer_step`. The script's also get the steps of other workers."""
-        state, now = self._state, self._state.global_step
-        passed, self._stepped = range(self._stepped + 1, now), max(self._stepped, now)
-        self._repeats.note_batch()
-        for state.global_step in passed:
-            if not (callbacks := list(filter(_only_follows_steps, self._handler.callbacks))):
-                break
-            self._call("on_optimizer_step", callbacks)
-        state.global_step = now
-        return self._call("on_optimizer_step", self._handler.callbacks, own=True)
-
-    def _end_step(self, *_: Any, **__: Any) -> Any:
-        """The Trainer calls this in place of all callbacks' `on_step_end`."""
+    def _end_step(self, *args: Any, **kwargs: Any) -> Any:
+        """Around all callbacks' `on_step_end`, since any of them may ask for an evaluation."""
         self._own += 1
         self._own_in_epoch += 1
         self._counts.note_step()
-        self._repeats.note_batch()
         self._control.should_epoch_stop = ends = self._loop.ends_epoch()
         self._loop.advance(1, ends)
         if "epoch" in (self._args.eval_strategy, self._args.save_strategy):
             self._loop.warn_if_stream_ended("evaluate and save by steps instead")
         self._show(self._stops(self._loop.step))
-        if self._called >= self._state.global_step:  # the job's step has not moved
-            return self._call("on_step_end", [each for each in self._handler.callbacks if not _is_of_script(each)])
-        self._called = self._state.global_step
-        self._pair_begin()
-        return self._call("on_step_end", self._handler.callbacks, own=True)
-
-    def _call(self, event: str, callbacks: list[Any], own: bool = False) -> Any:
-        """A callback may add or remove others meanwhile. `own`: see `Repeats.call`."""
-        handler, control = copy.copy(self._handler), self._control
-        call = self._repeats.repeat if event == "on_step_begin" else functools.partial(self._repeats.call, own=own)
-        for each in callbacks:
-            handler.callbacks = [each]
-            hook = functools.partial(handler.call_event, event, self._args, self._state, control)
-            control = (call(each, event, hook) if _is_of_script(each) else hook()) or control
+        control = self._call_all(*args, **kwargs)
         if control.should_evaluate:
             self._loop.worker.replica.before_evaluation()
         return control
-
-    def _pair_begin(self) -> None:
-        """Before `on_step_end`: the script's callbacks get an `on_step_begin` for each."""
-        if not self._begun:
-            self._state.global_step -= 1
-            self._call("on_step_begin", list(filter(_is_of_script, self._handler.callbacks)))
-            self._state.global_step += 1
-        self._begun = False
-
-    def _call_script(self, last: int) -> None:
-        """Calls its callbacks once for each step of the job up to this one, as each rank of DDP does."""
-        state, shown = self._state, (self._state.global_step, self._state.epoch)
-        while self._called < last and (callbacks := list(filter(_is_of_script, self._handler.callbacks))):
-            self._called += 1
-            state.global_step, state.epoch = self._called, self._epoch(self._called)
-            self._pair_begin()
-            self._call("on_step_end", callbacks)
-        self._called, (state.global_step, state.epoch) = max(self._called, last), shown
 
     def on_epoch_begin(self, *_: Any, **__: Any) -> None:
         if self._finished:  # the job was interrupted, and the Trainer has saved
@@ -139,7 +92,6 @@ class Training(TrainerCallback):
         self._loop.begin_epoch()
 
     def on_step_begin(self, *_: Any, **__: Any) -> None:
-        self._begun = True
         self._chief.publish()
 
     def on_epoch_end(self, *_: Any, **__: Any) -> None:
@@ -166,14 +118,13 @@ class Training(TrainerCallback):
             loop.advance(0, ends_epoch=True)
             if loop.over or self._state.global_step < loop.step:
                 self._show([])
-                self._call_script(self._state.global_step)
 
     def _epoch(self, step: int) -> float:
         """For a stream without a length, the Trainer adds the steps of the present pass as a share of `max_steps`."""
         steps, stream = self._loop.steps, self._loop.worker.batches.stream
         if self._has_length or stream is None or not stream.length or not step:
             return step / steps.per_epoch
-        passes, rest = divmod(steps.batches_for(step) - 1, stream.length)
+        passes, rest = divmod(steps.batches_for(step) - 1, -(-stream.length // world_size()))
         return passes + (rest + 1) / steps.batches
 
     def _stops(self, step: int) -> list[int]:
@@ -187,12 +138,10 @@ class Training(TrainerCallback):
         """Moves the Trainer to its next step, and lets it request all that is due."""
         state, control, chief, loop, flow = self._state, self._control, self._chief, self._loop, DefaultFlowCallback()
         if loop.over and not self._finished:
-            self._call_script(loop.step - 1)  # the last step has the final model
-            self._finish()
+            self._finish()  # the last step has the final model
         step = chief.advance(stops)
         self._counts.move_to(step)
         control.enabled, state.epoch = chief.due(step), self._epoch(step)
-        self._call_script(step - 1)
         for each in filter(chief.due, [*self._stops(step), step]):
             state.global_step = each
             flow.on_step_end(self._args, state, control)
@@ -201,7 +150,7 @@ class Training(TrainerCallback):
             flow.on_epoch_end(self._args, state, control)  # of an earlier epoch
 
     def on_log(self, *_: Any, **kwargs: Any) -> None:
-        """Corrects the mean loss: the Trainer divides the sum of its own losses by the steps of all workers."""
+        """Corrects the mean loss: the Trainer divides the sum of its own losses by the steps of the job."""
         state, logs = self._state, kwargs.get("logs") or {}
         for name, steps, own in (("loss", state.global_step - self._logged, self._own - self._own_logged),
                                  ("train_loss", state.global_step - self._start, self._own)):
@@ -260,7 +209,8 @@ class _Counts:
 
     def __init__(self, counters: Counters, step: int, per_epoch: int) -> None:
         """`step`: up to which the counters are complete now."""
-        self._counters, self._step, self._per_epoch = counters, float(step), per_epoch
+        self._counters, self._world = counters, world_size()
+        self._step, self._per_epoch = float(step * self._world), per_epoch * self._world  # of all workers
         self._totals = counters.read()  # at `_step`
         self._own = [0.0] * len(self._totals)  # the part that this worker has counted itself
         self._own_steps = 0
@@ -275,7 +225,7 @@ class _Counts:
         """Sets the counters to those of the job at this step."""
         sums, steps = (self._own, self._own_steps) if self._own_steps else (self._totals, self._step)
         if steps:
-            self._add([each * (step - self._step) / steps for each in sums], step)
+            self._add([each * (step * self._world - self._step) / steps for each in sums], step * self._world)
 
     def state_dict(self) -> dict[str, Any]:
         return {"epochs": self._step / self._per_epoch, "totals": self._totals}  # other sizes count other steps
@@ -340,14 +290,10 @@ class _Chief(Chief):
                 each.on_train_begin(self._args, state, self._control, **self._objects)
 
 
-def _is_of_script(callback: Any) -> bool:
-    return not type(callback).__module__.startswith(("transformers.", "grapevine."))
-
-
-def _only_follows_steps(callback: Any) -> bool:
-    """One that also acts before an optimiser's step relies on pairs of calls, and that hook must not be repeated."""
-    before = getattr(type(callback), "on_pre_optimizer_step", None)
-    return _is_of_script(callback) and before is TrainerCallback.on_pre_optimizer_step
+def share_loader(args: TrainingArguments, loader: Any) -> int:
+    """Returns the workers that share it."""
+    shorten(loader, _batches_of_generation(args))
+    return world_size()
 
 
 def _join_search() -> None:

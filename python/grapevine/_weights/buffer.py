@@ -14,7 +14,7 @@ from .._sidecar.group import Group
 from .._sidecar.protocol import MOST_DRAWS
 from .._types import Unsupported
 from .stage import BlockingStage, CudaStage, Part, Ranges, Stage, pin, views
-from .tensors import Slot, can_average, slots
+from .tensors import NO_RULES, BufferRules, Slot, can_average, slots
 
 
 def needs_stage(device: torch.device) -> bool:
@@ -33,8 +33,8 @@ class SharedBuffer:
     """
 
     def __init__(self, models: list[torch.nn.Module], step_samples: int, frozen: Sequence[Slot], group: Group,
-                 optimizer_weights: OptimizerWeights | None = None, local: Sequence[str] = ()) -> None:
-        """`step_samples`: how many samples the sidecar chooses for a step. `local`: see `slots`.
+                 optimizer_weights: OptimizerWeights | None = None, buffers: BufferRules = NO_RULES) -> None:
+        """`step_samples`: how many samples the sidecar chooses for a step.
 
         `frozen`: the frozen parameters that are averaged too. They come first.
         """
@@ -46,7 +46,7 @@ class SharedBuffer:
             if each.requires_grad and not can_average(each):
                 raise Unsupported(f"{name} has dtype {each.dtype} and layout {each.layout}, which workers cannot "
                                   "average; train a dense parameter with at least 16 bits in its place")
-        self.slots = [*frozen, *slots(models, local=local)]
+        self.slots = [*frozen, *slots(models, buffers=buffers)]
         self._shapes = shapes = [slot.shape for slot in self.slots]
         if not shapes:
             raise Unsupported("the model has no parameter that requires a gradient")

@@ -5,7 +5,6 @@ from collections.abc import Callable, Iterable
 import torch
 
 from .._compat import shards
-from .._compat.torch import keeps_statistics
 from .._sidecar.group import Group
 from .limits import Limits
 from .tensors import Slot, some_of
@@ -55,35 +54,25 @@ class _Looks:
 
 
 class Changes:
-    """Compares a sample of each tensor with its first values. It looks at this rank's parts only."""
+    """Compares a sample of each frozen parameter with its first values. It looks at this rank's parts only."""
 
-    def __init__(self, frozen: Iterable[Slot], averaged: list[Slot], warn: Callable[[str, str], None]) -> None:
-        """`frozen`: a view of the parameters that are not averaged."""
-        self._warn = warn
-        self._frozen = frozen
-        self._buffers = [each for each in averaged if not each.trained and not keeps_statistics(each.module)
-                         and each.key not in ("running_mean", "running_var")]
+    def __init__(self, frozen: Iterable[Slot], warn: Callable[[str, str], None]) -> None:
+        """`frozen`: a view of those that are not averaged."""
+        self._frozen, self._warn = frozen, warn
         self._first: dict[str, torch.Tensor | None] = {}
 
     def restart(self) -> None:
         """The tensors have the job's values."""
-        self._first = {each.name: _sample(each) for each in (*self._frozen, *self._buffers)}
+        self._first = {each.name: _sample(each) for each in self._frozen}
 
     def check(self) -> None:
         """Waits for a GPU."""
-        if names := self._changed(self._frozen):
+        if names := [each.name for each in self._frozen
+                     if _differ(self._first.get(each.name), _sample(each), _CHANGED)]:
             self._frozen = []
             self._warn("FrozenWeightsChanged", f"the script changes the frozen parameters {some_of(names)}, which are "
                        "not averaged, so they differ between workers. Unless they only follow the trained ones, use "
                        "--set script.exchangeFrozen=true or exchange_frozen=True")
-        if names := self._changed([each for each in self._buffers if each.is_averaged]):
-            self._buffers = []
-            self._warn("BuffersAveraged", f"the buffers {some_of(names)} change, and workers average them. That is "
-                       "right for moving averages, but wrong for queues and memory banks; to keep one local, use "
-                       f"--set 'script.localBuffers=[{names[0]}]' or local_buffers=[\"{names[0]}\"]")
-
-    def _changed(self, slots: Iterable[Slot]) -> list[str]:
-        return [each.name for each in slots if _differ(self._first.get(each.name), _sample(each), _CHANGED)]
 
 
 class Constraints:
@@ -101,6 +90,7 @@ class Constraints:
         self._samples: list[torch.Tensor | None] | None = None
         self._sampled_at, self._at_batch = 0, False
         self._limits, self._has_new_limit = limits, False
+        self._was_seen = False  # such a change
         self._watches = False  # in this iteration
         self._clean = 0  # watched iterations since the last one with such a change
         self._overwritten = 0  # watched iterations in a row after which the script has set the weights
@@ -108,6 +98,10 @@ class Constraints:
     @property
     def possible(self) -> bool:
         return self._clean <= _CLEAN_LOOKS and self._overwritten < 2  # a single change may be an edit
+
+    @property
+    def seen(self) -> bool:
+        return self._was_seen and self.possible
 
     def begin_iteration(self) -> None:
         """At its first step."""
@@ -133,7 +127,7 @@ class Constraints:
             return
         new_limits = sum(map(self._limits.note_look, self._slots, changes))
         if changed:
-            self._clean = 0
+            self._clean, self._was_seen = 0, True
             self._has_new_limit |= not self._group.meet(not new_limits)
 
 

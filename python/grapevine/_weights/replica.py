@@ -14,17 +14,18 @@ from .._optimizers.gpu_rates import GpuStepRates
 from .._optimizers.hooks import ramped, rate_factor
 from .._optimizers.measures import StepLength, StepRates
 from .._optimizers.optimizer_weights import OptimizerWeights
-from .._optimizers.probe import parameters
+from .._optimizers.probe import grows_with_gradient, parameters
 from .._optimizers.reset import OptimizerReset
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
+from .._sidecar.ranks import world_size
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
 from .changes import Changes, Constraints, FirstEdit, Loads
 from .limits import Limits
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
-from .tensors import Slot, check_local_buffers, slots, some_of
+from .tensors import BufferRules, Slot, slots, some_of
 from .training_streams import OnTrainingStreams
 from .unfreezing import Unfreezing
 
@@ -39,9 +40,12 @@ class Replica:
         self.models: list[torch.nn.Module] = []
         self.optimizers: list[torch.optim.Optimizer] = []
         self.options = Options()  # from `take_settings` on, with those of the job
+        self.buffers = BufferRules()  # likewise
         self.began = False  # the models have the job's weights
         self.optimizer_weights = OptimizerWeights()
         self.rate_factor = 1.0  # for the workers that train now
+        self._like_sgd: set[int] = set()  # the id() of optimisers whose step grows with the gradient
+        self._root_of_world = math.sqrt(world_size())
         self._job_lr_scale = ""
         self.ramp: float | None = None  # the most workers that the factor counts now; None: all
         self.unfreezing = Unfreezing([], [], [], connection.group, None)
@@ -49,7 +53,7 @@ class Replica:
         self._sync: WeightSync | None = None
         self._streams: OnTrainingStreams | None = None  # only for a model on a GPU
         self._unreported = UnreportedSteps([], connection.warn)
-        self._changes = Changes([], [], connection.warn)
+        self._changes = Changes([], connection.warn)
         self.limits = Limits()
         self._in_step = False  # so the script's own constraint follows an exchange
         self._constraints = Constraints([], connection.group, int, int, self.limits)
@@ -81,6 +85,20 @@ class Replica:
     def lr_scale(self) -> str:
         return self._job_lr_scale or self.options.lr_scale
 
+    @property
+    def has_constraints(self) -> bool:
+        """Whether the script changes the weights after its steps, as by a mask or a clamp."""
+        return self._constraints.seen
+
+    def factor_of(self, optimizer: Any, workers: int | None = None) -> float:
+        """Of its learning rates: now, or with so many workers.
+
+        DDP averages gradients, so a step of SGD is the mean of the workers' steps, as it is after an exchange. An
+        optimiser such as Adam scales that mean up again, by the square root of their number.
+        """
+        factor = self.rate_factor if workers is None else rate_factor(self.lr_scale, workers)
+        return factor / self._root_of_world if self.lr_scale == "auto" and id(optimizer) in self._like_sgd else factor
+
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], options: Options) -> None:
         shards.check_supported(models, optimizers)
         shards.reshard(shards.fsdp_modules(models))
@@ -91,10 +109,11 @@ class Replica:
     def take_settings(self) -> None:
         """Once the job has assigned an id."""
         settings, own = self._connection.settings, self.options
-        self.options = own._replace(exchange_frozen=settings.get("exchange_frozen", own.exchange_frozen),
-                                    local_buffers=(*own.local_buffers, *settings.get("local_buffers", ())))
+        self.options = own._replace(exchange_frozen=settings.get("exchange_frozen", own.exchange_frozen))
+        self.buffers = BufferRules((*own.local_buffers, *settings.get("local_buffers", ())),
+                                   settings.get("averaged_buffers", ()))
         self.ramp = 1.0 if settings.get("lr_ramp") else None
-        check_local_buffers(self.models, self.options.local_buffers)
+        self.buffers.check(self.models)
         shards.reshard(shards.fsdp_modules(self.models))
         frozen, with_all = list(slots(self.models, frozen=True)), self.options.exchange_frozen
         self.unfreezing = Unfreezing(frozen, [each for each in slots(self.models) if each.trained], self.optimizers,
@@ -106,15 +125,16 @@ class Replica:
         shards.reshard(shards.fsdp_modules(self.models))
         self.optimizer_weights = OptimizerWeights(self.models, self.optimizers)
         self._resets = [OptimizerReset(each) for each in self.optimizers]
+        self._like_sgd = {id(each) for each in self.optimizers if world_size() > 1 and grows_with_gradient(each)}
         group, options = self._connection.group, self.options
         self._groups = sum(len(each.param_groups) for each in self.optimizers)
         buffer = SharedBuffer(self.models, step_samples, self.averaged_frozen, group, self.optimizer_weights,
-                              options.local_buffers)
+                              self.buffers)
         if buffer.gpus:
             self._connection.uninterrupted = self._streams = OnTrainingStreams(buffer.gpus, lambda: buffer.uses)
         self._rates = (GpuStepRates if buffer.gpus else StepRates)(self.optimizers)
         self._length = length = StepLength(self.optimizers)
-        self._changes = Changes(self.unfreezing.not_averaged.values(), buffer.slots, self._connection.warn)
+        self._changes = Changes(self.unfreezing.not_averaged.values(), self._connection.warn)
         in_optimizers = {id(each) for some in map(parameters, self.optimizers) for each in some}
         trained = [each for each in buffer.slots if id(each.full()) in in_optimizers]
         self._constraints = Constraints(trained, group, left, lambda: buffer.uses, self.limits)
@@ -217,7 +237,7 @@ class Replica:
         if self._streams is not None:
             self._streams.note_step()
         self._unreported.note_step()
-        self._rates.note_step(self.rate_factor)
+        self._rates.note_step(max(map(self.factor_of, self.optimizers), default=self.rate_factor))
         self.steps += 1
         if self.steps == self._enlarges_at:
             self.sync.buffer.enlarge()

@@ -2,11 +2,12 @@
 
 import fnmatch
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 import torch
 
 from .._compat import shards
-from .._compat.torch import buffers_that_ddp_ignores, is_persistent, own_tensors, plain_name
+from .._compat.torch import buffers_that_ddp_ignores, is_persistent, keeps_statistics, own_tensors, plain_name
 from .._types import Unsupported
 
 # As safetensors names them.
@@ -83,16 +84,44 @@ def modules(models: list[torch.nn.Module]) -> Iterator[tuple[str, torch.nn.Modul
             yield prefix + (f"{name}." if (name := plain_name(path)) else ""), module
 
 
-def _matches(name: str, pattern: str) -> bool:
-    return name == pattern or fnmatch.fnmatchcase(name, pattern)
+def _matches(name: str, patterns: Sequence[str]) -> bool:
+    return any(name == each or fnmatch.fnmatchcase(name, each) for each in patterns)
 
 
-def check_local_buffers(models: list[torch.nn.Module], patterns: Sequence[str]) -> None:
-    names = [prefix + key for prefix, module in modules(models) for key in own_tensors(module, False)]
-    for pattern in patterns:
-        if not any(_matches(name, pattern) for name in names):
-            raise ValueError(f"local_buffers (script.localBuffers): {pattern!r} matches no buffer of the model, which "
-                             f"has {some_of(names) or 'none'}")
+class BufferRules(NamedTuple):
+    """Patterns of names. Statistics of normalisation are averaged too, and all other buffers follow the chief's."""
+
+    local: Sequence[str] = ()
+    averaged: Sequence[str] = ()
+
+    def averages(self, name: str, module: torch.nn.Module, key: str) -> bool:
+        return keeps_statistics(module) or key in ("running_mean", "running_var") or _matches(name, self.averaged)
+
+    def check(self, models: list[torch.nn.Module]) -> None:
+        names = [prefix + key for prefix, module in modules(models) for key in own_tensors(module, False)]
+        for option, patterns in (("local_buffers (script.localBuffers)", self.local),
+                                 ("script.averagedBuffers", self.averaged)):
+            for pattern in patterns:
+                if not any(_matches(name, [pattern]) for name in names):
+                    raise ValueError(f"{option}: {pattern!r} matches no buffer of the model, which has "
+                                     f"{some_of(names) or 'none'}")
+
+
+NO_RULES = BufferRules()
+
+
+def _ignored_by_ddp(models: list[torch.nn.Module]) -> set[str]:
+    return {prefix + name for prefix, module in modules(models) for name in buffers_that_ddp_ignores(module)}
+
+
+def following_buffers(models: list[torch.nn.Module], rules: BufferRules) -> Iterator[tuple[str, torch.Tensor]]:
+    of_ddp = _ignored_by_ddp(models)
+    for prefix, module in modules(models):
+        for key, each in own_tensors(module, parameters=False).items():
+            if (each is not None and is_persistent(module, key) and shards.is_plain(each) and each.numel()
+                    and as_real(each).dtype in TYPES and (name := prefix + key) not in of_ddp
+                    and not (_matches(name, rules.local) or rules.averages(name, module, key))):
+                yield name, as_real(each)
 
 
 def some_of(names: Sequence[str]) -> str:
@@ -100,12 +129,12 @@ def some_of(names: Sequence[str]) -> str:
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
 
-def slots(models: list[torch.nn.Module], frozen: bool = False, local: Sequence[str] = ()) -> Iterator[Slot]:
+def slots(models: list[torch.nn.Module], frozen: bool = False, buffers: BufferRules = NO_RULES) -> Iterator[Slot]:
     """Trained parameters first, then floating-point buffers: the shared buffer's order.
 
-    `frozen`: only frozen parameters. `local`: patterns of the names of buffers to leave out.
+    `frozen`: only frozen parameters. Buffers that follow the chief's have a place too, as in stored checkpoints.
     """
-    of_ddp = {prefix + name for prefix, module in modules(models) for name in buffers_that_ddp_ignores(module)}
+    of_ddp = _ignored_by_ddp(models)
     for trained in (True,) if frozen else (True, False):
         seen: set[int] = set()
         for prefix, module in modules(models):
@@ -119,10 +148,10 @@ def slots(models: list[torch.nn.Module], frozen: bool = False, local: Sequence[s
                 if not trained and not (is_persistent(module, key) and shards.local(tensor).isfinite().all()):
                     continue
                 seen.add(id(tensor))
-                if not trained and any(_matches(name, each) for each in local):
+                if not trained and _matches(name, buffers.local):
                     continue
                 slot = Slot(name, module, key, trained)
-                if not trained and name in of_ddp:  # it has a place in the layout, which checkpoints must match
+                if not trained and (name in of_ddp or not buffers.averages(name, module, key)):
                     slot.keep_local()
                 yield slot
 

@@ -1,0 +1,42 @@
+"""Tells the job a digest of the model's first inputs. It refuses workers that read the same data."""
+
+from typing import Any
+
+import torch
+
+from .._compat import shards, until_job_ends
+from .._optimizers.hooks import is_capturing
+from .._sidecar.connection import Connection
+from .._weights.frozen import checksum
+
+_STEPS = 4
+_seen: list[int] = []  # in this step; the hook has no state of its own, since the script may copy its model
+
+
+def _note(_: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+    if not (torch.compiler.is_compiling() or _seen or is_capturing()) and torch.is_grad_enabled():
+        _seen.extend(checksum(each.detach()) for each in (*args, *kwargs.values())
+                     if isinstance(each, torch.Tensor) and shards.is_plain(each))
+
+
+class FirstInputs:
+    """For a loop that finds its own data. Inputs that are the same in each step say nothing about that."""
+
+    def __init__(self, connection: Connection, models: list[torch.nn.Module]) -> None:
+        self._group = connection.group
+        self._digests: list[tuple[int, ...]] = []
+        self._hooks = [each.register_forward_pre_hook(_note, with_kwargs=True) for each in models
+                       if not isinstance(each, torch.jit.ScriptModule)]
+        until_job_ends(*self._hooks)  # a compiled model keeps them, or it would be compiled again
+        _seen.clear()
+
+    def end_step(self) -> None:
+        if not _seen or len(self._digests) == _STEPS:
+            return
+        self._digests.append(tuple(_seen))
+        if len(self._digests) < _STEPS:
+            return _seen.clear()
+        for each in self._hooks:
+            each.remove()
+        if len(set(self._digests)) == _STEPS:
+            self._group.send_at_once({"kind": "inputs", "text": str(hash(tuple(self._digests)))})
