@@ -138,23 +138,26 @@ def rate_factor(step: float, steps: int) -> float:
 class Learner:
     """One process's part of a training."""
 
-    def __init__(self, training: Training, schedule_steps: int, rank: int = 0) -> None:
+    def __init__(self, training: Training, rank: int = 0) -> None:
         torch.manual_seed(training.seed)
         self.model: Gpt | Cnn = Cnn() if training.task == "cnn" else Gpt()
         self.optimizers = optimizers_for(training.task, self.model)
-        self.schedules = [torch.optim.lr_scheduler.LambdaLR(each, lambda step: rate_factor(step, schedule_steps))
+        self.schedules = [torch.optim.lr_scheduler.LambdaLR(each, lambda step: rate_factor(step, training.steps))
                           for each in self.optimizers]
         self.samples = samples(training.workers * training.steps * BATCH, training.seed)
-        self.began = 0.0
+        self.began, self._steps = 0.0, 0
+        self._snapshots: list[tuple[float, dict[str, torch.Tensor]]] = []
         self._sleep = training.sleep * (training.slowdown if rank == training.workers - 1 else 1)
         self._step = training.step
         self._snapshot_every = training.steps // CURVE_POINTS if training.curve and rank == 0 else 0
 
     def learn(self, batches: Iterable[torch.Tensor], forward: Callable[[torch.Tensor], torch.Tensor]) -> None:
         """Snapshots are evaluated afterwards, which costs the training no time."""
-        self.began = woken = time.monotonic()
-        snapshots = []
-        for step, batch in enumerate(batches, start=1):
+        woken = time.monotonic()
+        self.began = self.began or woken  # a fast worker has a second pass
+        snapshots = self._snapshots
+        for batch in batches:
+            step = self._steps = self._steps + 1
             self.model.zero_grad()
             loss = forward(batch)
             time.sleep(max(self._sleep, woken + self._step - time.monotonic()))
@@ -200,7 +203,7 @@ def one_step_ahead(model: torch.nn.Module) -> Callable[[torch.Tensor], torch.Ten
 
 def loss_in_one_process(training: Training, lookahead: bool = False) -> float:
     """With the batches of all workers at once, which is what DistributedDataParallel computes."""
-    learner = Learner(training, training.steps)
+    learner = Learner(training)
     learner.learn(learner.samples.split(training.workers * BATCH),
                   one_step_ahead(learner.model) if lookahead else learner.model)
     return held_out_loss(learner.model)
@@ -209,7 +212,7 @@ def loss_in_one_process(training: Training, lookahead: bool = False) -> float:
 def train_by_ddp(training: Training) -> None:
     torch.distributed.init_process_group("gloo")
     rank = torch.distributed.get_rank()
-    learner = Learner(training, training.steps, rank)
+    learner = Learner(training, rank)
     wrapped = torch.nn.parallel.DistributedDataParallel(learner.model)
     torch.distributed.barrier()
     learner.learn(learner.samples.split(BATCH)[rank::training.workers], wrapped)
@@ -230,13 +233,11 @@ def limit_link(training: Training, model: torch.nn.Module, steps: float) -> None
 
 def train_by_gossip(training: Training) -> None:
     slot = int(os.environ["GRAPEVINE_POD"].split("-")[-2])
-    learner = Learner(training, training.workers * training.steps, slot)
+    learner = Learner(training, slot)
     loader = grapevine.loader(learner.samples, batch_size=BATCH)
     grapevine.join(learner.model, learner.optimizers, *learner.schedules)
     limit_link(training, learner.model, training.link_steps)
     for _ in grapevine.epochs(1):
-        while grapevine.status().members < training.workers:  # as the ranks of torchrun begin together
-            time.sleep(0.02)
         learner.learn(loader, learner.model)
     limit_link(training, learner.model, 0)  # the loss does not depend on how long the final average takes
     grapevine.finish()

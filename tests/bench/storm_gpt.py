@@ -76,7 +76,7 @@ class Worker:
 
     def __init__(self, plan: Plan, slot: int, name: str) -> None:
         self.plan, self.slot, self.name = plan, slot, name
-        self.learner = Learner(Training(plan.workers, plan.steps, plan.seed), plan.workers * plan.steps)
+        self.learner = Learner(Training(plan.workers, plan.steps, plan.seed))
         self.model, self.optimizer = self.learner.model, self.learner.optimizers[0]
         if plan.padding:
             self._pad()
@@ -108,7 +108,7 @@ class Worker:
     def progress(self) -> float:
         if self.plan.seconds:
             return self.elapsed() / self.plan.seconds
-        return self.learner.schedules[0].last_epoch / (self.plan.workers * self.plan.steps)
+        return self.learner.schedules[0].last_epoch / self.plan.steps
 
     def time_is_up(self) -> bool:
         return bool(self.plan.seconds) and self.progress() >= 1

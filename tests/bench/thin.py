@@ -98,14 +98,15 @@ def train(options):
 
     starts = torch.randint(len(seen) - CONTEXT, (options.steps * BATCH, 1))
     loader = grapevine.loader(seen[starts + torch.arange(CONTEXT + 1)], batch_size=BATCH)
+    length, began = len(loader), 0.0
     optimizer = torch.optim.AdamW(model.parameters(), lr=0.001, fused=True)
     schedule = torch.optim.lr_scheduler.LambdaLR(optimizer, lambda step: min(1, (step + 1) / 100) * (
-        0.55 + 0.45 * math.cos(math.pi * step / options.steps)))
+        0.55 + 0.45 * math.cos(math.pi * step / length)))
     grapevine.join(model, optimizer, schedule)
     for _ in grapevine.epochs(1):
         while grapevine.status().members < options.members and not options.no_wait:
             time.sleep(0.05)
-        began = time.monotonic()
+        began = began or time.monotonic()
         for pieces in loader:
             optimizer.zero_grad()
             loss(pieces).backward()

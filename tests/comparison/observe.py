@@ -1,7 +1,7 @@
 """Runs a program of the comparison, and records what it does. usage: observe.py PROGRAM
 
 It writes into the folder $RECORDS. With $PASSES, the number of the program's forward passes, it also makes one of three
-workers join late and kills the chief.
+workers join late and kills the chief. Under torchrun, it trains the program with DDP.
 """
 
 import atexit
@@ -9,11 +9,11 @@ import builtins
 import json
 import os
 import pathlib
-import runpy
 import signal
 import sys
 import time
 import traceback
+import types
 import warnings
 
 import torch
@@ -21,7 +21,8 @@ from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 PROGRAM = sys.argv[1]
 RECORDS = pathlib.Path(os.environ["RECORDS"])
-WORKER = "-".join(os.environ.get("GRAPEVINE_POD", "alone").split("-")[-2:])  # the pod's slot and incarnation
+# The pod's slot and incarnation, or the rank.
+WORKER = "-".join(os.environ.get("GRAPEVINE_POD", os.environ.get("RANK", "alone")).split("-")[-2:])
 PASSES = int(os.environ.get("PASSES", "0"))
 EARLY, LATE = ("0-0", "1-0"), "2-0"
 PROCESS = os.getpid()
@@ -109,6 +110,16 @@ def watch_steps():
     register_optimizer_step_pre_hook(torch.compiler.disable(before_step))
 
 
+def watch_losses():
+    backward = torch.Tensor.backward
+
+    def watched(loss, *args, **options):
+        record("loss", loss.item())
+        return backward(loss, *args, **options)
+
+    torch.Tensor.backward = watched
+
+
 def watch_output():
     """Records what the program itself prints, and the package's warnings."""
     own_print = print
@@ -151,19 +162,30 @@ def join_late():
 
 
 def main():
+    sys.modules["observe"] = sys.modules["__main__"]  # which the program replaces
     atexit.register(events.close)
     watch_forward_passes()
     watch_steps()
+    watch_losses()
     watch_output()
+    if "RANK" in os.environ:
+        import as_ddp
+
+        as_ddp.convert(pathlib.Path(PROGRAM).read_text())
     if PASSES and WORKER == LATE:
         join_late()
     sys.argv = [PROGRAM]
     try:
-        runpy.run_path(PROGRAM, run_name="__main__")
+        code = compile(pathlib.Path(PROGRAM).read_text(), PROGRAM, "exec",
+                       optimize=bool(os.environ.get("WITHOUT_ASSERTS")))
+        sys.modules["__main__"] = program = types.ModuleType("__main__")
+        program.__file__ = PROGRAM
+        exec(code, vars(program))
     except Exception:
         record("error", traceback.format_exc())
         raise
-    save_weights()
+    if "RANK" not in os.environ:
+        save_weights()
     record("end", None)
 
 

@@ -1,4 +1,5 @@
 """The script stops early, and loads the weights of its best epoch, which are to be the final model."""
+# no ddp: its losses decide when it stops
 
 import os
 

@@ -1,5 +1,4 @@
-"""A codebook in a buffer follows its inputs by a moving average. The job averages it, and says so."""
-# warns: BuffersAveraged
+"""A codebook in a buffer follows its inputs by a moving average. Other workers take the chief's."""
 
 import torch
 

@@ -1,5 +1,4 @@
-"""A queue of unit vectors in a buffer, as in MoCo, which the job keeps local."""
-# set: script.localBuffers=[queue]
+"""A queue of unit vectors in a buffer, as in MoCo, which must not be averaged."""
 
 import torch
 

@@ -1,4 +1,5 @@
 """A loop that counts steps, sets the learning rate itself, and validates at an interval, as nanoGPT does."""
+# no ddp: it chooses its data by the step, so a job of two is refused
 
 import math
 

@@ -1,5 +1,4 @@
 """A binary network sets its weights from a copy in Lightning's closure, and a hook uses up what a step stored."""
-# warns: CallbackNotRepeated
 
 import lightning
 import torch

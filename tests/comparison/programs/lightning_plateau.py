@@ -1,4 +1,5 @@
 """Lightning lowers the learning rate whenever the validation loss has not improved."""
+# no ddp: other workers get the chief's rate some steps later
 
 import lightning
 import torch

@@ -15,8 +15,7 @@ for epoch in grapevine.epochs(3):
         optimizer.zero_grad()
         torch.nn.functional.mse_loss(model(batch), batch.sum(1, keepdim=True)).backward()
         optimizer.step()
-        for _ in range(grapevine.status().members):
-            average.update_parameters(model)
+        average.update_parameters(model)
 grapevine.finish()
 
 assert (average.module.weight - 1).abs().max() < 0.1, average.module.weight

@@ -1,4 +1,5 @@
 """ReduceLROnPlateau in an own loop, stepped where the script validates and keeps the accuracy of each class."""
+# no ddp: other workers get the chief's rate some steps later
 # may warn: WaitsForTurns
 
 import torch
