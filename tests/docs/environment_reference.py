@@ -56,6 +56,12 @@ VARIABLES = {
     "GRAPEVINE_POD_UID": (SetBy.GRAPEVINE, "UID of that pod."),
     "GRAPEVINE_JOB_FOLDER": (SetBy.GRAPEVINE, "The folder of the job's checkpoints. Scripts note there that training "
                              "has begun."),
+    "GRAPEVINE_WORLD_SIZE": (SetBy.GRAPEVINE, "The [world size](../guides/from-torchrun.md#the-world-size) of a "
+                             "script's job."),
+    "GRAPEVINE_SEED": (SetBy.GRAPEVINE, "The seed with which the global random generators of all scripts start. It is "
+                       "also the default of `PYTHONHASHSEED`."),
+    "GRAPEVINE_SEEDED": (SetBy.GRAPEVINE, "Set by a Python that has got that seed, so that its child processes do not, "
+                         "unless they are other ranks."),
     "GRAPEVINE_CONNECTED": (SetBy.GRAPEVINE, "Set by a script that has connected to the job, so that its child "
                             "processes do not become further workers."),
     "GRAPEVINE_RESULTS": (SetBy.GRAPEVINE, "Set by `python -m grapevine`: a file in which its child processes note "
