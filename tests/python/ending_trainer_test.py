@@ -20,7 +20,7 @@ class Test(RunTest):
         report, found = self.train("--workers", "2", MEMBERS="2", PATIENCE="2", arguments=[
             "--num_train_epochs", "80", "--learning_rate", "3e-2", "--eval_strategy", "epoch", "--save_strategy",
             "epoch", "--load_best_model_at_end", "1", "--metric_for_best_model", "loss"])
-        self.assertLess(found["step"], 80 * 50)
+        self.assertLess(found["step"], 80 * 25)
         best = min(entry["eval_loss"] for entry in found["history"] if "eval_loss" in entry)
         self.assertAlmostEqual(found["evaluated"], best, places=4)
         self.assertAlmostEqual(report["loss"], best, places=4)
@@ -30,7 +30,8 @@ class Test(RunTest):
         self.train("--workers", "1", arguments=arguments)
         (self.folder / "saved").unlink()
         shutil.rmtree(self.folder / "out/checkpoint-200")
-        report, found = self.train("--workers", "3", "--events", "70%:kill=1", MEMBERS="3", RESUME="out/checkpoint-180",
+        report, found = self.train("--workers", "3", "--set", "script.worldSize=1", "--events", "70%:kill=1",
+                                   MEMBERS="3", RESUME="out/checkpoint-180",
                                    arguments=[*arguments, "--max_steps", "500"])
         self.assertEqual((found["step"], found["scheduled"]), (500, 500))
         trained = sum(member["samples"] for member in report["per_member"])

@@ -33,7 +33,7 @@ class Test(RunTest):
         self.assert_continues_exactly("fsdp:2:1", "raise")
 
     def test_all_workers_get_sigterm(self):
-        self.assertEqual(len(self.steps_of(2 * ["plain:1:1"], "sigterm")), STEPS)
+        self.assertEqual(len(self.steps_of(2 * ["plain:1:1"], "sigterm")), 2 * STEPS)
 
     def test_a_job_that_fails_can_be_resumed_where_it_was(self):
         self.steps_of(["plain:1:1"], "raise", "--set", "failurePolicy.maxRestarts=0", status=1)

@@ -50,7 +50,7 @@ class Test(LightningTest):
         self.assertAlmostEqual(found["loss"], losses[300], places=4)
         self.assertAlmostEqual(report["loss"], losses[300], places=4)
         self.assertGreater(report["accuracy"], 0.9)
-        self.assertEqual(report["samples"], 3000)
+        self.assertEqual(report["samples"], 6 * 1500)
 
     def test_a_first_worker_that_is_late_leaves_the_role_to_the_chief(self):
         report, _, validated = self.fit(workers=2, max_epochs=6, val_check_interval=0.5, late=True)
@@ -64,7 +64,7 @@ class Test(LightningTest):
         self.assertAlmostEqual(report["metrics"]["own"], found["loss"], places=4)
         self.assertLess(found["loss"], 0.3)  # of 0.7 by guessing
         trained = [line for file in (self.folder / "trained").iterdir() for line in file.read_text().split()]
-        self.assertEqual(sorted(map(int, trained)), sorted(6 * list(range(500))))
+        self.assertEqual(sorted(map(int, trained)), sorted(6 * list(range(1000))))
 
 
 if __name__ == "__main__":

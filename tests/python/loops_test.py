@@ -17,12 +17,13 @@ class Test(RunTest):
         files = (self.folder / "trained").iterdir()
         return collections.Counter(map(int, itertools.chain(*(file.read_text().split() for file in files))))
 
-    def check_prepared(self, **environment):
+    def check_prepared(self, made=180, planned=180, **environment):
+        """The scheduler's steps are those of DDP with two processes, where accelerate makes two at a time."""
         report = self.run_script("prepared.py", "--workers", "2", compiler=True, **environment)
         self.assertAlmostEqual(report["metrics"]["at one"], 3, delta=0.1)
         self.assertEqual(self.seen(), dict.fromkeys(range(600), 3))
         batches, steps, totals = zip(*(map(int, line.split()) for line in self.saved()), strict=True)
-        self.assertEqual((sum(batches), steps, totals), (360, (180, 180), (180, 180)))
+        self.assertEqual((sum(batches), steps, totals), (360, (made, made), (planned, planned)))
 
     def test_accelerate_prepares_what_has_joined(self):
         self.check_prepared(LOOP="accelerate", JOIN="before")
@@ -40,10 +41,10 @@ class Test(RunTest):
                 self.assertEqual(self.saved(), ["180 180 180"] * 2)  # the schedule ends with the last batch
 
     def test_fabric_sets_up_what_has_joined(self):
-        self.check_prepared(LOOP="fabric", JOIN="before")
+        self.check_prepared(made=90, planned=90, LOOP="fabric", JOIN="before")
 
     def test_what_fabric_has_set_up_joins(self):
-        self.check_prepared(LOOP="fabric", JOIN="after")
+        self.check_prepared(made=90, LOOP="fabric", JOIN="after")
 
     def test_accelerate_chooses_the_device(self):
         script = ("import accelerate, grapevine, torch\n"

@@ -70,7 +70,7 @@ class Test(RunTest):
         self.convert("by_steps.py", BY_STEPS)
         report, saved = self.train(400, 3, KILL_AT="200")
         made = self.made()
-        self.assertEqual((report["samples"], report["members"]["lost"]), (400, 1))
+        self.assertEqual((report["samples"], report["members"]["lost"]), (3 * 400, 1))
         self.assertEqual((saved, self.best()), (list(range(0, 401, 50)), 100))
         self.assertEqual((min(made), max(made), made.count(399)), (0, 399, 1))
         self.assertLess(report["loss"], 1e-4)

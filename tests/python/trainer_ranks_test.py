@@ -30,7 +30,7 @@ class Test(LightningTest):
                 self.assertEqual([path.name for path in (self.folder / "lightning_logs").iterdir()], ["version_0"])
                 self.assertGreater(report["accuracy"], 0.9)
                 trained = [line for file in (self.folder / "trained").iterdir() for line in file.read_text().split()]
-                self.assertEqual(sorted(map(int, trained)), sorted(8 * list(range(500))))
+                self.assertEqual(sorted(map(int, trained)), sorted(8 * list(range(1000))))
 
 
 if __name__ == "__main__":

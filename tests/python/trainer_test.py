@@ -10,13 +10,13 @@ from runs import RunTest
 class Test(RunTest):
     def test_an_unchanged_script_evaluates_and_saves_at_each_multiple_although_the_chief_is_killed(self):
         report = self.run_script("finetune.py", "--workers", "3", through=["-m", "grapevine"], compiler=True,
-                                 MEMBERS="3", KILL_AT="250", arguments=[
-            "--max_steps", "600", "--lr_scheduler_type", "cosine", "--warmup_steps", "50", "--eval_strategy", "steps",
+                                 MEMBERS="3", KILL_AT="150", arguments=[
+            "--max_steps", "300", "--lr_scheduler_type", "cosine", "--warmup_steps", "50", "--eval_strategy", "steps",
             "--eval_steps", "50", "--save_steps", "50", "--load_best_model_at_end", "1", "--logging_steps", "50"])
         (found,) = map(json.loads, self.saved())
-        self.assertEqual((found["step"], found["scheduled"], report["members"]["lost"]), (600, 600, 1))
+        self.assertEqual((found["step"], found["scheduled"], report["members"]["lost"]), (300, 300, 1))
         steps = [entry["step"] for entry in found["history"] if "eval_loss" in entry]
-        self.assertEqual(steps, list(range(50, 601, 50)))
+        self.assertEqual(steps, list(range(50, 301, 50)))
         saved = {path.name for path in (self.folder / "out").iterdir()}
         self.assertEqual(saved, {f"checkpoint-{step}" for step in steps})
         for folder in saved:
@@ -33,7 +33,7 @@ class Test(RunTest):
             "--num_train_epochs", "12", "--eval_strategy", "epoch", "--save_strategy", "epoch",
             "--load_best_model_at_end", "1"])
         (found,) = map(json.loads, self.saved())
-        self.assertEqual((found["step"], found["scheduled"]), (12 * 25, 12 * 25))  # on the worker with two ranks
+        self.assertEqual((found["step"], found["scheduled"]), (12 * 13, 12 * 13))  # on the worker with two ranks
         self.assertEqual(report["samples"], 12 * 500)
         self.assertTrue(all(member["samples"] > 0 for member in report["per_member"]))
         self.assertAlmostEqual(found["evaluated"], report["loss"], places=4)

@@ -16,7 +16,7 @@ def _check_job(test, kind, models, fault, first):
     test.assertEqual(test.saved(), ["400"])
     trained = collections.Counter(int(number) for file in (test.folder / "trained").iterdir()
                                   for number in file.read_text().split())
-    test.assertEqual([sample for sample in range(100) if trained[sample] < 4], [])
+    test.assertEqual([sample for sample in range(200) if trained[sample] < 4], [])
     header, *rows = (test.folder / "log.csv").read_text().splitlines()
     test.assertEqual((header, sorted(set(rows))), ("epoch", ["0", "1", "2", "3"]))  # a new chief may repeat one
     for name in models:

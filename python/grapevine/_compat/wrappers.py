@@ -4,12 +4,13 @@ import contextlib
 import copy
 import functools
 import sys
+import types
 from collections.abc import Callable, Generator, Iterable, Iterator
 from typing import Any, NamedTuple, cast
 
 from torch.utils.data import BatchSampler, DataLoader, DistributedSampler, RandomSampler, SequentialSampler
 
-from . import Library, changed, force, subclass
+from . import Library, changed, force, patch, subclass
 from .torch import TORCH, has_process_group
 
 ACCELERATE = Library("accelerate", "1.12", "1.16")
@@ -20,7 +21,7 @@ _ACCELERATE_NAMES = ("optimizer:AcceleratedOptimizer.optimizer", "scheduler:Acce
                      "data_loader:BatchSamplerShard", "data_loader:DataLoaderShard.base_dataloader",
                      "state:PartialState._shared_state", "accelerator:Accelerator._is_accelerate_prepared",
                      "accelerator:skip_first_batches", "state:GradientState._add_dataloader",
-                     "state:GradientState._remove_dataloader")
+                     "state:GradientState._remove_dataloader", "scheduler:AcceleratorState")
 _FABRIC_NAMES = ("wrappers:_FabricModule.module", "wrappers:_FabricOptimizer.optimizer",
                  "wrappers:_FabricDataLoader._dataloader", "utilities.distributed:DistributedSamplerWrapper",
                  "utilities.distributed:_DatasetSamplerWrapper._sampler")
@@ -100,13 +101,20 @@ class KeptProcesses:
 
 
 def accelerate_runs() -> bool:
-    """Its `prepare` divides a loader among the ranks. Until then, a loader has the length of all ranks together."""
+    """Its `prepare` divides a loader among the processes. Until then, a loader has the length of all together."""
     state = sys.modules.get("accelerate.state")
     return state is not None and bool(state.PartialState._shared_state)
 
 
 def awaits_prepare(loader: Any) -> bool:
     return _PREPARED not in vars(loader) and accelerate_runs()
+
+
+def set_scheduler_steps(processes: int) -> None:
+    """A scheduler that accelerate has prepared makes a step for each process of DDP."""
+    if accelerate_runs():
+        patch(sys.modules["accelerate.scheduler"], "AcceleratorState",
+              functools.partial(types.SimpleNamespace, num_processes=processes))
 
 
 def replace_loader(batches: Any, change: Callable[[DataLoader[Any], Any], DataLoader[Any]]) -> Iterable[Any] | None:

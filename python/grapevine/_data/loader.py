@@ -258,6 +258,13 @@ class IterableLoader(DataLoader[Any]):
             super().__setattr__(name, value)
 
 
+def _redirect(assigned: Batches, loader: DataLoader[Any], batches: Callable[[], Iterator[Any]],
+              unprepared: int) -> DataLoader[Any]:
+    """`unprepared`: its length until accelerate prepares it."""
+    return redirect(loader, batches, is_last=assigned.ends_short_step,
+                    length=lambda: unprepared if awaits_prepare(loader) and not assigned.epochs else assigned.length)
+
+
 def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
     """A DataLoader whose samples are divided among all workers."""
     check_loader(dataset, batch_size, options)
@@ -267,7 +274,7 @@ def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any
     rank, size = assigned.ranks
     if (world := assigned.world) > 1:
         batches = share_of(len(loader), world * size, drop_last)
-        count, counted = batches * size, min(samples, batches * world * size * batch_size)
+        count, counted = batches * size * world, min(samples, batches * world * size * batch_size)
     else:
         counted = samples - samples % batch_size if drop_last else samples
         count = batches_in(counted, batch_size)
@@ -288,8 +295,7 @@ def make_loader(assigned: Batches, dataset: Any, batch_size: int, **options: Any
     whole = _part_of(own, batches, world * size if world > 1 else 1)
     if size > 1:  # outside a job it is a DistributedSampler
         force(loader.sampler, "set_epoch", lambda epoch: None)
-    return redirect(loader, lambda: assigned.iterate(source, whole),
-                    lambda: count if awaits_prepare(loader) else assigned.length, is_last=assigned.ends_short_step)
+    return _redirect(assigned, loader, lambda: assigned.iterate(source, whole), count)
 
 
 def share(assigned: Batches | None, batches: Iterable[Any], length: int | None) -> Iterable[Any]:
@@ -315,8 +321,8 @@ def share(assigned: Batches | None, batches: Iterable[Any], length: int | None) 
             assigned.stream.close()  # a DataPipe has only one valid iterator
             return iter(_FixedLength(read, count))
 
-        return redirect(loader, lambda: assigned.iterate(source, _part_of(whole, plan.batches, every)),
-                        lambda: assigned.length, is_last=assigned.ends_short_step)
+        return _redirect(assigned, loader, lambda: assigned.iterate(source, _part_of(whole, plan.batches, every)),
+                         plan.batches * plan.world)
 
     if (loader := replace_loader(batches, changed_copy)) is not None:
         return loader

@@ -267,9 +267,9 @@ class LoopSchedules(Schedules):
             return True
         key, taken = id(scheduler), max(self._batches.taken, 1)
         first, before = self.start.of(scheduler)
-        # With gradient accumulation there is one call for several batches. accelerate makes one for each rank.
+        # With gradient accumulation there is one call for several batches. accelerate makes one for each process.
         self._calls[key] = self._calls.get(key, 0) + 1
-        calls = min(self._calls[key], taken * self._batches.ranks.size)
+        calls = min(self._calls[key], taken * self._batches.ranks.size * self._batches.world)
         if not self._batches.has_stepped:
             self._between_steps.add(key)
         self._idle_after[key] = taken + -(-taken // calls)

@@ -266,6 +266,7 @@ class Worker:
         self.transfer.carried = carry.state_of
         self.begin(epochs, clock, {"start": start, "plateaus": plateaus, "new_schedulers": new,
                                    "publications": publications, **extras}, {})
+        wrappers.set_scheduler_steps(self.batches.world * self.batches.ranks.size)
         torch_compat.before_new_schedulers(new.before_new)
         torch_compat.before_loads(self.replica.loads.before_load)
         self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus)

@@ -11,7 +11,7 @@ import torch
 
 import grapevine
 
-STEPS, MIDDLE, MEMBERS = 60, 30, int(os.environ["MEMBERS"])
+STEPS, MIDDLE = 60, 30
 rank, ranks = int(os.environ.get("RANK", "0")), int(os.environ.get("WORLD_SIZE", "1"))
 is_first = os.environ["GRAPEVINE_POD"].endswith("-0")
 
@@ -41,7 +41,7 @@ for step in grapevine.steps(STEPS):
     optimizer.zero_grad()
     network(torch.randn(8, 4)).square().mean().backward()
     optimizer.step()
-    ends = is_first and count.steps + 1 >= MIDDLE // MEMBERS
+    ends = is_first and count.steps + 1 >= MIDDLE
     if ends and os.environ["END"] == "sigterm":
         os.kill(os.getpid(), signal.SIGTERM)
     count.steps += 1

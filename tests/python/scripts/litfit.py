@@ -25,7 +25,8 @@ if options.get("strategy") == "fsdp2":
 VALIDATED, LOST = pathlib.Path("validated"), pathlib.Path("lost")
 MEMBERS = int(os.environ.get("MEMBERS", "1"))
 torch.manual_seed(1)
-x = torch.randn(600, 8)
+SAMPLES = 500 * MEMBERS
+x = torch.randn(SAMPLES + 100, 8)
 y = (x.sum(1) > 0).long()
 
 
@@ -87,13 +88,13 @@ if callback:
     import grapevine.lightning
 
     module.network = torch.compile(module.network, backend="aot_eager")  # needs no C++ compiler
-    own = [grapevine.lightning.GossipCallback(lambda: {"own": module.loss((x[500:], y[500:])).item()}, every=20)]
+    own = [grapevine.lightning.GossipCallback(lambda: {"own": module.loss((x[SAMPLES:], y[SAMPLES:])).item()}, every=20)]
 trainer = lightning.Trainer(accelerator="cpu", logger=loggers.CSVLogger("."), enable_progress_bar=False,
                             enable_model_summary=False, callbacks=[kept, *own], **options)
-trainer.fit(module, torch.utils.data.DataLoader(torch.utils.data.TensorDataset(x[:500], y[:500], torch.arange(500)),
-                                                batch_size=10, shuffle=True),
-            torch.utils.data.DataLoader(torch.utils.data.TensorDataset(x[500:], y[500:]), batch_size=50))
+train = torch.utils.data.TensorDataset(x[:SAMPLES], y[:SAMPLES], torch.arange(SAMPLES))
+trainer.fit(module, torch.utils.data.DataLoader(train, batch_size=10, shuffle=True),
+            torch.utils.data.DataLoader(torch.utils.data.TensorDataset(x[SAMPLES:], y[SAMPLES:]), batch_size=50))
 with open(os.environ["SAVED"] if trainer.global_rank == 0 else os.devnull, "a") as saved:
     print(json.dumps({"step": trainer.global_step, "epoch": trainer.current_epoch, "best": kept.best_model_path,
                       "rate": trainer.optimizers[0].param_groups[0]["lr"],
-                      "loss": float(module.loss((x[500:], y[500:])).detach())}), file=saved)
+                      "loss": float(module.loss((x[SAMPLES:], y[SAMPLES:])).detach())}), file=saved)

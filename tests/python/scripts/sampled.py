@@ -49,7 +49,7 @@ if os.environ["KIND"] == "groups":
 else:
     shards = int(os.environ["KIND"])
     own = torch.utils.data.DataLoader(Numbers(torch.arange(1000).chunk(shards)), batch_size=10)
-    length = 100
+    length = 50
 batches = grapevine.share(own, length)
 model = torch.nn.Linear(1, 1)
 optimizer = torch.optim.SGD(model.parameters(), lr=1e-9)

@@ -21,7 +21,7 @@ if sys.argv[1] == "shards":
     loader = torch.utils.data.DataLoader(stream.shard(num_shards=2, index=accelerator.process_index), batch_size=4)
 else:
     loader = accelerator.prepare(torch.utils.data.DataLoader(stream, batch_size=4))
-batches = grapevine.share(loader, 150)
+batches = grapevine.share(loader, 75)
 grapevine.join(model, optimizer)
 for _ in grapevine.epochs(1):
     for batch in batches:

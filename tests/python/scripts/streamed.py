@@ -15,7 +15,7 @@ import torch
 import grapevine
 
 stream = datasets.Dataset.from_dict({"n": range(4000)}).to_iterable_dataset(num_shards=8)
-batches = grapevine.share(torch.utils.data.DataLoader(stream.shuffle(seed=0, buffer_size=50), batch_size=10), 400)
+batches = grapevine.share(torch.utils.data.DataLoader(stream.shuffle(seed=0, buffer_size=50), batch_size=10), 200)
 model = torch.nn.Linear(1, 1)
 optimizer = torch.optim.SGD(model.parameters(), lr=1e-9)
 grapevine.join(model, optimizer)

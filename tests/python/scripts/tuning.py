@@ -1,4 +1,4 @@
-"""A user's script with the habits of fine-tuning: frozen statistics, gathered gradients, a look at all samples.
+"""A user's script with the habits of fine-tuning: frozen statistics, gathered gradients, a look at the samples.
 
 Each step adds 1 to a weight, so that the final one tells whether all steps of all members have reached it.
 """
@@ -46,7 +46,7 @@ def evaluate():
     model.eval()
     looked_at = torch.cat([numbers for numbers, _ in loader])
     return {"count": model["count"].weight.item(), "mean": model["norm"].running_mean.abs().max().item(),
-            "all in order": float(looked_at.equal(samples))}
+            "all in order": float(looked_at.equal(torch.cat(samples.split(4)[::2])))}
 
 
 try:

@@ -26,7 +26,7 @@ class Memory:
 
 
 torch.manual_seed(1)
-data = torch.utils.data.TensorDataset(torch.randn(800, 2) * 0.3 + 2)
+data = torch.utils.data.TensorDataset(torch.randn(2400, 2) * 0.3 + 2)
 unordered = {"in_order": False} if torch.__version__ >= "2.6" else {}
 loader = grapevine.loader(data, batch_size=8, shuffle=True, **unordered)
 generator = torch.nn.Sequential(torch.nn.Linear(2, 16), torch.nn.ReLU(), torch.nn.Linear(16, 2))
@@ -53,8 +53,8 @@ for _ in grapevine.epochs(EPOCHS):
         optimizers[0].step()
         per_batch.step()
     per_epoch.step()
-    seen.append(sum(len(real) for (real,) in loader))  # once more, to look at all of it
-assert set(seen) == {len(loader.dataset)}, seen
+    seen.append(sum(len(real) for (real,) in loader))  # once more, to look at a process's part of it
+assert set(seen) == {800}, seen
 
 
 def evaluate():

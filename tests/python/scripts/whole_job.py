@@ -13,7 +13,7 @@ import torch
 
 import grapevine
 
-EPOCHS, SAMPLES = 4, 100
+EPOCHS, SAMPLES = 4, 200  # for two workers
 kind, *points = sys.argv[1:]
 shutil.rmtree("results", ignore_errors=True)
 os.makedirs("results", exist_ok=True)
@@ -56,7 +56,7 @@ def with_trainer():
 
     class Logs(transformers.TrainerCallback):
         def on_save(self, args, state, control, **_):
-            print(state.global_step // SAMPLES - 1, file=log)
+            print(state.global_step // 100 - 1, file=log)
 
     arguments = transformers.TrainingArguments("results", num_train_epochs=EPOCHS, per_device_train_batch_size=1,
                                                save_strategy="epoch", disable_tqdm=True, use_cpu=True, report_to=[])
