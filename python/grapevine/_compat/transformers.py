@@ -54,14 +54,20 @@ def install(joins: Callable[[CallbackHandler], bool], on_train_begin: Callable[[
 
     patch(trainer.Trainer, "set_initial_training_values", with_endless_epochs)
     patch(CallbackHandler, "on_train_begin", begin_after)
-    # If the worker has not made the job's steps, a callback can correct only the metric. It is made after the job.
-    force(trainer, "TrainOutput", lambda step, loss, metrics: trainer_utils.TrainOutput(
-        step, metrics.get("train_loss", loss), metrics))
     for module in (trainer, trainer_utils):  # a worker may start while the chief writes a checkpoint
         patch(module, "get_last_checkpoint", _last_complete_checkpoint)
     # A worker trains on the batches that it is assigned, wherever its checkpoint was.
     patch(trainer, "skip_first_batches",
           lambda loader, batches: loader if is_redirected(loader) else skip_first_batches(loader, batches))
+
+
+def replace_training_loss(loss: float) -> None:
+    """In the result of the running `train`, which is made after the job's end and which no callback gets."""
+    def output(step: int, _: float, metrics: dict[str, float]) -> Any:
+        force(trainer, "TrainOutput", trainer_utils.TrainOutput)
+        return trainer_utils.TrainOutput(step, loss, {**metrics, "train_loss": loss})
+
+    force(trainer, "TrainOutput", output)
 
 
 def trainer_of(handler: CallbackHandler) -> Any:

@@ -152,7 +152,7 @@ def grows_with_gradient(optimizer: Any) -> bool:
 def _without_side_effects() -> Iterator[None]:
     """The script keeps its random numbers, and sees no output of the copy."""
     gpus = [torch.cuda.current_device()] if torch.cuda.is_initialized() else []
-    with (torch.random.fork_rng(devices=gpus), without_hooks_or_collectives(), warnings.catch_warnings(),
+    with (torch.random.fork_rng(gpus, device_type="cuda"), without_hooks_or_collectives(), warnings.catch_warnings(),
           contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()),
           contextlib.ExitStack() as stack):
         warnings.simplefilter("ignore")

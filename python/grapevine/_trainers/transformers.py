@@ -13,7 +13,14 @@ from transformers.trainer_callback import DefaultFlowCallback, ExportableState
 
 from .._checks import is_scheduler, known_length, only_numbers
 from .._compat import patch
-from .._compat.transformers import STATE_FILE, Counters, RunningMoments, remove_unfinished_checkpoints, trainer_of
+from .._compat.transformers import (
+    STATE_FILE,
+    Counters,
+    RunningMoments,
+    remove_unfinished_checkpoints,
+    replace_training_loss,
+    trainer_of,
+)
 from .._compat.wrappers import unwrap
 from .._data.loader import shorten
 from .._job.chief import Chief
@@ -194,7 +201,10 @@ class Training(TrainerCallback):
                 self._finish()
         if self._loop.interrupted:  # resuming needs the last model, not the best one so far
             worker.ending.restore_average()
+        losses = [entry["train_loss"] for entry in self._state.log_history if "train_loss" in entry]
         self._submit()
+        if losses:
+            replace_training_loss(losses[-1])
 
     def _submit(self) -> None:
         state, loads_best = self._state, self._args.load_best_model_at_end and not self._loop.interrupted

@@ -43,7 +43,8 @@ elif "SHARE" in os.environ:
 else:
     loader = grapevine.loader(data, BATCH, shuffle=True, num_workers=int(os.environ.get("LOADERS", "0")))
 optimizer = torch.optim.AdamW(network.parameters(), lr=0.02)
-scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, EPOCHS * len(loader))
+planned = EPOCHS * len(loader)
+scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, planned)
 grapevine.join(network, optimizer, scheduler, every=1)
 if rank == 0:
     print("member", grapevine.status().member)
@@ -130,6 +131,6 @@ weights = {name: whole(tensor) for name, tensor in model.state_dict().items()}
 if rank == 0:
     torch.save(weights, "model.pt")
 write_down(os.environ["SAVED"], json.dumps({"ranks": ranks, "scheduled": scheduler.last_epoch / scheduler.T_max,
-                                            "own_schedule": scheduler.T_max == EPOCHS * len(loader)}))
+                                            "own_schedule": scheduler.T_max == planned}))
 if ranks > 1:
     torch.distributed.destroy_process_group()
