@@ -62,7 +62,7 @@ LeaseDispatcher::LeaseDispatcher(const progress::LedgerOptions& options,
 void LeaseDispatcher::SetStep(MemberId member, int64_t samples) {
   ledger_.SetStep(member, samples);
   const progress::LedgerOptions& job = ledger_.options();
-  if (samples * world_.size != job.step_batches * job.batch_size) other_size_.insert(member);
+  if (samples != job.step_batches / world_.size * job.batch_size) other_size_.insert(member);
 }
 
 bool LeaseDispatcher::AwaitsFirstMembers(Time now) {

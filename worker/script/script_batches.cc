@@ -166,7 +166,7 @@ nlohmann::json ScriptBatches::WriteOrder(const Batch& batch, int64_t number) {
   }
   const int64_t lowest = SamplesOf(std::ranges::min(batch, {}, &Piece::first)).first;
   nlohmann::json written{draw.epoch, lowest, samples, draw.leased()};
-  if (draw.place) written.push_back(*draw.place);
+  if (draw.place) written.push_back(*draw.place * job_.batch_size / model_.batch_size);
   return written;
 }
 

@@ -110,6 +110,12 @@ TEST(OwnBatches, TheLastStepOfAllWorkersDividesTheSamplesThatAreLeft) {
   EXPECT_EQ(cutter.batches.Done(4).samples, 9);
 }
 
+TEST(OwnBatches, APlaceCountsBatchesOfTheWorkersOwnSize) {
+  Cutter cutter({64, 4, /*step_batches=*/4}, 8);
+  ASSERT_TRUE(cutter.leases.Add(1, {{0, 12, 14}}, /*place=*/6).ok());
+  EXPECT_EQ(cutter.Ask({.start = 1, .want = 1})["drawn"], json::parse("[[0, 48, 8, true, 3]]"));
+}
+
 TEST(OwnBatches, AWorkerForWhichNoSampleIsLeftRepeatsOne) {
   Cutter cutter({13, 4, /*step_batches=*/3}, 4);
   cutter.Lease(1, 3, 4);
