@@ -69,6 +69,10 @@ void StateDriver::Copy(Time now, std::vector<Neighbour> donors, store::Parameter
 
 void StateDriver::CopyCarry(Time now, Neighbour chief, uint64_t publication,
                             std::function<void(absl::Status)> done) {
+  if (carry_ && publication < *carry_) {  // a copy of buffers has the higher number, and can wait
+    joiner_.Cancel();
+    EndCopy(absl::CancelledError("a copy of the script's objects has begun"));
+  }
   if (joiner_.active()) return done(absl::UnavailableError("another copy is under way"));
   copy_done_ = std::move(done);
   copy_into_ = nullptr;

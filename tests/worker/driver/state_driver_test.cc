@@ -206,6 +206,10 @@ TEST(StateDriver, TheChiefsCarryIsCopiedWithoutWeightsAndGivesWayToAStateTransfe
 
   transport::InProcessTransport silent(network, "silent");
   silent.SetIdentity({.job_uid = "job", .member = 3, .layout_hash = 1});
+  other.driver.CopyCarry({.member = 3, .address = silent.address()}, 9, [](const absl::Status&) {});
+  other.driver.CopyCarry(peer, 5, [&](const absl::Status& status) { copied = status.ok(); });
+  ASSERT_TRUE(Eventually([&] { return copied.exchange(false); })) << "the lower number goes first";
+
   absl::Status ended;
   other.driver.CopyCarry({.member = 3, .address = silent.address()}, 6,
                          [&](const absl::Status& status) { ended = status; });
