@@ -35,7 +35,7 @@ def checksum(tensor: torch.Tensor) -> int:
 
     PyTorch's version counter would not do, since it misses writes through `.data`, as most moving averages make them.
     """
-    data = shards.local(tensor).contiguous().view(-1).view(torch.uint8)
+    data = (own := shards.local(tensor).contiguous()).as_strided([own.numel()], [1]).view(torch.uint8)
     if data.storage_offset() % 8 or data.data_ptr() % 8:
         data = data.clone()
     end = len(data) - len(data) % (8 * _COLUMNS)
