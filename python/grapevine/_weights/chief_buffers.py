@@ -23,7 +23,8 @@ class ChiefBuffers:
         self._connection = connection
         self._models: list[torch.nn.Module] = []
         self._rules = BufferRules()
-        self._initial: dict[str, int] = {}  # checksums; a buffer that still has its own needs no copy
+        self._initial: dict[str, int] = {}  # checksums; no copy is needed until one of them changes
+        self._have_changed = False
         self._arrived: dict[str, torch.Tensor] = {}
         self._asked_at, self._next_at, self._pause = 0.0, math.inf, _LEAST_SECONDS
         connection.on("carry_state", self._supply)
@@ -54,10 +55,10 @@ class ChiefBuffers:
     def _supply(self, message: Message) -> None:
         if message["number"] < BUFFER_COPIES:
             return
-        group = self._connection.group
-        changed = {name: each for name, each in following_buffers(self._models, self._rules)
-                   if group.ranks.rank > 0 or checksum(each) != self._initial.get(name)}  # rank 0 chooses for all
-        memory = write_state({}, changed, group)
+        group, buffers = self._connection.group, dict(following_buffers(self._models, self._rules))
+        self._have_changed = self._have_changed or any(
+            checksum(each) != self._initial.get(name) for name, each in buffers.items())
+        memory = write_state({}, buffers if self._have_changed or group.ranks.rank > 0 else {}, group)  # rank 0 chooses
         group.send({"kind": "carry_state", "number": message["number"]}, [memory.file])
         memory.close()
 
