@@ -12,7 +12,7 @@ PLAN = Plan(samples=36, batch_size=8, batches=5)  # the last batch of an epoch i
 class LastStepTest(unittest.TestCase):
     def setUp(self):
         self.done = 0  # according to the coordinator's last message
-        self.batches = types.SimpleNamespace(plan=PLAN, last=None, place=None, counts_own=True,
+        self.batches = types.SimpleNamespace(plan=PLAN, last=None, place=None, most_done=10**6,
                                              done_by_job=lambda: self.done)
 
     def step_on(self, clock, number, alone=True, leased=True):

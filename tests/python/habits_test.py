@@ -8,7 +8,8 @@ from runs import RunTest
 
 class Test(RunTest):
     def succeeds(self, faults, members=2, **environment):
-        report = self.run_script("faulty.py", "--workers", "2", FAULTS=faults, MEMBERS=str(members), **environment)
+        report = self.run_script("faulty.py", "--workers", "2", "--set", f"script.worldSize={members}",
+                                 FAULTS=faults, MEMBERS=str(members), **environment)
         self.assertEqual(report["state"], "Succeeded")
 
     def test_habits_of_scripts_hinder_nobody(self):

@@ -475,6 +475,10 @@ class Test(SidecarTest):
         self.assertEqual(seen, [(step, step % 5, 10) for step in range(10)])
         self.assertEqual((module.validated, self.scheduled()), ([(0, 5), (1, 10)], 10))
 
+    def test_a_worker_that_makes_a_step_of_the_job_alone_validates_at_each_interval_once(self):
+        with self.job(batches(*range(40)), end(40), world=2):
+            self.assertEqual(self.fit(val_check_interval=0.5).validated, [(0, 5), (0, 10), (1, 15), (1, 20)])
+
     def test_a_synchronized_sum_covers_all_workers(self):
         class Sums(Module):
             def training_step(self, batch, index):

@@ -72,7 +72,8 @@ class Test(RunTest):
         made = self.made()
         self.assertEqual((report["samples"], report["members"]["lost"]), (3 * 400, 1))
         self.assertEqual((saved, self.best()), (list(range(0, 401, 50)), 100))
-        self.assertEqual((min(made), max(made), made.count(399)), (0, 399, 1))
+        self.assertEqual((min(made), max(made)), (0, 399))
+        self.assertIn(made.count(399), range(3, 6))  # more than 3 only if the even shares end within that step
         self.assertLess(report["loss"], 1e-4)
 
         _, saved = self.train(600, 3)
@@ -87,7 +88,7 @@ class Test(RunTest):
     def test_a_loop_by_epochs_saves_one_series_although_workers_are_killed_and_the_script_resumes(self):
         self.convert("by_epochs.py", BY_EPOCHS)
         report, saved = self.train(8, 3, KILL_AT="3")
-        self.assertEqual((report["samples"], report["members"]["lost"]), (8 * 240, 1))
+        self.assertEqual((report["samples"], report["members"]["lost"]), (8 * 720, 1))
         self.assertEqual((saved, self.best()), (list(range(8)), 1))
 
         report, saved = self.train(14, 3, KILL_OTHER="10")

@@ -161,7 +161,7 @@ class SkippingTest(StreamTest):
 
     def test_a_worker_does_not_go_far_back(self):
         self.assertEqual(self.train(self.loader(1, 5000), [3000, 2500, 3]), [3000, 3001, 3])
-        self.check_warnings("passed long ago")
+        self.check_warnings("took over batches that it had passed")
 
     def test_a_worker_reads_on_while_the_coordinator_is_unreachable(self):
         self.assertEqual(self.train(self.loader(), [700, 20, 300], leased=False), [0, 1, 2])

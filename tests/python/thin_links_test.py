@@ -30,6 +30,7 @@ class Test(RunTest):
         for how in ("equal", "other weights", "sets weights", "sets a buffer", "sets a flag", "half done"):
             with self.subTest(how), self.own_network(mtu=1500):
                 report = self.run_script("late_joiner.py", "--workers", "2", "--set", "exchange.transport=GRPC",
+                                         "--set", "script.worldSize=1",  # so that the first does not wait
                                          "--set", f"checkpoint.path=checkpoints/{how.replace(' ', '-')}", HOW=how)
                 (self.folder / "stepped").unlink()
                 self.assertEqual(json.loads((self.folder / "start.json").read_text()),

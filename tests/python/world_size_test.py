@@ -145,6 +145,15 @@ class StepsTest(WorldTest):
         self.assertEqual([step for step, _, due, _ in seen if due], [0, 2, 4])
         self.assertLessEqual(max(each[1] for each in seen), 4)
 
+    def test_a_worker_that_was_ahead_repeats_its_number_until_its_new_share_has_reached_it(self):
+        seen = self.steps(even(3, 3), even(6, 3, first=1), end(18), count=6)
+        self.assertEqual([each[:2] for each in seen], [(0, 0), (1, 1), (2, 2), (2, 3), (2, 3), (3, 3), (4, 4), (5, 5)])
+
+    def test_a_share_that_begins_within_a_step_has_the_last_number(self):
+        seen = self.steps(even(8, 3, first=3), end(24), count=4, accumulate=2,
+                          before=lambda: iter(grapevine.share(range(24))))
+        self.assertEqual([each[0] for each in seen], [2, 3])
+
     def test_the_loop_takes_its_batches_from_a_shared_loader(self):
         def endless():
             loader = grapevine.share(DataLoader(range(12)))
@@ -166,6 +175,24 @@ class StepsTest(WorldTest):
             digests.append(self.sidecar.told.get("inputs"))
         self.assertEqual([digests.index(each) for each in digests], [0, 0, 2, 3])
         self.assertIsNone(digests[3])
+
+    def test_inputs_count_whole_or_not_at_all(self):
+        class Model(torch.nn.Linear):
+            def forward(self, inputs, _):
+                return super().forward(torch.ones(1))
+
+        def told(make):
+            self.model = Model(1, 1)
+            self.optimizer = torch.optim.SGD(self.model.parameters(), 1.0)
+            self.steps(even(5, 3), end(15), count=5, work=lambda step, _: self.model(make(), torch.tensor(step)))
+            return self.sidecar.told.get("inputs")
+
+        self.assertNotEqual(*(told(lambda: {"x": [torch.rand(1, 3)[:, 0]]}) for _ in range(2)))
+        self.assertIsNone(told(object))
+
+    def test_a_model_may_run_under_a_transform(self):
+        self.steps(even(5, 3), end(15), count=5, work=lambda *_: torch.func.vmap(self.model)(torch.rand(2, 1)))
+        self.assertNotIn("inputs", self.sidecar.told)
 
     def test_the_last_iteration_of_a_script_with_a_clamp_follows_the_final_average(self):
         def clamped(step, _):

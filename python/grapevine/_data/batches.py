@@ -115,9 +115,11 @@ class Batches:
         return None if self.last.place is None else self.last.place + 1 - self._delivered
 
     @property
-    def counts_own(self) -> bool:
-        """Whether each batch of this worker takes the loop at least one batch further."""
-        return self.world == 1 or self.place is not None
+    def most_done(self) -> int:
+        """The position up to which each batch of this worker takes the loop one batch further."""
+        if self.world == 1:
+            return self.total
+        return 0 if self.last.place is None else self.last.place + 1
 
     @property
     def has_last(self) -> bool:
@@ -205,7 +207,8 @@ class Batches:
         if self.world == 1:
             is_last = batches_in(self.plan.samples - draw.position, self.plan.batch_size) <= self.plan.parts
         else:
-            is_last = self.in_this_pass == self.plan.batches
+            is_last = (self.in_this_pass == self.room(self.epoch)
+                       or draw.place is not None and (draw.place + 1) % self.plan.batches == 0)
         return self.in_pass and not self.extra and self.plan.batches % accumulated > 0 and draw.leased and is_last
 
     def epochs_begun(self) -> int:
@@ -216,7 +219,7 @@ class Batches:
         """The job's position in batches of the loop, as far as this worker knows. With even shares it is its own."""
         skipped = self.plan.before if self._skipped_to[1] else 0  # the coordinator may not have heard of them yet
         if (place := self._ahead if self.over else self.place) is not None:
-            return max(place, skipped)
+            return min(max(place, skipped), self.total)
         return min(max(self._job_batches, skipped) + self._since_message // self.world, self.total)
 
     def job_has_trained(self) -> bool:

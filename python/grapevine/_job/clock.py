@@ -109,7 +109,7 @@ class Clock:
         if self._batches.place is not None:
             self.step = max(self.step, min(self.reported, total if self.over else total - 1))
             return
-        own *= self._batches.counts_own
+        own *= plan.world == 1
         in_order = self.steps.made_by(draw.epoch * plan.batches + draw.position // plan.samples_at_once + 1)
         is_current = own and draw.leased and not self.loads  # a batch may have been drawn before the job went back
         step = max(self.reported, self.step + own, at_least(in_order, total) if is_current else 0)
@@ -121,11 +121,12 @@ class Clock:
         """Updates `step` after `own` steps of this worker.
 
         `step` is an estimate until the job is over, and never decreases. It reaches the end of the epoch only with
-        `ends_epoch`, since a loop that sees its last step stops.
+        `ends_epoch`, since a loop that sees its last step stops. An own step takes it past the epoch's start, which
+        a framework would take for the end of each interval.
         """
         step = self.reported
         if not self.over:
-            own *= self._batches.counts_own
             end = min(self.epoch_start + self.steps.per_epoch, self.steps.total)
-            step = end if ends_epoch else min(max(step, self.epoch_start, self.step + own), end - 1)
+            counted = min(self.step + own, max(self.steps.made_by(self._batches.most_done), self.epoch_start + 1))
+            step = end if ends_epoch else min(max(step, self.epoch_start, counted), end - 1)
         self.step = max(self.step, step)

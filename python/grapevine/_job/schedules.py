@@ -303,11 +303,12 @@ class LoopSchedules(Schedules):
 
     def _count(self) -> int:
         """The job's batches. Those of other workers are known up to a second late."""
-        own, self._own = (self._batches.taken - self._own) * self._batches.counts_own, self._batches.taken
+        own, self._own = self._batches.taken - self._own, self._batches.taken
         if self._loads != self._clock.loads:
             self._loads, self._done = self._clock.loads, 0
         known = self._batches.done_by_job()  # without the batches that no step has followed yet
-        self._done = min(max(known, max(self._done, min(self._batches.plan.before, known)) + own), self._batches.total)
+        counted = min(max(self._done, min(self._batches.plan.before, known)) + own, self._batches.most_done)
+        self._done = min(max(known, self._done, counted), self._batches.total)
         return self._done
 
 

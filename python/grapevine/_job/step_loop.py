@@ -67,7 +67,10 @@ class StepLoop:
         draw, plan, clock, chief = self._batches.last, self._batches.plan, self._clock, self.chief
         if clock.rewind():
             chief.go_back()
-        clock.advance(1 if draw.leased else 0)  # the job does not count steps that are made without the coordinator
+        if draw.place is not None:
+            clock.step = max(clock.step, clock.steps.made_by(draw.place))
+        else:  # the job does not count steps that are made without the coordinator
+            clock.advance(int(draw.leased and plan.world == 1))
         step, last = chief.next_step(), clock.steps.total - 1
         if draw.place is not None or chief.has_work():
             return min(step, last)

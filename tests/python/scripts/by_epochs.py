@@ -22,7 +22,7 @@ class Cosine:
 scheduler, saver = Cosine(), Saver(best_at=1)
 first_epoch = 0 if (resumed := saver.resume()) is None else resumed + 1
 scheduler.step(first_epoch)
-loader = torch.utils.data.DataLoader(torch.randn(240, 4), batch_size=8, shuffle=True)
+loader = torch.utils.data.DataLoader(torch.randn(720, 4), batch_size=8, shuffle=True)
 for epoch in range(first_epoch, EPOCHS):
     for x in loader:
         optimizer.zero_grad()

@@ -11,12 +11,16 @@ def have_trained(members):
     return len(list(TRAINED.iterdir())) >= members
 
 
+def _one_has_joined():
+    return " joined: " in (TRAINED.parent / "output").read_text()
+
+
 def join_in_order(members, is_first):
-    """To be called before a worker joins. All get that far, then the first one trains, and then the others join."""
+    """To be called before a worker joins. All get that far, then the first one joins, and then the others."""
     if os.environ.get("LOCAL_RANK", "0") != "0":
         return
     (TRAINED.parent / f"started-{os.getpid()}").touch()
-    while len(list(TRAINED.parent.glob("started-*"))) < members or not (is_first or have_trained(1)):
+    while len(list(TRAINED.parent.glob("started-*"))) < members or not (is_first or _one_has_joined()):
         time.sleep(0.05)
 
 
