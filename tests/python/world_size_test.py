@@ -78,6 +78,19 @@ class EpochsTest(WorldTest):
                           (1, 4, False, 1), (1, 4, False, 1), (1, 4, False, 1), (1, 4, True, 2)])
         self.assertEqual([step for each in passes for step in each[1]], [max(each - 1, 0) // 3 for each in range(24)])
 
+    def test_a_rate_that_is_set_for_the_next_epoch_waits_for_that(self):
+        rates = []
+        with self.job(batches(*range(24)), end(24), world=3):
+            loader, (group,) = grapevine.loader(range(12), 1), self.optimizer.param_groups
+            grapevine.join(self.model, self.optimizer)
+            for epoch in grapevine.epochs(2):
+                for _ in loader:
+                    self.step()
+                rates.append((epoch, group["lr"]))
+                group["lr"] /= 2
+            grapevine.finish()
+        self.assertEqual(rates, 2 * [(0, 1)] + 4 * [(1, 0.5)])
+
     def test_a_few_batches_more_go_into_the_next_pass(self):
         passes = self.epochs(batches(0, 3, 6, 9, 11, 14, 17, 20), end(24), count=2)
         self.assertEqual([(each[0], len(each[1])) for each in passes], [(0, 4), (1, 4)])

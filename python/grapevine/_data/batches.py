@@ -48,6 +48,7 @@ class Batches:
         self.before_early_stop: Callable[[], None] = lambda: None
         self.ranks, self.activity, self.warn = connection.group.ranks, connection.activity, connection.warn
         self.before_last: Callable[[], None] = lambda: None  # the script gets the last batch of its even share
+        self.before_repeat: Callable[[], None] = lambda: None  # a pass has ended, and its epoch `goes_on`
         self.world = world_size()
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.source = Source(self._no_data)  # of the script's loader
@@ -308,6 +309,8 @@ class Batches:
                 self._extra_draws = [self.plan.extra_draw(self.epoch, self.passes)]
                 yield from self._serve(source)
             self.training, self.goes_on = False, self.epoch_goes_on()
+            if self.goes_on:
+                self.before_repeat()
             if (count := self.in_this_pass + self.extra) < self.room(self.epoch):
                 self._short = count
         finally:

@@ -138,6 +138,7 @@ class EpochLoop:
             yield epoch
         finally:
             self._batches.needs_batch = self._batches.extra = False
+        self._schedules.end_pass()
         self._has_passed = self._batches.passes > passes
         self._left_pass = (self._batches.training and self._has_passed
                            and self._batches.in_this_pass < self._batches.room(self._batches.epoch))

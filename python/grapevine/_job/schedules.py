@@ -233,6 +233,8 @@ class LoopSchedules(Schedules):
         self._calls: dict[int, int] = {}
         self._idle_after: dict[int, int] = {}  # the own batches by which the script's next call is expected
         self._between_steps: set[int] = set()  # those that it has called for a batch without a step
+        self._kept: list[tuple[dict[str, Any], float]] = []  # parameter groups and their rates
+        batches.before_repeat = self._keep_rates
 
     def finish(self) -> None:
         """Follows the last batches of other workers, except with schedulers that the script has stopped stepping."""
@@ -244,6 +246,16 @@ class LoopSchedules(Schedules):
         """`again`: of the same epoch, for which a scheduler makes only one step."""
         self._in_earlier_pass = self._in_earlier_pass | self._in_this_pass if again else set()
         self._in_this_pass = set()
+
+    def _keep_rates(self) -> None:
+        self._kept = [(group, float(group["lr"])) for each in self._optimizers for group in each.param_groups
+                      if group.get("lr") is not None]
+
+    def end_pass(self) -> None:
+        """Undoes the rates that the script has set for its next epoch, if it gets the same one again."""
+        kept, self._kept = self._kept, []
+        for group, rate in () if self.repeats or self._batches.stepped_behind_pass else kept:
+            group.update(settings_for(group, {"lr": rate}))
 
     def _intercept(self, scheduler: Any, step: Callable[[], Any], has_arguments: bool) -> Any:
         if isinstance(scheduler, ReduceLROnPlateau):

@@ -241,7 +241,9 @@ class Worker:
         checks.check_first_epoch(self.replica.began, self.joined, has_batches=True)
         clock = Clock(batches, plan_steps(batches, count, start, accumulate), -1)
         with self._around_loop(-(-batches.plan.total // batches.plan.batches), clock) as (chief, _):
-            inputs = FirstInputs(self.connection, self.replica.models if self._training_set is None else [])
+            # With a world size of 1, workers that choose their data by the step begin alike, and then differ.
+            finds_own_data = self._training_set is None and batches.world > 1
+            inputs = FirstInputs(self.connection, self.replica.models if finds_own_data else [])
             self._loop = StepLoop(batches, clock, chief, inputs.end_step)
             yield from self._loop
 
