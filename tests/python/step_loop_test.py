@@ -79,7 +79,7 @@ class Test(RunTest):
         _, saved = self.train(600, 3)
         self.assertNotIn("from the beginning", (self.folder / "output").read_text())
         made = self.made()
-        self.assertEqual((saved, len(made), min(made), max(made)), (list(range(400, 601, 50)), 200, 400, 599))
+        self.assertEqual((saved, len(made), min(made), max(made)), (list(range(400, 601, 50)), 3 * 200, 400, 599))
         self.assertEqual((dict(rows(self.folder / "steps"))[599], self.best()), (self.alone(600, "steps")[599], 100))
 
         _, saved = self.train(600, 1)  # nothing is left to do

@@ -31,6 +31,7 @@ class Test(RunTest):
             with self.subTest(how), self.own_network(mtu=1500):
                 report = self.run_script("late_joiner.py", "--workers", "2", "--set", "exchange.transport=GRPC",
                                          "--set", "script.worldSize=1",  # so that the first does not wait
+                                         "--set", "script.averagedBuffers=[scale]",
                                          "--set", f"checkpoint.path=checkpoints/{how.replace(' ', '-')}", HOW=how)
                 (self.folder / "stepped").unlink()
                 self.assertEqual(json.loads((self.folder / "start.json").read_text()),

@@ -1,4 +1,5 @@
 """The training batches come from an iterable that is no DataLoader, as with WebDataset."""
+# no ddp: each rank would read all of its batches
 
 import lightning
 import torch

@@ -1,4 +1,5 @@
 """Lightning validates on its training loader, four times in each epoch."""
+# no ddp: each rank would validate only a part of the samples
 
 import pathlib
 

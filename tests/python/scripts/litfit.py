@@ -28,6 +28,7 @@ torch.manual_seed(1)
 SAMPLES = 500 * MEMBERS
 x = torch.randn(SAMPLES + 100, 8)
 y = (x.sum(1) > 0).long()
+held_out = x[SAMPLES:], y[SAMPLES:]
 
 
 class Module(lightning.LightningModule):
@@ -88,13 +89,13 @@ if callback:
     import grapevine.lightning
 
     module.network = torch.compile(module.network, backend="aot_eager")  # needs no C++ compiler
-    own = [grapevine.lightning.GossipCallback(lambda: {"own": module.loss((x[SAMPLES:], y[SAMPLES:])).item()}, every=20)]
+    own = [grapevine.lightning.GossipCallback(lambda: {"own": module.loss(held_out).item()}, every=20)]
 trainer = lightning.Trainer(accelerator="cpu", logger=loggers.CSVLogger("."), enable_progress_bar=False,
                             enable_model_summary=False, callbacks=[kept, *own], **options)
 train = torch.utils.data.TensorDataset(x[:SAMPLES], y[:SAMPLES], torch.arange(SAMPLES))
 trainer.fit(module, torch.utils.data.DataLoader(train, batch_size=10, shuffle=True),
-            torch.utils.data.DataLoader(torch.utils.data.TensorDataset(x[SAMPLES:], y[SAMPLES:]), batch_size=50))
+            torch.utils.data.DataLoader(torch.utils.data.TensorDataset(*held_out), batch_size=50))
 with open(os.environ["SAVED"] if trainer.global_rank == 0 else os.devnull, "a") as saved:
     print(json.dumps({"step": trainer.global_step, "epoch": trainer.current_epoch, "best": kept.best_model_path,
                       "rate": trainer.optimizers[0].param_groups[0]["lr"],
-                      "loss": float(module.loss((x[SAMPLES:], y[SAMPLES:])).detach())}), file=saved)
+                      "loss": float(module.loss(held_out).detach())}), file=saved)
