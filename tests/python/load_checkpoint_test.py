@@ -13,7 +13,7 @@ from torch.nn.utils import prune
 import grapevine
 from grapevine._compat import undo_patches
 from grapevine._compat.torch import before_loads
-from grapevine._weights.changes import Loads
+from grapevine._weights.loads import Loads
 from grapevine._weights.state import write_state
 from grapevine._weights.tensors import model_tensors, slots
 from single import Single

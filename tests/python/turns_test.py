@@ -8,6 +8,8 @@ import torch
 
 import grapevine
 from fake_sidecar import CHIEF_STATE, SidecarTest, batches, donate, end
+from grapevine._weights.loads import Loads
+from grapevine._weights.tensors import slots
 
 
 def in_turn(turn, *done):
@@ -80,6 +82,14 @@ class Test(SidecarTest):
     def test_weights_that_the_script_has_loaded_last_are_the_final_ones_unless_it_has_loaded_its_own_again(self):
         self.assertEqual(self.final_weight([3], batches(9), end(50)), (3, []))
         self.assertEqual(self.final_weight([3, 2], batches(9), end(50)), (1, []))
+
+    def test_a_load_that_changes_one_of_many_weights_is_found(self):
+        model = torch.nn.Embedding(10_000, 1)
+        loads = Loads(list(slots([model])))
+        loads.before_load(model)
+        self.assertFalse(loads.are_in_model())
+        model.weight.data[1] += 1
+        self.assertTrue(loads.are_in_model())
 
     def test_weights_that_it_loads_within_its_loop_do_not_replace_the_average(self):
         torch.nn.init.ones_(self.model.weight)

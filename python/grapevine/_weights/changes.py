@@ -151,27 +151,3 @@ class FirstEdit:
         share = _CHANGED if slightly else _REPLACED
         return [slot.name for slot, first in self._samples.items()
                 if self._uses() == self._sampled_at and _differ(first, _sample(slot), share)]
-
-
-class Loads:
-    """Finds a script that loads other weights and then leaves its loop, such as those of its best epoch."""
-
-    def __init__(self, trained: list[Slot]) -> None:
-        """Before they get the job's values."""
-        self._slots, self._trained = trained, {id(each.full()) for each in trained}
-        self._initial = list(map(_sample, trained))
-        self._before: list[torch.Tensor | None] = []  # the first load; a script may restore them after an evaluation
-
-    def are_in_model(self) -> bool:
-        return not all(map(_are_equal, self._before, map(_sample, self._slots)))
-
-    def are_initial(self) -> bool:
-        return all(map(_are_equal, self._initial, map(_sample, self._slots)))
-
-    def forget(self) -> None:
-        """The script's loop goes on."""
-        self._before = []
-
-    def before_load(self, module: torch.nn.Module) -> None:
-        if not self._before and not self._trained.isdisjoint(map(id, module.parameters())):
-            self._before = list(map(_sample, self._slots))

@@ -21,8 +21,9 @@ from .._sidecar.protocol import Memory, Message
 from .._sidecar.ranks import world_size
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .changes import Changes, Constraints, FirstEdit, Loads
+from .changes import Changes, Constraints, FirstEdit
 from .limits import Limits
+from .loads import Loads
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
 from .tensors import BufferRules, Slot, slots, some_of

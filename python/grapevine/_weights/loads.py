@@ -1,0 +1,32 @@
+"""Finds a script that loads other weights and then leaves its loop, such as those of its best epoch."""
+
+import torch
+
+from .._compat import shards
+from .frozen import checksum
+from .tensors import Slot
+
+
+class Loads:
+    def __init__(self, trained: list[Slot]) -> None:
+        """Before they get the job's values."""
+        self._slots, self._trained = trained, {id(each.full()) for each in trained}
+        self._initial = self._digest()
+        self._before: list[int] | None = None  # the first load; a script may restore them after an evaluation
+
+    def _digest(self) -> list[int]:
+        return [checksum(part) for each in self._slots if shards.is_plain(part := each.tensor())]
+
+    def are_in_model(self) -> bool:
+        return self._before is not None and self._before != self._digest()
+
+    def are_initial(self) -> bool:
+        return self._initial == self._digest()
+
+    def forget(self) -> None:
+        """The script's loop goes on."""
+        self._before = None
+
+    def before_load(self, module: torch.nn.Module) -> None:
+        if self._before is None and not self._trained.isdisjoint(map(id, module.parameters())):
+            self._before = self._digest()
