@@ -114,17 +114,6 @@ class Test(SidecarTest):
                 at_exit(*arguments)
             self.assertEqual(found, expected)
 
-    def test_a_new_worker_that_initialises_trained_weights_warns_and_does_not_report_that_as_an_edit(self):
-        for done, value, place, warns in ((0, 5, "on_batch", False), (12, 1.1, "on_batch", False),
-                                          (12, 5, "begin_epoch", False), (12, 5, "on_batch", True)):
-            torch.nn.init.ones_(self.model.weight)
-            with (self.job(batches(done), end(50)[:1]) as sidecar, warnings.catch_warnings(),
-                  mock.patch.object(sidecar, "send", wraps=sidecar.send) as send):
-                warnings.simplefilter("ignore")
-                self.train(**{place: lambda _, value=value: torch.nn.init.constant_(self.model.weight, value)})
-            update = next(each.args[0] for each in send.call_args_list if each.args[0]["kind"] == "weights")
-            self.assertEqual((sidecar.warnings, "step_length" not in update), (warns * ["InitializedAgain"], warns))
-
     def test_a_warning_does_not_end_a_script_that_makes_warnings_errors(self):
         with self.job(batches(0), end(50)[:1]) as sidecar, warnings.catch_warnings(), mock.patch("sys.stderr") as log:
             warnings.simplefilter("error")

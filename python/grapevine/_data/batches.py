@@ -223,9 +223,6 @@ class Batches:
             return min(max(place, skipped), self.total)
         return min(max(self._job_batches, skipped) + self._since_message // self.world, self.total)
 
-    def job_has_trained(self) -> bool:
-        return self.done_by_job() > self.plan.before
-
     def left_in_job(self) -> int:
         return self.total - self.done_by_job()
 

@@ -5,11 +5,12 @@ import torch
 from .._compat.torch import own_tensors
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Message
-from .._weights.changes import FirstEdit
+from .._weights.loads import digest_of
 from .._weights.replica import Replica
 from .._weights.tensors import Slot, modules
 
 _STATISTICS = ("running_mean", "running_var")  # of BatchNorm, which training keeps renewing
+_Watched = tuple[list[Slot], list[int]]  # tensors, and their first digest
 
 
 class InitialWeights:
@@ -21,8 +22,8 @@ class InitialWeights:
 
     def __init__(self, connection: Connection, replica: Replica) -> None:
         self._group, self._replica = connection.group, replica
-        self._trained: FirstEdit | None = None
-        self._others: FirstEdit | None = None
+        self._trained: _Watched | None = None
+        self._others: _Watched | None = None
         connection.on("state", lambda _: self._check(self._others))
 
     def note_buffer(self, message: Message) -> None:
@@ -34,17 +35,15 @@ class InitialWeights:
         flags = [Slot(prefix + key, module, key, trained=False) for prefix, module in modules(self._replica.models)
                  for key, each in own_tensors(module, parameters=False).items()
                  if each is not None and each.dtype == torch.bool and each.numel() == 1]
-        self._trained = FirstEdit([each for each in slots if each.full().requires_grad], int)
-        self._others = FirstEdit([*others, *flags], int)
-        self._trained.note_batch()
-        self._others.note_batch()
+        trained, others = [each for each in slots if each.full().requires_grad], [*others, *flags]
+        self._trained, self._others = (trained, digest_of(trained)), (others, digest_of(others))
 
     def note_step(self) -> None:
         """Before the step, if possible: afterwards its update may count as set by the script."""
         self._check(self._trained)
         self._trained = None
 
-    def _check(self, edit: FirstEdit | None) -> None:
-        if edit is not None and not self._group.meet(not edit.find(slightly=True)):
+    def _check(self, watched: _Watched | None) -> None:
+        if watched is not None and not self._group.meet(digest_of(watched[0]) == watched[1]):
             self._trained = self._others = None
             self._group.send({"kind": "initialized"})

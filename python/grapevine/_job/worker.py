@@ -108,7 +108,7 @@ class Worker:
 
     def _with_gradients(self) -> None:
         if not is_capturing():
-            self.replica.note_gradients(self.batches.job_has_trained)
+            self.replica.note_gradients()
             self._initial.note_step()
 
     def _before_step(self, optimizer: torch.optim.Optimizer) -> None:

@@ -136,7 +136,7 @@ class StepLength:
         trained = sum(each.numel() for own in optimizers for each in parameters(own) if each.requires_grad)
         self._scale = trained / max(sum(each.view.numel() for each in self._all), 1)
         self._in_step: list[_Sample] = []
-        self._has_steps = self._has_sums = self._omitted = False  # since `take`
+        self._has_steps = self._has_sums = False  # since `take`
         self._norms: list[torch.Tensor] | None = None
 
     def before_step(self, optimizer: Any, samples: bool) -> None:
@@ -152,20 +152,14 @@ class StepLength:
             each.sum.add_(each.view)
         self._in_step = []
 
-    def omit_next(self) -> None:
-        """The next `take` gives no estimate."""
-        self._omitted = True
-
     def take(self) -> None:
         """Before the weights are copied for the sidecar. A GPU has computed the estimate once that has finished."""
         sampled = self._all if self._has_sums else []
-        if self._omitted:
-            self._norms = None
-        elif self._has_steps and self._all:  # not when a CUDA graph replays them
+        if self._has_steps and self._all:  # not when a CUDA graph replays them
             self._norms = [*(self._norms or ()), *(each.sum.norm().to("cpu", non_blocking=True) for each in sampled)]
         for each in sampled:
             each.restart()
-        self._has_steps = self._has_sums = self._omitted = False
+        self._has_steps = self._has_sums = False
 
     def report(self) -> Message:
         """Of the steps that were taken since the last call."""

@@ -10,7 +10,6 @@ from .limits import Limits
 from .tensors import Slot, some_of
 
 _ELEMENTS = 1021  # of each tensor; a prime, so that they are in different columns
-_REPLACED = 0.25  # of a tensor's norm; a constraint on trained weights changes less
 _CHANGED = 0.01  # relative; less may be rounding by a cast or an exchange
 _BETWEEN_LOOKS = 50  # occasions; more in a long job
 _CLEAN_LOOKS = 2  # in a row, which show that a script has no constraint
@@ -29,10 +28,9 @@ def _are_equal(old: torch.Tensor | None, new: torch.Tensor | None) -> bool:
     return old is None or new is None or old.shape != new.shape or old.equal(new.to(old.device))
 
 
-def _differ(old: torch.Tensor | None, new: torch.Tensor | None, share: float) -> bool:
-    """By more than this share of the old norm."""
+def _differ(old: torch.Tensor | None, new: torch.Tensor | None) -> bool:
     return (old is not None and new is not None and old.shape == new.shape
-            and bool((new.to(old.device) - old).norm() > share * old.norm()))
+            and bool((new.to(old.device) - old).norm() > _CHANGED * old.norm()))
 
 
 class _Looks:
@@ -67,8 +65,7 @@ class Changes:
 
     def check(self) -> None:
         """Waits for a GPU."""
-        if names := [each.name for each in self._frozen
-                     if _differ(self._first.get(each.name), _sample(each), _CHANGED)]:
+        if names := [each.name for each in self._frozen if _differ(self._first.get(each.name), _sample(each))]:
             self._frozen = []
             self._warn("FrozenWeightsChanged", f"the script changes the frozen parameters {some_of(names)}, which are "
                        "not averaged, so they differ between workers. Unless they only follow the trained ones, use "
@@ -129,25 +126,3 @@ class Constraints:
         if changed:
             self._clean, self._was_seen = 0, True
             self._has_new_limit |= not self._group.meet(not new_limits)
-
-
-class FirstEdit:
-    """Finds a script that sets the weights between its first batch and its first step, as to initialise them.
-
-    An earlier change does not count: the script may make it at the beginning of each epoch, as ReLoRA does.
-    """
-
-    def __init__(self, trained: list[Slot], uses: Callable[[], int]) -> None:
-        """`uses`: see `SharedBuffer.uses`."""
-        self._slots, self._uses, self._sampled_at = trained, uses, 0
-        self._samples: dict[Slot, torch.Tensor | None] = {}
-
-    def note_batch(self) -> None:
-        if not self._samples:
-            self._samples, self._sampled_at = {each: _sample(each) for each in self._slots}, self._uses()
-
-    def find(self, slightly: bool = False) -> list[str]:
-        """The names of those that it has set, or also changed `slightly`. Waits for a GPU."""
-        share = _CHANGED if slightly else _REPLACED
-        return [slot.name for slot, first in self._samples.items()
-                if self._uses() == self._sampled_at and _differ(first, _sample(slot), share)]

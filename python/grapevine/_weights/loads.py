@@ -7,21 +7,23 @@ from .frozen import checksum
 from .tensors import Slot
 
 
+def digest_of(slots: list[Slot]) -> list[int]:
+    """Of this rank's parts. Waits for a GPU."""
+    return [checksum(part) for each in slots if shards.is_plain(part := each.tensor())]
+
+
 class Loads:
     def __init__(self, trained: list[Slot]) -> None:
         """Before they get the job's values."""
         self._slots, self._trained = trained, {id(each.full()) for each in trained}
-        self._initial = self._digest()
+        self._initial = digest_of(self._slots)
         self._before: list[int] | None = None  # the first load; a script may restore them after an evaluation
 
-    def _digest(self) -> list[int]:
-        return [checksum(part) for each in self._slots if shards.is_plain(part := each.tensor())]
-
     def are_in_model(self) -> bool:
-        return self._before is not None and self._before != self._digest()
+        return self._before is not None and self._before != digest_of(self._slots)
 
     def are_initial(self) -> bool:
-        return self._initial == self._digest()
+        return self._initial == digest_of(self._slots)
 
     def forget(self) -> None:
         """The script's loop goes on."""
@@ -29,4 +31,4 @@ class Loads:
 
     def before_load(self, module: torch.nn.Module) -> None:
         if self._before is None and not self._trained.isdisjoint(map(id, module.parameters())):
-            self._before = self._digest()
+            self._before = digest_of(self._slots)

@@ -21,12 +21,12 @@ from .._sidecar.protocol import Memory, Message
 from .._sidecar.ranks import world_size
 from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
-from .changes import Changes, Constraints, FirstEdit
+from .changes import Changes, Constraints
 from .limits import Limits
 from .loads import Loads
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
-from .tensors import BufferRules, Slot, slots, some_of
+from .tensors import BufferRules, Slot, slots
 from .training_streams import OnTrainingStreams
 from .unfreezing import Unfreezing
 
@@ -59,7 +59,6 @@ class Replica:
         self._in_step = False  # so the script's own constraint follows an exchange
         self._constraints = Constraints([], connection.group, int, int, self.limits)
         self.loads = Loads([])
-        self._first_edit: FirstEdit | None = None  # until the first step
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
         self._length = StepLength([])
@@ -152,7 +151,7 @@ class Replica:
         model.close()
         group.wait_for("buffer")
         self.limits.begin(trained)
-        self.began, self._first_edit = True, FirstEdit(trained, lambda: buffer.uses)
+        self.began = True
 
     def _before_put(self) -> None:
         self._length.take()
@@ -199,19 +198,10 @@ class Replica:
     def note_batch(self) -> None:
         """The script gets a batch."""
         self._unreported.note_batch(self.sync.buffer.uses)
-        if self._first_edit is not None:
-            with self._connection.uninterrupted:
-                self._first_edit.note_batch()
 
-    def note_gradients(self, job_has_trained: Callable[[], bool]) -> None:
+    def note_gradients(self) -> None:
         """The weights are as an optimiser is about to use them."""
         self._constraints.compare()
-        edit, self._first_edit = self._first_edit, None
-        if edit is not None and job_has_trained() and (names := edit.find()):
-            self._length.omit_next()  # the sidecar then judges the change as it judges steps
-            self._connection.warn("InitializedAgain", f"a worker that started with trained weights has set "
-                                  f"{some_of(names)} anew before its first step; initialise weights before training "
-                                  "begins, or keep the flag for that in a boolean buffer, which a new worker gets")
 
     def before_step(self, optimizer: Any) -> None:
         """A script may make many steps with one batch. Each further one of an optimiser begins a new iteration."""
