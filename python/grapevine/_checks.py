@@ -39,13 +39,6 @@ def check_first_set(call: str, has_batches: bool) -> None:
                           "and choose the batch size before the first call")
 
 
-def other_start(of_scheduler: int, of_loop: int) -> str:
-    return (f"a scheduler resumes at step {of_scheduler}, but the epochs and batches that the script leaves out amount "
-            f"to step {of_loop}, so the schedule and the loop end at different steps; leave out exactly the batches "
-            "that the scheduler has counted, with accelerate's skip_first_batches and not with `continue`, or resume "
-            "from the job's own checkpoint")
-
-
 def check_loader(dataset: Any, batch_size: int, options: dict[str, Any]) -> None:
     """Also removes the options that must be None from `options`."""
     for name in ("sampler", "batch_sampler"):

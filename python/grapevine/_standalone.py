@@ -14,7 +14,7 @@ from torch.utils.data import DataLoader, DistributedSampler
 from . import _checks as checks
 from ._compat import force, shards, subclass
 from ._compat.torch import wait_for_gloo
-from ._compat.wrappers import accelerate_runs, intercepted_skipping, redirect, unwrap
+from ._compat.wrappers import accelerate_runs, intercepted_skipping, redirect
 from ._data.loader import share
 from ._optimizers.hooks import StepHooks, is_capturing
 from ._sidecar.process import last_error
@@ -48,8 +48,6 @@ class Standalone:
         self._by_accelerate = False  # which divides the loader among the ranks
         self._options = Options()
         self._models: list[torch.nn.Module] = []
-        self._schedulers: list[Any] = []
-        self._counts: list[list[int]] = []  # of the schedulers, at the first two steps
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
@@ -60,7 +58,6 @@ class Standalone:
             warnings.warn(f"a job would refuse this script: {error}", stacklevel=3)
         self.joined = True
         self._models, self._optimizers, self._options = models, optimizers, options
-        self._schedulers = [each for each in map(unwrap, carry) if checks.is_scheduler(each)]
 
     def stepped(self) -> None:
         if self._in_epochs:
@@ -123,16 +120,7 @@ class Standalone:
         if step > self._step == self._max_steps:
             warnings.warn("epochs(): outside a job, max_steps cannot end the loop over these batches; add "
                           "`if grapevine.status().step >= max_steps: break` to it", stacklevel=1)
-        if step > self._step and self._max_steps is not None and len(self._counts) < 2:
-            self._counts.append([each.last_epoch for each in self._schedulers])
-            self._check_start(step - 2)
         self._step = max(self._step, step)
-
-    def _check_start(self, start: int) -> None:
-        """Two steps show how fast each scheduler counts."""
-        for first, second in zip(self._counts[0], self._counts[-1], strict=True):
-            if second > first and (own := first // (second - first)) > start + 1:
-                print(f"grapevine: {checks.other_start(own, start)}", file=sys.stderr)
 
     def _is_over(self) -> bool:
         return self._max_steps is not None and self._step >= self._max_steps

@@ -2,7 +2,6 @@
 """Tests turn(), the step and the warnings of a loop over epochs exactly: outside a job, and against a fake sidecar."""
 
 import contextlib
-import io
 import itertools
 import os
 import pickle
@@ -356,56 +355,6 @@ class StepTest(LoopTest):
         with self.job(batches(*range(6)), end(30)), self.assertWarnsRegex(UserWarning, r"accumulate=2\)"):
             self.train(2)
 
-    def test_so_does_another_number_of_steps_in_an_epoch(self):
-        for stepping, warns in (((3, 7, 9), False), ((0, 4, 8, 9), True), ((3, 7), True)):
-            with self.job(batches(*range(10)), end(10)[:1]) as sidecar, warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                self.join()
-                for _ in grapevine.epochs(1, max_steps=3, accumulate=4):
-                    for batch in self.loader:
-                        if int(batch) in stepping:
-                            self.optimizer.step()
-            self.assertEqual(sidecar.warnings, warns * ["AccumulationNotDeclared"])
-
-    def test_a_scheduler_that_resumes_at_another_step_than_the_job_causes_a_warning(self):
-        for saved, skipped, warns in ((10, 0, False), (16, 0, True), (16, 6, False), (16, 2, True), (12, 6, False)):
-            accelerate = mock.Mock()
-            scheduler = lr_scheduler.LambdaLR(self.optimizer, lambda _: 1)
-            scheduler.last_epoch = saved
-            with self.job(batches(16, 17, 18), end(20)[:1]) as sidecar, warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                self.join(scheduler)
-                with mock.patch.dict("sys.modules", {"accelerate": accelerate, "accelerate.data_loader": accelerate}):
-                    for _ in grapevine.epochs(2, start=1, max_steps=20 if skipped else None):
-                        for _ in accelerate.skip_first_batches(self.loader, skipped) if skipped else self.loader:
-                            self.optimizer.step()
-                            scheduler.step()
-            self.assertEqual(sidecar.warnings, warns * ["ResumedAtOtherStep"])
-
-    def test_so_does_a_script_that_forgets_the_short_steps_when_it_computes_where_to_resume(self):
-        for saved, warns in ((12, False), (10, True)):
-            scheduler, own = lr_scheduler.LambdaLR(self.optimizer, lambda _: 1), 0
-            scheduler.last_epoch = saved
-            with self.job(batches(*range(30, 39)), end(50)[:1]) as sidecar, warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                self.join(scheduler)
-                for _ in grapevine.epochs(5, start=3, max_steps=20, accumulate=3):
-                    for _ in self.loader:
-                        if (own := own + 1) % 3 == 0:
-                            self.optimizer.step()
-                            scheduler.step()
-            self.assertEqual(sidecar.warnings, warns * ["ResumedAtOtherStep"])
-
-    def test_due_under_a_test_of_an_own_counter_causes_a_warning(self):
-        for every, warns in ((1, False), (2, True)):
-            with self.job(batches(1, 10, 13, 20, 23), end(99)[:1]) as sidecar, warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                grapevine.join(self.model, self.optimizer)
-                for own, _ in enumerate(grapevine.steps(99)):
-                    if own % every == 0 and not grapevine.due(10):
-                        grapevine.due(5)
-            self.assertEqual(set(sidecar.warnings), {"DueNotAsked"} if warns else set())
-
     def test_a_loop_by_steps_has_its_step_in_the_status(self):
         for where, expected in ((self.alone, [2, 3, 4, 5]), (lambda: self.job(batches(2, 4), end(5)), [2, 4, 5])):
             with where():
@@ -432,18 +381,6 @@ class StepTest(LoopTest):
     def test_wrong_arguments(self):
         self.assertRaisesRegex(ValueError, "max_steps must be at least 1, got 0", grapevine.epochs, 5, max_steps=0)
         self.assertRaisesRegex(TypeError, "accumulate must be an integer", grapevine.epochs, 5, accumulate=0.5)
-
-    def test_a_scheduler_that_resumes_ahead_of_the_loop_causes_a_warning_outside_a_job_too(self):
-        for done, calls, warns in (10, 1, False), (10, 2, False), (0, 1, False), (14, 1, True), (14, 2, True):
-            with self.subTest(done=done, calls=calls), self.alone(), contextlib.redirect_stderr(io.StringIO()) as said:
-                self.join(scheduler := lr_scheduler.StepLR(self.optimizer, 5))
-                scheduler.last_epoch = done * calls
-                for _ in grapevine.epochs(3, start=1, max_steps=25):
-                    for _ in self.loader:
-                        self.optimizer.step()
-                        scheduler.last_epoch += calls
-                grapevine.finish()
-                self.assertEqual(said.getvalue().split(",")[0], warns * "grapevine: a scheduler resumes at step 14")
 
 
 if __name__ == "__main__":

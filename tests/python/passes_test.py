@@ -34,8 +34,7 @@ class Test(SidecarTest):
             grapevine.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=1))
             for epoch in grapevine.epochs(2):
                 dataset.epoch = epoch
-                if on_epoch(loader, epoch):
-                    continue
+                on_epoch(loader, epoch)
                 for batch in loader:
                     trained += batch.tolist()
                     optimizer.step()
@@ -99,7 +98,7 @@ class Test(SidecarTest):
 
     def test_the_job_is_warned_of_a_pass_that_has_used_up_its_batches_without_a_step(self):
         _, said = self.train(on_epoch=lambda loader, epoch: epoch == 1 and list(loader))
-        self.assertEqual(said, ["BatchesNotTrained"])
+        self.assertEqual(said, ["StepsNotCounted"])
 
     def test_a_worker_asks_for_fewer_batches_at_once_if_each_has_many_steps(self):
         for steps, wanted in ((1, 10), (5, 2)):

@@ -89,7 +89,6 @@ class Batches:
         self._may_start: deque[bool] = deque()
         self._delivered = self._completed = 0  # since the last step: batches, and whole draws of the sidecar
         self._taken_by_step = self._taken_before_pass = 0  # `taken` at the last step, and when the last pass began
-        self._most_in_step = self._most_without_step = 0  # batches: for one step, and in a pass that had none
         self._job_batches = 0  # done by all workers together, according to the last message
         self._since_message = 0  # batches that this worker has done
         connection.on("next", self._receive)
@@ -423,15 +422,7 @@ class Batches:
         self._count_delivered()
         if not self.has_stepped:
             self.steps, self.stepped_behind_pass = self.steps + 1, not self.in_pass
-        in_step = self.taken - max(self._taken_by_step, self._taken_before_pass)
-        self._most_in_step, self._taken_by_step = max(self._most_in_step, in_step), self.taken
-
-    def check_all_were_trained(self, declared: int) -> None:
-        """`declared`: the batches of one step, as far as the script has said that."""
-        if self._most_without_step > 2 * max(self._most_in_step, declared):
-            self._connection.warn("BatchesNotTrained", "the job has counted the batches of a pass over the training "
-                                  "loader in which no optimizer made a step; the first pass in each epoch must be the "
-                                  "one that trains, so use another DataLoader for any pass before it")
+        self._taken_by_step = self.taken
 
     def finish(self) -> None:
         """Tells the job that this worker trains no more. A script that stops early ends the job for all workers."""
@@ -453,8 +444,6 @@ class Batches:
 
     def _end_pass(self) -> None:
         """Counts delivered batches as done, even without a step, and keeps the others for the next pass."""
-        if self.in_pass and not self._pass_has_step:
-            self._most_without_step = max(self._most_without_step, self.taken - self._taken_before_pass)
         self._pass, self._unstepped, self._completed = None, self._unstepped + self._completed, 0
         self._count_delivered()
         self._drawn.extendleft(reversed(self._prepared))

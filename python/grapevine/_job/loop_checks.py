@@ -39,7 +39,6 @@ class AccumulationCheck:
         self._taken = 0  # by the last step
         self._size = self._times = 0  # the batches in the last step, and how many steps in a row had so many
         self._pass = 0
-        self._before_epoch = 0, 0  # batches and steps
 
     def note_step(self, step_is_used: bool) -> None:
         batches = self._batches
@@ -52,17 +51,6 @@ class AccumulationCheck:
             self._warn("AccumulationNotDeclared", f"the script makes a step every {size} batches, but the job counts "
                        f"one every {self._declared} for max_steps, due() and status().step; write "
                        f"`grapevine.epochs(..., accumulate={size})`")
-
-    def end_epoch(self, per_epoch: int, step_is_used: bool) -> None:
-        """`per_epoch`: the steps that the job counts. Only a worker that has had all batches can compare them."""
-        batches = self._batches
-        taken, steps = batches.taken - self._before_epoch[0], batches.steps - self._before_epoch[1]
-        self._before_epoch = batches.taken, batches.steps
-        if step_is_used and taken == batches.plan.batches and (steps > per_epoch
-                                                               or per_epoch > steps == taken // self._declared):
-            self._warn("AccumulationNotDeclared", f"the script makes {steps} steps in an epoch, but the job counts "
-                       f"{per_epoch} for max_steps, due() and status().step: one after every {self._declared} batches, "
-                       "and one for those that are left")
 
 
 class OtherOptimizers:

@@ -20,7 +20,6 @@ from . import carry as carried
 from .clock import Clock
 
 _REPLAYING = contextvars.ContextVar("replaying", default=False)
-_TELLING_STEPS = 3  # after which it is known how often the script calls a scheduler for each
 
 
 def follow(scheduler: Any, due: int, step: Callable[[], Any] | None = None) -> None:
@@ -222,7 +221,6 @@ class LoopSchedules(Schedules):
         self._batches, self._clock, self._optimizers, self.start = batches, clock, optimizers, start
         self._plateaus = plateaus
         self.repeats = False  # the script is in an epoch that its schedulers have counted already
-        self.on_other_start: Callable[[int, int], None] = lambda *_: None  # a scheduler's first step, and the job's
         self.on_batch_step: Callable[[Any], None] = lambda _: None  # gets a scheduler that follows the batches
         # Of a scheduler, if others are stepped between batches.
         self.around_epoch_step: Callable[[Any], contextlib.AbstractContextManager[Any]] = contextlib.nullcontext
@@ -285,21 +283,11 @@ class LoopSchedules(Schedules):
         if not self._batches.has_stepped:
             self._between_steps.add(key)
         self._idle_after[key] = taken + -(-taken // calls)
-        if self._batches.steps == _TELLING_STEPS <= calls and key not in self.start.later:
-            self._check_start(first, before, -(-calls // _TELLING_STEPS))
         self.add(scheduler, lambda: first + self._calls_of_job(key, before, calls, taken))
         self.follow(scheduler)
         self.start.note_call(scheduler, self._done)
         self.on_batch_step(scheduler)
         return True
-
-    def _check_start(self, first: int, before: int, calls_in_step: int) -> None:
-        """One that is behind may follow a warm-up, unless the script has only forgotten the epochs' short steps."""
-        steps = self._clock.steps
-        own, of_job = first // calls_in_step, steps.made_by(before)
-        is_miscounted = own < of_job and own * steps.accumulated == before and first != before
-        if own > of_job + 1 or is_miscounted:
-            self.on_other_start(own, of_job)
 
     def _calls_of_job(self, key: int, before: int, calls: int, taken: int) -> int:
         """Since the batch `before`, if this worker has made so many calls for the batches that it has `taken`."""

@@ -23,8 +23,7 @@ class ScriptChief(Chief):
         self.turn = 0  # the first epoch whose turn no chief has finished
         self.takes_turns = False  # the script calls turn(), here or on an earlier chief
         self.order: list[int] | None = None  # the chief's last epoch, and a digest of its sequence of batches in that
-        self._intervals: dict[int, int] = {}  # each with its multiples in a row at which the script has not asked
-        self._asked = False  # for any interval, at this step
+        self._intervals: set[int] = set()  # that the script has asked for
 
     def update(self) -> None:
         super().update()
@@ -32,10 +31,6 @@ class ScriptChief(Chief):
 
     def next_step(self) -> int:
         """Like `advance`, with the intervals that the script has asked for. It writes only once one is due."""
-        if self._intervals and not self._asked and self._connection.had_peers:
-            for every in self._intervals:
-                self._intervals[every] += self.due(last_multiple(self.step, every))
-        self._asked = False
         self.update()
         return self._move([last_multiple(self._clock.step, every) for every in self._intervals])
 
@@ -44,12 +39,8 @@ class ScriptChief(Chief):
         return any(self.due(last_multiple(self.step, every)) for every in self._intervals)
 
     def interval_due(self, every: int) -> bool:
-        self._asked = True
-        if self._intervals.setdefault(every, 0) >= 2:
-            self._connection.warn("DueNotAsked", f"the script has missed steps at which due({every}) was true, since "
-                                  "it does not call that in every step; move it out of any test of an own counter")
+        self._intervals.add(every)
         if due := self.due(last_multiple(self.step, every)) and self.may_write():
-            self._intervals[every] = 0
             self.note_change()
         return due
 

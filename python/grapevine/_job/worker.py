@@ -224,17 +224,11 @@ class Worker:
         with self._around_loop(count, clock, epoch_schedules=by_epoch) as (chief, schedules):
             self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules,
                                    by_epoch)
-            schedules.on_other_start, schedules.around_epoch_step = self._warn_of_other_start, by_epoch.around_step
+            schedules.around_epoch_step = by_epoch.around_step
             with wrappers.intercepted_skipping(self._loop.skips):
                 for epoch in self._loop.run(count):
                     yield epoch
                     self.replica.loads.forget()
-                    batches.check_all_were_trained(accumulate)
-                    self._accumulation.end_epoch(steps.per_epoch, self._step_is_used)
-
-    def _warn_of_other_start(self, of_scheduler: int, of_job: int) -> None:
-        if self._step_is_used or self.batches.plan.before:
-            self.connection.warn("ResumedAtOtherStep", checks.other_start(of_scheduler, of_job))
 
     def steps(self, count: int, start: int, accumulate: int = 1) -> Iterator[int]:
         batches = self.batches
