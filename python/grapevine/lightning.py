@@ -6,7 +6,6 @@ from typing import Any, Literal
 from ._compat import lightning as compat
 from ._compat.lightning import pl
 from ._job import can_join
-from ._job.settings import Values, floats_in
 from ._trainers.lightning import Fit, check_trainer, shortened
 from ._trainers.loop import connect
 from ._types import Options
@@ -31,7 +30,6 @@ class GossipCallback(compat.EarlyCallback):
                  local_buffers: Sequence[str] = ()) -> None:
         self._evaluate, self._options = evaluate, Options(every, lr_scale, exchange_frozen, local_buffers)
         self._sanity_steps: int | None = None  # the Trainer's own number, if this run joins a job
-        self._settings: Values = {}  # of the module, before a checkpoint or the sanity check changes it
         self._schedulers: list[Any] = []  # as the module has configured them
 
     def on_run_start(self, trainer: Any) -> None:
@@ -46,7 +44,6 @@ class GossipCallback(compat.EarlyCallback):
         first = connect().connection.role.is_expected
         self._sanity_steps = trainer.num_sanity_val_steps
         trainer.num_sanity_val_steps = self._sanity_steps if first else 0
-        self._settings = floats_in(trainer.lightning_module.hparams)
         if not any(type(each).__name__.endswith("Finder") for each in trainer.callbacks):  # these save and load files
             compat.set_rank(trainer, connect().connection.group.ranks.rank + (not first))
 
@@ -58,5 +55,5 @@ class GossipCallback(compat.EarlyCallback):
         if self._sanity_steps is not None:
             trainer.num_sanity_val_steps = self._sanity_steps
             schedulers = [each.scheduler for each in trainer.lr_scheduler_configs] or self._schedulers
-            fit = Fit(trainer, schedulers, self._settings, self._options, self._evaluate)
+            fit = Fit(trainer, schedulers, self._options, self._evaluate)
             trainer.callbacks = [fit, *trainer.callbacks]

@@ -69,7 +69,7 @@ class Test(SidecarTest):
                 self.assertEqual(self.train(make([0, 2, 5, 6]), state)[2], ["DatasetsDiffer"])
 
     def test_a_checkpoint_of_release_0_4_has_settings_of_another_kind_and_without_data(self):
-        with mock.patch("grapevine._job.settings.Settings.state_dict", return_value={"kind": 1, "values": {}}):
+        with mock.patch("grapevine._job.settings.DataCheck.state_dict", return_value={"kind": 1, "values": {}}):
             state, _, _ = self.train(DataLoader(range(4)))
         self.assertEqual(self.train(DataLoader(range(4)), state)[1:], ([1.5, 12], []))
 

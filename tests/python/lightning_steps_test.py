@@ -448,21 +448,6 @@ class Test(SidecarTest):
             sidecar.checkpoint = donor.state
             self.assertEqual(self.fit(Cosine(2.0), max_epochs=4).rates, {1: 1.707107, 2: 1})
 
-    def test_a_worker_with_other_hyperparameters_trains_with_a_warning(self):
-        def module(rate):
-            own = Module()
-            own.hparams.update(optimizer={"rate": rate}, seed=int(100 * rate))
-            return own
-
-        with self.job(batches(0), end(40)):
-            self.fit(module(0.5), [donor := Donor(0)])
-        with (self.job(batches(5), end(40), member=2) as sidecar,
-              mock.patch("grapevine._sidecar.connection.warnings") as log):
-            sidecar.donated = donor.state
-            self.assertEqual(self.fit(module(0.25)).trained, [0])
-        self.assertEqual(sidecar.warnings, ["SettingsDiffer"])
-        self.assertIn(": optimizer.rate is 0.25 instead of 0.5;", log.warn_explicit.call_args.args[0])
-
     def test_an_even_worker_has_the_steps_of_a_rank(self):
         class Steps(Module):
             def training_step(self, batch, index):

@@ -28,9 +28,8 @@ class Model(torch.nn.Module):
 
     main_input_name = "labels"  # so each batch has one token
 
-    def __init__(self, setting=0.5):
+    def __init__(self):
         super().__init__()
-        self.setting = setting
         self.weight = torch.nn.Parameter(torch.zeros(1))
 
     def forward(self, labels):
@@ -213,21 +212,12 @@ class Test(SidecarTest):
             self.train([donor := Donor()], **options)
         return donor.state
 
-    def warnings_with(self, state, done=40, source="donated", **options):
-        """Of a worker that starts with this state, and trains until the job ends."""
+    def continue_from(self, state, done=40, source="donated", **options):
+        """A worker starts with this state, and trains until the job ends."""
         options.setdefault("model", Model()).weight.data += 5  # the steps so far
-        with self.job(batches(5), end(done), member=2) as sidecar, warnings.catch_warnings(record=True) as warned:
-            warnings.simplefilter("always")
+        with self.job(batches(5), end(done), member=2) as sidecar:
             setattr(sidecar, source, state)
             self.assertEqual(self.train(**options).state.global_step, done)
-        return sidecar.warnings, str([*map(str, warned)])
-
-    def test_a_worker_with_other_hyperparameters_trains_with_a_warning(self):
-        state = self.donor(learning_rate=0.25)
-        for source in ("donated", "checkpoint"):
-            reasons, text = self.warnings_with(state, source=source, learning_rate=0.5)
-            self.assertEqual(reasons, ["SettingsDiffer"])
-            self.assertIn("learning_rate is 0.5 instead of 0.25", text)
 
     def test_a_resumed_job_has_the_rate_and_the_length_that_it_is_given(self):
         class Rates(transformers.TrainerCallback):
@@ -240,7 +230,7 @@ class Test(SidecarTest):
                                     ({"learning_rate": 1.0, "max_steps": 80}, 80, 75 / 80)):
             rates = []
             with mock.patch("fake_sidecar._check_passes_on"):
-                self.warnings_with(donor.state, done, "checkpoint", callbacks=[Rates()], **options)
+                self.continue_from(donor.state, done, "checkpoint", callbacks=[Rates()], **options)
             self.assertAlmostEqual(rates[0], rate)
 
     def test_a_new_worker_continues_the_running_mean_of_trl(self):
@@ -249,17 +239,8 @@ class Test(SidecarTest):
             running.mean, running.accelerator = mean, object()
             return type("Trainer", (transformers.Trainer,), {"running": running})
 
-        self.warnings_with(self.donor(kind=with_mean(-1.5)), kind=with_mean(0))
+        self.continue_from(self.donor(kind=with_mean(-1.5)), kind=with_mean(0))
         self.assertEqual(self.trainer.running.mean, -1.5)
-
-    def test_a_module_may_have_measured_another_number(self):
-        self.assertEqual(self.warnings_with(self.donor(), model=Model(0.75))[0], [])
-
-    def test_workers_of_another_command_or_batch_size_may_have_other_hyperparameters(self):
-        state = self.donor(learning_rate=0.25)
-        self.assertEqual(self.warnings_with(state, 20, learning_rate=0.5, per_device_train_batch_size=2)[0], [])
-        with mock.patch("sys.argv", ["train.py", "--lr", "0.5"]):
-            self.assertEqual(self.warnings_with(state, learning_rate=0.5)[0], [])
 
     def test_a_search_runs_in_one_worker_and_its_first_trial_is_not_the_result(self):
         with self.job(batches(0), end(40)) as sidecar:

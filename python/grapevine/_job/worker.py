@@ -38,7 +38,7 @@ from .recovery import Recovery
 from .saves import Saves
 from .schedules import EpochSchedules, LoopSchedules, Plateaus, Start
 from .script_chief import ScriptChief
-from .settings import Data, Settings, Values, check_assigned_gpus
+from .settings import Data, DataCheck, check_assigned_gpus
 from .statistics import Statistics
 from .step_loop import StepLoop, plan_steps
 from .summary import summary
@@ -174,10 +174,10 @@ class Worker:
         self._training_set = share(self.batches, batches, length)
         return self._training_set
 
-    def begin(self, epochs: int, clock: Clock, extras: dict[str, Any], hyperparameters: Values) -> None:
+    def begin(self, epochs: int, clock: Clock, extras: dict[str, Any]) -> None:
         """Tells the job what is trained here, and waits until this worker has the job's weights.
 
-        `extras`: see `StateTransfer.extras`. `hyperparameters`: of a framework, which all workers should have alike.
+        `extras`: see `StateTransfer.extras`.
         """
         connection, plan, replica = self.connection, self.batches.plan, self.replica
         checks.check_first_epoch(replica.began, self.joined, plan.batch_size > 0)
@@ -190,9 +190,8 @@ class Worker:
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
         self._buffers.begin(replica.models, replica.buffers)
-        settings = Settings(connection, replica.optimizers, plan.batch_size, hyperparameters,
-                            Data(*self.batches.selection, torch.initial_seed()))
-        self.transfer.extras = dict(settings=settings, limits=replica.limits, unfrozen=replica.unfreezing, **extras)
+        same_data = DataCheck(connection, plan.batch_size, Data(*self.batches.selection, torch.initial_seed()))
+        self.transfer.extras = dict(settings=same_data, limits=replica.limits, unfrozen=replica.unfreezing, **extras)
         if self.batches.order is not None:
             self.batches.order.note_carry(self.transfer.carry)
         self.recovery.note_healthy()
@@ -201,7 +200,7 @@ class Worker:
         self._clock, self._statistics = clock, Statistics(connection, replica.models)
         if self._training_set is not None and self._statistics.has_layers:
             self.batches.on_batch = self._statistics.note_batch
-        settings.check()
+        same_data.check()
         torch_compat.before_loads(lambda _: self.ending.before_load())
         connection.summarize(summary(replica, self.batches, clock.steps.total,
                                      max(connection.replicas, connection.workers),
@@ -260,7 +259,7 @@ class Worker:
         carry = ChiefCarry(self.connection, self.transfer.carry, publications, lambda: self.replica.steps > 0)
         self.transfer.carried = carry.state_of
         self.begin(epochs, clock, {"start": start, "plateaus": plateaus, "new_schedulers": new,
-                                   "publications": publications, **extras}, {})
+                                   "publications": publications, **extras})
         wrappers.set_scheduler_steps(self.batches.world * self.batches.ranks.size)
         torch_compat.before_new_schedulers(new.before_new)
         torch_compat.before_loads(self.replica.loads.before_load)

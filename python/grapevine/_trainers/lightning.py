@@ -17,7 +17,6 @@ from .._compat.shards import fsdp1
 from .._data.loader import IterableLoader, lease_in_place, shorten, warn_of_new_size
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
-from .._job.settings import Values
 from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._sidecar.ranks import ranks, several_hosts, world_size
 from .._types import Options, Unsupported
@@ -72,7 +71,7 @@ def _steps_of(trainer: Any, automatic: bool, added_epochs: int) -> Steps:
 class Fit(pl.Callback):
     """The first callback while the Trainer fits. It sets the Trainer's counters to the job's step."""
 
-    def __init__(self, trainer: Any, schedulers: list[Any], settings: Values, options: Options,
+    def __init__(self, trainer: Any, schedulers: list[Any], options: Options,
                  evaluate: Callable[[], Any] | None) -> None:
         module = trainer.lightning_module
         self._trainer, self._module, self._evaluate, self._fit = trainer, module, evaluate, compat.FitLoop(trainer)
@@ -95,7 +94,7 @@ class Fit(pl.Callback):
         self._averages = Averages(trainer, stochastic, steps.per_epoch)
         self._schedulers = Schedulers(trainer, steps, stochastic)
         self._loop = loop = Loop([module], list(trainer.optimizers), schedulers, loader, size, steps, start, options,
-                                 settings, {"schedulers": self._schedulers, "averages": self._averages})
+                                 {"schedulers": self._schedulers, "averages": self._averages})
         self._schedulers.begin(loop)
         self._fit.restart(loop.steps.batches)
         self._fit.around_validation_check(self._validates)

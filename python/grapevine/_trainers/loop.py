@@ -15,10 +15,8 @@ from .._job import current
 from .._job.chief import Chief
 from .._job.clock import Clock, Steps
 from .._job.schedules import Schedules
-from .._job.settings import Values
 from .._job.worker import Worker
 from .._optimizers.masters import outside_of
-from .._optimizers.probe import parameters
 from .._sidecar.connection import Connection
 from .._sidecar.ranks import world_size
 from .._types import Options, Refused
@@ -72,11 +70,10 @@ class LastChief:
 
 class Loop(Clock):
     def __init__(self, models: list[Any], optimizers: list[Any], carry: list[Any], loader: Any, batch_size: int,
-                 steps: Steps, start: int, options: Options, hyperparameters: Values, extras: dict[str, Any],
-                 together: int = 1) -> None:
+                 steps: Steps, start: int, options: Options, extras: dict[str, Any], together: int = 1) -> None:
         """Joins the job at the step `start`. From now on `loader` yields only this worker's batches.
 
-        `hyperparameters` and `extras`: see `Worker.begin`. `together`: see `Plan`.
+        `extras`: see `Worker.begin`. `together`: see `Plan`.
         """
         self.worker = worker = connect()
         super().__init__(worker.batches, steps, start)
@@ -86,7 +83,7 @@ class Loop(Clock):
             total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch))
         lease_in_place(worker.batches, loader)
         worker.join([*models, *_further_parameters(models, optimizers)], optimizers, carry, options)
-        worker.begin(-(-total // steps.batches), self, {**extras, "chief": self.last_chief}, hyperparameters)
+        worker.begin(-(-total // steps.batches), self, {**extras, "chief": self.last_chief})
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         super().advance(own, ends_epoch)
@@ -105,16 +102,7 @@ class Loop(Clock):
     def submit(self, evaluate: Callable[[], Any]) -> None:
         """Ends the job with the result of `evaluate`. If the script trains again after that, it gets one warning."""
         self.worker.ending.submit(evaluate)
-        own = {id(each): each.numel() for model in self.worker.replica.models for each in model.parameters()}
-        text = ("the job has ended with the script's first train() or fit(), and its result and checkpoint are of "
-                "that one alone; the script now trains in a single worker. To use all workers for each trial of a "
-                "search, start one job for each")
-
-        def warn(optimizer: Any, *_: Any) -> None:
-            now = {id(each): each.numel() for each in parameters(optimizer)}
-            if now.keys() & own.keys() or 2 * sum(now.values()) >= sum(own.values()):
-                self.worker.connection.warn("TrainsAfterJob", text)
-            else:  # such as a linear probe
-                self.worker.connection.log_once(text)
-
-        register_optimizer_step_post_hook(never_compiled(warn))
+        register_optimizer_step_post_hook(never_compiled(lambda *_: self.worker.connection.warn(
+            "TrainsAfterJob", "the job has ended with the script's first train() or fit(), and its result and "
+            "checkpoint are of that one alone; the script now trains in a single worker. To use all workers for each "
+            "trial of a search, start one job for each")))

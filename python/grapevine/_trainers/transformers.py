@@ -25,7 +25,6 @@ from .._compat.wrappers import unwrap
 from .._data.loader import shorten
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
-from .._job.settings import Values, chosen, floats_in
 from .._sidecar.ranks import world_size
 from .._types import Error, Options
 from .loop import Loop, check_checkpoint, connect
@@ -65,8 +64,8 @@ class Training(TrainerCallback):
             check_checkpoint(state.global_step, state.epoch, steps.per_epoch, slack=1.5)
         self._counts = counts = _Counts(Counters(trainer := trainer_of(handler)), state.global_step, steps.per_epoch)
         self._loop = loop = Loop([model], [optimizer], [scheduler], loader, args.train_batch_size, steps,
-                                 state.global_step, options, _hyperparameters(args),
-                                 {"counts": counts, "moments": RunningMoments(trainer)}, _batches_of_generation(args))
+                                 state.global_step, options, {"counts": counts, "moments": RunningMoments(trainer)},
+                                 _batches_of_generation(args))
         if is_scheduler(scheduler):
             loop.schedules.add(scheduler, lambda: loop.step)
         loop.begin_epoch()
@@ -321,10 +320,6 @@ def _batches_of_generation(args: TrainingArguments) -> int:
         return 1
     steps = getattr(args, "steps_per_generation", None)
     return int(steps * getattr(args, "num_iterations", 1)) if steps else 1
-
-
-def _hyperparameters(args: TrainingArguments) -> Values:
-    return {**floats_in(vars(args)), **chosen(args, "warmup_steps", "lr_scheduler_type", "gradient_accumulation_steps")}
 
 
 def _metrics(history: list[dict[str, Any]], step: int | None = None) -> dict[str, float]:
