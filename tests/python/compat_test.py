@@ -42,11 +42,11 @@ class CheckTest(unittest.TestCase):
 
     def test_a_removed_name_is_an_error_with_both_versions(self):
         module = torch.nn.modules.batchnorm
-        message = (rf"torch {re.escape(torch.__version__)} has no nn.modules.batchnorm._BatchNorm.*"
+        message = (rf"torch {re.escape(torch.__version__)} has no nn.modules.batchnorm._NormBase.*"
                    rf"\({TORCH.oldest} to {TORCH.newest}\)")
         join(Standalone())  # imports what an optimizer needs
         with mock.patch.dict(vars(module)):
-            del module._BatchNorm
+            del module._NormBase
             with self.assertRaisesRegex(Unsupported, message):
                 join(worker())
             join(Standalone())

@@ -29,7 +29,7 @@ class Test(RunTest):
         self.assertEqual((report["state"], report["data_epochs"], report["samples"]), ("Succeeded", 30, 60))
         self.assertEqual(report["accuracy"], 1)  # of 0.1 by guessing
         saved = self.load_final_model(report, "resnet18.pt")
-        self.assertEqual(saved["bn1.num_batches_tracked"], 1)  # estimated again, from the only batch
+        self.assertTrue(saved["bn1.running_mean"].any())
 
     def test_the_transformer(self):
         text = self.folder / "text"

@@ -157,42 +157,19 @@ class Test(ExchangeTest):
         found = self.train(self.model, optimizer, 1, lambda *both: [step(*both) for _ in range(5)], change=1.0)
         torch.testing.assert_close(found, before + 4)
 
-    def final_statistics(self, model, forward):
-        """After training on numbers around 5. Returns the warnings."""
+    def test_the_final_model_has_the_averaged_statistics_and_is_not_called_again(self):
+        model, calls = torch.nn.BatchNorm1d(1), []
         optimizer = torch.optim.SGD(model.parameters(), lr=0)
-        with self.job(batches(0, 1), end(4)) as sidecar, warnings.catch_warnings():
-            warnings.simplefilter("ignore")
-            loader = grapevine.loader(torch.tensor([[4.0], [6.0], [4.5], [5.5]]).repeat(4, 1), 4)
+        model.register_forward_hook(lambda *_: calls.append(None))
+        with self.job(batches(0, 1), end(4)):
+            loader = grapevine.loader(torch.tensor([[4.0], [6.0]]).repeat(8, 1), 4)
             grapevine.join(model, optimizer)
             for _ in grapevine.epochs(1):
                 for batch in loader:
-                    forward(batch).sum().backward()
+                    model(batch).sum().backward()
                     optimizer.step()
             grapevine.finish()
-        return sidecar.warnings
-
-    def test_batch_norm_statistics_are_estimated_again_after_averaging(self):
-        model = torch.nn.BatchNorm1d(1, momentum=1.0)
-        self.assertEqual(self.final_statistics(model, lambda batch: model(batch + 0.125)), [])
-        self.assertEqual(model.running_mean.item(), 5)
-
-    def test_so_are_statistics_that_lag_far_behind(self):
-        model = torch.nn.BatchNorm1d(1, momentum=0.01)
-        self.assertEqual((self.final_statistics(model, model), model.running_mean.item()), ([], 5))
-
-    def test_they_stay_if_the_loop_transforms_the_batches(self):
-        model = torch.nn.BatchNorm1d(1, momentum=1.0)
-        for forward, mean in ((lambda batch: model(batch - 4), 1), (lambda batch: model(4 * batch - 15), 5),
-                              (lambda batch: model(batch.sub_(4)), 1),
-                              (lambda batch: model(batch) + model(batch - 4), 1)):
-            found = self.final_statistics(model, forward)
-            self.assertEqual((found, model.running_mean.item()), (["StatisticsNotEstimated"], mean))
-
-    def test_they_stay_in_a_layer_that_the_script_calls_by_itself(self):
-        model = torch.nn.BatchNorm1d(1, momentum=1.0)
-        model.head = torch.nn.BatchNorm1d(1, momentum=1.0)
-        self.assertEqual(self.final_statistics(model, lambda batch: model.head(model(batch) + 3)), [])
-        self.assertAlmostEqual(model.head.running_mean.item(), 3, places=5)
+        self.assertEqual((len(calls), model.num_batches_tracked), (2, 2))
 
 
 if __name__ == "__main__":

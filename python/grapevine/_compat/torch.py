@@ -16,7 +16,7 @@ from . import Library, patch, until_job_ends
 
 TORCH = Library("torch", "2.4", "2.16")
 _NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
-          "nn.modules.batchnorm:_BatchNorm", "nn.modules.batchnorm:_NormBase",
+          "nn.modules.batchnorm:_NormBase",
           "optim:Optimizer._optimizer_step_post_hooks", "_tensor:Tensor._version")
 _COMPILER_NAMES = ("_dynamo.eval_frame:OptimizedModule._orig_mod",)
 _Function = TypeVar("_Function", bound=Callable[..., Any])
@@ -38,12 +38,6 @@ def is_persistent(module: torch.nn.Module, buffer: str) -> bool:
 def was_written(value: object) -> bool:
     """Whether this is a tensor that has been changed in place. It does not wait for a GPU."""
     return isinstance(value, torch.Tensor) and not value.is_inference() and value._version > 0
-
-
-def batch_norms(model: torch.nn.Module) -> list[Any]:
-    """The layers that use running statistics."""
-    return [each for each in model.modules()
-            if isinstance(each, torch.nn.modules.batchnorm._BatchNorm) and each.track_running_stats]
 
 
 def keeps_statistics(module: torch.nn.Module) -> bool:

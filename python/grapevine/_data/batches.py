@@ -43,7 +43,6 @@ class Batches:
         self._end_iteration = end_iteration
         self.is_held: Callable[[], bool] = lambda: False  # whether this worker has to wait before its next step
         self.held_seconds = 0.0  # for which it has done so
-        self.on_batch: Callable[[Any], None] | None = None  # gets each one before the script does
         self.on_start: Callable[[], None] = lambda: None  # called before each pass, and when this worker finishes
         self.before_early_stop: Callable[[], None] = lambda: None
         self.ranks, self.activity, self.warn = connection.group.ranks, connection.activity, connection.warn
@@ -345,8 +344,6 @@ class Batches:
 
     def _serve(self, source: Source) -> Iterator[Any]:
         for batch in self.activity.watch(source.available):
-            if self.on_batch is not None:
-                self.on_batch(batch)
             if self.has_last and not self.extra:
                 self.before_last()
             yield batch

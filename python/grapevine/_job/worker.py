@@ -39,7 +39,6 @@ from .saves import Saves
 from .schedules import EpochSchedules, LoopSchedules, Plateaus, Start
 from .script_chief import ScriptChief
 from .settings import Data, DataCheck, check_assigned_gpus
-from .statistics import Statistics
 from .step_loop import StepLoop, plan_steps
 from .summary import summary
 from .transfer import StateTransfer
@@ -61,8 +60,7 @@ class Worker:
         self.leaving = Leaving(self.connection, self.replica, self.batches, self.recovery, self.ending)
         self.connection.on("buffer", self._on_buffer)
         self._hooks = StepHooks([], self._before_step, self._after_step)
-        self._training_set: Iterable[Any] | None = None
-        self._statistics = Statistics(self.connection, [])
+        self._has_batches = False  # from `loader` or `share`
         self._clock: Clock | None = None  # from `begin` on
         self._schedules: LoopSchedules | None = None
         self._loop: EpochLoop | StepLoop | None = None  # None under a framework
@@ -160,19 +158,18 @@ class Worker:
             self._clock.loads += 1
 
     def loader(self, dataset: Any, batch_size: int, **options: Any) -> DataLoader[Any]:
-        checks.check_first_set("loader", self._training_set is not None)
+        checks.check_first_set("loader", self._has_batches)
         loader = make_loader(self.batches, dataset, batch_size, **options)
-        # Random full batches, whatever the script's order is, so that a few are enough to estimate statistics.
-        self._training_set = DataLoader(dataset, batch_size, shuffle=True, drop_last=len(dataset) > batch_size,
-                                        collate_fn=loader.collate_fn)
+        self._has_batches = True
         return loader
 
     def share(self, batches: Iterable[Any], length: int | None, own_shards: bool) -> Iterable[Any]:
-        checks.check_first_set("share", self._training_set is not None)
+        checks.check_first_set("share", self._has_batches)
         wrappers.check()
         self.batches.own_shards = own_shards
-        self._training_set = share(self.batches, batches, length)
-        return self._training_set
+        shared = share(self.batches, batches, length)
+        self._has_batches = True
+        return shared
 
     def begin(self, epochs: int, clock: Clock, extras: dict[str, Any]) -> None:
         """Tells the job what is trained here, and waits until this worker has the job's weights.
@@ -197,9 +194,7 @@ class Worker:
         self.recovery.note_healthy()
         data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
         replica.begin(plan.batch_size * plan.parts * plan.together, data, self.batches.left_in_job)
-        self._clock, self._statistics = clock, Statistics(connection, replica.models)
-        if self._training_set is not None and self._statistics.has_layers:
-            self.batches.on_batch = self._statistics.note_batch
+        self._clock = clock
         same_data.check()
         torch_compat.before_loads(lambda _: self.ending.before_load())
         connection.summarize(summary(replica, self.batches, clock.steps.total,
@@ -235,7 +230,7 @@ class Worker:
         clock = Clock(batches, plan_steps(batches, count, start, accumulate), -1)
         with self._around_loop(-(-batches.plan.total // batches.plan.batches), clock) as (chief, _):
             # With a world size of 1, workers that choose their data by the step begin alike, and then differ.
-            finds_own_data = self._training_set is None and batches.world > 1
+            finds_own_data = not self._has_batches and batches.world > 1
             inputs = FirstInputs(self.connection, self.replica.models if finds_own_data else [])
             self._loop = StepLoop(batches, clock, chief, inputs.end_step)
             yield from self._loop
@@ -290,7 +285,6 @@ class Worker:
         self.replica.sync.flush()  # the script may have made a step after its last batch
         self.ending.final_average()
         self._averaged = True
-        self._statistics.estimate(self._training_set)
 
     def log(self, loss: Any) -> None:
         self.replica.note_loss(loss)
@@ -336,11 +330,6 @@ class Worker:
                              "variable, so keep the best ones in an object that is passed to join()")
 
     def finish(self, evaluate: Callable[[], Any] | None) -> None:
-        def evaluate_final_model() -> Any:
-            if not (averaged or restored):
-                self._statistics.estimate(self._training_set)
-            return evaluate() if evaluate else None
-
         if self._loop is not None and not self.batches.over:
             checks.check_no_exception(self._handled)
         if self._loop is not None and not (self.batches.over or self.batches.has_last):
@@ -363,4 +352,4 @@ class Worker:
             self.connection.warn("TurnsLost", "the chief was lost at the end of the job, so the code under turn() may "
                                  f"not have run for epoch {epoch} and later ones; the job's final checkpoint has the "
                                  "model")
-        self.ending.submit(evaluate_final_model)
+        self.ending.submit(evaluate or dict)
