@@ -243,9 +243,9 @@ class Test(SidecarTest):
         self.assertEqual(self.trainer.running.mean, -1.5)
 
     def test_a_search_runs_in_one_worker_and_its_first_trial_is_not_the_result(self):
-        with self.job(batches(0), end(40)) as sidecar:
+        with self.job(batches(0), end(40)) as sidecar, self.assertWarnsRegex(UserWarning, "runs in one worker"):
             self.train(kind=Searching, eval_strategy="epoch", save_strategy="no")
-        self.assertEqual((evaluated(self.trainer), sidecar.result, sidecar.warnings), ([40], {}, ["SearchInOneWorker"]))
+        self.assertEqual((evaluated(self.trainer), sidecar.result), ([40], {}))
         with self.job([STOPPED], member=2) as sidecar, mock.patch.dict(os.environ, GRAPEVINE_POD="train-1-0"):
             self.assertRaisesRegex(SystemExit, "^0$", self.train, kind=Searching)
         self.assertIsNone(sidecar.model)

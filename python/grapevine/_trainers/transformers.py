@@ -310,8 +310,7 @@ def _join_search() -> None:
     connection = connect().connection
     if os.environ["GRAPEVINE_POD"].split("-")[-2] != "0":
         connection.group.wait_for("stopped")  # which exits
-    connection.warn("SearchInOneWorker", "hyperparameter_search() runs in one worker; to use all, start one job for "
-                    "each trial")
+    connection.log_once("hyperparameter_search() runs in one worker; to use all, start one job for each trial")
 
 
 def _batches_of_generation(args: TrainingArguments) -> int:
