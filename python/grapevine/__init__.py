@@ -238,6 +238,8 @@ def finish(evaluate: Callable[[], Any] | None = None) -> None:
     Args:
         evaluate: Called without arguments on that worker. It returns the accuracy, or a dict of numbers, which become
             the job's result. An accuracy above 1 and up to 100 is taken as a percentage and divided by 100.
+            `eval_loss` and `eval_accuracy` stand in for `loss` and `accuracy`. Other values than finite numbers are
+            left out.
     """
     if evaluate is not None and not callable(evaluate):
         raise TypeError(f"finish(): evaluate must be a function, got {evaluate!r}")

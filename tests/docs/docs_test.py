@@ -122,8 +122,8 @@ class DocsTest(unittest.TestCase):
         self.assertEqual(set(re.findall(r"^- `(\w+)`", page, re.M)), reasons_in_sources())
 
     def test_each_warning_of_a_script_is_explained_and_none_is_made_up(self):
-        last_cells = "".join(re.findall(r"\|[^|\n]*\|$", COMPATIBILITY.read_text(), re.M))
-        self.assertEqual(set(re.findall(r"`(\w+)`", last_cells)), script_warnings_in_sources())
+        named = "".join(re.findall(r"\|[^|\n]*\|$|^Other pages explain(?:.+\n)+", COMPATIBILITY.read_text(), re.M))
+        self.assertEqual(set(re.findall(r"`(\w+)`", named)), script_warnings_in_sources())
 
     def test_the_table_of_what_works_has_each_program_of_the_comparison(self):
         named = re.findall(r"comparison/programs/(\w+)\.py", COMPATIBILITY.read_text())
