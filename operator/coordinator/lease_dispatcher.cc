@@ -195,6 +195,7 @@ void LeaseDispatcher::OnReport(MemberId member, const topology::v1::Report& repo
   }
   EndIfStopped();
   Serve(member, now);
+  if (shares_) ServeHungry(now);  // they may have waited for this one
 }
 
 void LeaseDispatcher::EndIfStopped() {

@@ -51,14 +51,28 @@ int64_t Shares::LeaseBatches(MemberId member) const {
   return std::max<int64_t>(static_cast<int64_t>(steps), 2) * step;
 }
 
+// The batches that `member` may get now, in whole steps.
+int64_t Shares::Room(MemberId member) const {
+  const int64_t step = ledger_.BatchesInStep(member);
+  const int64_t place = shares_.at(member).place;
+  const int64_t lease = LeaseBatches(member);
+  const int64_t part = std::max(ledger_.batches_total() / members_ / kParts, kLeastPart * step);
+  int64_t room = lease;
+  for (const auto& [id, other] : shares_) {
+    if (other.left > 0 && place - other.place > kMostLead * lease) return 0;
+    const int64_t unreported = ledger_.HeldBy(id).unreported;
+    if (other.left > 0 || unreported > 0) {
+      room = std::min(room, other.place - unreported + part - place);
+    }
+  }
+  return std::max<int64_t>(room, 0) / step * step;
+}
+
 std::optional<Lease> Shares::Grant(MemberId member) {
   Share& share = shares_.at(member);
   const int64_t place = share.place;
-  int64_t wanted = LeaseBatches(member);
-  const bool leads = std::ranges::any_of(shares_, [&](const auto& other) {
-    return other.second.left > 0 && place - other.second.place > kMostLead * wanted;
-  });
-  if (share.left == 0 || leads || ledger_.suspended()) return std::nullopt;
+  int64_t wanted = Room(member);
+  if (share.left == 0 || wanted == 0 || ledger_.suspended()) return std::nullopt;
   std::vector<Interval> batches;
   for (int64_t end = place; share.left > 0 && share.place == end;) {
     for (const Interval part : ledger_.free().Within(BatchesOf(share.data_epoch))) {

@@ -14,12 +14,17 @@ namespace grapevine::progress {
 // from the job's start. Batches are still granted in their order, so no member goes back in a
 // stream.
 //
+// Each member's schedules follow its own place, so none may lead by more than a small part of the
+// job.
+//
 // The division holds only while the members stay and no batch is freed: see Holds. Borrows the
 // ledger. Thread-compatible; pure.
 class Shares {
  public:
   static constexpr Duration kLeaseTime = 2s;  // of work at the member's rate
   static constexpr int64_t kMostLead = 2;     // in leases, over the member that has got least
+  static constexpr int64_t kParts = 20;       // of a whole share; a member leads by one at most
+  static constexpr int64_t kLeastPart = 2;    // in steps
 
   // REQUIRES: a step of all `members` has the ledger's `step_batches`.
   Shares(Ledger& ledger, const std::set<MemberId>& members);
@@ -41,6 +46,7 @@ class Shares {
   Interval BatchesOf(int64_t data_epoch) const;
   void BeginAt(int64_t data_epoch, Share& share) const;
   int64_t LeaseBatches(MemberId member) const;
+  int64_t Room(MemberId member) const;
 
   Ledger& ledger_;
   const IntervalSet divided_;

@@ -131,6 +131,14 @@ TEST_F(EvenSharesTest, NobodyWaitsForASlowMember) {
   EXPECT_LT(Train(), 1.01 * kWorld * kSteps / 155);
 }
 
+TEST_F(EvenSharesTest, InAShortJobFastMembersStayNearASlowOneWhileSharesAreEven) {
+  dispatcher_.SetWorld({.size = kWorld, .first_members = kWorld, .always_even = true});
+  Join({3000, 3000, 300, 3000});
+  Train(5s);
+  EXPECT_GT(Steps()[2], 0);
+  EXPECT_LE(Steps()[0], Steps()[2] + kSteps / progress::Shares::kParts);
+}
+
 TEST_F(EvenSharesTest, WaitingCostsATenthOfTheTimeAtMost) {
   Join({50, 50, 50, 41});
   EXPECT_LT(Train(), 1.1 * kWorld * kSteps / 191);

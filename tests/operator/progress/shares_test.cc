@@ -53,7 +53,7 @@ TEST(SharesTest, EachMemberGetsEachPlaceOnceAndInItsEpoch) {
 }
 
 TEST(SharesTest, AMemberLeadsByFewLeasesAndAFreedBatchEndsTheDivision) {
-  Ledger ledger({.samples_per_epoch = 1000, .batch_size = 1, .data_epochs = 1, .step_batches = 2});
+  Ledger ledger({.samples_per_epoch = 9000, .batch_size = 1, .data_epochs = 1, .step_batches = 2});
   Shares shares(ledger, {1, 2});
   for (int64_t i = 0; i <= Shares::kMostLead; ++i) EXPECT_TRUE(shares.Grant(1));
   EXPECT_FALSE(shares.Grant(1));
@@ -62,6 +62,18 @@ TEST(SharesTest, AMemberLeadsByFewLeasesAndAFreedBatchEndsTheDivision) {
   EXPECT_FALSE(shares.Holds({1, 3}));
   ledger.Release(2);
   EXPECT_FALSE(shares.Holds({1, 2}));
+}
+
+TEST(SharesTest, NoMemberLeadsWhatAnotherHasDoneByMoreThanAPartOfTheJob) {
+  Ledger ledger({.samples_per_epoch = 40, .batch_size = 1, .data_epochs = 5, .step_batches = 2});
+  Shares shares(ledger, {1, 2});
+  const Lease fast = shares.Grant(1).value();
+  const Lease slow = shares.Grant(2).value();
+  EXPECT_EQ(fast.batches(), 100 / Shares::kParts);
+  ASSERT_TRUE(ledger.Report(1, fast.id, fast.batches(), Time{}).ok());
+  EXPECT_FALSE(shares.Grant(1));
+  ASSERT_TRUE(ledger.Report(2, slow.id, 2, Time{}).ok());
+  EXPECT_EQ(shares.Grant(1).value().batches(), 2);
 }
 
 }  // namespace
