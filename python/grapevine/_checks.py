@@ -17,8 +17,8 @@ from ._types import Error, Options, Unsupported
 
 def check_join(joined: bool, models: list[Any], optimizers: list[Any], carry: list[Any], options: Options) -> None:
     for name, objects, attribute, wanted in (
-            ("model", models, "named_parameters", "be a torch.nn.Module"),
-            ("optimizer", optimizers, "param_groups", "be a torch.optim.Optimizer"),
+            ("model", models, "named_parameters", "be a torch.nn.Module or a list of them"),
+            ("optimizer", optimizers, "param_groups", "be a torch.optim.Optimizer or a list of them"),
             ("each further argument", carry, "load_state_dict", "have state_dict() and load_state_dict()")):
         for each in objects:
             if not hasattr(each, attribute):

@@ -132,10 +132,10 @@ class TurnTest(LoopTest):
         with self.job(batches(0, 25, chief=False), end(50, chief=False, finalizes=False), member=2):
             self.assertEqual(self.train(finish=lambda: self.assertRaises(SystemExit, grapevine.finish)), ([0, 2], []))
 
-    def test_a_job_that_is_stopped_has_no_turns_for_later_epochs(self):
+    def test_a_job_that_is_stopped_has_turns_only_for_finished_epochs(self):
         with self.job(batches(0, 12), end(25)):
             _, turns = self.train(finish=lambda: self.assertRaises(KeyboardInterrupt, grapevine.finish))
-        self.assertEqual(turns, [0, 1, 2])
+        self.assertEqual(turns, [0, 1])
 
     def test_only_the_last_turn_comes_after_the_final_average(self):
         with self.job(batches(0, 25), end(50)) as sidecar:

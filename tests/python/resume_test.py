@@ -82,7 +82,7 @@ class Test(SidecarTest):
             if loop != "epochs":
                 step_schedulers()
 
-        ending = end(stop)[:2 if loop != "steps" else 1]
+        ending = end(stop)[:2 if loop != "steps" and stop % size == 0 else 1]  # the last turn asks for the average
         # A worker that applies changes does not pass on the state that it has got.
         with (self.job(batches(*range(first, stop)), ending) as sidecar, warnings.catch_warnings(),
               mock.patch("fake_sidecar._check_passes_on")):
@@ -95,7 +95,7 @@ class Test(SidecarTest):
             for epoch in grapevine.epochs(epochs, start) if loader is not None else ():
                 for _ in loader:
                     train()
-                if grapevine.turn() and (epoch + 1) * size <= stop:
+                if grapevine.turn():
                     turns.append(epoch)
                     history.turns.add(epoch)
                 if loop == "epochs":

@@ -54,8 +54,8 @@ class Test(SidecarTest):
         self.assertEqual(self.waits(in_turn(1, 5, 30)), (3, []))
         self.assertEqual(self.waits(in_turn(1, 5, 30), sleeps=20), (20, ["WaitsForTurns"]))
 
-    def test_an_epoch_that_was_interrupted_has_another_turn_in_the_resumed_job(self):
-        with self.job(batches(0, 10), end(14)[:2]):
+    def test_an_epoch_that_was_interrupted_has_its_turn_in_the_resumed_job(self):
+        with self.job(batches(0, 10), end(14)[:1]):
             self.train(grapevine.turn)
             saved, turns = donate(), []
         with self.job(batches(14, 20), end(30)[:2]) as sidecar:

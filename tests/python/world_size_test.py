@@ -4,6 +4,7 @@ import os
 import random
 import subprocess
 import sys
+import warnings
 from unittest import mock
 
 import torch
@@ -91,6 +92,51 @@ class EpochsTest(WorldTest):
             grapevine.finish()
         self.assertEqual(rates, 2 * [(0, 1)] + 4 * [(1, 0.5)])
 
+    def test_a_warm_up_that_the_loop_makes_ends_at_the_full_rate_in_slow_and_fast_workers(self):
+        for own in (0, 3, 12, 15), range(24):
+            self.setUp()
+            with self.job(batches(*own), end(24), world=3), warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                loader = grapevine.loader(range(12), 1)
+                grapevine.join(self.model, self.optimizer)
+                for epoch in grapevine.epochs(2):
+                    warm_up = None if epoch else torch.optim.lr_scheduler.LinearLR(self.optimizer, 0.01, total_iters=3)
+                    for _ in loader:
+                        self.step()
+                        if warm_up:
+                            warm_up.step()
+                grapevine.finish()
+            self.assertAlmostEqual(self.optimizer.param_groups[0]["lr"], 1)
+
+    def counted(self, *messages, last, leaves_epochs=False):
+        """Two epochs of four steps, which the script ends by its own counter. Returns its turns."""
+        own, self.turns = 0, []
+        with self.job(*messages, world=3) as self.sidecar, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            loader = grapevine.loader(range(12), 1)
+            grapevine.join(self.model, self.optimizer)
+            for epoch in grapevine.epochs(2):
+                for _ in loader:
+                    self.step()
+                    if (own := own + 1) >= last:
+                        break
+                self.turns += [epoch] * grapevine.turn()
+                if leaves_epochs and own >= last:
+                    break
+            grapevine.finish()
+        return self.turns
+
+    def test_a_fast_worker_whose_counter_ends_its_loop_leaves_the_rest_and_the_last_turn_to_others(self):
+        for leaves_epochs in (False, True):
+            with self.assertRaisesRegex(SystemExit, "^0$"):
+                self.counted(batches(0, 3, 6, 9, 12, 14, 16, 18, 20), last=8, leaves_epochs=leaves_epochs)
+            self.assertEqual((self.turns, self.sidecar.warnings), ([0], ["EpochLeftEarly"]))
+
+    def test_an_even_worker_with_such_a_counter_finishes(self):
+        for leaves_epochs in (False, True):
+            self.assertEqual(self.counted(even(8, 3), end(24), last=8, leaves_epochs=leaves_epochs), [0, 1])
+            self.assertEqual(self.sidecar.warnings, [])
+
     def test_a_few_batches_more_go_into_the_next_pass(self):
         passes = self.epochs(batches(0, 3, 6, 9, 11, 14, 17, 20), end(24), count=2)
         self.assertEqual([(each[0], len(each[1])) for each in passes], [(0, 4), (1, 4)])
@@ -175,6 +221,29 @@ class StepsTest(WorldTest):
         seen = self.steps(even(6, 3, rank=1), end(18), count=3, accumulate=2, before=endless,
                           work=lambda _, data: ([next(data), next(data)], self.step())[0])
         self.assertEqual([(each[0], each[3]) for each in seen], [(0, [1, 4]), (1, [7, 10]), (2, [1, 4])])
+
+    def test_an_iterator_lasts_for_the_further_steps_of_a_fast_worker(self):
+        seen = self.steps(batches(0, 2, 4, 5, 7), end(9), count=3, before=lambda: iter(grapevine.share(range(9))),
+                          work=lambda _, data: (next(data), self.step())[0])
+        self.assertEqual([each[3] for each in seen], [0, 2, 4, 5, 7])
+
+    def test_a_worker_that_has_had_the_last_number_keeps_it(self):
+        seen = self.steps(even(4, 3), batches(4, 5), end(12), count=4)
+        self.assertEqual([each[0] for each in seen], [0, 1, 2, 3, 3, 3])
+
+    def test_the_first_line_counts_the_steps_from_the_start(self):
+        self.steps(even(5, 3, first=1), end(15), count=5, start=1)
+        self.assertIn("each of 3 workers makes 4,", self.sidecar.told["summary"])
+
+    def test_a_warning_that_python_shows_once_is_not_repeated_after_a_schedulers_step(self):
+        def work(*_):
+            self.step()
+            warnings.warn("once", stacklevel=1)
+
+        with warnings.catch_warnings(record=True) as shown:
+            warnings.simplefilter("default")
+            self.steps(even(5, 3), end(15), count=5, work=work)
+        self.assertEqual([str(each.message) for each in shown].count("once"), 1)
 
     def test_more_batches_in_each_step_than_declared_are_refused(self):
         with self.assertRaisesRegex(grapevine.Unsupported, "accumulate=2"):

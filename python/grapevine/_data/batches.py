@@ -47,7 +47,7 @@ class Batches:
         self.before_early_stop: Callable[[], None] = lambda: None
         self.ranks, self.activity, self.warn = connection.group.ranks, connection.activity, connection.warn
         self.before_last: Callable[[], None] = lambda: None  # the script gets the last batch of its even share
-        self.before_repeat: Callable[[], None] = lambda: None  # a pass has ended, and its epoch `goes_on`
+        self.after_pass: Callable[[], None] = lambda: None  # called once `goes_on` is known
         self.world = world_size()
         self.plan = Plan(0, 0, 0)  # until `set_plan`
         self.source = Source(self._no_data)  # of the script's loader
@@ -66,7 +66,8 @@ class Batches:
         self.passes = 0  # such loops that it has begun
         self.goes_on = False  # the last one was full, and this worker has another one in the same epoch
         self._short = 0  # the batches of the last one, if it was short
-        self.for_step: deque[Any] | None = None  # in a loop over steps: what the script's loader yields next
+        # In a loop over steps: what the script's loader yields next, each with its epoch.
+        self.for_step: deque[tuple[int, Any]] | None = None
         self.read_in_step = 0  # from that loader
         self.over = False  # the job has no more batches
         self.stopped_early = False  # by the script of any worker
@@ -124,6 +125,11 @@ class Batches:
     def has_last(self) -> bool:
         """Whether the script has got the last batch of its even share."""
         return self.last.place == self.total - 1
+
+    @property
+    def has_had_share(self) -> bool:
+        """Whether it has had as many batches as a process of DDP has in the whole job."""
+        return self.world > 1 and self.taken >= self.total - self.plan.before > 0
 
     @property
     def in_this_pass(self) -> int:
@@ -241,11 +247,15 @@ class Batches:
         return self._iterate(source, whole) if self.training and self.for_step is None else self._other_pass(whole)
 
     def _other_pass(self, whole: Callable[[], Iterator[Any]]) -> Iterator[Any]:
-        """The script may keep it for a loop over steps, which has the job's batches for it."""
-        rest, assigned, self._short = None, 0, 0
-        while assigned < max(self.plan.batches, 1):
+        """The script may keep it for a loop over steps, which has the job's batches for it.
+
+        In a fast worker it then lasts until the job's epoch ends, since the script may never begin another one.
+        """
+        rest, assigned, first, self._short = None, 0, None, 0
+        while assigned < max(self.plan.batches, 1) or self.for_step and self.for_step[0][0] == first:
             if self.for_step:
-                batch, assigned = self.for_step.popleft(), assigned + 1
+                (epoch, batch), assigned = self.for_step.popleft(), assigned + 1
+                first = epoch if first is None else first
             elif (batch := next(rest := whole() if rest is None else rest, _END)) is _END:
                 return
             self.read_in_step += 1
@@ -304,8 +314,7 @@ class Batches:
                 self._extra_draws = [self.plan.extra_draw(self.epoch, self.passes)]
                 yield from self._serve(source)
             self.training, self.goes_on = False, self.epoch_goes_on()
-            if self.goes_on:
-                self.before_repeat()
+            self.after_pass()
             if (count := self.in_this_pass + self.extra) < self.room(self.epoch):
                 self._short = count
         finally:

@@ -125,7 +125,12 @@ class EpochLoop:
         return True
 
     def _next_turn(self, count: int) -> int:
-        return self.chief.turn if self.chief.takes_turns and self.chief.active else count
+        chief = self.chief
+        return chief.turn if chief.takes_turns and chief.active and not self._is_unfinished(chief.turn) else count
+
+    def _is_unfinished(self, epoch: int) -> bool:
+        """In a job that was interrupted. A checkpoint from its turn would have the epoch for done."""
+        return self._clock.interrupted and epoch >= self._batches.done_by_job() // self._batches.plan.batches
 
     def _run_epoch(self, epoch: int) -> Iterator[int]:
         chief, group = self.chief, self._connection.group
@@ -162,7 +167,9 @@ class EpochLoop:
 
     def turn(self) -> bool:
         self._asked = True
-        is_early = self._batches.goes_on and self.epoch == self._batches.epoch
+        batches = self._batches
+        has_left = batches.training and batches.has_had_share and not (batches.has_last or batches.over)
+        is_early = (batches.goes_on or has_left) and self.epoch == batches.epoch or self._is_unfinished(self.epoch)
         self._answer = self.chief.turn == self.epoch and not is_early and self.chief.begin_turn()
         return self._answer
 
@@ -176,7 +183,7 @@ class EpochLoop:
         """For the worker with the final model: the first epoch whose turn no chief has finished, if it is too late."""
         chief = self.chief
         lost = self._left_turns and chief.takes_turns and chief.turn < self._batches.epochs_begun()
-        return chief.turn if lost else None
+        return chief.turn if lost and not self._is_unfinished(chief.turn) else None
 
     def end_iteration(self) -> None:
         """The script comes for its next batch."""

@@ -6,7 +6,7 @@ import os
 import signal
 import threading
 import time
-from typing import Any
+from typing import Any, NoReturn
 
 from .._compat import shards
 from .._data.batches import Batches
@@ -128,9 +128,12 @@ class Leaving:
     def _leave_if_signalled(self) -> None:
         """A script that leaves its loop after SIGTERM has been preempted, and does not mean to end the job."""
         if not self._group.meet(not self._got_sigterm):
-            self._exiting = True
-            self.leave()
-            raise SystemExit(0)
+            self.leave_and_exit()
+
+    def leave_and_exit(self) -> NoReturn:
+        self._exiting = True
+        self.leave()
+        raise SystemExit(0)
 
     def _is_in_step(self) -> bool:
         """Or in an evaluation. The script's state may be half updated then."""

@@ -11,8 +11,8 @@ from .._weights.state import settings_for
 class NewSchedulers:
     """Warns of them: no worker knows how often the script would have stepped one for the batches of the others.
 
-    Most schedulers multiply the rate that they find. So a worker that begins its donor's epoch again makes the
-    scheduler from the rates that the donor had then.
+    Most schedulers multiply the rate that they find. So a worker that begins its own or its donor's epoch again
+    makes the scheduler from the rates that it began with.
     """
 
     def __init__(self, connection: Connection, batches: Batches, optimizers: list[Any]) -> None:
@@ -28,7 +28,7 @@ class NewSchedulers:
             return
         batches, self._has_made = self._batches, True
         if batches.training and not batches.in_pass and self._pass <= batches.passes:
-            if self._epoch == batches.epoch and not self._pass:
+            if self._epoch == batches.epoch:
                 self._set_rates(self._rates_before)
             self._pass, self._epoch, self._rates_before = batches.passes + 1, batches.epoch, self._rates()
         if self._connection.had_peers and batches.place is None:

@@ -11,6 +11,7 @@ from typing import Any
 from torch.optim.lr_scheduler import OneCycleLR, ReduceLROnPlateau
 
 from .._checks import is_scheduler
+from .._compat import changed
 from .._compat.torch import intercept_scheduler_steps
 from .._compat.wrappers import unwrap
 from .._data.batches import Batches
@@ -26,19 +27,19 @@ def follow(scheduler: Any, due: int, step: Callable[[], Any] | None = None) -> N
     """Calls `step`, by default the scheduler's own, until the scheduler has made `due` steps."""
     if isinstance(scheduler, OneCycleLR):
         due = min(due, scheduler.total_steps)  # it raises beyond them
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # the optimiser may only have stepped in other workers
-        while (made := scheduler.last_epoch) < due:
-            (step or scheduler.step)()
-            if scheduler.last_epoch == made:
-                return  # it does not count all its steps, so it makes one for each call
+    while (made := scheduler.last_epoch) < due:
+        (step or scheduler.step)()
+        if scheduler.last_epoch == made:
+            return  # it does not count all its steps, so it makes one for each call
 
 
 def replay(scheduler: Any, due: int) -> None:
     """Like `follow`, but `Schedules` takes none of these steps for a call by the script."""
     token = _REPLAYING.set(True)
     try:
-        follow(scheduler, due)
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # no optimiser has stepped here yet
+            follow(scheduler, due)
     finally:
         _REPLAYING.reset(token)
 
@@ -50,6 +51,8 @@ class Schedules:
         self._added: dict[int, tuple[Any, Callable[[], int], Callable[[], Any] | None]] = {}  # by the scheduler's id()
         self._results: dict[int, Any] = {}  # of the last step of each; a subclass may return its rate
         self._following = False
+        # The optimiser may only have stepped in other workers.
+        warnings.filterwarnings("ignore", r"Detected call of `lr_scheduler\.step\(\)` before")
         intercept_scheduler_steps(lambda scheduler, step, has_arguments: (
             step() if _REPLAYING.get() else self._intercept(scheduler, step, has_arguments)))
 
@@ -187,6 +190,9 @@ class Start:
         is_in_own_epoch = plan.before < before < (plan.before // plan.batches + 1) * plan.batches
         return self._of_others.setdefault(key, scheduler.last_epoch), before if is_in_own_epoch else plan.before
 
+    def knows(self, scheduler: Any) -> bool:
+        return id(scheduler) in self._steps
+
     def note_call(self, scheduler: Any, done: int) -> None:
         """It has followed so many batches of the job."""
         self._called_at[id(scheduler)] = done
@@ -232,7 +238,10 @@ class LoopSchedules(Schedules):
         self._idle_after: dict[int, int] = {}  # the own batches by which the script's next call is expected
         self._between_steps: set[int] = set()  # those that it has called for a batch without a step
         self._kept: list[tuple[dict[str, Any], float]] = []  # parameter groups and their rates
-        batches.before_repeat = self._keep_rates
+        self._new: list[Any] = []  # the schedulers that are not in `carry`, until the end of their first epoch
+        # For those that begin in a later pass: the job's batches before its epoch, and this worker's before it.
+        self._counted_from: dict[int, tuple[int, int]] = {}
+        batches.after_pass = lambda: self._keep_rates() if batches.goes_on else self._complete_epoch()
 
     def finish(self) -> None:
         """Follows the last batches of other workers, except with schedulers that the script has stopped stepping."""
@@ -240,12 +249,21 @@ class LoopSchedules(Schedules):
             if self._batches.taken <= self._idle_after[key]:
                 self.follow(scheduler)
 
+    def _complete_epoch(self) -> None:
+        """The job may have more batches in it. But a script never steps a warm-up of this epoch again."""
+        batches, new, self._new = self._batches, self._new, []
+        with changed(self, _done=max(self._count(), 0 if batches.over else (batches.epoch + 1) * batches.plan.batches)):
+            for scheduler in new:
+                if batches.taken <= self._idle_after[id(scheduler)]:
+                    self.follow(scheduler)
+
     def begin_pass(self, again: bool) -> None:
         """`again`: of the same epoch, for which a scheduler makes only one step."""
         self._in_earlier_pass = self._in_earlier_pass | self._in_this_pass if again else set()
         self._in_this_pass = set()
 
     def _keep_rates(self) -> None:
+        self._new = []  # the script makes them again
         self._kept = [(group, float(group["lr"])) for each in self._optimizers for group in each.param_groups
                       if group.get("lr") is not None]
 
@@ -275,14 +293,20 @@ class LoopSchedules(Schedules):
         if self._batches.extra:
             self.follow(scheduler)
             return True
-        key, taken = id(scheduler), max(self._batches.taken, 1)
+        batches, key = self._batches, id(scheduler)
         first, before = self.start.of(scheduler)
+        if key not in self._added and not self.start.knows(scheduler):
+            self._new.append(scheduler)
+            if earlier := batches.taken - batches.in_this_pass:
+                self._counted_from[key] = batches.epoch * batches.plan.batches, earlier
+        before, earlier = self._counted_from.get(key, (before, 0))
+        taken = max(batches.taken - earlier, 1)
         # With gradient accumulation there is one call for several batches. accelerate makes one for each process.
         self._calls[key] = self._calls.get(key, 0) + 1
-        calls = min(self._calls[key], taken * self._batches.ranks.size * self._batches.world)
-        if not self._batches.has_stepped:
+        calls = min(self._calls[key], taken * batches.ranks.size * batches.world)
+        if not batches.has_stepped:
             self._between_steps.add(key)
-        self._idle_after[key] = taken + -(-taken // calls)
+        self._idle_after[key] = earlier + taken + -(-taken // calls)
         self.add(scheduler, lambda: first + self._calls_of_job(key, before, calls, taken))
         self.follow(scheduler)
         self.start.note_call(scheduler, self._done)

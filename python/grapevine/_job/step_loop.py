@@ -57,11 +57,11 @@ class StepLoop:
         finally:
             self.running = False
 
-    def _drawn(self) -> Iterator[Any]:
+    def _drawn(self) -> Iterator[tuple[int, Any]]:
         batches = self._batches
         while (draw := batches.peek(wait=True)) is not None:
             batches.begin_epoch(max(batches.epoch, draw.epoch))
-            yield from batches.own_pass(batches.source)
+            yield from zip(itertools.repeat(batches.epoch), batches.own_pass(batches.source))
 
     def _next_step(self) -> int:
         draw, plan, clock, chief = self._batches.last, self._batches.plan, self._clock, self.chief
@@ -76,7 +76,7 @@ class StepLoop:
             return min(step, last)
         # The step is an estimate. Near the end the batches correct it, so that the job's last ones get the last number.
         in_order = clock.steps.made_by(draw.epoch * plan.batches + draw.position // plan.samples_at_once)
-        if draw.leased and in_order == last:
+        if draw.leased and in_order == last or self._step == last == clock.step and plan.world > 1:
             return last
         return max(min(max(step, at_least(in_order, last) if draw.leased else 0), last - 1), 0)
 

@@ -197,7 +197,7 @@ class Worker:
         self._clock = clock
         same_data.check()
         torch_compat.before_loads(lambda _: self.ending.before_load())
-        connection.summarize(summary(replica, self.batches, clock.steps.total,
+        connection.summarize(summary(replica, self.batches, clock.steps.total - clock.steps.made_by(plan.before),
                                      max(connection.replicas, connection.workers),
                                      connection.settings.get("every_steps")))
         if connection.group.ranks.size > 1:
@@ -223,6 +223,19 @@ class Worker:
                 for epoch in self._loop.run(count):
                     yield epoch
                     self.replica.loads.forget()
+                    if batches.training:
+                        self._leave_if_counted_out()
+
+    def _leave_if_counted_out(self) -> None:
+        """The script has left its loop. After all steps of a process of DDP, that is no early stop.
+
+        Its own counter may have ended the loop, while other workers have made fewer. A new worker has a new counter.
+        """
+        if self.batches.has_had_share and self.batches.peek(wait=True) is not None:
+            self.connection.warn("EpochLeftEarly", "a worker has left its loop after as many steps as a process of DDP "
+                                 "makes, but other workers have made fewer, so a new worker takes its place; compare "
+                                 "grapevine.status().step with the last step, instead of a counter of your own")
+            self.leaving.leave_and_exit()
 
     def steps(self, count: int, start: int, accumulate: int = 1) -> Iterator[int]:
         batches = self.batches
@@ -337,6 +350,8 @@ class Worker:
         averaged, self._averaged = self._averaged, False
         self.ending.undo_loads()
         restored = self._has_restored()
+        if self._loop is not None and not restored:
+            self._leave_if_counted_out()
         if not averaged:
             with self.replica.sync.buffer.keep_weights() if restored else contextlib.nullcontext():
                 self.ending.final_average()
