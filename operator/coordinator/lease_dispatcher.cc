@@ -182,6 +182,7 @@ void LeaseDispatcher::OnReport(MemberId member, const topology::v1::Report& repo
   if (report.samples_per_second() > 0) {
     ledger_.SetRate(member, report.samples_per_second());
   }
+  const int64_t done_before = ledger_.samples_done();
   for (const topology::v1::LeaseProgress& lease : report.leases()) {
     Credit(member, lease.lease(), lease.batches_done(), now);
   }
@@ -195,7 +196,8 @@ void LeaseDispatcher::OnReport(MemberId member, const topology::v1::Report& repo
   }
   EndIfStopped();
   Serve(member, now);
-  if (shares_) ServeHungry(now);  // they may have waited for this one
+  // Others may have waited for these batches.
+  if (shares_ && ledger_.samples_done() != done_before) ServeHungry(now);
 }
 
 void LeaseDispatcher::EndIfStopped() {
