@@ -1,5 +1,6 @@
 """Tests the numbers that a worker sees in a job whose world size is above 1."""
 
+import itertools
 import os
 import random
 import subprocess
@@ -129,8 +130,23 @@ class EpochsTest(WorldTest):
     def test_a_fast_worker_whose_counter_ends_its_loop_leaves_the_rest_and_the_last_turn_to_others(self):
         for leaves_epochs in (False, True):
             with self.assertRaisesRegex(SystemExit, "^0$"):
-                self.counted(batches(0, 3, 6, 9, 12, 14, 16, 18, 20), last=8, leaves_epochs=leaves_epochs)
+                self.counted(batches(0, 3, 6, 9, 12, 14, 16, 18, 20, *[21] * (not leaves_epochs)), last=8,
+                             leaves_epochs=leaves_epochs)
             self.assertEqual((self.turns, self.sidecar.warnings), ([0], ["EpochLeftEarly"]))
+
+    def test_a_worker_beyond_its_share_has_turns_before_its_passes_and_stops_early_when_it_asks(self):
+        turns = []
+        with self.job(batches(*range(49)), end(72), world=3) as sidecar:
+            loader = grapevine.loader(range(12), 1)
+            grapevine.join(self.model, self.optimizer)
+            for epoch in grapevine.epochs(6):
+                turns += [epoch] * grapevine.turn()
+                if epoch == 4:
+                    break
+                for _ in itertools.islice(loader, len(loader)):
+                    self.step()
+            grapevine.finish()
+        self.assertEqual((turns, sidecar.warnings), ([0, 1, 2, 3, 4], []))
 
     def test_an_even_worker_with_such_a_counter_finishes(self):
         for leaves_epochs in (False, True):

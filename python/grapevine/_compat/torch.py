@@ -157,9 +157,8 @@ def _is_closure(value: Any) -> bool:
 class ForwardHook:
     """Calls a function before the forward pass of every module, while it is switched on and until the job ends."""
 
-    def __init__(self, action: Callable[[Any, Any], None]) -> None:
-        """`action` gets the module and its positional arguments."""
-        self._action: Callable[[Any, Any], None] | None = action
+    def __init__(self, action: Callable[[], None]) -> None:
+        self._action: Callable[[], None] | None = action
         self._handle: Any = None
         until_job_ends(self)
 
@@ -170,7 +169,7 @@ class ForwardHook:
             self._handle = None
         elif on and self._handle is None and (action := self._action) is not None and not _has_compiled():
             self._handle = torch.nn.modules.module.register_module_forward_pre_hook(
-                lambda module, args: None if torch.compiler.is_compiling() else action(module, args))
+                lambda *_: None if torch.compiler.is_compiling() else action())
 
     def remove(self) -> None:
         self.switch(False)
@@ -206,12 +205,12 @@ def intercept_scheduler_steps(handle: Callable[[Any, Callable[[], Any], bool], A
     _patch_schedulers("step", intercepted)
 
 
-def before_new_schedulers(action: Callable[[list[Any]], None]) -> None:
-    """Calls `action(arguments)` before each of a scheduler's constructors, until the job ends."""
+def before_new_schedulers(action: Callable[[Any, list[Any]], None]) -> None:
+    """Calls `action(scheduler, arguments)` before each of a scheduler's constructors, until the job ends."""
     def watched(construct: Callable[..., None]) -> Callable[..., None]:
         @functools.wraps(construct)
         def call(scheduler: Any, /, *args: Any, **kwargs: Any) -> None:
-            action([*args, *kwargs.values()])
+            action(scheduler, [*args, *kwargs.values()])
             construct(scheduler, *args, **kwargs)
 
         return call

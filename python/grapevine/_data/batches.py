@@ -127,11 +127,6 @@ class Batches:
         return self.last.place == self.total - 1
 
     @property
-    def has_had_share(self) -> bool:
-        """Whether it has had as many batches as a process of DDP has in the whole job."""
-        return self.world > 1 and self.taken >= self.total - self.plan.before > 0
-
-    @property
     def in_this_pass(self) -> int:
         return self.taken - self._taken_before_pass
 

@@ -79,6 +79,11 @@ class Clock:
     def epoch_start(self) -> int:
         return self.epoch * self.steps.per_epoch
 
+    def has_just_made_share(self, within: int) -> bool:
+        """Whether this worker has made all steps of a process of DDP, and fewer than `within` further ones."""
+        share = self.steps.total - self.steps.made_by(self._batches.plan.before)
+        return self._batches.world > 1 and 0 < share <= self._batches.steps < share + within
+
     def begin_epoch(self) -> None:
         """Moves to the epoch that the job is in."""
         draw = self._batches.peek(wait=True)

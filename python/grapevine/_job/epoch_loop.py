@@ -37,6 +37,7 @@ class EpochLoop:
         self._answer: bool | None = None  # of the last `turn` in this epoch
         self._asked = False  # this rank has called `turn`
         self._all_ranks_ask = False  # as of the last epoch
+        self._passes = 0  # over the job's batches, before this epoch
         self._has_passed = False  # over the job's batches, in the last epoch
         self._left_pass = False  # the script has ended the last epoch inside its pass over the job's batches
         self._order = OrderCheck(batches.sequence, chief, connection.warn) if batches.sequence is not None else None
@@ -138,17 +139,16 @@ class EpochLoop:
         if chief.takes_turns and chief.active and (self._schedules.repeats or not self._batches.has_batch()):
             with self._connection.uninterrupted:
                 self._replica.sync.fetch()  # which a step would do
-        self._batches.needs_batch, self._uncounted, passes = True, 0, self._batches.passes
+        self._batches.needs_batch, self._uncounted, self._passes = True, 0, self._batches.passes
         try:
             yield epoch
         finally:
             self._batches.needs_batch = self._batches.extra = False
         self._schedules.end_pass()
-        self._has_passed = self._batches.passes > passes
+        self._has_passed = self._batches.passes > self._passes
         self._left_pass = (self._batches.training and self._has_passed
                            and self._batches.in_this_pass < self._batches.room(self._batches.epoch))
-        if self._uncounted > len(self._replica.optimizers) and (self._connection.had_peers
-                                                                or self._batches.passes == passes):
+        if self._uncounted > len(self._replica.optimizers) and (self._connection.had_peers or not self._has_passed):
             self._connection.warn("StepsNotCounted", "the script makes steps outside of the first pass over the loader "
                                   "that grapevine has returned, so each worker makes all of them, and the job counts "
                                   "none; train in one `for batch in loader` in each epoch")
@@ -168,10 +168,16 @@ class EpochLoop:
     def turn(self) -> bool:
         self._asked = True
         batches = self._batches
-        has_left = batches.training and batches.has_had_share and not (batches.has_last or batches.over)
+        has_left = self.has_left_at_share() and not (batches.has_last or batches.over)
         is_early = (batches.goes_on or has_left) and self.epoch == batches.epoch or self._is_unfinished(self.epoch)
         self._answer = self.chief.turn == self.epoch and not is_early and self.chief.begin_turn()
         return self._answer
+
+    def has_left_at_share(self) -> bool:
+        """Whether the script has left this epoch's pass where a counter of its own would end its training."""
+        batches = self._batches
+        return (batches.passes > self._passes and batches.training and not (batches.in_pass or batches.extra)
+                and self._clock.has_just_made_share(within=2))
 
     def is_last_turn(self) -> bool:
         """Whether all ranks are in a turn that no training follows."""

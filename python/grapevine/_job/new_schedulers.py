@@ -1,5 +1,6 @@
 """Schedulers that a script makes inside its loop, so that `join` cannot have them."""
 
+import weakref
 from typing import Any
 
 from .._compat.wrappers import unwrap
@@ -17,16 +18,18 @@ class NewSchedulers:
 
     def __init__(self, connection: Connection, batches: Batches, optimizers: list[Any]) -> None:
         self._connection, self._batches, self._optimizers = connection, batches, optimizers
+        self.made: weakref.WeakSet[Any] = weakref.WeakSet()  # in this worker
         self._has_made = False  # the script, here or in a donor
         self._pass = 0  # the number of the last one before which this worker has made a scheduler
         self._epoch: int | None = None  # of that pass, or of a donor's
         self._rates_before: list[float | None] = []
 
-    def before_new(self, arguments: list[Any]) -> None:
-        """`arguments`: of a scheduler's constructor."""
+    def before_new(self, scheduler: Any, arguments: list[Any]) -> None:
+        """`arguments`: of its constructor."""
         if not any(unwrap(given) is each for given in arguments for each in self._optimizers):
             return
         batches, self._has_made = self._batches, True
+        self.made.add(scheduler)
         if batches.training and not batches.in_pass and self._pass <= batches.passes:
             if self._epoch == batches.epoch:
                 self._set_rates(self._rates_before)

@@ -190,9 +190,6 @@ class Start:
         is_in_own_epoch = plan.before < before < (plan.before // plan.batches + 1) * plan.batches
         return self._of_others.setdefault(key, scheduler.last_epoch), before if is_in_own_epoch else plan.before
 
-    def knows(self, scheduler: Any) -> bool:
-        return id(scheduler) in self._steps
-
     def note_call(self, scheduler: Any, done: int) -> None:
         """It has followed so many batches of the job."""
         self._called_at[id(scheduler)] = done
@@ -238,7 +235,8 @@ class LoopSchedules(Schedules):
         self._idle_after: dict[int, int] = {}  # the own batches by which the script's next call is expected
         self._between_steps: set[int] = set()  # those that it has called for a batch without a step
         self._kept: list[tuple[dict[str, Any], float]] = []  # parameter groups and their rates
-        self._new: list[Any] = []  # the schedulers that are not in `carry`, until the end of their first epoch
+        self.is_made_in_loop: Callable[[Any], bool] = lambda _: False
+        self._new: list[Any] = []  # such schedulers, until the end of their first epoch
         # For those that begin in a later pass: the job's batches before its epoch, and this worker's before it.
         self._counted_from: dict[int, tuple[int, int]] = {}
         batches.after_pass = lambda: self._keep_rates() if batches.goes_on else self._complete_epoch()
@@ -295,7 +293,7 @@ class LoopSchedules(Schedules):
             return True
         batches, key = self._batches, id(scheduler)
         first, before = self.start.of(scheduler)
-        if key not in self._added and not self.start.knows(scheduler):
+        if key not in self._added and self.is_made_in_loop(scheduler):
             self._new.append(scheduler)
             if earlier := batches.taken - batches.in_this_pass:
                 self._counted_from[key] = batches.epoch * batches.plan.batches, earlier

@@ -223,15 +223,15 @@ class Worker:
                 for epoch in self._loop.run(count):
                     yield epoch
                     self.replica.loads.forget()
-                    if batches.training:
-                        self._leave_if_counted_out()
+                    if self._loop.has_left_at_share() and batches.in_this_pass < batches.room(batches.epoch):
+                        self._leave_unless_over()
 
-    def _leave_if_counted_out(self) -> None:
-        """The script has left its loop. After all steps of a process of DDP, that is no early stop.
+    def _leave_unless_over(self) -> None:
+        """The script has left its loop after all steps of a process of DDP, which is no early stop.
 
         Its own counter may have ended the loop, while other workers have made fewer. A new worker has a new counter.
         """
-        if self.batches.has_had_share and self.batches.peek(wait=True) is not None:
+        if self.batches.peek(wait=True) is not None:
             self.connection.warn("EpochLeftEarly", "a worker has left its loop after as many steps as a process of DDP "
                                  "makes, but other workers have made fewer, so a new worker takes its place; compare "
                                  "grapevine.status().step with the last step, instead of a counter of your own")
@@ -272,6 +272,7 @@ class Worker:
         torch_compat.before_new_schedulers(new.before_new)
         torch_compat.before_loads(self.replica.loads.before_load)
         self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus)
+        self._schedules.is_made_in_loop = new.made.__contains__
         yield ScriptChief(self.connection, clock, carry, plateaus), self._schedules
         self._schedules.finish()
 
@@ -350,8 +351,9 @@ class Worker:
         averaged, self._averaged = self._averaged, False
         self.ending.undo_loads()
         restored = self._has_restored()
-        if self._loop is not None and not restored:
-            self._leave_if_counted_out()
+        if self._loop is not None and self._clock is not None and not restored and self._clock.has_just_made_share(
+                within=self._clock.steps.per_epoch if isinstance(self._loop, EpochLoop) else 1):
+            self._leave_unless_over()
         if not averaged:
             with self.replica.sync.buffer.keep_weights() if restored else contextlib.nullcontext():
                 self.ending.final_average()

@@ -81,7 +81,7 @@ class Activity:
             self._forward_passes.switch(place in _OUTSIDE_OF_STEPS)
         elif place is Place.STEP:
             self._forward_passes = ForwardHook(
-                lambda *_: self.note_progress() if os.getpid() == self._process else None)
+                lambda: self.note_progress() if os.getpid() == self._process else None)
 
     def note_progress(self) -> None:
         self._count = (self._count + 1) % 2**24
