@@ -18,7 +18,7 @@ class NewSchedulers:
 
     def __init__(self, connection: Connection, batches: Batches, optimizers: list[Any]) -> None:
         self._connection, self._batches, self._optimizers = connection, batches, optimizers
-        self.made: weakref.WeakSet[Any] = weakref.WeakSet()  # in this worker
+        self._made: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()  # in this worker, by id()
         self._has_made = False  # the script, here or in a donor
         self._pass = 0  # the number of the last one before which this worker has made a scheduler
         self._epoch: int | None = None  # of that pass, or of a donor's
@@ -29,13 +29,16 @@ class NewSchedulers:
         if not any(unwrap(given) is each for given in arguments for each in self._optimizers):
             return
         batches, self._has_made = self._batches, True
-        self.made.add(scheduler)
+        self._made[id(scheduler)] = scheduler
         if batches.training and not batches.in_pass and self._pass <= batches.passes:
             if self._epoch == batches.epoch:
                 self._set_rates(self._rates_before)
             self._pass, self._epoch, self._rates_before = batches.passes + 1, batches.epoch, self._rates()
         if self._connection.had_peers and batches.place is None:
             self._warn()
+
+    def includes(self, scheduler: Any) -> bool:
+        return id(scheduler) in self._made
 
     def _warn(self) -> None:
         self._connection.warn("SchedulerMadeInLoop", "the script makes a scheduler inside its loop, so a worker "

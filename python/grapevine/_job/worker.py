@@ -272,7 +272,7 @@ class Worker:
         torch_compat.before_new_schedulers(new.before_new)
         torch_compat.before_loads(self.replica.loads.before_load)
         self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus)
-        self._schedules.is_made_in_loop = new.made.__contains__
+        self._schedules.is_made_in_loop = new.includes
         yield ScriptChief(self.connection, clock, carry, plateaus), self._schedules
         self._schedules.finish()
 
