@@ -21,7 +21,9 @@ void Pace::Tick(int64_t idle, int64_t members, Time now) {
   credit_ = std::min(credit_ + seconds * (kMostWaiting - static_cast<double>(idle) / count),
                      ToSeconds(kMostCredit));
   const bool one_is_slow = now - since_ >= kFirstCredit && 2 * least < mean;
-  if (idle > 0 && (credit_ < 0 || one_is_slow)) Begin(false, now);
+  // Members that lead have yet to wait for the last one to catch up.
+  const double owed = mean > 0 ? (1 - least / mean) * ToSeconds(now - since_) : 0;
+  if (idle > 0 && (credit_ < owed || one_is_slow)) Begin(false, now);
 }
 
 void Pace::Begin(bool even, Time now) {

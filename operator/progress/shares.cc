@@ -51,7 +51,7 @@ int64_t Shares::LeaseBatches(MemberId member) const {
   return std::max<int64_t>(static_cast<int64_t>(steps), 2) * step;
 }
 
-// The batches that `member` may get now, in whole steps.
+// The batches that `member` may get now, in whole steps. It waits instead of getting very few.
 int64_t Shares::Room(MemberId member) const {
   const int64_t step = ledger_.BatchesInStep(member);
   const int64_t place = shares_.at(member).place;
@@ -65,7 +65,7 @@ int64_t Shares::Room(MemberId member) const {
       room = std::min(room, other.place - unreported + part - place);
     }
   }
-  return std::max<int64_t>(room, 0) / step * step;
+  return room < std::min(lease, part / 2) ? 0 : room / step * step;
 }
 
 std::optional<Lease> Shares::Grant(MemberId member) {
