@@ -19,7 +19,7 @@ class Test(SidecarTest):
         model = torch.nn.Linear(1, 1)
         optimizer = torch.optim.SGD(model.parameters())
         loader = torch.utils.data.DataLoader(range(steps.batches))
-        loop = Loop([model], [optimizer], [], loader, 1, steps, start, Options(), {}, {})
+        loop = Loop([model], [optimizer], [], loader, 1, steps, start, Options(), {})
         loop.begin_epoch()
         chief = Chief(loop.worker.connection, loop)
         chief.update()

@@ -24,9 +24,9 @@ class Test(RunTest):
         return saved
 
     def test_the_image_classifier(self):
-        """On two images, and on the unchanged PyTorch: see quick/sitecustomize.py."""
+        """On a few images, and on the unchanged PyTorch: see quick/sitecustomize.py."""
         report = self.run_script("example.py", "--workers", "2", arguments=[EXAMPLES / "cifar10.py"], compiler=True)
-        self.assertEqual((report["state"], report["data_epochs"], report["samples"]), ("Succeeded", 30, 60))
+        self.assertEqual((report["state"], report["data_epochs"], report["samples"]), ("Succeeded", 30, 360))
         self.assertEqual(report["accuracy"], 1)  # of 0.1 by guessing
         saved = self.load_final_model(report, "resnet18.pt")
         self.assertTrue(saved["bn1.running_mean"].any())
