@@ -28,8 +28,10 @@ class ArgumentsTest(RunTest):
             call(*arguments, **options)
 
     def test_join(self):
-        self.refuses("model must be a torch.nn.Module or a list of them, got SGD", grapevine.join, self.optimizer, self.model)
-        self.refuses("optimizer must be .*Optimizer, got Linear", grapevine.join, self.model, self.model)
+        self.refuses("model must be a torch.nn.Module or a list of them, got SGD", grapevine.join, self.optimizer,
+                     self.model)
+        self.refuses("optimizer must be a torch.optim.Optimizer or a list of them, got Linear", grapevine.join,
+                     self.model, self.model)
         self.refuses("must have state_dict.*, got list", grapevine.join, self.model, self.optimizer, [])
         self.refuses("every must be at least 1, got 0", grapevine.join, self.model, self.optimizer, every=0)
         self.refuses("lr_scale must be .*, got 'cubic'", grapevine.join, self.model, self.optimizer, lr_scale="cubic")
