@@ -54,16 +54,18 @@ spec:
   void StartWorker(const std::string& name) {
     ASSERT_TRUE(Await([&] { return PodNamed(name)["status"]["phase"] == "Running"; }));
     json pod = PodNamed(name);
-    const json& trusted =
-        api::Entry(pod["spec"]["containers"][0], "env", "name", "GRAPEVINE_TRUSTED");
+    const auto variable = [&](const char* key) {
+      return api::Text(api::Entry(pod["spec"]["containers"][0], "env", "name", key), "value");
+    };
     ::grpc::ChannelArguments arguments;
     arguments.SetString(GRPC_SSL_TARGET_NAME_OVERRIDE_ARG, api::kTopologyName);
     const CoordinatorPlace place{
         .address = topology_,
         .channel = ::grpc::CreateCustomChannel(
-            topology_, TlsClientOfName(api::Text(trusted, "value")), arguments)};
+            topology_, TlsClientOfName(variable("GRAPEVINE_TRUSTED")), arguments)};
     workers_.push_back(std::make_unique<StreamedWorker>(
-        simulation::ImitatedWorker::Pod{name_space_, "job", name, controller::UidOf(pod), 100'000},
+        simulation::ImitatedWorker::Pod{name_space_, "job", name, controller::UidOf(pod), 100'000,
+                                        std::stoi(variable("GRAPEVINE_WORLD_SIZE"))},
         [place] { return place; }, [] { return true; }));
   }
 
