@@ -37,13 +37,13 @@ class RunTest(unittest.TestCase):
         packages = os.environ["PYTHONPATH"]
         environment = {**os.environ, "SAVED": str(self.folder / "saved"), "TRAINED": str(self.folder / "trained"),
                        "PYTHONPATH": packages if compiler else f"{QUICK}:{packages}", **environment}
-        with open(self.folder / "output", "w") as output, open(self.folder / "errors", "w") as errors:
-            ended = subprocess.run(command, cwd=self.folder, env=environment, timeout=600, stdout=output,
-                                   stderr=errors)
-        logs = "".join(f"\n--- {log.name}\n{log.read_text()[-3000:]}"
-                       for log in [self.folder / "output", self.folder / "errors",
-                                   *self.folder.glob("checkpoints/*/logs/*")])
-        print(logs)  # pytest shows it if any assertion of the test fails
+        try:
+            with open(self.folder / "output", "w") as output, open(self.folder / "errors", "w") as errors:
+                ended = subprocess.run(command, cwd=self.folder, env=environment, timeout=600, stdout=output,
+                                       stderr=errors)
+        finally:  # pytest shows them if the test fails
+            for log in [self.folder / "output", self.folder / "errors", *self.folder.glob("checkpoints/*/logs/*")]:
+                print(f"\n--- {log.name}\n{log.read_text()[-3000:]}")
         self.assertEqual(ended.returncode, status)
         end = time.monotonic() + PATIENCE
         while (left := self.processes()) and time.monotonic() < end:
