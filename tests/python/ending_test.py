@@ -14,10 +14,10 @@ class Test(runs.RunTest):
     def run_three(self, how, *options, **others):
         return self.run_script("meeting.py", "--workers", "3", *options, HOW=how, **others)
 
-    def run_shaped(self, how, tbf):
-        """With a model of 8 MB, on a network of its own, which gets the filter `tbf` when training has ended."""
+    def run_on_own_network(self, how):
+        """With a model of 8 MB. The script changes that network when training has ended."""
         with self.own_network():
-            return self.run_three(how, "--set", "exchange.transport=GRPC", TBF=tbf, BALLAST="2000000")
+            return self.run_three(how, "--set", "exchange.transport=GRPC", BALLAST="2000000")
 
     def expect_mean_of_all_steps(self, report):
         steps = sum(file.stat().st_size for file in (self.folder / "trained").iterdir())
@@ -37,12 +37,12 @@ class Test(runs.RunTest):
         self.expect_mean_of_all_steps(self.run_three("never", status=130))
 
     def test_the_others_meet_if_a_member_is_killed_during_the_average(self):
-        report = self.run_shaped("killed", "rate 80mbit burst 256kb limit 1mb")
+        report = self.run_on_own_network("killed")
         self.assertEqual((report["settled"], report["members"]["lost"], report["warning"]), (True, 1, ""))
         self.assertEqual((self.folder / "output").read_text().count("left during the final average"), 1)
 
     def test_members_that_cannot_meet_are_told(self):
-        report = self.run_shaped("late", "rate 1gbit burst 4kb limit 1mb")  # drops larger packets
+        report = self.run_on_own_network("apart")
         self.assertEqual((report["state"], report["settled"], report["settled_by"]), ("Succeeded", False, None))
         self.assertIn("had not completed the final average", report["warning"])
         self.assertRegex((self.folder / "output").read_text(), "warning: .* had not completed the final average")

@@ -5,6 +5,7 @@ Each step adds 1 to a weight, so the mean of all models is a third of all steps.
 
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import threading
@@ -30,9 +31,16 @@ def wait_for_members():
         time.sleep(0.02)
 
 
-def shape_link():
-    if tbf := os.environ.get("TBF"):
-        subprocess.run(["tc", "qdisc", "add", "dev", "lo", "root", "tbf", *tbf.split()], check=True)
+def slow_down_link():
+    subprocess.run("tc qdisc add dev lo root tbf rate 80mbit burst 256kb limit 1mb".split(), check=True)
+
+
+def cut_off_members():
+    """No packet reaches the port of a member. They still reach the coordinator."""
+    logs = "".join(each.read_text() for each in pathlib.Path().glob("checkpoints/*/logs/*"))
+    drops = [f"add pref 1 dport {port} blackhole" for port in set(re.findall(r"with address \S+:(\d+)", logs))]
+    for rule in ["add pref 2 lookup local", "del pref 0", *drops]:
+        subprocess.run(["ip", "rule", *rule.split()], check=True)
 
 
 def bytes_on_link():
@@ -74,10 +82,12 @@ grapevine.join(model, optimizer, every=100_000, lr_scale="none")
 member = grapevine.status().member
 train()
 if member == 2:
-    shape_link()
-    if HOW == "late":
+    if HOW == "apart":
+        cut_off_members()
+    if HOW in ("late", "apart"):
         time.sleep(2)
         step()
     if HOW == "killed":
+        slow_down_link()
         threading.Thread(target=die_during_average, args=[bytes_on_link()], daemon=True).start()
 grapevine.finish(lambda: {"mean": model.weight.item()})
