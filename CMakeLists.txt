@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(grapevine VERSION 0.6.0 LANGUAGES C CXX)
 
 option(GRAPEVINE_TESTS "Build the tests and the benchmarks" ON)

@@ -6,14 +6,11 @@ if(NOT CMAKE_CUDA_COMPILER AND NOT DEFINED ENV{CUDACXX})
     HINTS ENV CUDAToolkit_ROOT ENV CUDA_HOME PATHS /usr/local/cuda PATH_SUFFIXES bin REQUIRED)
   set(CMAKE_CUDA_COMPILER ${GRAPEVINE_NVCC})
 endif()
-# The build has machine code for A100, H100 and H200, and PTX for newer GPUs.
-set(CMAKE_CUDA_ARCHITECTURES 80-real 90)
+# The build has machine code for GPUs from Ampere to Blackwell. The PTX for newer ones needs a driver of this CUDA.
+set(CMAKE_CUDA_ARCHITECTURES 80-real 90-real 100-real 120)
 enable_language(CUDA)
-if(NOT CMAKE_CUDA20_STANDARD_COMPILE_OPTION)
-  set(CMAKE_CUDA20_STANDARD_COMPILE_OPTION -std=c++20)  # CMake 3.25 does not know nvcc's flag for C++20
-endif()
-if(CMAKE_CUDA_COMPILER_VERSION VERSION_LESS 12.8)
-  message(FATAL_ERROR "CUDA ${CMAKE_CUDA_COMPILER_VERSION} is too old, 12.8 is needed")
+if(CMAKE_CUDA_COMPILER_VERSION VERSION_LESS 13.5)
+  message(FATAL_ERROR "CUDA ${CMAKE_CUDA_COMPILER_VERSION} is too old, 13.5 is needed")
 endif()
 
 add_library(grapevine_cuda INTERFACE)

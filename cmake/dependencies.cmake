@@ -1,6 +1,3 @@
-if(POLICY CMP0167) # without it, CMake 3.30 warns when cpprestsdk looks for Boost
-  cmake_policy(SET CMP0167 NEW)
-endif()
 find_package(Threads REQUIRED)
 find_package(absl REQUIRED)
 find_package(fmt REQUIRED)

@@ -1,10 +1,33 @@
 # Each folder is one target. It links exactly the folders that it includes; tests/tidy checks that.
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+
+# The programs need the libraries of the GCC that is on PATH, which may be newer than the system's. clang uses its
+# standard library too.
+function(grapevine_gcc_file name path)
+  execute_process(COMMAND g++ -print-file-name=${name} OUTPUT_VARIABLE found OUTPUT_STRIP_TRAILING_WHITESPACE
+    COMMAND_ERROR_IS_FATAL ANY)
+  file(REAL_PATH ${found} found)
+  set(${path} ${found} PARENT_SCOPE)
+endfunction()
+foreach(library libgcc_s.so.1 libgomp.so.1 libstdc++.so.6)
+  grapevine_gcc_file(${library} path)
+  install(FILES ${path} RENAME ${library} DESTINATION lib COMPONENT libraries)  # for a Python wheel
+endforeach()
+cmake_path(GET path PARENT_PATH CMAKE_BUILD_RPATH)
+if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+  grapevine_gcc_file(crtbegin.o path)
+  cmake_path(GET path PARENT_PATH path)
+  string(APPEND CMAKE_CXX_FLAGS " --gcc-install-dir=${path}")
+  add_link_options(-L${CMAKE_BUILD_RPATH})
+elseif(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "GCC ${CMAKE_CXX_COMPILER_VERSION} is too old, 16 is needed")
+endif()
 
 add_library(grapevine_flags INTERFACE)
 target_include_directories(grapevine_flags INTERFACE ${PROJECT_SOURCE_DIR})
@@ -17,14 +40,12 @@ if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
   target_compile_options(grapevine_flags INTERFACE -Werror -Wthread-safety -Wno-pass-failed
     "SHELL:-Xclang -fno-pch-timestamp")
 else()
-  # The disabled warnings are false positives of g++ 12 on std::string. The ggc parameters make g++ collect garbage less
-  # often: that saves a twelfth of the time and costs a twentieth more memory.
+  # The ggc parameters make g++ collect garbage less often: that saves a twelfth of the time and costs a twentieth more
+  # memory. The disabled warnings are about Debian's Abseil and cpprestsdk, and about lookups whose key is a temporary
+  # string.
   target_compile_options(grapevine_flags INTERFACE -fpch-preprocess
     "SHELL:--param ggc-min-expand=10000" "SHELL:--param ggc-min-heapsize=2000000"
-    -Wno-restrict -Wno-array-bounds -Wno-stringop-overflow)
-  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13) # it warns of every lookup whose key is a temporary string
-    target_compile_options(grapevine_flags INTERFACE -Wno-dangling-reference)
-  endif()
+    -Wno-cpp -Wno-array-bounds -Wno-dangling-reference)
 endif()
 if(GRAPEVINE_SANITIZE)
   target_compile_options(grapevine_flags INTERFACE
@@ -133,6 +154,7 @@ function(grapevine_protocol file messages service)
       COMMAND ${protoc} --grpc_out=${PROJECT_BINARY_DIR} --plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin>)
     add_library(${service} STATIC ${stem}.grpc.pb.cc)
     target_link_libraries(${service} PUBLIC ${messages} gRPC::grpc++)
+    target_compile_options(${service} PRIVATE -Wno-cpp)
   endif()
 endfunction()
 

@@ -32,8 +32,9 @@ from typing import Any
 
 SOURCE = Path(__file__).resolve().parent.parent
 ONEDNN = Path.home() / ".cache/grapevine/onednn"
-CUDA = Path.home() / ".cache/grapevine/cuda-13.0"  # many wheels, merged
+CUDA = Path.home() / ".cache/grapevine/cuda-13.5"  # many wheels, merged
 UPLOT = SOURCE / "operator/web/uplot"  # vendored
+GCC = re.compile(r"/(c\+\+|lib/gcc)/|/lib(stdc\+\+|gcc_s|gomp)\.so")  # its headers and libraries
 LIBRARIES = f"usr/lib/{platform.machine()}-linux-gnu"  # on the loader's default search path
 CERTIFICATES = "etc/ssl/certs/ca-certificates.crt"
 
@@ -75,7 +76,7 @@ def place_libraries(program: Path, root: Path) -> dict[str, Path]:
     for name, path in libraries.items():
         target = name.lstrip("/") if name.startswith("/") else f"{LIBRARIES}/{name}"
         place(path, root / target)
-        if path.is_relative_to(ONEDNN):
+        if path.is_relative_to(ONEDNN) or GCC.search(str(path)):
             subprocess.run(["strip", root / target], check=True)
         (root / target).chmod(0o755)
         placed[target] = path
@@ -100,10 +101,11 @@ def owners_of(paths: set[Path]) -> dict[Path, str]:
     onednn = {path for path in paths if path.is_relative_to(ONEDNN)}
     cuda = {path for path in paths if path.is_relative_to(CUDA)}
     uplot = {path for path in paths if path.is_relative_to(UPLOT)}
+    gcc = {path for path in paths - cuda if GCC.search(str(path))}
     wheels = wheels_of_cuda() if cuda else {}
-    return {**{path: "onednn" for path in onednn}, **{path: "uplot" for path in uplot},
+    return {**dict.fromkeys(onednn, "onednn"), **dict.fromkeys(uplot, "uplot"), **dict.fromkeys(gcc, "gcc"),
             **{path: wheels[str(path.resolve().relative_to(CUDA.resolve()))] for path in cuda},
-            **packages_of(paths - onednn - cuda - uplot)}
+            **packages_of(paths - onednn - cuda - uplot - gcc)}
 
 
 def wheels_of_cuda() -> dict[str, str]:
@@ -202,6 +204,14 @@ def onednn_entry() -> dict[str, Any]:
         sourceInfo="the wheel from PyPI with this hash; its library is stripped")
 
 
+def gcc_entry() -> dict[str, Any]:
+    version = output_of("g++", "-dumpfullversion").strip()
+    return package_entry(
+        "gcc", version, "Organization: Free Software Foundation", "GPL-3.0-or-later WITH GCC-exception-3.1",
+        f"pkg:generic/gcc@{version}", homepage="https://gcc.gnu.org",
+        sourceInfo=f"the headers and the stripped libraries of {output_of('g++', '--version').splitlines()[0]}")
+
+
 def uplot_entry() -> dict[str, Any]:
     script = UPLOT / "uPlot.iife.min.js"
     version = match_of(r"\(v(.*?)\)", script.read_text())[1]
@@ -226,10 +236,8 @@ def wheel_entry(name: str) -> dict[str, Any]:
 
 
 def entry_of(name: str) -> dict[str, Any]:
-    if name == "onednn":
-        return onednn_entry()
-    if name == "uplot":
-        return uplot_entry()
+    if entry := {"gcc": gcc_entry, "onednn": onednn_entry, "uplot": uplot_entry}.get(name):
+        return entry()
     return wheel_entry(name) if (CUDA / "share/doc" / name).exists() else debian_entry(name)
 
 
@@ -249,7 +257,7 @@ def place_licences(packages: Iterable[str], doc: Path, common: Path) -> None:
                 if path.name.lower().startswith("license") and path.is_file():
                     place(path, doc / name / "LICENSE")
             continue
-        copyright_file = Path(f"/usr/share/doc/{name}/copyright")
+        copyright_file = Path("/usr/share/doc", "libstdc++6" if name == "gcc" else name, "copyright")
         place(copyright_file, doc / name / "copyright")
         for licence in re.findall(r"common-licenses/([A-Za-z0-9.+-]*[A-Za-z0-9+])",
                                   copyright_file.read_text(errors="replace")):
@@ -305,7 +313,7 @@ def document(program: str, root: Path, owners: dict[str, str], compiled_in: set[
                           for a, kind, b in relations],
     }
     made = datetime.datetime.fromtimestamp(int(os.environ["SOURCE_DATE_EPOCH"]),
-                                           datetime.timezone.utc)
+                                           datetime.UTC)
     digest = hashlib.sha256(json.dumps(content).encode()).hexdigest()
     return {
         "spdxVersion": "SPDX-2.3",

@@ -28,20 +28,21 @@ wheel_is_current() {
     -newer "${built[0]}" -type f) ]]
 }
 
-# programs FOLDER: copies the programs and oneDNN there. Every wheel build calls it, including `pip install`, so it
-# installs no system packages.
+# programs FOLDER: copies the programs, oneDNN and GCC's libraries there. Every wheel build calls it, including
+# `pip install`, so it installs no system packages.
 programs() {
   local missing=() preset component
   ! command -v dpkg-query >/dev/null || mapfile -t missing < <(missing_packages "${program_packages[@]}")
+  has_toolchain || missing+=('GCC 16, CMake 4.4, Python 3.15,')
   [[ -e $onednn/lib/libdnnl.so ]] || user_has_onednn || missing+=('oneDNN 3')
   ((${#missing[@]} == 0)) ||
     die "building Grapevine needs ${missing[*]}. To install them, run this in a clone of Grapevine: ./dev setup programs"
   preset=$(preset_of_programs)
   compile "$preset" grapevine grapevine-worker || return
-  for component in grapevine grapevine-worker onednn; do
+  for component in grapevine grapevine-worker libraries; do
     cmake --install build/release --component "$component" --strip --prefix "$1" || return
   done
-  patchelf --set-rpath '$ORIGIN/../lib' "$1/bin/grapevine-worker"
+  strip "$1"/lib/* && patchelf --force-rpath --set-rpath '$ORIGIN/../lib' "$1"/{bin,lib}/* # comes before LD_LIBRARY_PATH
 }
 
 # --- images -------------------------------------------------------------------------------------
@@ -55,10 +56,11 @@ images() {
   revision=$(git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null) || revision=unknown
   time=$(git log -1 --format=%ct 2>/dev/null) || time=0
   mkdir -p build/images
-  local with=docker needed=(python3 binutils)
+  local with=docker needed=(binutils)
   docker info &>/dev/null || with=buildah
   [[ $with == docker ]] || needed+=(buildah mmdebstrap debian-archive-keyring)
   require_packages "${needed[@]}"
+  require_toolchain
   [[ $with == docker ]] || prepare_buildah
   for image in "${names[@]}"; do
     say "building the image $image:$version with $with"
@@ -92,10 +94,12 @@ buildah_image() {
   image_arguments "$1"
   arguments+=(--layers --isolation chroot --network host --pull=never --from "$base"
     --identity-label=false --timestamp "$time"
-    --volume "$ccache:/ccache" --build-arg CCACHE_DIR=/ccache --volume "$onednn_volume")
+    --volume "$ccache:/ccache" --build-arg CCACHE_DIR=/ccache --volume "$onednn_volume"
+    --volume "$toolchain:/root/.cache/grapevine/toolchain:ro"
+    --build-context "docker.io/mambaorg/micromamba:2=$toolchain/context")
   if [[ $1 == *-cuda ]]; then
     [[ -e $cuda/share/doc ]] || install_cuda || return
-    arguments+=(--volume "$cuda:/root/.cache/grapevine/cuda-13.0:ro")
+    arguments+=(--volume "$cuda:/root/.cache/grapevine/cuda-13.5:ro")
   fi
   # buildah reuses the Dockerfile's cached LABEL step even if REVISION has changed, so --label sets it again.
   in_store bud "${arguments[@]}" --target build --tag "localhost/$1-build" . &&
@@ -113,6 +117,8 @@ in_store() {
 
 # Sets onednn_volume, ccache, driver and base.
 prepare_buildah() {
+  [[ -d $toolchain/bin ]] || install_toolchain
+  install -D /dev/null "$toolchain/context/bin/micromamba" # with that toolchain, the Dockerfiles do not call it
   if [[ $(uname -m) == x86_64 ]]; then
     [[ -e $onednn/lib/libdnnl.so ]] || install_onednn
     onednn_volume=$onednn:/root/.cache/grapevine/onednn:ro

@@ -2,6 +2,8 @@
 # it; from the root of the source, `docker build -f operator/Dockerfile .` builds the same.
 
 FROM docker.io/library/debian:bookworm-slim AS build
+COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+ENV PATH=/root/.cache/grapevine/toolchain/bin:$PATH
 WORKDIR /src
 COPY dev ./
 RUN ./dev setup programs

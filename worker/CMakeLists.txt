@@ -23,6 +23,6 @@ if(GRAPEVINE_GRPC)
   get_target_property(kind DNNL::dnnl TYPE)
   if(kind STREQUAL "SHARED_LIBRARY")  # for a Python wheel, which holds its own
     install(FILES $<TARGET_FILE:DNNL::dnnl> RENAME $<TARGET_SONAME_FILE_NAME:DNNL::dnnl>
-      DESTINATION lib COMPONENT onednn)
+      DESTINATION lib COMPONENT libraries)
   endif()
 endif()

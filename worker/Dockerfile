@@ -4,6 +4,8 @@
 
 FROM docker.io/library/debian:bookworm-slim AS build
 ARG PRESET=programs
+COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+ENV PATH=/root/.cache/grapevine/toolchain/bin:$PATH
 WORKDIR /src
 COPY dev ./
 RUN ./dev setup "$PRESET"

@@ -24,6 +24,10 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2 # with which ./dev fetches GCC, CMake and Python
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: ./dev release
       - uses: actions/upload-artifact@v7
         with:

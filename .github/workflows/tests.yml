@@ -36,4 +36,8 @@ jobs:
           # A tool that exists is not built again, so the cache is dropped when their versions change.
           key: tests-${{ hashFiles('tests/tools/**') }}-${{ github.sha }}
           restore-keys: tests-${{ hashFiles('tests/tools/**') }}-
+      - uses: mamba-org/setup-micromamba@v2 # with which ./dev fetches GCC, CMake and Python
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run

@@ -19,11 +19,11 @@ lint() {
 
 lint_texts() {
   local sources
-  require_packages clang-format-16 shellcheck
+  require_packages clang-format-22 shellcheck
   tools frameworks lint
   say "checking the format, the scripts, the workflows and the Python code"
   mapfile -t sources < <(find api base cli operator worker tests -name '*.cc' -o -name '*.cu' -o -name '*.h')
-  clang-format-16 --dry-run -Werror "${sources[@]}"
+  clang-format-22 --dry-run -Werror "${sources[@]}"
   shellcheck --severity=warning --external-sources --check-sourced --source-path=SCRIPTDIR \
     dev .ci/run tests/cluster/cluster.sh
   "$kubernetes/actionlint" .github/workflows/*.yml
@@ -57,7 +57,7 @@ lint_all_sources() {
 check_each_source_alone() {
   prepare_for_clang tidy
   say "parsing each source by itself"
-  compiled_by tidy | grep -v '^build/' | xargs -n 1 -P "$(nproc)" clang-check-16 -p build/tidy ||
+  compiled_by tidy | grep -v '^build/' | xargs -n 1 -P "$(nproc)" clang-check-22 -p build/tidy ||
     die "some sources do not compile by themselves"
 }
 
@@ -85,6 +85,6 @@ run_clang_tidy() {
   say "clang-tidy: $(($# - 2)) files"
   (($# > 2)) || return 0
   printf '%s\0' "${@:3}" | xargs -0 -n 1 -P "$(nproc)" bash -c '
-    clang-tidy-16 -p "build/$1" --quiet --line-filter="$2" "$3" 2> >(grep -v "warnings generated" >&2)
+    clang-tidy-22 -p "build/$1" --quiet --line-filter="$2" "$3" 2> >(grep -v "warnings generated" >&2)
   ' clang-tidy "$1" "$2" || die "clang-tidy reported findings"
 }

@@ -1,6 +1,6 @@
 module grapevine.dev/tests/tools/coredns
 
-go 1.25.0
+go 1.27.0
 
 require (
 	cloud.google.com/go/auth v0.22.0 // indirect

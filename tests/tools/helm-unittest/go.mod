@@ -1,6 +1,6 @@
 module grapevine.dev/tests/tools/helm-unittest
 
-go 1.26.0
+go 1.27.0
 
 replace github.com/vmware-labs/yaml-jsonpath => github.com/helm-unittest/yaml-jsonpath v0.4.0
 

@@ -1,6 +1,6 @@
 module grapevine.dev/tests/tools/kube-router
 
-go 1.25.0
+go 1.27.0
 
 require (
 	github.com/Microsoft/go-winio v0.6.1 // indirect

@@ -1,6 +1,6 @@
 module grapevine.dev/tests/tools/prometheus
 
-go 1.26.0
+go 1.27.0
 
 require (
 	cloud.google.com/go/auth v0.23.2 // indirect
