@@ -23,7 +23,7 @@ const char* DefaultPullPolicy(std::string_view image) {
   const size_t digest = image.find('@');
   image = image.substr(0, digest);
   image.remove_prefix(image.rfind('/') + 1);  // a registry's port is no tag
-  const bool bare = digest == std::string_view::npos && image.find(':') == std::string_view::npos;
+  const bool bare = digest == std::string_view::npos && !image.contains(':');
   return bare || image.ends_with(":latest") ? "Always" : "IfNotPresent";
 }
 

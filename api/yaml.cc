@@ -81,7 +81,7 @@ json ResolvePlain(const std::string& text) {
     return words;
   }();
   if (const auto word = kWords.find(text); word != kWords.end()) return word->second;
-  if (std::string_view("+-.0123456789").find(text[0]) == std::string_view::npos) return text;
+  if (!std::string_view("+-.0123456789").contains(text[0])) return text;
   std::string plain = text;
   if (text[0] != '.') std::erase(plain, '_');
   if (const std::optional<int64_t> number = ParseInteger(plain)) return *number;
@@ -186,7 +186,7 @@ class Converter {
         std::ranges::lower_bound(no_break_indents_, scalar.Mark().line, {},
                                  [](const OddIndent& each) { return each.mark.line; });
     const bool contains = scalar.Tag() == "?" && next != no_break_indents_.end() &&
-                          scalar.Scalar().find(next->text) != std::string::npos;
+                          scalar.Scalar().contains(next->text);
     return contains ? next->Error(first_line_) : absl::OkStatus();
   }
 

@@ -38,7 +38,7 @@ absl::Status ToStatus(int error, std::string_view what) {
 
 // Searches PATH. This may allocate, so the child cannot do it.
 std::string FindProgram(const std::string& name) {
-  if (name.find('/') != std::string::npos) return name;
+  if (name.contains('/')) return name;
   const char* const path = std::getenv("PATH");
   std::string_view rest = path == nullptr ? "/usr/local/bin:/usr/bin:/bin" : path;
   while (!rest.empty()) {

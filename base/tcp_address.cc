@@ -120,7 +120,7 @@ std::optional<PortRange> ParsePorts(std::string_view text) {
 }
 
 std::string HostPort(std::string_view host, int port) {
-  const bool bare = host.find(':') != std::string_view::npos && !host.starts_with('[');
+  const bool bare = host.contains(':') && !host.starts_with('[');
   return bare ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);
 }
 

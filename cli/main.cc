@@ -347,7 +347,7 @@ void AwaitOutput(bool stopped, const sigset_t& signals) {
 }
 
 bool IsIgnored(int signal) {
-  struct sigaction action {};
+  struct sigaction action{};
   return sigaction(signal, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 

@@ -72,7 +72,7 @@ std::vector<std::string> RankAddresses(const std::vector<NetworkAddress>& addres
   const auto kind = [&](const NetworkAddress& each) {
     const bool external =
         each.interface == preferred || (each.connected && !IsOfContainers(each.interface));
-    return std::pair(external, each.host.find(':') == std::string::npos);
+    return std::pair(external, !each.host.contains(':'));
   };
   std::vector<NetworkAddress> ranked = addresses;
   std::ranges::stable_sort(ranked, std::greater(), [&](const NetworkAddress& each) {

@@ -16,7 +16,7 @@ namespace {
 
 // Mounted buckets and Windows shares may ignore a file's mode, or refuse to resize it.
 bool IsPrivateAndResizable(int fd) {
-  struct stat found {};
+  struct stat found{};
   return fstat(fd, &found) == 0 && (found.st_mode & (S_IRWXG | S_IRWXO)) == 0 &&
          ftruncate(fd, 1) == 0 && ftruncate(fd, 0) == 0;
 }

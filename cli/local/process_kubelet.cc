@@ -64,7 +64,7 @@ std::string EndOfLog(const std::string& directory, const std::string& pod) {
   log.read(text.data(), kMost);
   text.resize(log.gcount());
   text = output::WithoutEscapes(text);
-  if (text.find("ChildFailedError") == std::string::npos) {
+  if (!text.contains("ChildFailedError")) {
     text.erase(0, text.size() - std::min(text.size(), kOfKubelet));
   }
   for (char& c : text) {

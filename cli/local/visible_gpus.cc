@@ -87,7 +87,7 @@ NvidiaList ListedByNvidiaSmi(const std::filesystem::path& root) {
                                   "--format=csv,noheader"}},
                    kNvidiaSmiTimeout);
       std::erase_if(list.whole, [&](const std::string& uuid) {
-        return modes.output.find(uuid + ", Enabled") != std::string::npos;
+        return modes.output.contains(uuid + ", Enabled");
       });
     }
     if (list.gpus > 0) return list;

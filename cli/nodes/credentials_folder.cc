@@ -85,7 +85,7 @@ std::vector<CredentialsFolder::Entry> CredentialsFolder::List() const {
   std::filesystem::directory_iterator each(path(), error);
   for (; !error && each != std::filesystem::directory_iterator(); each.increment(error)) {
     const std::string name = each->path().filename();
-    const bool temporary = name.find('.') != std::string::npos;
+    const bool temporary = name.contains('.');
     if (temporary || name.find('-') != kKeyHashLength || name.ends_with('-')) continue;
     entries.push_back({.file = each->path(),
                        .key_hash = name.substr(0, kKeyHashLength),

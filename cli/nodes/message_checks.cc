@@ -41,7 +41,7 @@ json ParseShallowJson(const std::string& text) {
 // True for a short text of letters, digits and `signs`.
 bool IsWord(std::string_view text, std::string_view signs = "-") {
   return !text.empty() && text.size() <= kMaxWordBytes && std::ranges::all_of(text, [&](char c) {
-    return absl::ascii_isalnum(c) || signs.find(c) != std::string_view::npos;
+    return absl::ascii_isalnum(c) || signs.contains(c);
   });
 }
 

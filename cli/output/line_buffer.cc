@@ -26,7 +26,7 @@ bool IsComplete(std::string_view sequence) {
 
 // A colour must not extend to the next line, which may be another worker's.
 std::string WithColourReset(std::string line) {
-  if (line.find(kEscape) != std::string::npos && !line.ends_with(kResetColour)) {
+  if (line.contains(kEscape) && !line.ends_with(kResetColour)) {
     line += kResetColour;
   }
   return line;

@@ -53,7 +53,7 @@ bool StartsWithTime(std::string_view text) {
 bool IsOfSidecar(std::string_view line) {
   const std::string_view level = line.substr(kTime.size(), 6);
   return (level == "info  " || level == "warn  " || level == "error " || level == "debug ") &&
-         line.find(" job=") != std::string_view::npos;
+         line.contains(" job=");
 }
 
 // The sidecar may write in the middle of one of the script's lines, such as a progress bar. Removes

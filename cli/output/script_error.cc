@@ -11,11 +11,7 @@ namespace {
 constexpr size_t kLastLines = 20;      // of an error without a traceback
 constexpr size_t kMostDistance = 100;  // from a traceback's last frame to what it has caused
 
-bool Contains(std::string_view line, std::string_view part) {
-  return line.find(part) != std::string_view::npos;
-}
-
-bool IsFrame(std::string_view key) { return Contains(key, "  File \""); }
+bool IsFrame(std::string_view key) { return key.contains("  File \""); }
 
 // The first line of the last traceback before `end`, if that is near enough.
 std::optional<size_t> TracebackBefore(const std::vector<std::string>& keys, size_t end) {
@@ -29,11 +25,11 @@ std::optional<size_t> TracebackBefore(const std::vector<std::string>& keys, size
 
 // As torchrun and `accelerate launch` do, without the reason.
 bool SaysThatChildFailed(std::string_view key) {
-  return Contains(key, "ChildFailedError") || key.starts_with("subprocess.CalledProcessError");
+  return key.contains("ChildFailedError") || key.starts_with("subprocess.CalledProcessError");
 }
 
 bool HasCause(const std::vector<std::string>& keys, size_t traceback) {
-  return traceback >= 2 && Contains(keys[traceback - 2], "he above exception");
+  return traceback >= 2 && keys[traceback - 2].contains("he above exception");
 }
 
 }  // namespace
@@ -71,7 +67,7 @@ ScriptError FindError(const std::vector<std::string>& lines) {
 }
 
 bool StartsTraceback(std::string_view line) {
-  return Contains(line, "Traceback (most recent call last):");
+  return line.contains("Traceback (most recent call last):");
 }
 
 std::string ErrorKey(std::string_view line) {

@@ -99,13 +99,13 @@ std::string ReadOrCreateKey(const std::string& path, const std::string& proposal
 bool IsSharedToo(const std::string& folder, const std::string& checkpoints) {
   // NFS, Lustre, GPFS, BeeGFS and CephFS
   constexpr uint32_t kNetworkTypes[] = {0x6969, 0x0bd00bd0, 0x47504653, 0x19830326, 0x00c36400};
-  struct statfs file_system {};
+  struct statfs file_system{};
   if (statfs(folder.c_str(), &file_system) == 0 &&
       std::ranges::count(kNetworkTypes, static_cast<uint32_t>(file_system.f_type)) > 0) {
     return true;
   }
-  struct stat first {};
-  struct stat second {};
+  struct stat first{};
+  struct stat second{};
   return stat(folder.c_str(), &first) == 0 && stat(checkpoints.c_str(), &second) == 0 &&
          first.st_dev == second.st_dev;
 }

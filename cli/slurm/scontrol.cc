@@ -82,7 +82,7 @@ void RequeueIfSrunIsLost(const Task& task) {
     return;
   // Slurm also requeues a job that was cancelled or has finished.
   const auto job = Scontrol({"show", "job", task.job});
-  if (job.ok() && job->find("JobState=RUNNING") == std::string::npos) return;
+  if (job.ok() && !job->contains("JobState=RUNNING")) return;
   if (const auto requeued = Scontrol({"requeue", task.job}); !requeued.ok()) {
     LogWarn(
         "srun does not answer, and the job cannot be requeued: {}; cancel it, and submit it again "

@@ -30,9 +30,7 @@ int TasksOnNode(const std::string& counts, int node) {
   return 1;
 }
 
-bool Binds(const Task& task, const char* kind) {
-  return task.gpu_binding.find(kind) != std::string::npos;
-}
+bool Binds(const Task& task, const char* kind) { return task.gpu_binding.contains(kind); }
 
 // The number of GPUs decides where it can: with cgroups, every task numbers its own GPUs from 0,
 // and the binding "closest" may leave all GPUs to every task.

@@ -29,10 +29,9 @@ JobEngine::JobEngine(controller::ApiClient* client, const Clock* clock, controll
       clock_(clock),
       probe_(probe),
       options_(std::move(options)),
-      coordinator_(*clock,
-                   [this](const coordinator::JobKey& job) {
-                     EnqueueWithViews({job.name_space, job.name});
-                   }),
+      coordinator_(
+          *clock,
+          [this](const coordinator::JobKey& job) { EnqueueWithViews({job.name_space, job.name}); }),
       jobs_(client, clock,
             {.resource = training_job::kTrainingJobs, .name_spaces = options_.name_spaces}),
       pods_(client, clock,

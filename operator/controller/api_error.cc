@@ -44,7 +44,7 @@ absl::StatusCode CodeOf(const ApiError& error) {
       // "Too large resource version": the server's cache is older than what this client has seen
       // elsewhere.
       return error.reason == "Timeout" && error.details.is_object() &&
-                     error.details.dump().find("ResourceVersionTooLarge") != std::string::npos
+                     error.details.dump().contains("ResourceVersionTooLarge")
                  ? absl::StatusCode::kOutOfRange
                  : absl::StatusCode::kDeadlineExceeded;
     default:
@@ -55,12 +55,12 @@ absl::StatusCode CodeOf(const ApiError& error) {
 }  // namespace
 
 bool IsQuota(const ApiError& error) {
-  return error.http_status == 403 && error.message.find("exceeded quota") != std::string::npos;
+  return error.http_status == 403 && error.message.contains("exceeded quota");
 }
 
 bool LacksRight(const ApiError& error) {
-  return error.http_status == 403 && error.message.find("User \"") != std::string::npos &&
-         error.message.find(" cannot ") != std::string::npos;
+  return error.http_status == 403 && error.message.contains("User \"") &&
+         error.message.contains(" cannot ");
 }
 
 absl::Status ToStatus(const ApiError& error) {

@@ -79,10 +79,10 @@ void LeaseDispatcher::UpdateShares(Time now) {
   if (world_.size == 1 || std::ssize(members_) != world_.size || !hung_.empty() ||
       !std::ranges::all_of(members_, is_alike)) {
     pace_.reset();
-  } else if (!pace_) {
-    pace_.emplace(now);
+    return shares_.reset();
   }
-  if (!pace_ || !(pace_->even() || world_.always_even)) return shares_.reset();
+  if (!pace_) pace_.emplace(now);
+  if (!pace_->even() && !world_.always_even) return shares_.reset();
   if (!shares_ || !shares_->Holds(members_)) shares_.emplace(ledger_, members_);
 }
 

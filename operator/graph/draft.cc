@@ -20,7 +20,7 @@ std::span<const Draft::Position> Draft::Of(Side side) const {
 
 bool Draft::Has(Position a, Position b) const {
   if (Degree(a) > Degree(b)) std::swap(a, b);
-  return std::ranges::find(neighbours_[a], b) != neighbours_[a].end();
+  return std::ranges::contains(neighbours_[a], b);
 }
 
 void Draft::Connect(Position a, Position b) {

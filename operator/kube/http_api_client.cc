@@ -90,7 +90,7 @@ ApiError Explained(ApiError error, const HttpRequest& request) {
   } else if (error.http_status == 403 && LacksRight(error)) {
     error.message += "; grant it with a ClusterRole or Role";
   } else if (error.http_status == 404 && error.details.is_null() &&
-             request.target.find("/apis/grapevine.dev/") != std::string::npos) {
+             request.target.contains("/apis/grapevine.dev/")) {
     error.message = "the API server does not know Grapevine's resources: apply crds/ first";
   }
   return error;

@@ -175,18 +175,14 @@ absl::Status ReadBody(const http_response& response, const HttpAnswer& head,
   return absl::OkStatus();
 }
 
-bool Mentions(const std::string& text, const char* words) {
-  return text.find(words) != std::string::npos;
-}
-
 absl::Status StatusOf(const std::string& server, const std::exception& error,
                       const std::error_code& code, bool cancelled) {
   const std::string why = error.what();
   if (cancelled) return absl::CancelledError("the call was cancelled");
-  if (code == std::errc::timed_out || Mentions(why, "timed out")) {
+  if (code == std::errc::timed_out || why.contains("timed out")) {
     return absl::DeadlineExceededError(fmt::format("{} does not answer: {}", server, why));
   }
-  if (Mentions(why, "handshake") || Mentions(why, "certificate")) {
+  if (why.contains("handshake") || why.contains("certificate")) {
     return absl::FailedPreconditionError(
         fmt::format("TLS handshake with {} failed: {}; the kubeconfig's certificate-authority must "
                     "be that of this server, and the server's certificate must have its name or "

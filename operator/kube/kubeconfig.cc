@@ -252,7 +252,7 @@ std::optional<ExecPlugin> ReadExec(Fields& user) {
     }
   }
   // As in client-go, a bare name is looked up in PATH, and any other path is relative to the file.
-  if (plugin.command.find('/') != std::string::npos) plugin.command = fields->Path("command");
+  if (plugin.command.contains('/')) plugin.command = fields->Path("command");
   user.Note(fields->error());
   return plugin;
 }
@@ -405,7 +405,7 @@ absl::StatusOr<Access> InClusterAccess(const std::string& host, const std::strin
   if (host.empty() || port.empty() || !ReadFile(folder + "/token").ok()) {
     return absl::NotFoundError("not in a pod with a service account");
   }
-  const bool v6 = host.find(':') != std::string::npos;
+  const bool v6 = host.contains(':');
   Access access{.server = v6 ? fmt::format("https://[{}]:{}", host, port)
                              : fmt::format("https://{}:{}", host, port),
                 .authority = {.file = folder + "/ca.crt"},

@@ -65,8 +65,7 @@ absl::Status ListDecoder::Take(char byte) {
 bool ListDecoder::AtItems() const {
   std::string_view before = rest_;
   const auto strip = [&](std::string_view end) {
-    while (!before.empty() &&
-           std::string_view(" \t\r\n").find(before.back()) != std::string::npos) {
+    while (!before.empty() && std::string_view(" \t\r\n").contains(before.back())) {
       before.remove_suffix(1);
     }
     if (!before.ends_with(end)) return false;

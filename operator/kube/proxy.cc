@@ -24,7 +24,7 @@ using Ip = std::array<unsigned char, kBits / 8>;
 
 std::optional<Ip> ParseIp(const std::string& text) {
   Ip ip{};
-  const bool v6 = text.find(':') != std::string::npos;
+  const bool v6 = text.contains(':');
   if (inet_pton(AF_INET6, v6 ? text.c_str() : ("::ffff:" + text).c_str(), ip.data()) != 1) {
     return std::nullopt;
   }
@@ -70,7 +70,7 @@ std::optional<bool> IsInRange(const std::optional<Ip>& ip, const std::string& te
   if (slash == std::string::npos) return std::nullopt;
   const std::string address = text.substr(0, slash);
   const std::optional<Ip> prefix = ParseIp(address);
-  const int most = address.find(':') == std::string::npos ? kBitsOfV4 : kBits;
+  const int most = address.contains(':') ? kBits : kBitsOfV4;
   const int bits = ParseNumber<int>(text.substr(slash + 1)).value_or(-1);
   if (!prefix || bits < 0 || bits > most) return std::nullopt;
   return ip && HasPrefix(*ip, *prefix, kBits - most + bits);
@@ -105,7 +105,7 @@ std::string ProxyFor(const std::string& server, const std::string& proxy,
     return IsExcepted(place, std::string(absl::StripAsciiWhitespace(each)));
   });
   if (excepted) return "";
-  return proxy.find("://") == std::string::npos ? "http://" + proxy : proxy;
+  return proxy.contains("://") ? proxy : "http://" + proxy;
 }
 
 }  // namespace grapevine::kube

@@ -92,7 +92,7 @@ constexpr JobMetric kMetrics[] = {
 struct JobHistogram {
   const char* name;
   const char* help;
-  coordinator::Histogram coordinator::JobStats::*histogram;
+  coordinator::Histogram coordinator::JobStats::* histogram;
 };
 
 constexpr JobHistogram kHistograms[] = {

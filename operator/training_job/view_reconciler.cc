@@ -150,7 +150,7 @@ std::vector<WorkerPod> ViewReconciler::ReadPods(JobMemory& memory) const {
   }
   // One that was adopted a moment ago may be in the cache by now.
   std::erase_if(memory.orphans.ours, [&](const WorkerPod& orphan) {
-    return std::ranges::find(pods, orphan.uid, &WorkerPod::uid) != pods.end();
+    return std::ranges::contains(pods, orphan.uid, &WorkerPod::uid);
   });
   pods.insert(pods.end(), memory.orphans.ours.begin(), memory.orphans.ours.end());
   decltype(memory.deleted) deleted;

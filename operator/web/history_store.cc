@@ -51,7 +51,7 @@ void HistoryStore::Note(const coordinator::JobKey& job, api::WallTime now, bool 
   MutexLock lock(mutex_);
   std::deque<Event>& events = jobs_[job].events;
   const std::string_view shown = Beginning(text, kMostText);
-  if (shown.find(' ') == shown.npos || (!events.empty() && events.back().text == shown)) return;
+  if (!shown.contains(' ') || (!events.empty() && events.back().text == shown)) return;
   events.push_back({now, warning, std::string(shown), reason});
   if (events.size() > kMostEvents) events.pop_front();
 }

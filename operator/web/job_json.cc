@@ -48,8 +48,8 @@ json StateOf(const JobNow& now) {
                                                                : standing->type;
   }
   // A running job's message begins with its members, which are shown anyway.
-  const bool tells = standing != nullptr && (standing->type != api::kRunning ||
-                                             standing->message.find(';') != std::string::npos);
+  const bool tells =
+      standing != nullptr && (standing->type != api::kRunning || standing->message.contains(';'));
   if (tells) Put("message", TextOf(*standing, now), state);
   json warnings = json::array();
   for (const char* type : {api::kCheckpointFailing, api::kWorkerWarning, api::kModelsApart}) {

@@ -59,7 +59,7 @@ HttpAnswer NoSuchJob() { return {.status = 404, .body = "There is no such job."}
 }  // namespace
 
 bool IsLoopback(std::string_view address) {
-  const bool has_port = address.ends_with(']') ? false : address.rfind(':') != address.npos;
+  const bool has_port = address.ends_with(']') ? false : address.contains(':');
   const std::string_view host = has_port ? address.substr(0, address.rfind(':')) : address;
   if (host == "localhost" || host == "[::1]") return true;
   // A name such as 127.0.0.1.example.org may belong to another machine.

@@ -221,7 +221,9 @@ TEST_P(ComputeConformance, NoAdditionIsLost) {
   const auto add = [&](float value) {
     for (int i = 0; i < kRounds; ++i) store::MixIn(*store, value);
   };
-  { std::jthread first(add, 1.0f), second(add, 2.0f); }
+  {
+    std::jthread first(add, 1.0f), second(add, 2.0f);
+  }
   EXPECT_THAT(Weights(*store), Each(3.0f * kRounds));
   EXPECT_EQ(store->mixes(), 2u * kRounds);
 }

@@ -51,9 +51,8 @@ const ComputeCase kCudaBFloat16{.name = "CudaBFloat16",
                                 .tolerance = 0.15};
 
 // Of batches of 6 samples; of those of 3 and 4 one GPU has nothing or less to do.
-const ComputeCase kTwoGpus{.name = "CudaTwoGpus", .make = [] {
-                             return On({OpenImitated, OpenImitated});
-                           }};
+const ComputeCase kTwoGpus{.name = "CudaTwoGpus",
+                           .make = [] { return On({OpenImitated, OpenImitated}); }};
 
 INSTANTIATE_TEST_SUITE_P(All, ComputeConformance,
                          testing::Values(kHost, kCudaFloat32, kCudaBFloat16, kTwoGpus),
@@ -116,7 +115,8 @@ TEST(CudaComputeTest, NothingIsAllocatedOnceAllIsMade) {
   const auto learner = compute->MakeLearner({}, **model, **store);
   ASSERT_TRUE(learner.ok()) << learner.status();
   const int before = counts.allocations;
-  const std::vector<float> images(size_t{6000} * 3 * 8 * 8), weights((*store)->elements());
+  const std::vector<float> images(size_t{6000} * 3 * 8 * 8);
+  const std::vector<float> weights((*store)->elements());
   const std::vector<int32_t> labels(6000);
   (*model)->LoadWeights(weights);
   (*model)->Evaluate({.images = images, .labels = labels});

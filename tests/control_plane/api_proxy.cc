@@ -348,8 +348,7 @@ bool ApiProxy::Forward(Connection& connection, const ApiCall& call, const std::s
     MutexLock lock(mutex_);
     script = list_script_;
   }
-  const bool list =
-      call.method == "GET" && answer->status == 200 && body.find("List\"") != std::string::npos;
+  const bool list = call.method == "GET" && answer->status == 200 && body.contains("List\"");
   if (script && list) body = script(call, std::move(body));
   return WriteAnswer(connection.fd, answer->status, HeadersOf(*answer), body);
 }

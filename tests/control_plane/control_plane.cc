@@ -173,11 +173,8 @@ absl::Status ControlPlane::StartApiServer() {
 }
 
 absl::Status ControlPlane::WaitUntilReady() {
-  return WaitUntil(
-      [this] {
-        return Kubectl({"get", "--raw", "/readyz"}).ok();
-      },
-      processes_.back().child);
+  return WaitUntil([this] { return Kubectl({"get", "--raw", "/readyz"}).ok(); },
+                   processes_.back().child);
 }
 
 absl::Status ControlPlane::StartControllerManager() {

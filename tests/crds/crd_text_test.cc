@@ -60,7 +60,7 @@ bool HasBoundedCost(const json& node) {
   const json rules = node.value("x-kubernetes-validations", json::array());
   return std::ranges::none_of(rules, [](const json& rule) {
     const std::string text = rule.value("rule", "");
-    return text.find(".map(") != std::string::npos || text.find(".filter(") != std::string::npos;
+    return text.contains(".map(") || text.contains(".filter(");
   });
 }
 

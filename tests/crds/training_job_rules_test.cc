@@ -367,7 +367,7 @@ std::vector<std::string> Refusals(const std::vector<json>& jobs) {
   std::vector<std::string> refusals;
   for (const json& job : jobs) {
     const std::string name = job["metadata"]["name"];
-    const bool taken = text.find("/" + name + " created") != std::string::npos;
+    const bool taken = text.contains("/" + name + " created");
     if (!taken && error == errors.end()) {
       ADD_FAILURE() << "no answer for " << name << ":\n" << text;
       return std::vector<std::string>(jobs.size());

@@ -61,7 +61,7 @@ std::string Seed() {
 
 void CheckFileError(const absl::Status& status) {
   const std::string message(status.message());
-  Require(message.find(kFile) != std::string::npos, "an error that names no file");
+  Require(message.contains(kFile), "an error that names no file");
   RequireErrorText(message, 2000);
 }
 

@@ -114,8 +114,7 @@ void FuzzDataset(std::string_view input) {
   if (data.ok()) return ReadImages(**data);
   const std::string message(data.status().message());
   Require(absl::IsInvalidArgument(data.status()), "an error of another kind");
-  Require(std::ranges::any_of(names,
-                              [&](auto name) { return message.find(name) != std::string::npos; }),
+  Require(std::ranges::any_of(names, [&](auto name) { return message.contains(name); }),
           "an error that names no file");
   RequireErrorText(message, 1000);
 }

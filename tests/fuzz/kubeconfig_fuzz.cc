@@ -120,7 +120,7 @@ void FuzzKubeconfig(std::string_view input) {
     if (!access.ok()) {
       const std::string message(access.status().message());
       Require(absl::IsInvalidArgument(access.status()), "an error of another kind");
-      Require(message.find("kubeconfig") != std::string::npos, "an error that names no file");
+      Require(message.contains("kubeconfig"), "an error that names no file");
       RequireErrorText(message, kLongestError);
       continue;
     }

@@ -163,7 +163,7 @@ const std::set<std::string> kLeftOut = {
 // --- the two against each other ---
 
 bool Matches(const Matcher& matcher, const std::set<std::string>& values) {
-  if (matcher.value.find('$') != std::string::npos) return true;
+  if (matcher.value.contains('$')) return true;
   const bool pattern = matcher.operation.ends_with('~');
   // Each alternative is meant for a series that there is.
   std::istringstream parts(matcher.value);

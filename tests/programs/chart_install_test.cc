@@ -37,7 +37,7 @@ std::vector<std::string> Refusals(const std::string& log) {
   std::vector<std::string> refusals;
   std::istringstream text(log);
   for (std::string line; std::getline(text, line);) {
-    if (line.find("forbidden") != std::string::npos) refusals.push_back(line);
+    if (line.contains("forbidden")) refusals.push_back(line);
   }
   return refusals;
 }

@@ -208,7 +208,7 @@ TEST_F(ClusterLifeTest, APodThatCannotStartIsNamedByItsJob) {
        {"state", {{"waiting", {{"reason", "ErrImagePull"}, {"message", "no such image"}}}}}}};
   ASSERT_TRUE(client_->UpdateStatus(kPods, *pod).ok());
   std::string described;
-  const auto says = [&](const char* text) { return described.find(text) != std::string::npos; };
+  const auto says = [&](const char* text) { return described.contains(text); };
   const Time deadline = clock_.Now() + 30s;
   do {
     described = Kubectl({"describe", "tj", "job"}).value_or("");

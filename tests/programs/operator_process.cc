@@ -42,9 +42,9 @@ OperatorProcess::~OperatorProcess() {
 
 bool OperatorProcess::WaitForLog(const std::string& text) {
   const Time deadline = RealClock().Now() + kPatience;
-  while (Log().find(text) == std::string::npos) {
+  while (!Log().contains(text)) {
     if (!exit_) exit_ = child_->TryWait();
-    if (exit_ || RealClock().Now() > deadline) return Log().find(text) != std::string::npos;
+    if (exit_ || RealClock().Now() > deadline) return Log().contains(text);
     poll(nullptr, 0, kPollMs);
   }
   return true;

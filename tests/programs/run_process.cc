@@ -34,7 +34,7 @@ double EpochIn(const std::string& output) {
 RunProcess::RunProcess(std::vector<std::string> arguments) {
   std::string pattern = testing::TempDir() + "/grapevine_run_XXXXXX";
   folder_ = mkdtemp(pattern.data());
-  if (std::ranges::find(arguments, "--report") == arguments.end()) {
+  if (!std::ranges::contains(arguments, "--report")) {
     arguments.insert(arguments.begin(), {"--report", folder_ / "report.json"});
   }
   arguments.insert(arguments.begin(),

@@ -164,7 +164,7 @@ TEST(Run, TrainsAScriptWithoutAFile) {
     EXPECT_THAT(log, testing::ContainsRegex("OMP_NUM_THREADS=[1-9]")) << pod;
     EXPECT_THAT(log, HasSubstr((profiles / pod).string() + ".json")) << pod;
     EXPECT_THAT(log, HasSubstr("argument a b\nargument --set\nargument --\n")) << pod;
-    saved += log.find("saved") != std::string::npos ? 1 : 0;
+    saved += log.contains("saved") ? 1 : 0;
   }
   EXPECT_EQ(saved, 1) << "one script goes on after the end, and it is waited for";
   std::filesystem::remove_all(profiles);

@@ -123,7 +123,7 @@ class OutdatedCrdTest : public UnhealthyWorkerTest {
     const auto is_used = [&] {
       const auto stored =
           Kubectl({"create", "--dry-run=server", "--validate=false", "-o", "json"}, job.dump());
-      return stored.ok() && (stored->find("stallSeconds") == std::string::npos) == outdated;
+      return stored.ok() && stored->contains("stallSeconds") != outdated;
     };
     ASSERT_TRUE(Eventually(is_used, 200s, 100ms));
   }

@@ -40,7 +40,7 @@ std::string BannedPart(std::string_view name) {
 // The type that the line begins to define, or nothing: `class ABSL_LOCKABLE Mutex final : public X
 // {`.
 std::string DefinedType(const std::string& line) {
-  if (line.ends_with(';') && line.find('{') == line.npos) return "";  // only declared
+  if (line.ends_with(';') && !line.contains('{')) return "";  // only declared
   auto words = WordsOf(line.substr(0, std::min(line.find('{'), line.find(" :"))));
   if (words.size() < 2 || (words[0] != "class" && words[0] != "struct" && words[0] != "enum")) {
     return "";
@@ -49,7 +49,7 @@ std::string DefinedType(const std::string& line) {
   return words.back();
 }
 
-bool IsBackend(std::string_view path) { return path.find("backend/") != path.npos; }
+bool IsBackend(std::string_view path) { return path.contains("backend/"); }
 
 constexpr std::string_view kSentences[] = {"Immutable", "Thread-compatible", "Thread-safe",
                                            "Lives on "};
@@ -69,9 +69,8 @@ std::string CommentAbove(const std::vector<std::string>& lines, std::size_t line
 }
 
 bool SaysWhoMayCall(std::string_view comment) {
-  return std::any_of(std::begin(kSentences), std::end(kSentences), [&](std::string_view sentence) {
-    return comment.find(sentence) != comment.npos;
-  });
+  return std::any_of(std::begin(kSentences), std::end(kSentences),
+                     [&](std::string_view sentence) { return comment.contains(sentence); });
 }
 
 }  // namespace

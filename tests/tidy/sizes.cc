@@ -43,15 +43,14 @@ struct Statement {
 Statement StatementFrom(const std::vector<std::string>& lines, std::size_t first) {
   Statement statement{Trimmed(lines[first]), first};
   while (statement.last + 1 < lines.size() && !statement.text.empty() &&
-         std::string_view("{};").find(statement.text.back()) == std::string_view::npos) {
+         !std::string_view("{};").contains(statement.text.back())) {
     statement.text += " " + Trimmed(lines[++statement.last]);
   }
   return statement;
 }
 
 bool OpensFunction(std::string_view statement) {
-  return statement.ends_with('{') && !statement.ends_with("= {") &&
-         statement.find(')') != statement.npos &&
+  return statement.ends_with('{') && !statement.ends_with("= {") && statement.contains(')') &&
          !StartsWithAny(statement,
                         {"namespace ", "class ", "struct ", "enum ", "union ", "extern "});
 }

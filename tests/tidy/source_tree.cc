@@ -89,8 +89,7 @@ std::vector<std::string> LinesOf(std::string_view text) {
 std::vector<std::string> WordsOf(std::string_view text) {
   std::vector<std::string> words(1);
   for (const char c : text) {
-    if (std::isalnum(static_cast<unsigned char>(c)) ||
-        std::string_view("_-./+:").find(c) != std::string_view::npos) {
+    if (std::isalnum(static_cast<unsigned char>(c)) || std::string_view("_-./+:").contains(c)) {
       words.back() += c;
     } else if (!words.back().empty()) {
       words.emplace_back();

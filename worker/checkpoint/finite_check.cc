@@ -51,7 +51,7 @@ FiniteCheck::Allowed FiniteCheck::AllowedIn(const TensorEntry& tensor) const {
   if (averaged_.contains(name) || name.starts_with("optimizer_weights.masters.")) {
     return Allowed::kOnlyFinite;
   }
-  if (name.starts_with("optimizers.") && name.find(".state.") != std::string::npos) {
+  if (name.starts_with("optimizers.") && name.contains(".state.")) {
     const bool single = std::ranges::all_of(tensor.shape, [](int64_t size) { return size == 1; });
     return single && !name.ends_with("_sq") ? Allowed::kInfinities : Allowed::kOnlyFinite;
   }

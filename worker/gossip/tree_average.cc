@@ -54,7 +54,7 @@ TreeAverage::Effects TreeAverage::SetPlace(Time now, Side side, const TreePlace&
   }
   for (auto& [id, below] : below_) {
     const bool was_in_tree = below.in_tree;
-    below.in_tree = std::ranges::find(place_.below, id) != place_.below.end();
+    below.in_tree = std::ranges::contains(place_.below, id);
     if (!was_in_tree || below.in_tree) continue;
     LeaveOut(id, below, /*tell=*/true, effects);
     below.since = now;
@@ -208,7 +208,7 @@ void TreeAverage::Greet(MemberId peer, Effects& effects) const {
 }
 
 bool TreeAverage::IsNeighbour(MemberId id) const {
-  return id == place_.above || std::ranges::find(place_.below, id) != place_.below.end();
+  return id == place_.above || std::ranges::contains(place_.below, id);
 }
 
 void TreeAverage::SetAway(Time now, MemberId peer) {

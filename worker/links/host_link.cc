@@ -66,7 +66,7 @@ class HostLink final : public Link {
   HostLink(store::ParameterStore& store, std::unique_ptr<SharedMemory> memory, int end)
       : store_(store),
         memory_(std::move(memory)),
-        shared_(end == 0 ? *new(memory_->get()) Shared
+        shared_(end == 0 ? *new (memory_->get()) Shared
                          : *std::launder(reinterpret_cast<Shared*>(memory_->get()))),
         own_(shared_.ends[end]),
         peer_(shared_.ends[1 - end]) {

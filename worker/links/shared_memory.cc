@@ -56,7 +56,7 @@ std::unique_ptr<SharedMemory> SharedMemory::Open(std::string_view name, size_t b
     name.remove_prefix(end + 1 - name.data());
   }
   const std::string path = fmt::format("/proc/{}/fd/{}", numbers[0], numbers[1]);
-  struct stat found {};
+  struct stat found{};
   // Opening something other than a regular file may block or have side effects.
   if (stat(path.c_str(), &found) != 0 || !S_ISREG(found.st_mode)) return nullptr;
   const int file = open(path.c_str(), O_RDWR | O_CLOEXEC);

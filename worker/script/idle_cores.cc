@@ -80,7 +80,7 @@ double IdleCores::ReadIdleSeconds() const {
     int core = 0;
     double user = 0, nice = 0, system = 0, idle = 0, iowait = 0;
     std::istringstream(line.substr(3)) >> core >> user >> nice >> system >> idle >> iowait;
-    if (std::ranges::find(cores_, core) != cores_.end()) ticks += idle + iowait;
+    if (std::ranges::contains(cores_, core)) ticks += idle + iowait;
   }
   return ticks / static_cast<double>(sysconf(_SC_CLK_TCK));
 }

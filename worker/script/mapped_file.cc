@@ -19,7 +19,7 @@ std::shared_ptr<MappedFile> MappedFile::Make(size_t bytes) {
 
 std::shared_ptr<MappedFile> MappedFile::Map(int file) {
   std::shared_ptr<MappedFile> mapped(new MappedFile(file));
-  struct stat found {};
+  struct stat found{};
   // If the file could still be shortened, reading past its new end would kill this process.
   if (fcntl(file, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW) != 0 || fstat(file, &found) != 0 ||
       found.st_size <= 0) {

@@ -109,7 +109,7 @@ double DeltaCoder::Mix(const wire::Range& range, Encoding encoding, std::span<co
   const auto difference = Scratch(coded);
   const auto known = std::span(known_).subspan(scales.data() - scales_.data(), scales.size());
   std::vector<uint8_t> before;
-  if (std::ranges::find(known, 0) != known.end()) before.assign(scales.begin(), scales.end());
+  if (std::ranges::contains(known, 0)) before.assign(scales.begin(), scales.end());
   wire::DecodeDelta(encoding, own.first(code_bytes), peer.first(code_bytes), scales, difference);
   for (size_t i = 0; i < before.size(); ++i) {
     if (scales[i] < before[i] + wire::kMostScaleRise) known[i] = 1;

@@ -9,7 +9,7 @@
 namespace grapevine::train {
 namespace {
 
-double MedianOf(const std::deque<UpdateScale>& updates, double UpdateScale::*field) {
+double MedianOf(const std::deque<UpdateScale>& updates, double UpdateScale::* field) {
   std::array<double, api::kMostInMedian> values{};
   const auto end = std::ranges::transform(updates, values.begin(), field).out;
   const auto middle = values.begin() + updates.size() / 2;

@@ -65,9 +65,8 @@ Mount MountAt(const api::WorkerGroup& group, const std::string& path) {
 
 bool IsForResults(const Mount& mount) {
   const auto words = {"checkpoint", "ckpt", "model", "output", "result"};
-  return std::ranges::any_of(words, [text = mount.path + mount.name](const char* word) {
-    return text.find(word) != std::string::npos;
-  });
+  return std::ranges::any_of(
+      words, [text = mount.path + mount.name](const char* word) { return text.contains(word); });
 }
 
 }  // namespace

@@ -216,7 +216,7 @@ bool IsGpuClaim(const json& spec, const json& claim) {
                                api::Text(source, "resourceClaimName"),
                                api::Text(source, "resourceClaimTemplateName")};
   return std::ranges::any_of(names, [](const std::string& name) {
-    return name.find("gpu") != std::string::npos || name.starts_with("mig-");
+    return name.contains("gpu") || name.starts_with("mig-");
   });
 }
 

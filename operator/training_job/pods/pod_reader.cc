@@ -220,7 +220,7 @@ std::string_view LastLine(std::string_view text) {
   while (!text.empty()) {
     const size_t begin = text.rfind('\n') + 1;  // 0 for the first line
     const std::string_view line = text.substr(begin);
-    const auto has = [line](const char* level) { return line.find(level) != line.npos; };
+    const auto has = [line](const char* level) { return line.contains(level); };
     if (!line.empty() && !has("Z info ") && !has("Z warn ")) return line;
     text = text.substr(0, begin > 0 ? begin - 1 : 0);
   }
@@ -241,7 +241,7 @@ std::string LastWords(std::string_view text) {
     return std::string(Beginning(exception, kMost));
   }
   constexpr std::string_view kError = "Z error ";
-  while (!text.empty() && std::string_view("\n\r ").find(text.back()) != std::string_view::npos) {
+  while (!text.empty() && std::string_view("\n\r ").contains(text.back())) {
     text.remove_suffix(1);
   }
   if (const size_t error = text.rfind(kError); error != std::string_view::npos) {
@@ -255,7 +255,7 @@ std::string LastWords(std::string_view text) {
 
 // PyTorch's error does not say who has the port.
 std::string WithRemedy(std::string words) {
-  if (words.find("EADDRINUSE") == std::string::npos) return words;
+  if (!words.contains("EADDRINUSE")) return words;
   return words +
          "; the workers of a node cannot share a fixed MASTER_PORT, so start the script with "
          "`torchrun --standalone`, or let it choose a free port";

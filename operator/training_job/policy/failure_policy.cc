@@ -74,7 +74,7 @@ std::string WithoutDigits(std::string text) {
 }
 
 // A bare exit code does not tell the cause.
-bool SaysWhy(const WorkerPod& pod) { return pod.cause.find(": ") != std::string::npos; }
+bool SaysWhy(const WorkerPod& pod) { return pod.cause.contains(": "); }
 
 bool FailureCounts(const Observed& observed, const WorkerPod& pod) {
   const std::vector<api::WorkerGroup>& groups = observed.job.spec.worker_groups;

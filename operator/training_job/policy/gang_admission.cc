@@ -39,9 +39,9 @@ std::optional<GangDemand> GangDemandOf(const Observed& observed) {
   // Pods without a node hold a part of the quota too.
   const bool lacks_quota =
       std::ranges::count_if(observed.pods, &WorkerPod::active) < demand.minimum &&
-      std::ranges::any_of(observed.refusals, [](const auto& refusal) {
-        return refusal.second.reason == "QuotaExceeded";
-      });
+      std::ranges::any_of(
+          observed.refusals,
+          [](const auto& refusal) { return refusal.second.reason == "QuotaExceeded"; });
   bool no_capacity = lacks_quota;
   bool lacks_nodes = false;
   int32_t unjudged = 0;  // pods that the scheduler has not tried yet

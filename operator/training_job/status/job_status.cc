@@ -395,8 +395,7 @@ JobEvent FailAsInvalid(std::string violations, int64_t generation, api::WallTime
   status.observed_generation = generation;
   if (violations.size() > kMaxMessage) {
     violations.resize(kMaxMessage);
-    violations.resize(violations.rfind('\n') == std::string::npos ? kMaxMessage
-                                                                  : violations.rfind('\n'));
+    violations.resize(violations.contains('\n') ? violations.rfind('\n') : kMaxMessage);
     violations += "\n...";
   }
   for (const char* type : {api::kFailed, api::kSucceeded, api::kSuspended, api::kDegraded,

@@ -126,7 +126,7 @@ std::string DescribePodProblems(const Observed& observed) {
   }
   for (const auto& [group, trouble] : observed.template_problems) {
     const std::string message = Shortened(trouble.message);
-    if (text.find(message) == std::string::npos) add(message);  // groups may share a PodTemplate
+    if (!text.contains(message)) add(message);  // groups may share a PodTemplate
   }
   for (const auto& [group, claims] : observed.claims) {
     // The limit to one node is only mentioned once that node has no room for all pods.
@@ -134,7 +134,7 @@ std::string DescribePodProblems(const Observed& observed) {
         first != nullptr && first->group == group && first->problem.reason == kUnschedulable;
     if (claims.missing.empty() && claims.one_pod.empty() && !crowded) continue;
     const std::string limits = DescribeLimits(claims);
-    if (text.find(limits) == std::string::npos) add(limits);  // groups may share a claim
+    if (!text.contains(limits)) add(limits);  // groups may share a claim
   }
   return text;
 }

@@ -193,7 +193,7 @@ TEST_F(RunSessionTest, TellsOfAJobThatDoesNotLearn) {
   const auto news = [&session] {
     int warnings = 0;
     for (const std::string& line : session.TakeLines(output::Style::kPlain)) {
-      warnings += line.find("warning: the loss is high") != std::string::npos;
+      warnings += line.contains("warning: the loss is high");
     }
     return warnings;
   };

@@ -159,7 +159,9 @@ TEST(ApiServerTest, AListenerMayCallTheServerAndCloseItsOwnWatch) {
   {
     MutexLock lock(mutex);
     watch = *server.OpenWatch(kJobs, "", {}, [&](const controller::WatchEvent& event) {
-      { MutexLock wait_until_assigned(mutex); }
+      {
+        MutexLock wait_until_assigned(mutex);
+      }
       EXPECT_TRUE(server.Get(kJobs, "default", "a").ok());
       watch.reset();
       listener(event);

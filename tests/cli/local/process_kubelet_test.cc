@@ -62,7 +62,7 @@ class ProcessKubeletTest : public KubeletFixture {
   }
   // The log is there, with this in it, before anything is done to the process.
   void WaitForLog(const std::string& name, const std::string& text) {
-    ASSERT_TRUE(Eventually([&] { return LogOf(name).find(text) != std::string::npos; })) << text;
+    ASSERT_TRUE(Eventually([&] { return LogOf(name).contains(text); })) << text;
   }
   std::string LogOf(const std::string& name) { return ReadFile(directory_ / (name + ".log")); }
 

@@ -100,7 +100,7 @@ TEST(ClientTroubles, ACallThatIsUnauthorizedIsMadeOnceMoreWithWhatThePluginPrint
   std::atomic<int> requests = 0;
   ScriptedServer server(Each([&](Peer& peer, const std::string& request) {
     ++requests;
-    peer.Answer(request.find("Bearer p2") != std::string::npos ? 200 : 401, Pod("a").dump());
+    peer.Answer(request.contains("Bearer p2") ? 200 : 401, Pod("a").dump());
   }));
   int runs = 0;
   const auto plugin = [&](const ExecPlugin&, const std::string&) -> absl::StatusOr<std::string> {

@@ -217,11 +217,11 @@ TEST_F(HttpApiClientTest, AListComesInPagesAndStartsAnewWhenTheRestIsGone) {
   bool gone = false;
   ServeEach([&](Peer& peer, const std::string& request) {
     seen.push_back(request.substr(0, request.find(" HTTP")));
-    if (request.find("continue=b%2Fc") != std::string::npos) {
+    if (request.contains("continue=b%2Fc")) {
       return gone ? peer.Answer(410, Refusal(410, "Expired", "too old"))
                   : peer.Answer(200, page("b", ""));
     }
-    const bool whole = request.find("limit=") == std::string::npos;
+    const bool whole = !request.contains("limit=");
     peer.Answer(200, page("a", whole ? "" : "b/c"));
   });
   const auto list = client_->List(kPods, "", {});
@@ -326,7 +326,7 @@ TEST_F(HttpApiClientTest, AWatchEndsAtOnceThoughItWaitsForTheServer) {
 
 TEST_F(HttpApiClientTest, ManyCallsAtOnceAndQuietWatchesDoNotHoldEachOtherUp) {
   ServeEach([](Peer& peer, const std::string& request) {
-    if (request.find("watch=true") != std::string::npos) return peer.BeginChunks();
+    if (request.contains("watch=true")) return peer.BeginChunks();
     peer.Answer(200, Pod("a").dump());
   });
   Heard heard;

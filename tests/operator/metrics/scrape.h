@@ -48,9 +48,7 @@ inline double ScrapedSum(int port, const std::string& name,
   for (size_t at = 0; (at = answer.find(start, at)) != std::string::npos;) {
     const size_t end = answer.find('\n', ++at);
     const std::string line = answer.substr(at, end - at);
-    const auto has = [&](const std::string& label) {
-      return line.find(label) != std::string::npos;
-    };
+    const auto has = [&](const std::string& label) { return line.contains(label); };
     if (std::ranges::all_of(labels, has)) sum += std::stod(line.substr(line.find("} ") + 2));
   }
   return sum;

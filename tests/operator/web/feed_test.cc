@@ -25,9 +25,7 @@ class FeedTest : public ::testing::Test {
                ++reads_;
                return state_;
              },
-             [] {
-               return json{{"history", 1}};
-             }};
+             [] { return json{{"history", 1}}; }};
 };
 
 TEST_F(FeedTest, SendsAllFirstAndThenWhatChanges) {

@@ -20,15 +20,13 @@ JobNow Named(const std::string& name) {
 }
 
 JobSource TwoJobs() {
-  return {.list =
-              [] {
-                return std::vector{Named("digits").job.metadata, Named("\xff").job.metadata};
-              },
-          .stats = [](const coordinator::JobKey&) { return coordinator::JobStats(); },
-          .job = [](const coordinator::JobKey& key) -> std::optional<JobNow> {
-            if (key.name != "digits" && key.name != "\xff") return std::nullopt;
-            return Named(key.name);
-          }};
+  return {
+      .list = [] { return std::vector{Named("digits").job.metadata, Named("\xff").job.metadata}; },
+      .stats = [](const coordinator::JobKey&) { return coordinator::JobStats(); },
+      .job = [](const coordinator::JobKey& key) -> std::optional<JobNow> {
+        if (key.name != "digits" && key.name != "\xff") return std::nullopt;
+        return Named(key.name);
+      }};
 }
 
 HttpAnswer Get(WebUi& page, const std::string& path,

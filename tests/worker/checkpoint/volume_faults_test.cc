@@ -44,7 +44,7 @@ class VolumeFaultsTest : public CheckpointTest {
   void Fail(const std::string& name, const std::string& part, int times,
             VolumeFault fault = {EIO}) const {
     Inject([=](std::string_view call, const std::string& path) mutable {
-      return call == name && path.find(part) != path.npos && times-- > 0 ? fault : VolumeFault();
+      return call == name && path.contains(part) && times-- > 0 ? fault : VolumeFault();
     });
   }
   std::string At(int64_t samples) const { return api::CheckpointFile(folder_, kUid, samples); }

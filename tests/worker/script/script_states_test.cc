@@ -100,9 +100,8 @@ TEST_F(ScriptStatesTest, AScriptMayAnswerWithAnError) {
 
   absl::Status status;
   states_.Save(std::nullopt, [&](const auto& state) { status = state.status(); });
-  script_.link->Do([&] {
-    states_.OnState({.body = {{"whole", true}, {"error", "not finite"}}, .files = {}});
-  });
+  script_.link->Do(
+      [&] { states_.OnState({.body = {{"whole", true}, {"error", "not finite"}}, .files = {}}); });
   EXPECT_EQ(status, absl::DataLossError("not finite"));
 }
 

@@ -40,7 +40,7 @@ std::optional<Form> FormOf(uint8_t opcode) {
   constexpr std::string_view kShortText = "UC\x8c";
   constexpr std::string_view kLongText = "TBX";
   const auto in = [&](std::string_view opcodes) {
-    return opcodes.find(static_cast<char>(opcode)) != opcodes.npos;
+    return opcodes.contains(static_cast<char>(opcode));
   };
   if (in(kBare)) return Form{};
   if (in(kByte)) return Form{.number = 1};

@@ -55,7 +55,7 @@ class FileBytes final : public Bytes {
  public:
   // Takes ownership of the file descriptor `file`.
   FileBytes(std::string path, int file) : path_(std::move(path)), file_(file) {
-    struct stat found {};
+    struct stat found{};
     if (fstat(file_, &found) == 0) size_ = static_cast<size_t>(found.st_size);
     // All of it will be read: now in order, later in any order.
     posix_fadvise(file_, 0, 0, POSIX_FADV_WILLNEED);

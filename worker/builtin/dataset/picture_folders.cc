@@ -36,7 +36,7 @@ struct Listing {
 };
 
 bool IsOneOf(std::string_view name, std::span<const std::string_view> names) {
-  return std::ranges::find(names, name) != names.end();
+  return std::ranges::contains(names, name);
 }
 
 bool IsMadeBySystem(std::string_view name) {

@@ -35,7 +35,7 @@ void WarnOfGrpc(MemberId peer) {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<GrpcTransport>> GrpcTransport::Create(const GrpcOptions& options) {
-  if (options.listen.find(':') == std::string::npos) {
+  if (!options.listen.contains(':')) {
     return absl::InvalidArgumentError(
         fmt::format("the listen address must be host:port, got '{}'", options.listen));
   }

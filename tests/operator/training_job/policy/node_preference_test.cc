@@ -24,7 +24,7 @@ class NodePreference : public ReconcilerRig {
     EXPECT_THAT(PodNames(), testing::SizeIs(1));
     return All(kPods).at(0);
   }
-  bool HasPreference() { return OnlyPod().dump().find("matchFields") != std::string::npos; }
+  bool HasPreference() { return OnlyPod().dump().contains("matchFields"); }
   void WaitAs(const char* reason, Duration time) {
     json pod = OnlyPod();
     pod["status"]["conditions"] = {

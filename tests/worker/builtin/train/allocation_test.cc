@@ -46,17 +46,17 @@ namespace {
 TEST(HostLearner, StepsAllocateNoTensors) {
   constexpr int kBatch = 8;
   for (const nn::ModelOptions& options : {nn::ModelOptions{.name = "lenet5",
-                                         .channels = 1,
-                                         .height = 28,
-                                         .width = 28,
-                                         .classes = 10,
-                                         .batch_size = kBatch},
+                                                           .channels = 1,
+                                                           .height = 28,
+                                                           .width = 28,
+                                                           .classes = 10,
+                                                           .batch_size = kBatch},
                                           nn::ModelOptions{.name = "resnet20",
-                                          .channels = 3,
-                                          .height = 32,
-                                          .width = 32,
-                                          .classes = 10,
-                                          .batch_size = kBatch}}) {
+                                                           .channels = 3,
+                                                           .height = 32,
+                                                           .width = 32,
+                                                           .classes = 10,
+                                                           .batch_size = kBatch}}) {
     const auto compute = MakeHostCompute(backend::onednn::MakeBackend(1));
     const auto model = nn::MakeModel(options, compute->backend());
     ASSERT_TRUE(model.ok()) << model.status();

@@ -160,7 +160,7 @@ class BatchNorm final : public Operation {
   }
 
   // The sum of one channel over all parts.
-  double Fold(std::vector<float> GradientSums::*of, size_t channel) const {
+  double Fold(std::vector<float> GradientSums::* of, size_t channel) const {
     double sum = 0;
     for (const GradientSums& part : sums_) {
       for (size_t i = channel; i < tile_; i += channels_) sum += (part.*of)[i];
