@@ -10,24 +10,24 @@
 Outside a job it trains as it did before. Under torchrun all ranks together are one worker, and each makes these calls.
 """
 
-from __future__ import annotations
-
+# The lazy imports make `import grapevine` fast, and let it work without PyTorch.
+import os
 import sys
 import types
+lazy import importlib
+lazy import multiprocessing
+lazy import operator
+lazy import pathlib
+lazy import warnings
+lazy from collections.abc import Callable, Iterable, Iterator, Sequence
+lazy from typing import Any, Literal
+
+lazy import torch
+lazy from torch.utils.data import DataLoader
 
 from . import _job
 from ._job import current as _here
-
-TYPE_CHECKING = False  # as in typing, whose import takes longer than everything else here
-if TYPE_CHECKING:
-    import os
-    from collections.abc import Callable, Iterable, Iterator, Sequence
-    from typing import Any, Literal
-
-    import torch
-    from torch.utils.data import DataLoader
-
-    from ._types import Error, Refused, Status, Unsupported
+lazy from ._types import Error, Refused, Status, Unsupported
 
 __all__ = ["Error", "Refused", "Status", "Unsupported", "due", "epochs", "finish", "join", "leave", "load_checkpoint",
            "loader", "log", "share", "status", "stepped", "steps", "turn"]
@@ -44,13 +44,9 @@ _job.prepare_script()
 
 
 def __getattr__(name: str) -> Any:
-    """Imports on demand, so that `import grapevine` is fast and needs no other package."""
-    import importlib
-
+    """The modules of the callbacks need no import of their own."""
     if name in ("lightning", "transformers"):
         return importlib.import_module(f".{name}", __name__)
-    if name in __all__:
-        return getattr(importlib.import_module("._types", __name__), name)
     raise AttributeError(f"module 'grapevine' has no attribute {name!r}")
 
 
@@ -71,8 +67,6 @@ def _list(one_or_more: Any) -> list[Any]:
 
 
 def _integer(name: str, value: Any, least: int | None = None) -> int:
-    import operator
-
     try:
         number = operator.index(value)
     except TypeError:
@@ -118,7 +112,13 @@ def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]
     `dataset` must be map-style, and `batch_size` is that of one rank. `options` are those of DataLoader, except
     `sampler` and `batch_sampler`. Each rank of each worker gets different batches, as with a DistributedSampler, and
     the loader has the length that it has with that. Outside a job, one process gets all samples.
+
+    On Linux its processes are forked, so they share the dataset's memory and do not run the script again. To prevent
+    that, pass `multiprocessing_context`, or set the start method "spawn".
     """
+    method = multiprocessing.get_start_method(allow_none=True) or multiprocessing.get_all_start_methods()[0]
+    if options.get("num_workers") and options.get("multiprocessing_context") is None and method == "forkserver":
+        options["multiprocessing_context"] = "fork"
     return _here().loader(dataset, batch_size, **options)
 
 
@@ -205,8 +205,6 @@ def log(**numbers: Any) -> None:
     A tensor is read only once a second. Other names cause a warning: return those numbers from `evaluate` in `finish`.
     """
     if others := numbers.keys() - {"loss"} - _not_shown:
-        import warnings
-
         _not_shown.update(others)
         warnings.warn(f"log() shows only the loss, not {', '.join(sorted(others))}; to add other numbers to the job's "
                       "result, return them from the function that you pass to finish()", stacklevel=2)
@@ -256,8 +254,6 @@ def load_checkpoint(model: torch.nn.Module | Sequence[torch.nn.Module], path: st
         model: The model, or the list of models, as in `join`. It may be compiled or wrapped in DistributedDataParallel.
         path: A file `UID/SAMPLES.safetensors` that a script's job has written.
     """
-    import pathlib
-
     from ._compat.wrappers import unwrap
     from ._weights.checkpoint import load
 

@@ -169,13 +169,13 @@ class Bench:
     def left(self) -> float:
         return max(1.0, self.ends - time.monotonic())
 
-    def start(self, *command: object, **environment: str) -> tuple["subprocess.Popen[str]", Any]:
+    def start(self, *command: object, **environment: str) -> tuple[subprocess.Popen[str], Any]:
         said = tempfile.TemporaryFile("w+", errors="replace")
         return subprocess.Popen([str(word) for word in command], cwd=ROOT, start_new_session=True, text=True,
                                 env=os.environ | environment, stdin=subprocess.DEVNULL, stdout=said,
                                 stderr=subprocess.STDOUT), said
 
-    def finish(self, process: "subprocess.Popen[str]", said: Any, seconds: float) -> tuple[int | str, str]:
+    def finish(self, process: subprocess.Popen[str], said: Any, seconds: float) -> tuple[int | str, str]:
         """The exit status and what was printed; the program is cut off after that time."""
         status: int | str = "cut off"
         with contextlib.suppress(subprocess.TimeoutExpired):

@@ -39,7 +39,7 @@ LD_LIBRARY_PATH='{libraries}' exec '{program}' "$@"
 
 
 class Scripts:
-    def __init__(self, bench: "Bench", folder: str) -> None:
+    def __init__(self, bench: Bench, folder: str) -> None:
         """`folder`: for temporary files."""
         self.bench, self.folder = bench, folder
         for name in "grapevine", "grapevine-worker":
@@ -99,7 +99,7 @@ class Scripts:
             self.bench.say(f"  exit status {status}: {said.strip()[-2000:]}")
 
 
-def run(bench: "Bench") -> None:
+def run(bench: Bench) -> None:
     with tempfile.TemporaryDirectory() as folder:
         scripts = Scripts(bench, folder)
         scripts.shared_buffer()

@@ -13,8 +13,6 @@ Effective workers are the DDP processes that reach the same loss in as many step
 its logarithm. The GPT's steps sleep, as if a GPU computed them, so that a few cores do not limit eight workers.
 """
 
-from __future__ import annotations
-
 import argparse
 import dataclasses
 import functools
@@ -165,7 +163,7 @@ def measure_time(options: argparse.Namespace) -> None:
 
 def measure_links(options: argparse.Namespace) -> None:
     def effective(trainings: Sequence[Training], losses: Sequence[float]) -> str:
-        found = list(map(gpt_effective_workers, trainings, losses))
+        found = list(map(gpt_effective_workers, trainings, losses, strict=True))
         return (f"loss {statistics.mean(losses):.4f}; {statistics.mean(found):.2f} effective workers "
                 f"({', '.join(f'{each:.2f}' for each in found)})")
 
@@ -181,7 +179,7 @@ def measure_links(options: argparse.Namespace) -> None:
             losses = [each.loss for each in results]
             print(f"{title}, k = {k:g}: {effective(trainings, losses)}; "
                   f"steps of {statistics.mean(each.seconds for each in results) / options.steps:.3f} s")
-            plotted.setdefault(title, {})[k] = list(map(gpt_effective_workers, trainings, losses))
+            plotted.setdefault(title, {})[k] = list(map(gpt_effective_workers, trainings, losses, strict=True))
     if options.plot and "time" not in options.parts:
         import learning_plot
 

@@ -6,8 +6,6 @@ The same training runs in one process, under torchrun with DistributedDataParall
 usage: learning_gpt.py TRAINING    the fields of Training as JSON; writes result.json into the current folder
 """
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import json

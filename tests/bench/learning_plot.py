@@ -1,7 +1,5 @@
 """Draws the results of learning.py, with a panel for each case."""
 
-from __future__ import annotations
-
 import pathlib
 import statistics
 

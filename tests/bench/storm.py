@@ -11,8 +11,6 @@ Goodput is a job's useful samples per second, divided by those of the same syste
 of `./dev bench learning` (storm_gpt.py). Except in `overhead`, its steps sleep, as if a GPU computed them.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import dataclasses

@@ -6,8 +6,6 @@ All workers of a job run in one folder. There they record when training began, w
 result, so that a restarted worker continues with the same clock and does not repeat a fault.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import datetime

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import shutil
+import sys
 import unittest
 import zipfile
 
@@ -11,6 +12,8 @@ from jobs import MODEST, JobTest, example
 from kube import HARDENED, ROOT, SHELL, claim, eventually, kubectl, volumes
 
 PYTHON = pathlib.Path(os.environ.get("GRAPEVINE_PYTHON", pathlib.Path.home() / ".cache/grapevine/python"))
+INTERPRETER = os.path.realpath(sys.base_prefix)  # from which ./dev has made that environment
+PACKAGES = "/environment/lib/python3.15/site-packages"  # in a pod
 WHEELS = sorted((ROOT / "build/wheel").glob("*.whl"))
 SCRIPT = "tests/python/scripts/digits.py"
 EXAMPLE = "pytorch/cifar10.yaml"
@@ -30,21 +33,22 @@ class ScriptTest(JobTest):
         data.mkdir()
         data.chmod(0o777)  # fsGroup does not change a folder of the node
         # Instead of an image with Python, containers see this machine's.
-        claims = {"system": "/usr", "environment": str(PYTHON), "script": "script", "data": "data"}
+        claims = {"system": "/usr", "python": INTERPRETER, "environment": str(PYTHON), "script": "script",
+                  "data": "data"}
         for name, path in claims.items():
             claim(self, self.namespace, name, path)
         (container,) = json.loads(example(EXAMPLE))["spec"]["workers"]["template"]["spec"]["containers"]
         worker = {
             **container, "image": SHELL, "securityContext": HARDENED, "resources": MODEST,
-            "command": ["/environment/bin/python", f"/script/{SCRIPT}"],
-            "env": [{"name": "PYTHONPATH", "value": "/script"}, {"name": "EPOCHS", "value": "1000"},
+            "command": ["/python/bin/python3", f"/script/{SCRIPT}"],
+            "env": [{"name": "PYTHONPATH", "value": f"/script:{PACKAGES}"}, {"name": "EPOCHS", "value": "1000"},
                     {"name": "REST", "value": "0.2"},  # after each epoch, so that the job does not end by itself
                     {"name": "ENOUGH", "value": "/script/enough"},
                     {"name": "SAVED", "value": "saved"}],  # where the example saves its model
             "volumeMounts": [*container["volumeMounts"], mount("system", "/usr"),
                              mount("system", "/lib", subPath="lib"), mount("system", "/lib64", subPath="lib64"),
-                             mount("environment", "/environment"), mount("script", "/script"),
-                             {"name": "temporary", "mountPath": "/tmp"}]}
+                             mount("python", "/python"), mount("environment", "/environment"),
+                             mount("script", "/script"), {"name": "temporary", "mountPath": "/tmp"}]}
         self.start("script", EXAMPLE, workers={"replicas": 2, "minReplicas": 1, "template": {"spec": {
             "containers": [worker],
             "volumes": [{"name": "temporary", "emptyDir": {}}, *(

@@ -13,7 +13,7 @@ import zipfile
 
 from jobs import MODEST, SYSTEM, JobTest
 from kube import HARDENED, PATIENCE, ROOT, SHELL, apply, claim, eventually, get, kubectl, volumes
-from script_test import PYTHON, WHEELS, ScriptTest, mount
+from script_test import INTERPRETER, PACKAGES, PYTHON, WHEELS, ScriptTest, mount
 
 SMALL_WHEELS = sorted((ROOT / "build/wheel/small").glob("*.whl"))
 COMMAND = "from grapevine._cli.programs import grapevine; grapevine()"  # as the wheel's command does
@@ -63,16 +63,18 @@ class SubmitTest(JobTest):
     def add_template(self):
         """Instead of an image with Python, its containers see this machine's."""
         ScriptTest.fill(volumes() / "wheel")
-        claims = {"submit-system": "/usr", "submit-python": str(PYTHON), "submit-wheel": "wheel", "models": "models"}
+        claims = {"submit-system": "/usr", "submit-python": INTERPRETER, "submit-environment": str(PYTHON),
+                  "submit-wheel": "wheel", "models": "models"}
         for name, path in claims.items():
             claim(self, self.namespace, name, path)
         kubectl("wait", "--for=jsonpath={.status.phase}=Bound", "-n", self.namespace, f"--timeout={PATIENCE}s",
                 *(f"pvc/{name}" for name in claims))
         worker = {
             "name": "pytorch", "image": SHELL, "securityContext": HARDENED, "resources": MODEST,
-            "env": [{"name": "PATH", "value": "/environment/bin"}, {"name": "PYTHONPATH", "value": "/wheel"}],
+            "env": [{"name": "PATH", "value": "/python/bin"}, {"name": "PYTHONPATH", "value": f"/wheel:{PACKAGES}"}],
             "volumeMounts": [mount("submit-system", "/usr"), mount("submit-system", "/lib", subPath="lib"),
-                             mount("submit-system", "/lib64", subPath="lib64"), mount("submit-python", "/environment"),
+                             mount("submit-system", "/lib64", subPath="lib64"), mount("submit-python", "/python"),
+                             mount("submit-environment", "/environment"),
                              mount("submit-wheel", "/wheel"), {"name": "models", "mountPath": "/models"},
                              {"name": "temporary", "mountPath": "/tmp"}]}
         self.addCleanup(kubectl, "delete", "podtemplate", "small", "-n", SYSTEM)
@@ -121,7 +123,7 @@ class SubmitTest(JobTest):
         eventually(lambda: self.assertEqual(get(*secrets)["items"], []))
 
         # An image without the package. This is no test of its own, since claims take long to be bound again.
-        status, shown = self.submit("--template", "small", "--env", "PYTHONPATH=", "--set",
+        status, shown = self.submit("--template", "small", "--env", f"PYTHONPATH={PACKAGES}", "--set",
                                     "failurePolicy.maxRestarts=1", "--", "python", "train.py")
         self.assertEqual(status, 1)
         self.assertEqual(len(re.findall(r"(?m)^grapevine: the image's Python, \S+ cannot import", shown)), 1)

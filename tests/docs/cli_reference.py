@@ -36,9 +36,7 @@ def program_help(*command: str | pathlib.Path) -> str:
 
 
 def submit_help() -> str:
-    text = help_of(sys.executable, "-B", "-c", SUBMIT, "submit")
-    # argparse writes "-n NAME, --namespace NAME" before Python 3.13, and "-n, --namespace NAME" since.
-    return re.sub(r"^(  -\w)(?: \w+)?, (--[\w-]+ \w+)\s+", r"\1, \2  ", text, flags=re.M)
+    return help_of(sys.executable, "-B", "-c", SUBMIT, "submit")
 
 
 def reference(programs: pathlib.Path) -> str:

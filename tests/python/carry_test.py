@@ -76,7 +76,7 @@ class Holder:
 
 KEYS = [None, True, 1, "1", 2**80, 0.5, "a.b", b"\0\xff", 1 - 2j, range(1, 9, 2), (1, "a"), frozenset({1, "a"}),
         pathlib.Path("runs/best.pt"), pathlib.PurePosixPath("/a"), decimal.Decimal("0.10"), fractions.Fraction(1, 3),
-        uuid.UUID(int=7), datetime.datetime(2020, 1, 2, 3, 4, 5, 6, datetime.timezone.utc), datetime.date(2020, 1, 2),
+        uuid.UUID(int=7), datetime.datetime(2020, 1, 2, 3, 4, 5, 6, datetime.UTC), datetime.date(2020, 1, 2),
         datetime.timedelta(-1, 2, 3), Phase.WARM, torch.bfloat16, torch.device("cpu"), torch.Size([2, 3]),
         Access.READ | Access.WRITE, Lenient.ONE]
 VALUES = [*KEYS, bytearray(b"ab"), numpy.float32(0.1), numpy.float64(0.1), numpy.bool_(True), numpy.str_("a"),

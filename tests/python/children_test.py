@@ -28,6 +28,25 @@ launcher.register({ranks})
 os.write(1, b"ready\\n")
 while not select.select([0], [], [], 0.1)[0]: pass
 """
+# The fork server and the loader's process get SIGTERM, as from torchrun or Slurm. The script prints what it reads.
+FORK_SERVER = """import multiprocessing, os, signal, time, torch
+from grapevine._data.signals import shield_all_loaders
+class Parents(torch.utils.data.Dataset):
+    def __len__(self): return 20
+    def __getitem__(self, index):
+        os.kill(os.getppid(), signal.SIGTERM)
+        if "SLURM_JOB_ID" in os.environ: os.kill(os.getpid(), signal.SIGTERM)
+        return os.getppid(), os.getpgrp()
+def sleep(started):
+    started.set()
+    time.sleep(600)
+if __name__ == "__main__":
+    shield_all_loaders()
+    servers, groups = zip(*torch.utils.data.DataLoader(Parents(), None, num_workers=1))
+    other = multiprocessing.Process(target=sleep, args=(started := multiprocessing.Event(),))
+    other.start(), started.wait(), other.terminate(), other.join()
+    print(len(servers), len(set(servers) - {os.getpid()}), os.getpgrp() in groups, other.exitcode)
+"""
 
 
 def write(name, text, mode=0o755):
@@ -133,6 +152,24 @@ class Test(SidecarTest):
             for child in ("import sys; print('ready', flush=True); sys.stdin.read()", RANK.format(ranks=2)):
                 with self.subTest(launcher):
                     self.assertEqual(self.terminate(launcher, child), (status, ""))
+
+    def test_a_loader_of_the_fork_server_survives_sigterm_and_other_processes_can_be_terminated(self):
+        write("train.py", FORK_SERVER)
+        for variable, in_group in (("TORCHELASTIC_RUN_ID", False), ("SLURM_JOB_ID", True)):
+            with self.subTest(variable):
+                said = self.run_it("train.py", environment={**self.inside, variable: "7"})
+                self.assertEqual(said, f"20 1 {in_group} {-signal.SIGTERM}")
+
+    def test_the_processes_of_loader_do_not_run_the_script_again(self):
+        write("train.py", "import grapevine; print(sum(grapevine.loader(range(5), num_workers=1)).item())")
+        self.assertEqual(self.run_it("train.py", environment=self.outside), "10")
+
+    def test_loader_keeps_the_start_method_that_the_script_has_chosen(self):
+        passed = grapevine.loader(range(5), num_workers=1, multiprocessing_context="forkserver")
+        self.assertEqual(passed.multiprocessing_context.get_start_method(), "forkserver")
+        write("train.py", "import grapevine, multiprocessing; multiprocessing.set_start_method('spawn')\n"
+                          "print(grapevine.loader(range(5), num_workers=1).multiprocessing_context)")
+        self.assertEqual(self.run_it("train.py", environment=self.outside), "None")
 
     def test_torchrun_picks_a_free_port(self):
         code = "from torch.distributed.run import parse_args; print(parse_args(['train.py']).standalone)"

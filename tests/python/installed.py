@@ -1,7 +1,6 @@
 """Imitates an installed package, whose entry points Lightning looks for."""
 
 import pathlib
-
 import tomllib
 
 PROJECT = pathlib.Path(__file__).parents[2] / "pyproject.toml"

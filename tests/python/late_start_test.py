@@ -12,12 +12,12 @@ import subprocess
 import sys
 import tempfile
 import time
+import tomllib
 import unittest
 from pathlib import Path
 from unittest import mock
 
 import numpy
-import tomllib
 import torch
 from safetensors.torch import save_file
 

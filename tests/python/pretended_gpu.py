@@ -10,12 +10,10 @@ The tensors of a pretended GPU say `cuda` to Python, are of a PrivateUse1 device
 - Time is simulated. Only copies between host and GPU, and `compute`, take any.
 - `machine` counts bytes, waits and memory, and has the limits that a test may set.
 - The backward pass runs on a thread of its own. An exception in it aborts the process.
-- As up to PyTorch 2.12, a DataLoader with `pin_memory` never closes the files of its persistent processes.
 - Libraries are told of one GPU, but a test may put tensors on `cuda:1` too.
 - Collectives of gloo work. NCCL, FSDP, autocast and printing a tensor do not.
 """
 
-import atexit
 import collections
 import contextlib
 import functools
@@ -27,7 +25,6 @@ import weakref
 
 import torch
 from torch.utils._python_dispatch import TorchDispatchMode
-from torch.utils.data.dataloader import _MultiProcessingDataLoaderIter
 
 BACKEND = "pretended"
 HOST_KERNELS = torch.DispatchKeySet(torch.DispatchKey.CPU)
@@ -281,10 +278,6 @@ def check(op, args, devices):
     if (op._schema.is_mutable and not torch.is_inference_mode_enabled()
             and any(each.is_inference() for each in tensors_in(args[:1]))):
         raise RuntimeError(f"{op} changes an inference tensor outside InferenceMode")
-    if op.overloadpacket is aten._foreach_copy_:
-        targets, sources = ({each.dtype for each in some} for some in args[:2])
-        if len(targets) > 1 and len(sources) == 1:
-            raise RuntimeError("up to PyTorch 2.10, _foreach_copy_ writes all targets in the type of the first one")
 
 
 def host_bytes(op, args, to_gpu):
@@ -355,11 +348,6 @@ class Dispatch(TorchDispatchMode):
         return (args[0], work) if isinstance(result, tuple) else work
 
 
-def keep_until_exit(iterator):
-    for process in iterator._workers:
-        atexit.register(process.join, 0)
-
-
 def constant(value):
     return lambda *_, **__: value
 
@@ -374,7 +362,6 @@ def install():
     torch.Tensor.device = property(device_of)
     torch.Tensor.pin_memory = lambda tensor: tensor
     torch.Tensor.tolist = lambda tensor: torch._C.TensorBase.tolist(tensor.cpu())
-    _MultiProcessingDataLoaderIter._register_persistent_workers_atexit = keep_until_exit
     torch.accelerator.current_stream = current_stream
     vars(torch.cuda).update(
         Event=Event, Stream=Stream, CUDAGraph=Graph, graph=capture, stream=on_stream, device=OnDevice,

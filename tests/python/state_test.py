@@ -76,8 +76,6 @@ class StateTest(unittest.TestCase):
         self.assertIs(type(found), type(wanted))
         if isinstance(wanted, torch.Tensor):
             self.assertEqual(found.dtype, wanted.dtype)
-            if wanted.element_size() == 1:  # PyTorch 2.4 cannot compare floats of 8 bits
-                found, wanted = found.view(torch.uint8), wanted.view(torch.uint8)
             self.assertTrue(torch.equal(found, wanted))
         elif isinstance(wanted, dict):
             self.assertEqual(found.keys(), wanted.keys())

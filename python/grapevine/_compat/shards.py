@@ -13,9 +13,9 @@ _NAMES = ("distributed.tensor:DTensor._local_tensor", "distributed.tensor:DTenso
 
 
 def check(models: list[torch.nn.Module]) -> None:
-    """Only for sharded models: importing DTensor takes a second, and the oldest versions of PyTorch lack it."""
+    """Only for sharded models: importing DTensor takes a second."""
     if any(type(each).__name__ == "DTensor" for model in models for each in model.parameters()):
-        TORCH._replace(oldest="2.5").check(_NAMES)
+        TORCH.check(_NAMES)
     kinds = {kind for model in models for each in model.modules() for kind in type(each).mro()}
     for kind in (each for each in kinds if each.__name__ == "FSDPModule"):  # its module differs between versions
         TORCH.check([f"{kind.__module__.removeprefix('torch.')}:FSDPModule._get_fsdp_state"])

@@ -8,18 +8,17 @@ import time
 import types
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import torch
 
 from . import Library, patch, until_job_ends
 
-TORCH = Library("torch", "2.4", "2.16")
+TORCH = Library("torch", "2.15", "2.16")
 _NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
           "nn.modules.batchnorm:_NormBase",
           "optim:Optimizer._optimizer_step_post_hooks", "_tensor:Tensor._version")
 _COMPILER_NAMES = ("_dynamo.eval_frame:OptimizedModule._orig_mod",)
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 
 def check() -> None:
@@ -69,8 +68,8 @@ def holds_hooks(attribute: str) -> bool:
 
 
 def eagerly() -> contextlib.AbstractContextManager[Any]:
-    """Within, torch.compile compiles nothing. That needs PyTorch 2.6."""
-    if "torch._dynamo.eval_frame" in sys.modules and hasattr(torch.compiler, "set_stance"):
+    """Within, torch.compile compiles nothing."""
+    if "torch._dynamo.eval_frame" in sys.modules:
         stance: contextlib.AbstractContextManager[Any] = torch.compiler.set_stance("force_eager")
         return stance
     return contextlib.nullcontext()
@@ -93,9 +92,9 @@ def without_hooks_or_collectives() -> Iterator[None]:
         yield
 
 
-def never_compiled(function: _Function) -> _Function:
+def never_compiled[Function: Callable[..., Any]](function: Function) -> Function:
     """For a hook that torch.compile would trace as a part of the script's function. Optimisers import the compiler."""
-    return cast(_Function, torch.compiler.disable(function)) if "torch._dynamo" in sys.modules else function
+    return cast(Function, torch.compiler.disable(function)) if "torch._dynamo" in sys.modules else function
 
 
 def around_step(optimizer: Any, before: Callable[[], None], after: Callable[[], None],
@@ -188,8 +187,7 @@ def apply_pairs(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]], 
         for target, value in pairs:
             getattr(target, operation)(value, **options)
         return
-    # Up to PyTorch 2.10, the CUDA kernel of _foreach_copy_ writes all targets in the type of the first one.
-    by_types = defaultdict(list)
+    by_types = defaultdict(list)  # its fast CUDA kernel takes tensors of one type
     for target, value in pairs:
         by_types[target.dtype, value.dtype].append((target, value))
     for alike in by_types.values():

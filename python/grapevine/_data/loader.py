@@ -103,8 +103,7 @@ def _sampled(assigned: Batches, loader: Any, batches: Callable[[], Iterator[Any]
             warn_of_new_size(assigned)
         with contextlib.ExitStack() as beginning:  # until the first batch: accelerate's loaders only begin for that
             # Batches are counted in the order in which they were assigned.
-            order = {"in_order": True} if hasattr(loader, "in_order") else {}
-            beginning.enter_context(changed(loader, batch_sampler=sampler, **order))
+            beginning.enter_context(changed(loader, batch_sampler=sampler, in_order=True))
             beginning.enter_context(processes.use())
             begun = False
             for batch in batches():

@@ -21,7 +21,7 @@ def shield_all_loaders() -> None:
     """For loaders that this package never gets, such as those of validation sets."""
     if under_torchrun():
         os.register_at_fork(after_in_child=os.setpgrp)
-    if "SLURM_JOB_ID" not in os.environ:
+    elif "SLURM_JOB_ID" not in os.environ:
         return
     iterate = DataLoader.__iter__
 

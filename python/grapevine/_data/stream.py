@@ -59,7 +59,7 @@ class Stream:
         self.parts = parts
         reader.read_parts(lambda passes: reader.dataset.shard(num_shards=parts, index=(first + passes) % parts))
 
-    def continue_from(self, other: "Stream") -> None:
+    def continue_from(self, other: Stream) -> None:
         """For a loader that replaces another one. Its dataset may be another one too, so the marks are not taken."""
         own, earlier = self._reader, other._reader  # noqa: SLF001
         own.seed, own.offsets, own.starts = earlier.seed, earlier.offsets, earlier.starts

@@ -1,14 +1,14 @@
 """The package's calls in a job. This file chooses between them and the standalone ones, and imports no PyTorch."""
 
-from __future__ import annotations
-
 import os
+import sys
 
-TYPE_CHECKING = False  # as in typing, whose import takes longer than all of `import grapevine`
-if TYPE_CHECKING:
-    from .._standalone import Standalone
-    from .late_start import LateStart
-    from .worker import Worker
+lazy from .._standalone import Standalone
+lazy from .fork_server import outlive_sigterm
+lazy from .late_start import LateStart
+lazy from .outputs import add_mark
+lazy from .seeds import seed_alike
+lazy from .worker import Worker
 
 automatic = False  # `python -m grapevine` has started this process or an ancestor, so every Trainer gets a callback
 _current: Standalone | Worker | None = None
@@ -27,21 +27,17 @@ def keeps_files() -> bool:
 
 
 def prepare_script() -> None:
-    """Before it runs. See seeds.py and late_start.py."""
+    """Before it runs. See fork_server.py, seeds.py and late_start.py."""
     global _late_start
+    if "GRAPEVINE_HUB" in os.environ and "from multiprocessing.forkserver import main;" in " ".join(sys.orig_argv):
+        outlive_sigterm()
     if _in_job() and "GRAPEVINE_SEED" in os.environ:
-        from .seeds import seed_alike
-
         seed_alike()
     if _in_job() and "GRAPEVINE_JOB_FOLDER" in os.environ and keeps_files():
-        from .late_start import LateStart
-
         _late_start = LateStart()
 
 
 def note_first_batch() -> None:
-    from .outputs import add_mark
-
     if _late_start is not None:
         _late_start.end()
     add_mark()
@@ -54,7 +50,6 @@ def saved_before_first_batch() -> dict[str, int | None]:
 
 def _connect() -> Worker:
     from . import launcher
-    from .worker import Worker
 
     launcher.check_no_result()
     launcher.restore_sigterm()
@@ -68,8 +63,6 @@ def current() -> Standalone | Worker:
     """The object that carries out the calls in this process. In a job, the first call starts the sidecar."""
     global _current
     if _current is None:
-        from .._standalone import Standalone
-
         _current = _connect() if _in_job() else Standalone()
     return _current
 

@@ -86,5 +86,5 @@ def _with_own(value: Any, own: Any) -> Any:
     if type(value) is dict and type(own) is dict:
         return {key: _with_own(each, own.get(key)) for key, each in value.items()}
     if type(value) in (list, tuple) and type(own) is type(value) and len(own) == len(value):
-        return type(value)(map(_with_own, value, own))
+        return type(value)(map(_with_own, value, own, strict=True))
     return own if _is_own(own) else value

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from .._sidecar.process import under_torchrun
-from .._sidecar.protocol import close_in_children, is_of_this_user, peer_pid, pod_address, readable
+from .._sidecar.protocol import close_in_children, is_of_this_user, memory_file, peer_pid, pod_address, readable
 from .._types import Error
 
 _STARTUP = str(pathlib.Path(__file__).absolute().with_name("startup"))
@@ -35,7 +35,7 @@ def prepare_environment(arguments: list[str]) -> None:
     if not _SEVERAL_NODES.search(" ".join(arguments)):
         os.environ.setdefault("PET_STANDALONE", "1")
     if "GRAPEVINE_RESULTS" not in os.environ:
-        os.environ["GRAPEVINE_RESULTS"] = f"/proc/{os.getpid()}/fd/{os.memfd_create('grapevine-results')}"
+        os.environ["GRAPEVINE_RESULTS"] = f"/proc/{os.getpid()}/fd/{memory_file('grapevine-results')}"
 
 
 def note_result() -> None:

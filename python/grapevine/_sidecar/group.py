@@ -18,7 +18,7 @@ import sys
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
-from typing import TypeVar, cast
+from typing import cast
 
 from .._types import Error, Refused
 from . import protocol
@@ -26,7 +26,6 @@ from .process import Sidecar, last_error
 from .protocol import Memory, Message, close_in_children, is_of_this_user, pod_address, readable
 from .ranks import Ranks, ranks_of_one_node
 
-_Value = TypeVar("_Value")
 _WARN_SECONDS = 60.0  # that a rank waits for another one before it warns
 _EXIT_SECONDS = 5.0  # that a rank waits for the others when it exits
 _SAME_CALLS = "all ranks must make the same grapevine calls and take the same steps"
@@ -78,11 +77,11 @@ class Group(abc.ABC):
         others = self._gather({"kind": "meet", "ready": ready})
         return self.agree(ready and all(each["ready"] for each in others))
 
-    def agree(self, value: _Value) -> _Value:
+    def agree[Value](self, value: Value) -> Value:
         """Returns the leader's value, which must be JSON-serialisable."""
-        return cast(_Value, self._broadcast({"kind": "agreed", "value": value})["value"])
+        return cast(Value, self._broadcast({"kind": "agreed", "value": value})["value"])
 
-    def gather(self, value: _Value) -> list[_Value]:
+    def gather[Value](self, value: Value) -> list[Value]:
         """Returns the values of all ranks, in their order. They must be JSON-serialisable."""
         own = {"kind": "gather", "rank": self.ranks.rank, "value": value}
         return self.agree([each["value"] for each in sorted([own, *self._gather(own)], key=lambda each: each["rank"])])

@@ -2,6 +2,7 @@
 
 import array
 import contextlib
+import ctypes
 import json
 import mmap
 import os
@@ -23,7 +24,16 @@ MOST_CHIEF_STATE = 16 << 10  # characters; kLongestChiefState in operator/coordi
 BUFFER_COPIES = 1 << 52  # their first number, as kBuffers of worker/script/script_states.h
 MOST_RANKS = 256  # whose activity is watched; kMostRanks in worker/script/script_activity.h
 _MOST_BYTES = 64 << 10  # of one message; kMostBytes in worker/script/script_link.h
+_MFD_CLOEXEC, _MFD_ALLOW_SEALING = 1, 2
 _ONE_FILE = socket.CMSG_LEN(array.array("i").itemsize)
+
+
+def memory_file(name: str) -> int:
+    """Makes a file that has no path and can be sealed. conda's Python has no `os.memfd_create`."""
+    file: int = ctypes.CDLL(None, use_errno=True).memfd_create(name.encode(), _MFD_CLOEXEC | _MFD_ALLOW_SEALING)
+    if file < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return file
 
 
 class Memory:
@@ -35,8 +45,8 @@ class Memory:
         self.map = mmap.mmap(file, 0)
 
     @classmethod
-    def make(cls, size: int, beginning: bytes = b"") -> "Memory":
-        file = os.memfd_create("grapevine", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
+    def make(cls, size: int, beginning: bytes = b"") -> Memory:
+        file = memory_file("grapevine")
         os.ftruncate(file, size)
         memory = cls(file)
         memory.map[:len(beginning)] = beginning

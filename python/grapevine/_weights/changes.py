@@ -122,7 +122,7 @@ class Constraints:
         if self._at_batch:
             self._overwritten = self._overwritten + 1 if changed else 0
             return
-        new_limits = sum(map(self._limits.note_look, self._slots, changes))
+        new_limits = sum(map(self._limits.note_look, self._slots, changes, strict=True))
         if changed:
             self._clean, self._was_seen = 0, True
             self._has_new_limit |= not self._group.meet(not new_limits)

@@ -40,7 +40,7 @@ class Part(NamedTuple):
             tensor = tensor[index]
         return tensor
 
-    def cut(self, index: _Index) -> "Part":
+    def cut(self, index: _Index) -> Part:
         return self._replace(host=self.host[index], within=(*self.within, index)) if index else self
 
 

@@ -45,7 +45,8 @@ class Numbers(torch.utils.data.IterableDataset):
 
 length = None
 if os.environ["KIND"] == "groups":
-    own = torch.utils.data.DataLoader(torch.arange(1000), batch_sampler=Groups(), num_workers=1)
+    own = torch.utils.data.DataLoader(torch.arange(1000), batch_sampler=Groups(), num_workers=1,
+                                      multiprocessing_context="fork")
 else:
     shards = int(os.environ["KIND"])
     own = torch.utils.data.DataLoader(Numbers(torch.arange(1000).chunk(shards)), batch_size=10)

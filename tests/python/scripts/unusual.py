@@ -27,8 +27,7 @@ class Memory:
 
 torch.manual_seed(1)
 data = torch.utils.data.TensorDataset(torch.randn(2400, 2) * 0.3 + 2)
-unordered = {"in_order": False} if torch.__version__ >= "2.6" else {}
-loader = grapevine.loader(data, batch_size=8, shuffle=True, **unordered)
+loader = grapevine.loader(data, batch_size=8, shuffle=True, in_order=False)
 generator = torch.nn.Sequential(torch.nn.Linear(2, 16), torch.nn.ReLU(), torch.nn.Linear(16, 2))
 generator.register_buffer("nothing", torch.empty(0))
 critic = torch.nn.Sequential(torch.nn.Linear(2, 16), torch.nn.ReLU(), torch.nn.Linear(16, 1))

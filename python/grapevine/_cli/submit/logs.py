@@ -26,7 +26,7 @@ class Position:
         """The parameters of a request that resumes the log."""
         if not self._seen:
             return {}
-        since = datetime.datetime.fromtimestamp(max(self._seen) - _OVERLAP_SECONDS, datetime.timezone.utc)
+        since = datetime.datetime.fromtimestamp(max(self._seen) - _OVERLAP_SECONDS, datetime.UTC)
         return {"sinceTime": since.strftime("%Y-%m-%dT%H:%M:%SZ")}
 
     def new_lines(self, lines: Iterable[bytes]) -> Iterator[str]:

@@ -74,7 +74,7 @@ def proxy_from_environment(server: str) -> str:
 
 
 def _tls_context(authority: str | None, with_machine: bool) -> ssl.SSLContext:
-    # The default context of Python 3.13 refuses authorities without key usage or key identifiers, which Go accepts.
+    # Python's default context refuses authorities without key usage or key identifiers, which Go accepts.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # as in Go, an intermediate authority needs no root
     if with_machine:
