@@ -10,3 +10,5 @@ grapevine_library(operator_kube
   PRIVATE_DEPS cpprestsdk::cpprest OpenSSL::SSL OpenSSL::Crypto Boost::system absl::strings fmt::fmt)
 # The library's macro U breaks headers of other libraries.
 target_compile_definitions(operator_kube PRIVATE _TURN_OFF_PLATFORM_STRING)
+# g++ sees an overflow in the library's stream buffers where there is none.
+target_compile_options(operator_kube PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>)

@@ -211,7 +211,9 @@ class UnluckyJob {
     for (int i = 0; i < 100 && !over(); ++i) Run(50);
     EXPECT_TRUE(over());
     for (const auto& worker : rig_.workers) EXPECT_FALSE(worker->refused());
-    if (!lost_without_notice_) EXPECT_EQ(saved_, samples_);
+    if (!lost_without_notice_) {
+      EXPECT_EQ(saved_, samples_);
+    }
   }
 
   int saves_by_leavers = 0;
