@@ -9,7 +9,7 @@
 namespace grapevine::script {
 namespace {
 
-constexpr uint64_t kTasks = 4;
+constexpr uint64_t kTasks = 32;  // with few, chance decides which learning rate seems best
 
 struct Tuned {
   double rate = 0;
