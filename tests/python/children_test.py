@@ -45,7 +45,9 @@ if __name__ == "__main__":
     servers, groups = zip(*torch.utils.data.DataLoader(Parents(), None, num_workers=1))
     other = multiprocessing.Process(target=sleep, args=(started := multiprocessing.Event(),))
     other.start(), started.wait(), other.terminate(), other.join()
-    print(len(servers), len(set(servers) - {os.getpid()}), os.getpgrp() in groups, other.exitcode)
+    early = multiprocessing.Process(target=sleep, args=(started,))
+    early.start(), early.terminate(), early.join()
+    print(len(servers), len(set(servers) - {os.getpid()}), os.getpgrp() in groups, other.exitcode, early.exitcode)
 """
 
 
@@ -158,7 +160,7 @@ class Test(SidecarTest):
         for variable, in_group in (("TORCHELASTIC_RUN_ID", False), ("SLURM_JOB_ID", True)):
             with self.subTest(variable):
                 said = self.run_it("train.py", environment={**self.inside, variable: "7"})
-                self.assertEqual(said, f"20 1 {in_group} {-signal.SIGTERM}")
+                self.assertEqual(said, f"20 1 {in_group} {-signal.SIGTERM} {-signal.SIGTERM}")
 
     def test_the_processes_of_loader_do_not_run_the_script_again(self):
         write("train.py", "import grapevine; print(sum(grapevine.loader(range(5), num_workers=1)).item())")

@@ -1,5 +1,6 @@
 """Tests what SIGTERM and an exception do to a script, against a fake sidecar."""
 
+import multiprocessing
 import os
 import pathlib
 import signal
@@ -133,6 +134,7 @@ class Test(SidecarTest):
         self.assertIsNotNone(sidecar.result)
 
     def test_the_processes_of_a_validation_loader_survive_the_signal_of_slurm(self):
+        multiprocessing.set_forkserver_preload(["grapevine"])  # as the wheel's grapevine.pth does
         validation = torch.utils.data.DataLoader(SignalledBySlurm(), num_workers=1, worker_init_fn=set_offset)
         with mock.patch.dict(os.environ, SLURM_JOB_ID="7"), self.job(batches(0), end(40)):
             model = torch.nn.Linear(1, 1)
