@@ -1,3 +1,8 @@
+# A CMake from conda would search its own environment, whose libraries do not fit those of the system.
+file(REAL_PATH ${CMAKE_ROOT}/../.. cmake_prefix)
+if(EXISTS ${cmake_prefix}/conda-meta)
+  list(REMOVE_ITEM CMAKE_SYSTEM_PREFIX_PATH ${cmake_prefix})
+endif()
 find_package(Threads REQUIRED)
 find_package(absl REQUIRED)
 find_package(fmt REQUIRED)

@@ -70,7 +70,7 @@ images() {
   done
   [[ $with == docker ]] || prune_buildah
   say "checking the images"
-  as_root python3 tests/images/images_test.py build/images "${names[@]}"
+  as_root env PATH="$PATH" python3 tests/images/images_test.py build/images "${names[@]}"
 }
 
 # Sets arguments, which both builders understand.
@@ -95,8 +95,8 @@ buildah_image() {
   arguments+=(--layers --isolation chroot --network host --pull=never --from "$base"
     --identity-label=false --timestamp "$time"
     --volume "$ccache:/ccache" --build-arg CCACHE_DIR=/ccache --volume "$onednn_volume"
-    --volume "$toolchain:/root/.cache/grapevine/toolchain:ro"
-    --build-context "docker.io/mambaorg/micromamba:2=$toolchain/context")
+    --volume "$image_toolchain:/root/.cache/grapevine/toolchain:ro"
+    --build-context "docker.io/mambaorg/micromamba:2=$image_toolchain/context")
   if [[ $1 == *-cuda ]]; then
     [[ -e $cuda/share/doc ]] || install_cuda || return
     arguments+=(--volume "$cuda:/root/.cache/grapevine/cuda-13.5:ro")
@@ -115,10 +115,11 @@ in_store() {
     --storage-driver "$driver" "$@"
 }
 
-# Sets onednn_volume, ccache, driver and base.
+# Sets image_toolchain, onednn_volume, ccache, driver and base.
 prepare_buildah() {
-  [[ -d $toolchain/bin ]] || install_toolchain
-  install -D /dev/null "$toolchain/context/bin/micromamba" # with that toolchain, the Dockerfiles do not call it
+  [[ -d $toolchain/bin ]] && image_toolchain=$toolchain || image_toolchain=$toolchain-images # not on the user's PATH
+  [[ -d $image_toolchain/bin ]] || toolchain=$image_toolchain install_toolchain
+  install -D /dev/null "$image_toolchain/context/bin/micromamba" # with that toolchain, the Dockerfiles do not call it
   if [[ $(uname -m) == x86_64 ]]; then
     [[ -e $onednn/lib/libdnnl.so ]] || install_onednn
     onednn_volume=$onednn:/root/.cache/grapevine/onednn:ro

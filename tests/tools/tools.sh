@@ -271,10 +271,12 @@ oldest_tools() {
 # written last: unless it begins with these, they are installed again. `upon`: an environment whose packages
 # it has too, where it has no version of its own.
 environment() {
+  if ! is_at_least 3.15 "$1/bin/python" --version; then
+    is_at_least 3.15 python3 --version || install_toolchain
+    python3 -m venv --clear "$1" || return
+  fi
   [[ "$(cat "$1/packages" 2>/dev/null) " != "${*:2} "* ]] || return 0
   say "fetching into $1: ${*:2}"
-  require_toolchain
-  is_at_least 3.15 "$1/bin/python" --version || python3 -m venv --clear "$1" || return
   if [[ -v upon ]]; then
     echo "$upon"/lib/python3.*/site-packages >"$(echo "$1"/lib/python3.*/site-packages)/upon.pth" || return
   fi
