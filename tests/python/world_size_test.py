@@ -342,6 +342,13 @@ class RateTest(WorldTest):
                                      (optim.AdamW, {}, False), (optim.RMSprop, {}, False), (optim.Adagrad, {}, False)):
             self.assertEqual(grows_with_gradient(kind(self.model.parameters(), 0.1, **options)), grows, kind)
 
+    def test_an_optimizer_may_have_an_annotation_that_only_a_type_checker_knows(self):
+        class Annotated(torch.optim.SGD):
+            def step(self, closure: Unknown = None):  # noqa: F821
+                return super().step(closure)
+
+        self.assertTrue(grows_with_gradient(Annotated(self.model.parameters(), 0.1)))
+
     def test_the_default_factor_gives_the_rate_of_ddp(self):
         for kind, lr_scale, factor in ((torch.optim.SGD, "auto", 0.5), (torch.optim.Adam, "auto", 3**0.5),
                                        (torch.optim.SGD, "sqrt", 3**0.5)):

@@ -3,6 +3,7 @@
 Each module lists the names that it needs, and has a `check` that runs when a job starts.
 """
 
+import annotationlib
 import contextlib
 import dis
 import importlib.util
@@ -18,6 +19,7 @@ from typing import Any, NamedTuple, NoReturn
 from .._types import Unsupported
 
 _ABSENT = object()
+_UNEVALUATED = annotationlib.Format.FORWARDREF  # an annotation may have a name that only a type checker imports
 _warned: set[str] = set()
 _hooks: list[Any] = []
 _originals: dict[tuple[int, str], tuple[weakref.ref[Any], Any]] = {}  # by the id of an object and an attribute's name
@@ -60,8 +62,12 @@ def _minor(version: str) -> list[int]:
 def _instances_have(kind: type, name: str) -> bool:
     """Whether the class declares the attribute, or one of its methods uses it."""
     members = [inspect.unwrap(each) for base in kind.__mro__ for each in vars(base).values() if callable(each)]
-    return (any(name in inspect.get_annotations(base) for base in kind.__mro__)
+    return (any(name in annotationlib.get_annotations(base, format=_UNEVALUATED) for base in kind.__mro__)
             or any(name in each.__code__.co_names for each in members if inspect.isfunction(each)))
+
+
+def parameter_names(function: Callable[..., Any]) -> list[str]:
+    return list(inspect.signature(function, annotation_format=_UNEVALUATED).parameters)
 
 
 def patch(owner: Any, name: str, value: Any) -> None:

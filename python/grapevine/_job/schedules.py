@@ -11,7 +11,7 @@ from typing import Any
 from torch.optim.lr_scheduler import OneCycleLR, ReduceLROnPlateau
 
 from .._checks import is_scheduler
-from .._compat import changed
+from .._compat import changed, parameter_names
 from .._compat.torch import intercept_scheduler_steps
 from .._compat.wrappers import unwrap
 from .._data.batches import Batches
@@ -84,7 +84,7 @@ def _progress_of(plateau: Any) -> dict[str, Any]:
     settings = {"mode_worse", "default_min_lr"}
     for kind in type(plateau).__mro__:
         if inspect.isfunction(constructor := vars(kind).get("__init__")):
-            settings.update(inspect.signature(constructor).parameters)
+            settings.update(parameter_names(constructor))
     return {name: each for name, each in vars(plateau).items()
             if name in ("best", "last_epoch") or isinstance(each, (int, float)) and name not in settings}
 

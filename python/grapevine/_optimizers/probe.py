@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 
 import torch
 
-from .._compat import shards
+from .._compat import parameter_names, shards
 from .._compat.torch import eagerly, holds_hooks, without_hooks_or_collectives
 
 _SIZE = 2  # of each dimension of the copy's tensors
@@ -252,7 +252,7 @@ def _step(small: Any, rate: float, count: int = _STEPS, gradient: float = 1.0) -
     torch.default_generator.manual_seed(0)
     for group in small.param_groups:
         group.update({"lr": rate}, **dict.fromkeys(group.keys() & {"fused", "capturable", "relative_step"}, False))
-    closures = [closure] if list(inspect.signature(small.step).parameters)[:1] == ["closure"] else []
+    closures = [closure] if parameter_names(small.step)[:1] == ["closure"] else []
     for _ in range(count):
         closure()
         small.step(*closures)
