@@ -114,7 +114,7 @@ def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]
     the loader has the length that it has with that. Outside a job, one process gets all samples.
 
     On Linux its processes are forked, so they share the dataset's memory and do not run the script again. To prevent
-    that, pass `multiprocessing_context`, or set the start method "spawn".
+    that, pass `multiprocessing_context`, or set the start method "spawn" first.
     """
     method = multiprocessing.get_start_method(allow_none=True) or multiprocessing.get_all_start_methods()[0]
     if options.get("num_workers") and options.get("multiprocessing_context") is None and method == "forkserver":
@@ -214,6 +214,7 @@ def log(**numbers: Any) -> None:
 
 def status() -> Status:
     """Returns the state of this worker and its job. Outside a job, `alone` is True and `members` is 1."""
+    _job.check_knows_job()
     return _here().status()
 
 

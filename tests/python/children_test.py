@@ -162,6 +162,14 @@ class Test(SidecarTest):
                 said = self.run_it("train.py", environment={**self.inside, variable: "7"})
                 self.assertEqual(said, f"20 1 {in_group} {-signal.SIGTERM} {-signal.SIGTERM}")
 
+    def test_the_status_is_refused_in_a_loaders_process_that_does_not_know_it(self):
+        write("train.py", "import grapevine, torch\n"
+                          "def seed(_): grapevine.status()\n"
+                          "if __name__ == '__main__':\n"
+                          "    list(torch.utils.data.DataLoader([1], num_workers=1, worker_init_fn=seed))")
+        self.assertIn("status() is unknown in this process of a DataLoader", self.run_it("train.py", status=1))
+        self.run_it("train.py", environment=self.outside)
+
     def test_the_processes_of_loader_do_not_run_the_script_again(self):
         write("train.py", "import grapevine; print(sum(grapevine.loader(range(5), num_workers=1)).item())")
         self.assertEqual(self.run_it("train.py", environment=self.outside), "10")

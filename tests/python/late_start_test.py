@@ -86,6 +86,18 @@ class Test(SidecarTest):
         finally:
             start.end()
 
+    def test_the_fork_server_and_its_children_keep_the_files_when_they_import_the_script_after_the_first_batch(self):
+        begin_training("late")
+        Path("train.py").write_text("import grapevine, multiprocessing, os, shutil\n"
+                                    "if __name__ != '__main__': shutil.rmtree('out')\n"
+                                    "else: multiprocessing.Pool(1).apply(os.remove, ['out/cache'])")
+        environment = {**os.environ, "GRAPEVINE_HUB": "fake", "GRAPEVINE_CONNECTED": "late/1"}
+        for script in (["train.py"], ["-m", "train"]):
+            with self.subTest(script):
+                write({**WRITTEN, "out/cache": ""})
+                subprocess.run([sys.executable, "-B", "-m", "grapevine", *script], env=environment, check=True)
+                self.assertEqual(files(), WRITTEN)
+
     def test_no_way_to_clean_changes_the_files_once_training_has_begun_and_each_does_before(self):
         for number, code in enumerate(CLEANINGS):
             for has_begun in (False, True):

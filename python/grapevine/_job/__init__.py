@@ -2,8 +2,12 @@
 
 import os
 import sys
+lazy import multiprocessing
+
+lazy from torch.utils.data import get_worker_info
 
 lazy from .._standalone import Standalone
+lazy from .._types import Unsupported
 lazy from .fork_server import outlive_sigterm
 lazy from .late_start import LateStart
 lazy from .outputs import add_mark
@@ -22,6 +26,19 @@ def _in_job() -> bool:
     return bool(os.environ.get("GRAPEVINE_HUB")) and not is_child
 
 
+def _is_fork_server() -> bool:
+    """Whether this is multiprocessing's, or a child of it that has yet to start."""
+    has_command = "from multiprocessing.forkserver import main;" in " ".join(sys.orig_argv)
+    return has_command and multiprocessing.parent_process() is None
+
+
+def check_knows_job() -> None:
+    """A loader's process that was not forked from the script has no status of the job."""
+    if "GRAPEVINE_HUB" in os.environ and get_worker_info() is not None and not isinstance(_current, Worker):
+        raise Unsupported("status() is unknown in this process of a DataLoader; call it in the script, and give the "
+                          "value to the dataset")
+
+
 def keeps_files() -> bool:
     return os.environ.get("GRAPEVINE_KEEP_FILES") != "0"
 
@@ -29,12 +46,12 @@ def keeps_files() -> bool:
 def prepare_script() -> None:
     """Before it runs. See fork_server.py, seeds.py and late_start.py."""
     global _late_start
-    if "GRAPEVINE_HUB" in os.environ and "from multiprocessing.forkserver import main;" in " ".join(sys.orig_argv):
+    if in_fork_server := "GRAPEVINE_HUB" in os.environ and _is_fork_server():
         outlive_sigterm()
     if _in_job() and "GRAPEVINE_SEED" in os.environ:
         seed_alike()
-    if _in_job() and "GRAPEVINE_JOB_FOLDER" in os.environ and keeps_files():
-        _late_start = LateStart()
+    if (_in_job() or in_fork_server) and "GRAPEVINE_JOB_FOLDER" in os.environ and keeps_files():
+        _late_start = LateStart(in_fork_server)
 
 
 def note_first_batch() -> None:

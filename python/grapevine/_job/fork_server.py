@@ -9,9 +9,8 @@ import signal
 
 def outlive_sigterm() -> None:
     """Call it in the fork server. Its children get the signal once they have started, and only in their main thread."""
-    if multiprocessing.parent_process() is None:
-        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
-        multiprocessing.util.register_after_fork(signal, _unblock)
+    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
+    multiprocessing.util.register_after_fork(signal, _unblock)
 
 
 def _unblock(_: object) -> None:

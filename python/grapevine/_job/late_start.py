@@ -20,6 +20,7 @@ import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator
 from typing import IO, Any
+lazy import multiprocessing.util
 
 from .._compat.files import Save, entry, intercept, intercept_open, intercept_saves, written_at
 from .open_files import continue_in, continue_writers, stop_appending
@@ -48,7 +49,9 @@ def _report(paths: list[str], what: str) -> None:
 class LateStart:
     """It is made before the script runs, in every worker: training may begin while a slow one is starting."""
 
-    def __init__(self) -> None:
+    def __init__(self, in_fork_server: bool = False) -> None:
+        """The fork server and its children run the top of the script again, also after the worker's first batch."""
+        self._in_fork_server = in_fork_server
         self.saved: dict[str, int | None] = {}  # by path: when this process saved a model to it
         self._outputs = Outputs()
         self._own: set[str] = set()  # files that this process has made, and folders with all that they hold
@@ -70,7 +73,10 @@ class LateStart:
             intercept(self._undo, module, function, functools.partial(self._handle, handler))
         intercept_open(self._undo, self._open_object)
         intercept_saves(self._undo, functools.partial(self._handle, self._save))
-        os.register_at_fork(after_in_child=lambda: setattr(self, "_ended", True))
+        if in_fork_server:  # this comes after a child has imported the script
+            multiprocessing.util.register_after_fork(self, lambda own: setattr(own, "_ended", True))
+        else:
+            os.register_at_fork(after_in_child=lambda: setattr(self, "_ended", True))
         atexit.register(self.end)
 
     def end(self) -> None:
@@ -121,7 +127,7 @@ class LateStart:
     def _job_start(self) -> int | None:
         """None unless training has begun without this pod."""
         marks = read_marks()
-        return marks.job_start if marks.own_batch is None else None
+        return marks.job_start if marks.own_batch is None or self._in_fork_server else None
 
     def _is_of_job(self, path: str) -> bool:
         try:
