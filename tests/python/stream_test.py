@@ -5,6 +5,7 @@ import contextlib
 import importlib
 import io
 import itertools
+import multiprocessing
 import pathlib
 import random
 import unittest
@@ -23,6 +24,8 @@ from fake_sidecar import FakeSidecar, SidecarTest, batches, end
 from grapevine import _job
 from grapevine._compat.datasets import selection_of
 from grapevine._weights.state import read_state
+
+multiprocessing.set_forkserver_preload([__name__])  # as for a script, so that each process does not import it again
 
 
 class Numbers(IterableDataset):
@@ -46,6 +49,14 @@ def parquet(*lengths):
     for file, length in zip(files, lengths, strict=True):
         datasets.Dataset.from_dict({"n": list(itertools.islice(numbers, length))}).to_parquet(file)
     return datasets.IterableDataset.from_parquet(files, cache_dir="cache")
+
+
+def count_from(starts, length):
+    with open("read", "a", buffering=1) as read:
+        for start in starts:
+            for number in range(start, start + length):
+                read.write("\n")
+                yield {"n": number}
 
 
 def numbers_of(samples):
@@ -230,16 +241,9 @@ class DatasetsTest(StreamTest):
 
     def counting(self, size, shards):
         """A stream of the numbers from 0. The file "read" gets a character for each one that is read."""
-        def generate(starts):
-            with open("read", "a", buffering=1) as read:
-                for start in starts:
-                    for number in range(start, start + size // shards):
-                        read.write("\n")
-                        yield {"n": number}
-
         pathlib.Path("read").write_text("")
-        return datasets.IterableDataset.from_generator(generate,
-                                                       gen_kwargs={"starts": list(range(0, size, size // shards))})
+        return datasets.IterableDataset.from_generator(
+            count_from, gen_kwargs={"starts": list(range(0, size, size // shards)), "length": size // shards})
 
     def test_one_worker_has_the_batches_of_the_loader_itself(self):
         small = self.counting(200, 40)
