@@ -70,9 +70,12 @@ ScriptBatches::Batch ScriptBatches::Cut(bool even_short) {
       break;
     }
     if (piece->end - piece->first > room) {
-      uncut_.push_front(*piece);
-      piece->end = uncut_.front().first += room;
-      piece->last = false;
+      Piece rest = *piece;
+      piece->end = rest.first += room;
+      if (const auto [first, end] = SamplesOf(rest); first < end) {
+        uncut_.push_front(rest);
+        piece->last = false;
+      }
     }
     room -= piece->end - piece->first;
     batch.push_back(*piece);

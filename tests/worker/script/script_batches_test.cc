@@ -110,6 +110,16 @@ TEST(OwnBatches, TheLastStepOfAllWorkersDividesTheSamplesThatAreLeft) {
   EXPECT_EQ(cutter.batches.Done(4).samples, 9);
 }
 
+TEST(OwnBatches, AWorkerWithSmallerOnesMakesNoStepBeyondTheSamplesOfTheLastStep) {
+  Cutter cutter({33, 8, /*step_batches=*/3}, 2);
+  cutter.Lease(1, 3, 5);
+  EXPECT_EQ(
+      cutter.Ask({.start = 8, .want = 8})["drawn"],
+      json::parse("[[0, 24, 2, true], [0, 26, 1, true], [0, 27, 2, true], [0, 29, 1, true]]"));
+  EXPECT_EQ(cutter.batches.Done(4).samples, 6);
+  EXPECT_EQ(cutter.leases.Progress()[0].batches_done, 2);
+}
+
 TEST(OwnBatches, APlaceCountsBatchesOfTheWorkersOwnSize) {
   Cutter cutter({64, 4, /*step_batches=*/4}, 8);
   ASSERT_TRUE(cutter.leases.Add(1, {{0, 12, 14}}, /*place=*/6).ok());
