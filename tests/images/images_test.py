@@ -103,7 +103,7 @@ class ImageTest:
         for layer in cls.archive.layers():
             for member in layer:
                 cls.members[member.name.removeprefix("./").strip("/")] = member
-            layer.extractall(cls.root, numeric_owner=True)
+            layer.extractall(cls.root, numeric_owner=True, filter="tar")
         cls.members.pop("", None)
         cls.files = {name for name, member in cls.members.items() if member.isreg()}
         cls.sbom = json.loads((folder / f"{cls.image}.spdx.json").read_text())
@@ -298,7 +298,7 @@ class WorkerImageTest(ImageTest, unittest.TestCase):
     image = program = "grapevine-worker"
     most_megabytes = 120
     arguments = []
-    packages = {"grapevine-worker", "libc6", "libgrpc++1.51", "onednn", "libgomp1", "ca-certificates",
+    packages = {"grapevine-worker", "libc6", "libgrpc++1.51", "onednn", "gcc", "ca-certificates",
                 "nlohmann-json3-dev"}
 
     def test_packages(self):
