@@ -78,7 +78,7 @@ class SetupTest(unittest.TestCase):
                 self.assertIn("needs GCC 16, CMake 4.4 and Python 3.15", ended.stderr)
 
     def test_micromamba_fetches_the_toolchain_only_if_a_tool_is_old(self):
-        self.program("micromamba", 'echo "micromamba $*"; mkdir -p "$8"')
+        self.program("micromamba", 'echo "micromamba $*"; mkdir -p "$8/lib/gcc/a/16"; : >"$8/lib/gcc/a/16/specs"')
         self.assertNotIn("micromamba", self.setup("ID=debian VERSION_ID=12").stdout)
         self.program("g++", "echo 12.2.0")
         ended = self.setup("ID=debian VERSION_ID=12")
