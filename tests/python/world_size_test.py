@@ -274,6 +274,10 @@ class StepsTest(WorldTest):
         self.assertEqual([digests.index(each) for each in digests], [0, 0, 2, 3])
         self.assertIsNone(digests[3])
 
+    def test_inputs_that_repeat_get_a_warning(self):
+        with self.assertWarnsRegex(UserWarning, r"first inputs repeat.*grapevine.share"):
+            self.steps(even(5, 3), end(15), count=5, work=lambda step, _: self.step(step // 4))
+
     def test_inputs_count_whole_or_not_at_all(self):
         class Model(torch.nn.Linear):
             def forward(self, inputs, _):

@@ -33,10 +33,10 @@ def _note(_: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
 
 
 class FirstInputs:
-    """For a loop that finds its own data. Inputs that are the same in each step say nothing about that."""
+    """For a loop that finds its own data. Inputs that repeat may be the whole dataset, so they are never refused."""
 
     def __init__(self, connection: Connection, models: list[torch.nn.Module]) -> None:
-        self._group = connection.group
+        self._connection = connection
         self._digests: list[int] = []
         self._hooks = [each.register_forward_pre_hook(_note, with_kwargs=True) for each in models
                        if not isinstance(each, torch.jit.ScriptModule)]
@@ -52,4 +52,8 @@ class FirstInputs:
         for each in self._hooks:
             each.remove()
         if len(set(self._digests)) == _STEPS:
-            self._group.send_at_once({"kind": "inputs", "text": str(hash(tuple(self._digests)))})
+            self._connection.group.send_at_once({"kind": "inputs", "text": str(hash(tuple(self._digests)))})
+        else:
+            self._connection.log_once("the model's first inputs repeat, so the job cannot check that workers read "
+                                      "different data; RANK and WORLD_SIZE cover only one worker, so if the script "
+                                      "divides its data by them, pass the batches to grapevine.share() instead")
