@@ -36,8 +36,10 @@ if(GRAPEVINE_JOINED) # g++ warns of anonymous namespaces in included sources
   target_compile_options(grapevine_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 endif()
 if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
-  # -Wno-pass-failed: sanitizers keep some loops from being vectorised.
+  # -Wno-pass-failed: sanitizers keep some loops from being vectorised. The other two disabled warnings are about
+  # Debian's Abseil and Boost, which are older than C++23.
   target_compile_options(grapevine_flags INTERFACE -Werror -Wthread-safety -Wno-pass-failed
+    -Wno-cpp -Wno-deprecated-declarations
     "SHELL:-Xclang -fno-pch-timestamp")
 else()
   # The ggc parameters make g++ collect garbage less often: that saves a twelfth of the time and costs a twentieth more

@@ -4,6 +4,10 @@ set_source_files_properties(http_api_client.cc PROPERTIES
 if(GRAPEVINE_SANITIZE MATCHES "undefined")
   set_source_files_properties(https.cc PROPERTIES COMPILE_OPTIONS -fno-sanitize=vptr)
 endif()
+# In C++23, clang rejects a unique_ptr to an incomplete type in the library's json.h.
+if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+  set_property(SOURCE https.cc APPEND PROPERTY COMPILE_OPTIONS -std=c++20)
+endif()
 grapevine_library(operator_kube
   SOURCES credentials.cc http_api_client.cc https.cc json_text.cc kubeconfig.cc list_decoder.cc proxy.cc watch_decoder.cc
   DEPS api base operator_controller absl::status absl::statusor nlohmann_json::nlohmann_json

@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "base/log.h"
 #include "cpprest/http_client.h"
 #include "fmt/format.h"
@@ -179,10 +180,10 @@ absl::Status StatusOf(const std::string& server, const std::exception& error,
                       const std::error_code& code, bool cancelled) {
   const std::string why = error.what();
   if (cancelled) return absl::CancelledError("the call was cancelled");
-  if (code == std::errc::timed_out || why.contains("timed out")) {
+  if (code == std::errc::timed_out || absl::StrContains(why, "timed out")) {
     return absl::DeadlineExceededError(fmt::format("{} does not answer: {}", server, why));
   }
-  if (why.contains("handshake") || why.contains("certificate")) {
+  if (absl::StrContains(why, "handshake") || absl::StrContains(why, "certificate")) {
     return absl::FailedPreconditionError(
         fmt::format("TLS handshake with {} failed: {}; the kubeconfig's certificate-authority must "
                     "be that of this server, and the server's certificate must have its name or "
