@@ -7,6 +7,7 @@
 #include <list>
 #include <sstream>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -53,7 +54,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   void Close() {
     error_code ignored;
-    socket_.close(ignored);
+    std::ignore = socket_.close(ignored);
     timer_.cancel();
   }
 
@@ -119,7 +120,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Closing with unread data would reset the connection and lose the answer.
   void Finish() {
     error_code ignored;
-    socket_.shutdown(asio::socket_base::shutdown_send, ignored);
+    std::ignore = socket_.shutdown(asio::socket_base::shutdown_send, ignored);
     CloseAfterTimeout();
     CloseAfterClient();
   }

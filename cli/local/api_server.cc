@@ -409,7 +409,7 @@ ApiServer::Object ApiServer::StoreLocked(const Collection& collection, json obje
 
 void ApiServer::RemoveLocked(const Collection& collection, const Request& key) {
   auto entry = collections_[collection].extract(key);
-  const Object before = entry.mapped();
+  const Object& before = entry.mapped();
   uids_.erase(UidOf(*before));
   applied_.erase(UidOf(*before));
   json last = *before;

@@ -35,7 +35,7 @@ CredentialsFolder CredentialsFolder::OfThisUser() {
 
 absl::StatusOr<std::string> CredentialsFolder::Create() const {
   if (home_.empty()) return absl::NotFoundError("HOME is not set");
-  const std::string folder = path();
+  std::string folder = path();
   std::error_code ignored;  // mkdir then fails
   std::filesystem::create_directories(home_, ignored);
   if (mkdir(folder.c_str(), S_IRWXU) != 0 && errno != EEXIST) {
@@ -52,7 +52,7 @@ absl::StatusOr<std::string> CredentialsFolder::Publish(const PublishedHead& head
   const absl::StatusOr<std::string> folder = Create();
   if (!folder.ok()) return folder.status();
   std::string file = fmt::format("{}/{}-{}", *folder, HashText(key, kKeyHashLength), head.uid);
-  const absl::Status status = WritePrivately(file, ToArguments(head.credentials) + "\n");
+  absl::Status status = WritePrivately(file, ToArguments(head.credentials) + "\n");
   if (!status.ok()) return status;
   return file;
 }

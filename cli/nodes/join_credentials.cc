@@ -95,7 +95,7 @@ absl::StatusOr<JoinCredentials> ReadTokenFile(const std::string& file) {
   if (const auto credentials = ParseArguments(words)) return *credentials;
   if (const auto state = ParseHeadState(text)) text = state->token;
   absl::StripAsciiWhitespace(&text);
-  const absl::Status status = CheckToken(text, "--token-file: the content of " + file);
+  absl::Status status = CheckToken(text, "--token-file: the content of " + file);
   if (!status.ok()) return status;
   return JoinCredentials{.token = text};
 }

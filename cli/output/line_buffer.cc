@@ -59,6 +59,7 @@ std::vector<std::string> LineBuffer::Unfinished() const {
     --count;
   }
   std::vector<std::string> lines;
+  lines.reserve(count);
   for (size_t i = 0; i < count; ++i) lines.push_back(WithColourReset(rows_[i]));
   return lines;
 }

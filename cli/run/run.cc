@@ -171,7 +171,7 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   if (!fault_plan.ok()) return fault_plan.status();
   plan.fault_plan = *std::move(fault_plan);
   if (!options.report.empty()) {
-    const absl::Status status = files::CheckReportPath(options.report);
+    absl::Status status = files::CheckReportPath(options.report);
     if (!status.ok()) return status;
   }
   if (!options.profile.empty()) {
@@ -188,8 +188,8 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   const api::TrainingJobSpec& spec = plan.file.job.spec;
   if (absl::Status status = CheckFaults(plan.fault_plan, spec.workers); !status.ok()) return status;
   if (options.gpus_per_worker) {
-    const absl::Status status = nodes::CheckGpusPerWorker(
-        *options.gpus_per_worker, plan.pods, spec.workers.pod_template, plan.own_workers);
+    absl::Status status = nodes::CheckGpusPerWorker(*options.gpus_per_worker, plan.pods,
+                                                    spec.workers.pod_template, plan.own_workers);
     if (!status.ok()) return status;
   }
   if (spec.scripted && plan.own_workers) {

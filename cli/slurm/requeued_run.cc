@@ -88,7 +88,7 @@ std::string ReadOrCreateKey(const std::string& path, const std::string& proposal
   const absl::Status created = CreatePrivateFile(path, proposal);
   if (!absl::IsAlreadyExists(created)) return created.ok() ? proposal : "";
   const auto read = [&]() -> absl::StatusOr<std::string> {
-    const std::string key = ReadWholeFile(path).value_or("");
+    std::string key = ReadWholeFile(path).value_or("");
     if (key.size() != kKeyLength) return absl::UnavailableError("the key is being written");
     return key;
   };
@@ -152,7 +152,7 @@ absl::StatusOr<std::vector<RunRecord>> RecordsOfJob(const SlurmRun& run,
   std::vector<RunRecord> all;
   for (const std::filesystem::path& folder : *folders) {
     for (int restarts = 0; restarts <= run.restarts; ++restarts) {
-      const absl::Status status = ReadRecord(folder, run, restarts, all);
+      absl::Status status = ReadRecord(folder, run, restarts, all);
       if (!status.ok()) return status;
     }
   }
@@ -331,7 +331,7 @@ absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::strin
     return EarlierRun{.message = SeveralMatchMessage(matching)};
   }
   for (const RunRecord& record : matching) {
-    const absl::Status status =
+    absl::Status status =
         RecordSlurmRun(run, files::RunFolder(std::filesystem::path(checkpoints) / record.uid));
     if (status.ok())
       return EarlierRun{.uid = record.uid,

@@ -290,7 +290,7 @@ absl::StatusOr<json> HttpApiClient::ListPages(const Resource& resource, std::str
     const HttpRequest request{
         .method = "GET",
         .target = PathOf(resource, name_space) + ListQuery(options, page, proceed)};
-    const absl::Status status = Call(
+    absl::Status status = Call(
         request,
         [&](const HttpAnswer&, std::string_view bytes) { return body.decoder.Feed(bytes); },
         [&] {

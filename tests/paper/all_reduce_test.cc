@@ -41,6 +41,7 @@ TEST(Paper, AveragingAllModelsAfterEachStepIsOneProcessWithTheMeanGradient) {
     for (const MemberId id : members) {
       world.MakeStep(id, [&](size_t offset, std::span<float> own, std::span<float> own_momentum) {
         std::vector<float> gradient;
+        gradient.reserve(own.size());
         for (size_t i = 0; i < own.size(); ++i) {
           gradient.push_back(GradientOf(id, step, offset + i, own[i]));
         }

@@ -29,7 +29,7 @@ class ReferenceBackend final : public Backend {
 
   MadeOperation MakeBatchNorm(Tensor& x, Tensor* residual,
                               const BatchNormOptions& options) override {
-    const absl::Status fits = CheckResidual(x.shape(), residual);
+    absl::Status fits = CheckResidual(x.shape(), residual);
     if (!fits.ok()) return fits;
     return reference::MakeBatchNorm(Plain(x), residual ? &Plain(*residual) : nullptr, options);
   }

@@ -108,7 +108,7 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
     if (absl::Status status = ReadCount(text, field, least, *value); !status.ok()) return status;
   }
   if (text.contains("world_size")) {
-    const absl::Status status = ReadCount(text, "world_size", 1, model->world_size);
+    absl::Status status = ReadCount(text, "world_size", 1, model->world_size);
     if (!status.ok()) return status;
   }
   if (model->batch_size > kMostElements / model->processes / model->world_size)

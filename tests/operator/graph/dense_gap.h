@@ -40,6 +40,7 @@ inline std::vector<double> Eigenvalues(Matrix m) {
     if (off < 1e-26) break;
   }
   std::vector<double> values;
+  values.reserve(n);
   for (size_t i = 0; i < n; ++i) values.push_back(m[i][i]);
   return values;
 }

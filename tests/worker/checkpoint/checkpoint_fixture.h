@@ -38,6 +38,7 @@ class CheckpointTest : public testing::Test {
   static void Fill(store::ParameterStore& store, float base) {
     for (uint32_t chunk = 0; chunk < store.chunks(); ++chunk) {
       std::vector<float> values;
+      values.reserve(store.ChunkElements(chunk));
       for (size_t i = 0; i < store.ChunkElements(chunk); ++i) {
         values.push_back(base + static_cast<float>(store.ChunkOffset(chunk) + i));
       }

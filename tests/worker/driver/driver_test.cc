@@ -157,6 +157,7 @@ TEST_P(DriverByTest, TheSumOfAllModelsIsTheSumOfAllGradientsOverManyExchanges) {
   std::atomic<bool> stop = false;
   std::vector<std::vector<double>> applied(members.size(), std::vector<double>(grid.elements));
   std::vector<std::thread> trainers;
+  trainers.reserve(members.size());
   for (size_t m = 0; m < members.size(); ++m) {
     trainers.emplace_back([&, m] {
       std::mt19937 random(static_cast<uint32_t>(m));

@@ -31,7 +31,7 @@ class HostCompute final : public Compute {
                                                        nn::Model& model,
                                                        store::ParameterStore& store) override {
     if (options.last_batch >= 2) {
-      const absl::Status prepared = model.Prepare(options.last_batch);
+      absl::Status prepared = model.Prepare(options.last_batch);
       if (!prepared.ok()) return prepared;
     }
     return std::make_unique<HostLearner>(options, model, static_cast<store::HostStore&>(store));

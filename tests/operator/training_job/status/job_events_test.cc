@@ -33,6 +33,7 @@ Observed ObservedJob(const std::vector<MemberId>& members = {}) {
 
 graph::Graph Complete(std::vector<MemberId> ids) {
   std::vector<graph::Member> members;
+  members.reserve(ids.size());
   for (size_t i = 0; i < ids.size(); ++i) {
     members.push_back({ids[i], i % 2 == 0 ? api::Side::kActive : api::Side::kPassive});
   }

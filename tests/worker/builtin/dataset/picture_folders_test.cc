@@ -26,6 +26,7 @@ class PictureFoldersTest : public testing::Test {
   // "path label" of each file of a split, relative to the folder.
   std::vector<std::string> Files(const FileList& files) const {
     std::vector<std::string> all;
+    all.reserve(files.size());
     for (int64_t i = 0; i < files.size(); ++i) {
       all.push_back(
           std::filesystem::path(files.PathOf(i)).lexically_relative(folder_.path()).string() + " " +

@@ -37,7 +37,7 @@ class CudaBackend final : public Backend {
 
   MadeOperation MakeBatchNorm(Tensor& x, Tensor* residual,
                               const BatchNormOptions& options) override {
-    const absl::Status fits = CheckResidual(x.shape(), residual);
+    absl::Status fits = CheckResidual(x.shape(), residual);
     if (!fits.ok()) return fits;
     return Made<Operation>([&] {
       return cuda::MakeBatchNorm(Nhwc(x), residual ? &Nhwc(*residual) : nullptr, options, shared_);

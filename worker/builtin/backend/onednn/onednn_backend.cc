@@ -72,7 +72,7 @@ class OnednnBackend final : public Backend {
 
   MadeOperation MakeBatchNorm(Tensor& x, Tensor* residual,
                               const BatchNormOptions& options) override {
-    const absl::Status fits = CheckResidual(x.shape(), residual);
+    absl::Status fits = CheckResidual(x.shape(), residual);
     if (!fits.ok()) return fits;
     return Make(x.shape(), [&](const Shape&) {
       return onednn::MakeBatchNorm(Nhwc(x), residual ? &Nhwc(*residual) : nullptr, options,

@@ -54,6 +54,7 @@ class CudaCompute final : public Compute {
                                                        store::ParameterStore& store) override {
     return Made<Learner>([&] {
       std::vector<Teacher> teachers;
+      teachers.reserve(backends_.size());
       for (size_t i = 0; i < backends_.size(); ++i) {
         teachers.push_back({.backend = backends_[i].get(), .fetcher = gpus_.open[i]()});
       }

@@ -38,8 +38,8 @@ absl::StatusOr<std::vector<uint8_t>> PixelsOf(const dataset::ImageTable& table) 
   const size_t elements = table.shape().elements();
   std::vector<uint8_t> pixels(elements * table.size(dataset::Split::kTrain));
   for (int64_t i = 0; i < table.size(dataset::Split::kTrain); ++i) {
-    const absl::Status read = table.ReadPixels(dataset::Split::kTrain, i,
-                                               std::span(pixels).subspan(i * elements, elements));
+    absl::Status read = table.ReadPixels(dataset::Split::kTrain, i,
+                                         std::span(pixels).subspan(i * elements, elements));
     if (!read.ok()) return read;
   }
   return pixels;
@@ -387,7 +387,7 @@ absl::StatusOr<std::unique_ptr<Learner>> Make(const LearnerOptions& options, nn:
     }
     nn::Model& its = i == 0 ? model : *copy;
     if (last[i] > 0 && last[i] < its.batch_size()) {
-      const absl::Status prepared = its.Prepare(last[i]);
+      absl::Status prepared = its.Prepare(last[i]);
       if (!prepared.ok()) return prepared;
     }
     std::unique_ptr<TableOnGpu> table;
