@@ -5,7 +5,7 @@
 #include "benchmark/benchmark.h"
 #include "worker/driver/chunk_mixer.h"
 #include "worker/gossip/exchange.h"
-#include "worker/script/merge.h"
+#include "worker/script/script_store.h"
 #include "worker/store/host_store.h"
 #include "worker/wire/average.h"
 
@@ -92,7 +92,7 @@ BENCHMARK(BM_MixInto)->DenseRange(0, 2)->ArgName("encoding");
 std::unique_ptr<store::HostStore> MakeStore(int64_t threads) {
   auto store = std::make_unique<store::HostStore>(kChunks * kChunkElements, kChunkElements);
   store->Load(Model(Encoding::kFloat32).x);
-  store->SetThreads(static_cast<int>(threads));
+  store->pool().SetThreads(static_cast<int>(threads));
   return store;
 }
 
@@ -143,20 +143,27 @@ BENCHMARK(BM_EncodeAndMix)
     ->ArgNames({"encoding", "threads"})
     ->UseRealTime();
 
-// The sidecar's two passes for each hand-over of a script.
+// The sidecar's three passes for each hand-over of a script.
 void BM_HandOver(benchmark::State& state) {
-  const auto store = MakeStore(state.range(0));
   std::vector<float> shared = Model(Encoding::kFloat32).x;
+  const bool rounded = state.range(0) != 0;
+  script::ScriptStore store(shared, kChunkElements, shared.size(), rounded ? shared.size() : 0);
+  store.pool().SetThreads(static_cast<int>(state.range(1)));
+  store.Load(shared);
+  store.WriteWeights();
+  const script::ScriptStore::Update update{.chunks = store.AllChunks(), .rounded = rounded};
+  store.WriteChanges(update.chunks, std::nullopt);  // zeros, which then count as the weights
   for (auto _ : state) {
-    script::AddUpdate(*store, shared);
-    script::WriteChanges(*store, shared, /*lookahead=*/0.4f, shared.size());
-    state.PauseTiming();
-    store->Read(shared);  // as the script does, so that no value grows
-    state.ResumeTiming();
+    benchmark::DoNotOptimize(store.MeasureUpdate(update));
+    store.AddUpdate(update);
+    store.WriteChanges(update.chunks, std::nullopt);
   }
   ReportPerParameter(state);
 }
-BENCHMARK(BM_HandOver)->RangeMultiplier(2)->Range(1, 8)->ArgName("threads")->UseRealTime();
+BENCHMARK(BM_HandOver)
+    ->ArgsProduct({{0, 1}, {1, 2, 4, 8}})
+    ->ArgNames({"rounded", "threads"})
+    ->UseRealTime();
 
 }  // namespace
 }  // namespace grapevine::wire

@@ -7,6 +7,7 @@
 #include <numeric>
 
 #include "fmt/format.h"
+#include "worker/store/host_store.h"
 
 namespace grapevine::gossip {
 
@@ -21,11 +22,13 @@ GossipWorld::GossipWorld(const Options& options)
                                     .grid = options.grid,
                                     .trained = options.trained,
                                     .on_exchange = on_exchange}),
-                  .store = std::make_unique<store::HostStore>(options.grid.elements,
-                                                              options.grid.chunk_elements),
+                  .store = options.make_store
+                               ? options.make_store(id)
+                               : std::make_unique<store::HostStore>(options.grid.elements,
+                                                                    options.grid.chunk_elements),
                   .mixer = nullptr,
                   .waiting = {}};
-    member.store->SetThreads(options.threads);
+    member.store->pool().SetThreads(options.threads);
     member.mixer = std::make_unique<ChunkMixer>(*member.store, options.trained);
     AddAtRandom(member, options.spread);
     members_.emplace(id, std::move(member));
@@ -35,13 +38,14 @@ GossipWorld::GossipWorld(const Options& options)
 
 void GossipWorld::AddAtRandom(Member& member, float most) {
   std::uniform_real_distribution<float> uniform(-most, most);
-  member.store->Apply([&](size_t offset, std::span<float> weights, std::span<float>) {
-    for (float& w : weights) {
-      const float before = w;
-      w += uniform(random_);
-      expected_sums_[offset++] += static_cast<double>(w) - static_cast<double>(before);
-    }
-  });
+  std::vector<float> weights(options_.grid.elements);
+  member.store->Read(weights);
+  for (size_t i = 0; i < weights.size(); ++i) {
+    const float before = weights[i];
+    weights[i] += uniform(random_);
+    expected_sums_[i] += static_cast<double>(weights[i]) - static_cast<double>(before);
+  }
+  member.store->Load(weights);
 }
 
 std::vector<float> GossipWorld::Weights(MemberId id) const {

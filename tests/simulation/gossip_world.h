@@ -16,7 +16,7 @@
 
 #include "worker/driver/chunk_mixer.h"
 #include "worker/gossip/engine.h"
-#include "worker/store/host_store.h"
+#include "worker/store/parameter_store.h"
 
 namespace grapevine::gossip {
 
@@ -38,6 +38,8 @@ class GossipWorld {
     size_t trained = SIZE_MAX;
     float spread = 1;  // of the initial weights
     int threads = 1;   // of each store
+    // Null: a HostStore.
+    std::function<std::unique_ptr<store::ParameterStore>(MemberId)> make_store;
     // Called when an exchange of a member ends.
     std::function<void(MemberId, const Exchange&)> on_exchange = [](MemberId, const Exchange&) {};
   };
@@ -47,7 +49,7 @@ class GossipWorld {
   Time now() const { return now_; }
   size_t size() const { return members_.size(); }
   const Engine& engine(MemberId id) const { return members_.at(id).engine; }
-  store::HostStore& store(MemberId id) { return *members_.at(id).store; }
+  store::ParameterStore& store(MemberId id) { return *members_.at(id).store; }
   bool alive(MemberId id) const { return members_.at(id).alive; }
   const std::string& violation() const { return violation_; }
   std::mt19937_64& random() { return random_; }
@@ -89,7 +91,7 @@ class GossipWorld {
   };
   struct Member {
     Engine engine;
-    std::unique_ptr<store::HostStore> store;
+    std::unique_ptr<store::ParameterStore> store;
     std::unique_ptr<ChunkMixer> mixer;
     std::queue<Time> kept;                           // when the snapshots were taken
     std::vector<std::pair<MemberId, Wire>> waiting;  // while frozen

@@ -143,15 +143,18 @@ TEST(LongExchanges, AMemberThatLeavesDoesNotWaitForItsTurn) {
   }
 }
 
-// Scripts that hand over in parts, on fast links.
-struct ThrottledJob {
-  explicit ThrottledJob(size_t members)
-      : world({.seed = 1,
-               .members = members,
-               .grid = {.elements = 40 * wire::kDeltaBlock, .chunk_elements = wire::kDeltaBlock},
-               .policy = {.encoding = std::nullopt},
-               .least_delay = 100us,
-               .most_delay = 200us}) {
+// Scripts that hand over in parts, on fast links. Each does so at another time of a step.
+struct JobInParts {
+  static constexpr uint32_t kChunks = 40;
+
+  explicit JobInParts(size_t members)
+      : world(
+            {.seed = 1,
+             .members = members,
+             .grid = {.elements = kChunks * wire::kDeltaBlock, .chunk_elements = wire::kDeltaBlock},
+             .policy = {.encoding = std::nullopt},
+             .least_delay = 100us,
+             .most_delay = 200us}) {
     std::vector<MemberId> active, passive;
     for (MemberId id = 1; id <= members; ++id) (id % 2 == 1 ? active : passive).push_back(id);
     world.SetBipartite(active, passive);
@@ -160,63 +163,101 @@ struct ThrottledJob {
   // Returns how often member 1 has exchanged its model.
   double Run(Duration time) {
     const double before = world.engine(1).counts().models;
-    for (; time > 0s; time -= kStep) {
+    for (; time > 0s; time -= kStep, ++steps) {
       for (MemberId id = 1; id <= world.size(); ++id) {
-        world.Tell(id,
-                   HandedOver{.exchanges = 1, .asks = false, .step = kStep, .cycle = cycles[id]});
+        if (steps % slowdowns[id] == 0) HandOver(id);
+        world.RunFor(kStep / world.size());
+        NoteAges();
       }
-      world.RunFor(kStep);
     }
     EXPECT_EQ(world.violation(), "");
     return world.engine(1).counts().models - before;
   }
+  void HandOver(MemberId id) {
+    const ModelPart part = world.engine(id).NextPart();
+    for (const uint32_t chunk : part.value_or(Chunks())) handed_over_at[{id, chunk}] = steps;
+    world.Tell(id, HandedOver{.exchanges = 1,
+                              .asks = false,
+                              .step = slowdowns[id] * kStep,
+                              .part = part,
+                              .next_share = shares[id]});
+  }
+  void NoteAges() {
+    for (MemberId id = 1; id <= world.size(); ++id) {
+      const std::optional<Exchange>& exchange = world.engine(id).exchange();
+      const uint32_t now = exchange ? exchange->reached() : 0;
+      for (uint32_t chunk = std::exchange(reached[id], now); chunk < now; ++chunk) {
+        oldest = std::max(oldest, steps - handed_over_at[{id, chunk}]);
+      }
+    }
+  }
 
-  std::map<MemberId, Duration> cycles{{1, 2s}, {2, 2s}, {3, 2s}, {4, 2s}};
+  std::map<MemberId, double> shares{{1, 0.05}, {2, 0.05}, {3, 0.05}, {4, 0.05}};
+  std::map<MemberId, int> slowdowns{{1, 1}, {2, 1}, {3, 1}, {4, 1}};
+  int steps = 0;
+  std::map<std::pair<MemberId, uint32_t>, int> handed_over_at;
+  std::map<MemberId, uint32_t> reached;
+  int oldest = 0;  // steps from the hand-over of a chunk to its exchange
   GossipWorld world;
 };
 
-TEST(ThrottledExchanges, TakeTheCycleAndLeaveTheLinkFast) {
+TEST(ExchangesInParts, FollowTheHandOversAndLeaveTheLinkFast) {
   for (const size_t members : {2, 4}) {
-    ThrottledJob job(members);
+    JobInParts job(members);
+    job.oldest = 0;
     EXPECT_NEAR(job.Run(200s), 100, 8);
+    EXPECT_LE(job.oldest, members == 2 ? 1 : 2) << "a new partner may come a step later";
     EXPECT_EQ(job.world.engine(1).counts().link.value().bytes_per_second, 0);
     EXPECT_EQ(job.world.engine(1).counts().link.value().encoding, Encoding::kFloat32);
     EXPECT_EQ(job.world.Torn(), 0);
   }
 }
 
-TEST(ThrottledExchanges, DoNotWaitForASlowerMember) {
-  ThrottledJob job(2);
-  job.cycles[2] = 60s;
+TEST(ExchangesInParts, HaveFreshWeightsOfAMemberThatAffordsLess) {
+  JobInParts job(2);
+  job.shares[1] = 0.2;
+  job.oldest = 0;
   EXPECT_NEAR(job.Run(100s), 50, 3);
+  EXPECT_LE(job.oldest, 2);
 }
 
-TEST(ThrottledExchanges, AreNoMoreFrequentWithAPeerThatDoesNotThrottle) {
-  ThrottledJob job(2);
-  job.cycles[2] = {};
-  EXPECT_NEAR(job.Run(100s), 50, 3);
+TEST(ExchangesInParts, DoNotWaitForASlowerMember) {
+  JobInParts job(2);
+  job.slowdowns[2] = 30;
+  EXPECT_GE(job.Run(100s), 42) << "its own hand-overs allow 50";
+  EXPECT_EQ(job.world.Torn(), 0);
 }
 
-TEST(ThrottledExchanges, GoOnOnceAnEstimateThatWasTooLongIsCorrected) {
-  ThrottledJob job(2);
-  job.cycles[1] = 1000s;
-  job.Run(10s);
-  job.cycles[1] = 2s;
-  EXPECT_NEAR(job.Run(100s), 50, 3);
+TEST(ExchangesInParts, DoNotTimeOutDuringLongSteps) {
+  JobInParts job(2);
+  job.slowdowns = {{1, 200}, {2, 200}};
+  job.Run(100s);
+  EXPECT_NEAR(job.Run(1200s), 3, 1);
+  EXPECT_EQ(job.world.Torn(), 0);
 }
 
-TEST(ThrottledExchanges, ReachTheEndOfTheModelOnASlowLink) {
+TEST(ExchangesInParts, AreNoMoreFrequentWithAPeerThatHandsOverAll) {
+  for (const MemberId whole : {1, 2}) {
+    JobInParts job(2);
+    job.shares[whole] = 1;
+    EXPECT_NEAR(job.Run(100s), 50, 3);
+  }
+}
+
+TEST(ExchangesInParts, ReachTheEndOfTheModelOnASlowLink) {
   SlowJob job({.members = 2, .steps = 12});
   for (int step = 0; step < 700; ++step) {
-    for (const MemberId id : {1, 2}) job.world.Tell(id, HandedOver{.step = kStep, .cycle = 7s});
+    for (const MemberId id : {1, 2}) {
+      job.world.Tell(id, HandedOver{.step = kStep, .part = Chunks(step % 70 == 0 ? 1 : 0)});
+    }
     job.Run(1);
   }
   EXPECT_GE(job.LeastTurns(1), 9);
 }
 
-TEST(ThrottledExchanges, DoNotDelayAMemberThatLeaves) {
+TEST(ExchangesInParts, DoNotDelayAMemberThatLeaves) {
   for (const MemberId leaver : {1, 2, 3}) {
-    ThrottledJob job(3);
+    JobInParts job(3);
     job.world.Tell(leaver, LeaveBegun{});
     job.Run(700ms);
     EXPECT_TRUE(job.world.engine(leaver).counts().parted) << leaver;

@@ -28,10 +28,10 @@ Tuned Ddp(double processes) {
 }
 
 // With the learning rate that is best for eight processes of DDP.
-double Job(const ExchangeSettings& settings) {
-  const double rate = Ddp(8).rate;
+double Job(const SimulatedJob& job) {
+  static const double rate = Ddp(8).rate;
   double loss = 0;
-  for (uint64_t task = 1; task <= kTasks; ++task) loss += LossOfJob(task, rate, settings);
+  for (uint64_t task = 1; task <= kTasks; ++task) loss += LossOfJob(task, rate, job);
   return loss / kTasks;
 }
 
@@ -41,7 +41,23 @@ TEST(ScriptLearning, EightWorkersWithNothingSetLearnMoreThanSixAndAHalfProcesses
 
 // Shows that the test above can fail.
 TEST(ScriptLearning, WithRareExchangesTheyLearnLess) {
-  EXPECT_GT(Job({.every = 4}), Ddp(6.5).loss);
+  EXPECT_GT(Job({.settings = {.every = 4}}), Ddp(6.5).loss);
+}
+
+TEST(ScriptLearning, WeightsThatAreHandedOverIn16BitsLearnAsMuch) {
+  EXPECT_LT(Job({.rounded = true}), Ddp(6.5).loss);
+}
+
+TEST(ScriptLearning, AQuarterOfTheModelInEachStepIsWorthOverFourAndGainsFromThePrediction) {
+  const double loss = Job({.rounded = true, .copy_steps = 0.5});
+  EXPECT_LT(loss, Ddp(4.5).loss);
+  EXPECT_LT(loss, 0.97 * Job({.rounded = true, .copy_steps = 0.5, .extrapolates = false}));
+}
+
+TEST(ScriptLearning, ALinkThatTakesFourStepsGainsFromLookaheadAndPrediction) {
+  const double loss = Job({.rounded = true, .link_steps = 4});
+  EXPECT_LT(loss, Ddp(3.5).loss);
+  EXPECT_LT(loss, 0.95 * Job({.rounded = true, .link_steps = 4, .extrapolates = false}));
 }
 
 TEST(ScriptLearning, EachRunGivesTheSameLoss) {

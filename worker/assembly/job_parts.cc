@@ -128,7 +128,7 @@ void MakeTraining(const JobPartsOptions& options, JobParts& job) {
 // The same for all members of a job, and different for each job.
 uint64_t SeedOf(const std::string& uid) { return Fnv1a(uid); }
 
-void MakeScriptTrainer(const JobPartsOptions& options, store::HostStore& store, JobParts& job) {
+void MakeScriptTrainer(const JobPartsOptions& options, script::ScriptStore& store, JobParts& job) {
   auto trainer = std::make_unique<script::ScriptTrainer>(
       script::ScriptTrainerOptions{
           .seed = SeedOf(job.uid),
@@ -146,7 +146,7 @@ void MakeScriptTrainer(const JobPartsOptions& options, store::HostStore& store, 
           .on_failure = options.on_failure,
           .on_report_due = options.on_report_due},
       *options.link, job.script, store, *job.leases);
-  trainer->SetOverrides(ScriptOverridesOf(job.spec));
+  trainer->exchange().SetOverrides(ScriptOverridesOf(job.spec));
   job.script_trainer = trainer.get();
   job.trainer = std::move(trainer);
 }
@@ -183,7 +183,7 @@ std::vector<dataset::Warning> JobParts::Warnings() const {
                         .message = "a new worker rejected a state that was not finite and asked "
                                    "another worker; its log names the sender"});
   }
-  if (std::string rare = script_trainer != nullptr ? script_trainer->RareExchangesWarning() : "";
+  if (std::string rare = script_trainer != nullptr ? script_trainer->exchange().warning() : "";
       !rare.empty()) {
     warnings.push_back({.reason = "RareExchanges", .message = std::move(rare)});
   }
@@ -223,13 +223,14 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
                      : "spec.training must be unset when the pods run a training script, got a "
                        "built-in model"};
   }
-  store::HostStore* host_store = nullptr;
+  script::ScriptStore* script_store = nullptr;
   if (job.spec.scripted) {
     job.script = options.script;
     job.layout = job.script->layout;
     job.samples = job.script->samples;
-    auto store = std::make_unique<store::HostStore>(job.layout.size, wire::kChunkElements);
-    host_store = store.get();
+    auto store = std::make_unique<script::ScriptStore>(job.script->weights(), wire::kChunkElements,
+                                                       job.layout.trained_size, job.script->coded);
+    script_store = store.get();
     job.store = std::move(store);
     job.link_maker = std::make_unique<links::HostLinkMaker>(*job.store);
   } else if (auto unfit = MakeModel(options, job)) {
@@ -242,9 +243,9 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
   driver.on_exchange = [&job, profile = options.profile](const gossip::Exchange& each, Time ended) {
     job.partners.Note(each);
     if (job.script_trainer != nullptr && each.MixedElements() > 0) {
-      job.script_trainer->NoteExchange(
-          each.throttle().has_limited() ? std::nullopt : std::optional(ended - each.begun_at()),
-          each.MixedShare(), each.ChunkDelay());
+      job.script_trainer->exchange().NoteExchange(
+          ended - each.begun_at() - each.limit().Stood(ended), each.MixedShare(),
+          each.ChunkDelay());
     }
     if (profile != nullptr) profile->OnExchange(each, ended);
   };
@@ -275,8 +276,8 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
                                                 *job.link_maker, *options.clock);
   const int64_t batch_size = job.script ? job.script->batch_size : job.spec.training.batch_size;
   MakeLeases(own_seed, batch_size, options, job);
-  if (host_store != nullptr) {
-    MakeScriptTrainer(options, *host_store, job);
+  if (script_store != nullptr) {
+    MakeScriptTrainer(options, *script_store, job);
   } else {
     MakeTraining(options, job);
   }

@@ -81,6 +81,7 @@ nlohmann::json ScriptSettingsOf(const api::TrainingJobSpec& spec) {
   nlohmann::json settings{{"local_buffers", script.local_buffers}};
   if (!script.averaged_buffers.empty()) settings["averaged_buffers"] = script.averaged_buffers;
   if (spec.exchange.every_steps) settings["every_steps"] = *spec.exchange.every_steps;
+  if (spec.exchange.encoding == api::Encoding::kFloat32) settings["float32"] = true;
   if (script.learning_rate_ramp) settings["lr_ramp"] = *script.learning_rate_ramp;
   if (script.exchange_frozen) settings["exchange_frozen"] = *script.exchange_frozen;
   if (script.own_shards) settings["own_shards"] = *script.own_shards;

@@ -297,7 +297,8 @@ void Worker::SetSpec(const std::string& spec_json) {
           spec->exchange.encoding ? api::ToString(*spec->exchange.encoding) : "Auto",
           Counted(spec->checkpoint.keep, "checkpoint"));
   job_->driver->SetPolicy(ExchangePolicyOf(*spec));
-  if (job_->script_trainer != nullptr) job_->script_trainer->SetOverrides(ScriptOverridesOf(*spec));
+  if (job_->script_trainer != nullptr)
+    job_->script_trainer->exchange().SetOverrides(ScriptOverridesOf(*spec));
   tasks_.Post([job = job_, checkpoints = spec->checkpoint] { job->checkpoints = checkpoints; });
 }
 

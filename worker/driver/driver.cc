@@ -104,7 +104,7 @@ class Driver::Thread {
     idle_done_.push_back(std::move(done));
     Happened(IdleBegun{});
   }
-  void HandOver(const HandedOver& hand_over, std::function<void()> done) {
+  void HandOver(const HandedOver& hand_over, std::function<void(ModelPart)> done) {
     hand_over_done_ = std::move(done);
     Happened(hand_over);
   }
@@ -148,7 +148,7 @@ class Driver::Thread {
   Pacer pacer_;
   bool average_moves_ = false;  // it progressed at the last poll
   std::vector<std::function<void()>> idle_done_;
-  std::function<void()> hand_over_done_;
+  std::function<void(ModelPart)> hand_over_done_;
   bool ending_ = false;
   PeerLog peer_log_;
   Time stop_at_ = Time::max();
@@ -172,7 +172,9 @@ void Driver::Thread::Run() {
     const bool averaging = engine_.exchange() || tree_.average().active();
     if (!averaging) TellIdle();
     Publish();
-    if (hand_over_done_ && !engine_.OwesNeighbours()) std::exchange(hand_over_done_, nullptr)();
+    if (hand_over_done_ && !engine_.OwesNeighbours()) {
+      std::exchange(hand_over_done_, nullptr)(engine_.NextPart());
+    }
 
     const Time now = Now();
     if (stop_at_ != Time::max() && (!averaging || stop_at_ <= now)) break;
@@ -275,7 +277,8 @@ void Driver::Thread::Do(const Effect& effect, wire::Pieces arrived) {
     case Effect::Kind::kMix:
       return Mix(effect, arrived);
     case Effect::Kind::kAverage:
-      links_.BeginAverage(effect.peer, {effect.header.encoding, effect.range.of_momentum});
+      links_.BeginAverage(
+          effect.peer, {effect.header.encoding, effect.range.of_momentum, effect.range.predicted});
       return AdvanceAverage();
     case Effect::Kind::kMixedAll:
       return mixer_.Count(effect.range.elements);
@@ -345,7 +348,7 @@ void Driver::SetPolicy(const wire::ExchangePolicy& policy) {
 
 void Driver::NoteStep() { thread_->NoteStep(); }
 
-void Driver::HandOver(const HandedOver& hand_over, std::function<void()> done) {
+void Driver::HandOver(const HandedOver& hand_over, std::function<void(ModelPart)> done) {
   thread_->Post([this, hand_over, done = std::move(done)] { thread_->HandOver(hand_over, done); });
 }
 

@@ -73,8 +73,8 @@ class Driver {
 
   // Instead of NoteStep, for a script. `done` is called on the gossip thread once the exchanges
   // that follow are no longer awaited, unless another hand-over has come before or the thread has
-  // ended.
-  void HandOver(const HandedOver& hand_over, std::function<void()> done);
+  // ended. It gets the part that the script is to hand over next.
+  void HandOver(const HandedOver& hand_over, std::function<void(ModelPart next)> done);
 
   // Waits until the policy's pace allows another step; does not wait after Stop. Only for the
   // trainer thread, and only while no other thread waits for it.

@@ -17,6 +17,8 @@ constexpr size_t kSmallChunk = Exchange::kSmallChunk;
 // a network of 25 Gb/s holds during a round trip.
 constexpr int64_t kNearBytes = 512 << 10;
 constexpr int64_t kBytesPerNs = 3;
+// A round trip is little for a larger model, whose first chunk may not be fresh at the peer.
+constexpr size_t kMostElementsAhead = 1 << 21;
 
 void Send(MemberId peer, Kind kind, const Header& answered, Effects& effects) {
   effects.list.push_back(
@@ -48,6 +50,7 @@ Engine::Engine(const EngineOptions& options)
       has_small_chunks_(options.has_small_chunks && options.grid.chunk_elements % kSmallChunk == 0),
       round_trip_(options.round_trip),
       on_exchange_(options.on_exchange),
+      parts_(options.grid.chunks()),
       sampler_(options.seed),
       fitter_(options.grid, options.least_timeout),
       pairing_(options.grid.elements) {
@@ -71,17 +74,12 @@ Effects Engine::Step(Time now, const GossipEvent& event) {
   ForgetRemoved(now, effects);
   if (round_ && round_->wake_at() <= now) round_->OnTime(now, effects);
   if (MayOffer()) effects.wake_at = TryOffer(now, effects);
-  if (exchange_) {
-    exchange_->OnTime(now, IsUrgent() ? Duration() : cycle_);
-    // Only one chunk per step: the transport sends between steps, so the first chunk does not wait
-    // until the eighth is ready.
-    if (exchange_->MaySend()) exchange_->SendChunk(effects);
-    effects.wake_at = exchange_->MaySend() ? now : exchange_->wake_at();
-  }
+  if (exchange_) AdvanceExchange(now, effects);
   for (const auto& [peer, at] : leaving_) effects.wake_at = std::min(effects.wake_at, at);
   if (round_) effects.wake_at = std::min(effects.wake_at, round_->wake_at());
   if (awaits_until_) effects.wake_at = std::min(effects.wake_at, *awaits_until_);
   hand_over_.OnTime(now);
+  if (hand_over_.awaited() && parts_.IsExchanged()) hand_over_.EndWait();
   if (exchange_) {
     hand_over_.OnExchanging(now, exchange_->begun_at(),
                             sampler_.LeastTook(exchange_->terms().peer));
@@ -89,6 +87,29 @@ Effects Engine::Step(Time now, const GossipEvent& event) {
   effects.wake_at = std::min(effects.wake_at, hand_over_.wake_at());
   RefreshCounts();
   return effects;
+}
+
+void Engine::AdvanceExchange(Time now, Effects& effects) {
+  parts_.OnReached(exchange_->reached());
+  exchange_->OnTime(
+      now, IsUrgent() ? std::nullopt : std::optional(parts_.LimitFrom(now, exchange_->reached())),
+      effects);
+  // Only one chunk per step: the transport sends between steps, so the first chunk does not wait
+  // until the eighth is ready.
+  if (exchange_->MaySend()) exchange_->SendChunk(effects);
+  effects.wake_at = exchange_->MaySend() ? now : exchange_->wake_at();
+}
+
+// A script that has not handed over for so long has paused, or is far slower than this member.
+Duration Engine::Patience() const { return 4 * sampler_.step_took() + 100ms; }
+
+void Engine::Limit(Time now, Exchange::Terms& terms) {
+  const size_t first = terms.part ? terms.part->first * terms.chunk_elements : 0;
+  const auto chunk = static_cast<uint32_t>(first / grid_.chunk_elements);
+  parts_.OnBegun(chunk);
+  terms.own_limit = IsUrgent() ? kNoLimit : parts_.LimitFrom(now, chunk);
+  terms.patience = Patience();
+  terms.ahead &= terms.own_limit == kNoLimit && grid_.elements <= kMostElementsAhead;
 }
 
 bool Engine::OwesNeighbours() const {
@@ -190,8 +211,8 @@ void Engine::On(Time now, const StepsMade& event, Effects& effects) {
 
 void Engine::On(Time now, const HandedOver& event, Effects& effects) {
   sampler_.SetStep(event.step);
-  cycle_ = event.cycle;
-  pairing_.SetCycle(cycle_);
+  parts_.OnHandOver(now, event.part, Patience());
+  next_share_ = event.next_share;
   const bool active = view_.side == Side::kActive;
   const int useful = HandOverExchanges::MostUseful(view_.neighbours.size());
   if (event.exchanges) {
@@ -268,8 +289,8 @@ Exchange::Terms Engine::TermsOf(const FrameArrived& offer) const {
                         .window_bytes = WindowOf(round_trip_(offer.peer)),
                         .in_parts = header.in_parts,
                         .period = policy_.Period(sampler_.step_took()),
-                        .cycle = cycle_,
-                        .trained = trained_};
+                        .trained = trained_,
+                        .peer_limit = header.chunk - 1};
   if (header.kind == Kind::kOfferInPlace) terms.way = Exchange::Way::kInPlace;
   if (header.kind == Kind::kOfferTogether) terms.way = Exchange::Way::kTogether;
   const size_t size = header.chunk_elements;
@@ -304,6 +325,7 @@ void Engine::JudgeOffer(Time now, const FrameArrived& event, Effects& effects) {
     return Send(event.peer, Kind::kBusy, offer, effects);
   }
   if (!willing) return Send(event.peer, Kind::kRefuse, offer, effects);
+  Limit(now, terms);
   exchange_.emplace(terms, grid_, now, TimeoutFor(event.peer), effects);
 }
 
@@ -322,9 +344,9 @@ void Engine::JudgeStray(const FrameArrived& event, Effects& effects) {
   if (event.header.kind != Kind::kAbort) Send(event.peer, Kind::kAbort, event.header, effects);
 }
 
-void Engine::On(Time now, const AverageMoved&, Effects&) {
+void Engine::On(Time now, const AverageMoved& event, Effects&) {
   GRAPEVINE_CHECK(exchange_.has_value());
-  exchange_->OnMoved(now);
+  exchange_->OnMoved(now, event.elements);
 }
 
 void Engine::On(Time now, const ChunkMixed& event, Effects& effects) {
@@ -417,6 +439,7 @@ void Engine::ForgetRemoved(Time now, Effects& effects) {
 
 void Engine::Close(Time now, Cause cause, Effects& effects) {
   GRAPEVINE_CHECK(exchange_->ended());
+  parts_.OnReached(exchange_->reached());
   on_exchange_(*exchange_, now);
   CountOutcome(now, *exchange_, counts_);
   NotePeer(now, cause, *exchange_);
@@ -546,7 +569,6 @@ Time Engine::TryOffer(Time now, Effects& effects) {
                         .ahead = by_chunks && sampler_.HasCompletedLast(peer),
                         .momentum = round_ && !whole && round_->SharesMomentum(peer),
                         .period = policy_.Period(sampler_.step_took()),
-                        .cycle = cycle_,
                         .trained = trained_};
   const auto answer = takes_small_chunks_.find(peer);
   const bool asked = answer != takes_small_chunks_.end();
@@ -557,6 +579,7 @@ Time Engine::TryOffer(Time now, Effects& effects) {
     terms.ahead &= asked;  // what is sent ahead must be what the peer takes
   }
   if (!whole) fitter_.Fit(policy_, sampler_.step_took(), terms);
+  Limit(now, terms);
   exchange_.emplace(terms, grid_, now,
                     way == Exchange::Way::kInPlace ? least_timeout_ : TimeoutFor(peer), effects);
   return exchange_->deadline();

@@ -57,8 +57,10 @@ struct FrameArrived {
   MixResult sums;   // if the frame is a Done that carries them
   wire::Part part;  // if it is an Offer that carries one
 };
-struct AverageMoved {};  // after kAverage: it progresses, so the other end is alive
-struct ChunkMixed {      // one chunk, all of them after kAverage, or the scales
+struct AverageMoved {   // after kAverage: it progresses, so the other end is alive
+  size_t elements = 0;  // so far
+};
+struct ChunkMixed {  // one chunk, all of them after kAverage, or the scales
   MixResult sums;
 };
 struct ChunkSpoilt {};     // wrong checksum: nothing was mixed; or values that are not finite
@@ -142,6 +144,9 @@ class Engine {
   // step away from the others, which costs accuracy, the more members there are.
   bool ExchangesFirst() const;
 
+  // What a script is to hand over next.
+  ModelPart NextPart() const { return parts_.Next(next_share_); }
+
   // Whether the next StepsMade can begin an exchange. If not, a step need not wake the driver.
   bool AwaitsSteps() const;
 
@@ -191,6 +196,10 @@ class Engine {
   bool MayPairWith(Time now, MemberId peer) const;
   bool Repeats(MemberId peer) const;
   Duration TimeoutFor(MemberId peer) const;
+  Duration Patience() const;
+  // Sets the own limit of an exchange that is about to begin.
+  void Limit(Time now, Exchange::Terms& terms);
+  void AdvanceExchange(Time now, Effects& effects);
   bool IsUrgent() const;  // something waits for the end of the exchange
   bool WantsExchange() const;
   bool MayOffer() const;
@@ -216,7 +225,8 @@ class Engine {
   uint64_t offers_ = 0;               // the counter of the last offer
   std::optional<Time> awaits_until_;  // while the trainer waits for an exchange first
   HandOverExchanges hand_over_;
-  Duration cycle_{};  // see HandedOver
+  FreshParts parts_;
+  double next_share_ = 1;  // see HandedOver
   std::optional<Time> leaves_since_;
   std::set<std::pair<size_t, size_t>> parting_;  // first and end of the parts exchanged since then
   std::map<MemberId, ExchangeId> accepted_;      // the last exchange with each active neighbour

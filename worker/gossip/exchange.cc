@@ -77,7 +77,8 @@ Exchange::Exchange(const Terms& terms, const wire::ChunkGrid& grid, Time now, Du
       state_(terms.begun_here ? State::kOffered : State::kStreaming),
       deadline_(now + timeout),
       first_(terms.part ? terms.part->first : 0),
-      awaits_scales_(wire::IsDelta(terms.encoding)) {
+      awaits_scales_(wire::IsDelta(terms.encoding)),
+      limit_(terms.own_limit, terms.peer_limit, terms.patience) {
   if (terms.chunk_elements != 0) grid_.chunk_elements = terms.chunk_elements;
   end_ = terms.part ? terms.part->end : Chunks();
   Send(terms.begun_here ? OfferOf(terms.way) : Kind::kAccept, effects);
@@ -86,7 +87,6 @@ Exchange::Exchange(const Terms& terms, const wire::ChunkGrid& grid, Time now, Du
 
 void Exchange::Flow(Time now, Effects& effects) {
   flows_since_ = now;
-  if (terms_.cycle > Duration()) throttle_ = Throttle(now, terms_.cycle / grid_.chunks(), first_);
   if (awaits_scales_) effects.list.push_back(ScalesEffect(Effect::Kind::kSendScales));
   if (IsToldSums()) {
     sent_ = end_;  // from now on the peer may change our weights
@@ -131,7 +131,13 @@ bool Exchange::OnFrame(Time now, const Header& header, const MixResult& sums, Ef
     switch (header.kind) {
       case Kind::kAccept:
         if (state_ != State::kOffered || !Agree(header.chunk_elements)) break;
+        limit_.OnAccept(header.chunk - 1);
         OnAccept(now, effects);
+        return true;
+      case Kind::kAllow:
+        if (state_ == State::kOffered) break;
+        limit_.OnAllow(header.chunk - 1);
+        Progress(now);
         return true;
       case Kind::kBusy:
         if (state_ != State::kOffered) break;
@@ -222,13 +228,13 @@ uint32_t Exchange::BytesOf(uint32_t chunk) const {
 uint32_t Exchange::BatchFrom(uint32_t chunk) const {
   const int64_t carried = (mixed_ - first_) * kBatchTime / (flowed_ + 1ns);
   const uint32_t end = chunk < grid_.chunks() ? std::min(end_, grid_.chunks()) : end_;
-  return std::clamp<int64_t>(carried, 1, end - chunk);
+  return std::clamp<int64_t>(carried, 1, std::clamp(AllowedChunks(), chunk + 1, end) - chunk);
 }
 
 wire::Range Exchange::RangeOf(uint32_t chunk) const {
   wire::Range range = grid_.RangeOf(chunk % grid_.chunks());
   range.of_momentum = chunk >= grid_.chunks();
-  range.predicted = terms_.part && !terms_.momentum;
+  range.predicted = (terms_.part || limit_.was_set()) && !terms_.momentum;
   return range;
 }
 
@@ -262,11 +268,12 @@ void Exchange::OnAccept(Time now, Effects& effects) {
 void Exchange::Average(Effects& effects) {
   mixing_ = true;
   sent_ = end_;
-  effects.list.push_back({.kind = Effect::Kind::kAverage,
-                          .peer = terms_.peer,
-                          .header = {.encoding = terms_.encoding},
-                          .address = {},
-                          .range = {.of_momentum = terms_.momentum}});
+  effects.list.push_back(
+      {.kind = Effect::Kind::kAverage,
+       .peer = terms_.peer,
+       .header = {.encoding = terms_.encoding},
+       .address = {},
+       .range = {.of_momentum = terms_.momentum, .predicted = limit_.was_set()}});
 }
 
 bool Exchange::OnDone(const MixResult& sums, Effects& effects) {
@@ -312,7 +319,29 @@ void Exchange::GiveUp(Effects& effects) {
 bool Exchange::MaySend() const {
   if (state_ == State::kOffered) return terms_.ahead && sent_ == 0;
   return state_ == State::kStreaming && !mixing_ && !awaits_scales_ && sent_ < end_ &&
-         sent_ < mixed_ + Window() && throttle_.Allows(sent_);
+         sent_ < mixed_ + Window() && sent_ < AllowedChunks();
+}
+
+uint32_t Exchange::AllowedChunks() const {
+  return std::min<size_t>(AllowedElements() / grid_.chunk_elements, end_);
+}
+
+uint32_t Exchange::reached() const {
+  const size_t elements = std::max(grid_.OffsetOf(mixed_), averaged_);
+  return elements < grid_.elements ? elements / store_grid_.chunk_elements : store_grid_.chunks();
+}
+
+void Exchange::OnTime(Time now, std::optional<uint32_t> own_limit, Effects& effects) {
+  if (state_ == State::kOffered) return;
+  if (!own_limit || state_ != State::kStreaming) limit_.Lift();
+  if (limit_.OnTime(now, own_limit.value_or(0), reached()) && state_ == State::kStreaming) {
+    Send(Kind::kAllow, effects);
+  }
+}
+
+void Exchange::OnMoved(Time now, size_t elements) {
+  averaged_ = std::max(averaged_, elements);
+  Progress(now);
 }
 
 void Exchange::SendChunk(Effects& effects) {
@@ -341,7 +370,7 @@ void Exchange::Progress(Time now) {
 }
 
 void Exchange::NoteFlow(Time now) {
-  const Duration before = std::exchange(flowed_, now - *flows_since_);
+  const Duration before = std::exchange(flowed_, now - *flows_since_ - limit_.Stood(now));
   longest_gap_ = std::max(longest_gap_, flowed_ - before);
 }
 
@@ -362,6 +391,9 @@ void Exchange::Send(Kind kind, Effects& effects) const {
                 .payload_bytes = payload_bytes,
                 .momentum = terms_.momentum && kind == OfferOf(terms_.way),
                 .in_parts = terms_.in_parts && kind == Kind::kOffer};
+  if (kind == OfferOf(terms_.way) || kind == Kind::kAccept || kind == Kind::kAllow) {
+    header.chunk = limit_.own() + 1;
+  }
   if (kind == Kind::kOffer || kind == Kind::kAccept) {
     header.chunk_elements = static_cast<uint32_t>(grid_.chunk_elements);
   }

@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 #include "worker/gossip/effects.h"
-#include "worker/gossip/throttle.h"
+#include "worker/gossip/exchange_limit.h"
 #include "worker/wire/average.h"
 #include "worker/wire/chunk_grid.h"
 #include "worker/wire/message.h"
@@ -31,6 +31,8 @@ namespace grapevine::gossip {
 //                                                                deadline; mix it
 //   Streaming     mixed, and it was not the last   Streaming
 //   Streaming     mixed, and it was the last       AwaitingDone  send Done
+//   Streaming     our limit rises, or holds it up  Streaming     send Allow
+//   Streaming     Allow                            Streaming     restart the deadline
 //   Streaming     spoilt: checksum, not finite     Ended         send Abort; outcome Torn
 //   AwaitingDone  Done                             Ended         outcome Completed
 //   With a Delta, both sides send their Scales when they begin to stream, and no chunk before:
@@ -108,8 +110,10 @@ class Exchange {
     // In parts: it ends early after this time. REQUIRES: begun here, and no momentum.
     Duration longest = Duration::max();
     Duration period{};          // between two exchanges that are owed, usually a step; 0: not known
-    Duration cycle{};           // see HandedOver
     size_t trained = SIZE_MAX;  // see wire::CodedIn
+    // See ExchangeLimit. REQUIRES: no limits in place.
+    uint32_t own_limit = kNoLimit, peer_limit = kNoLimit;
+    Duration patience{};
   };
 
   // The longest chunks of exchanges in parts, for a store with this grid.
@@ -136,7 +140,7 @@ class Exchange {
   bool ended() const { return state_ == State::kEnded; }
   Time begun_at() const { return begun_at_; }
   Time deadline() const { return deadline_; }
-  Time wake_at() const { return std::min(deadline_, throttle_.wake_at()); }
+  Time wake_at() const { return std::min(deadline_, limit_.wake_at()); }
   const MixResult& sums() const { return sums_; }
   // The size of the chunks, once an offer is accepted.
   size_t chunk_elements() const { return grid_.chunk_elements; }
@@ -149,6 +153,7 @@ class Exchange {
     return static_cast<double>(MixedElements()) / static_cast<double>(grid_.elements);
   }
   // The bytes of the chunks received, and the time from the Accept to the last of them or to Done.
+  // That leaves out the time for which it has stood still at its limit.
   int64_t bytes() const { return bytes_; }
   Duration flowed() const { return flowed_; }
   // Whether chunks have arrived throughout that time, so that no stall has made it long.
@@ -161,17 +166,18 @@ class Exchange {
   // Handles a frame of this exchange from its peer; `sums` are those that a Done carries. False for
   // a protocol error, which ends the exchange.
   bool OnFrame(Time now, const Header& header, const MixResult& sums, Effects& effects);
-  void OnMoved(Time now) { Progress(now); }               // the averaging progresses
+  // The averaging progresses. `elements`: that a link has averaged so far.
+  void OnMoved(Time now, size_t elements = 0);
   void OnMixed(const MixResult& sums, Effects& effects);  // may end it
   void OnLost();
   void GiveUp(Effects& effects);  // deadline, spoilt chunk, or this member stops
 
-  const Throttle& throttle() const { return throttle_; }
-  size_t AllowedElements() const { return grid_.OffsetOf(throttle_.end()); }
-  // `cycle`: as in the terms, but now. 0 ends the throttling.
-  void OnTime(Time now, Duration cycle) {
-    cycle == Duration() ? throttle_.Open() : throttle_.OnTime(now, cycle / grid_.chunks(), sent_);
-  }
+  const ExchangeLimit& limit() const { return limit_; }
+  size_t AllowedElements() const { return store_grid_.OffsetOf(limit_.end()); }
+  // The store's first chunk that it has not passed.
+  uint32_t reached() const;
+  // `own_limit`: as in the terms, but now. nullopt: both limits are to be ignored.
+  void OnTime(Time now, std::optional<uint32_t> own_limit, Effects& effects);
 
   bool MaySend() const;
   // REQUIRES: MaySend().
@@ -195,6 +201,7 @@ class Exchange {
   bool OnDone(const MixResult& sums, Effects& effects);
   void EndMixing(Effects& effects);
   void Progress(Time now);
+  uint32_t AllowedChunks() const;
   void NoteFlow(Time now);
   void End(Outcome outcome);
   void EndEarly();
@@ -222,7 +229,8 @@ class Exchange {
   int64_t bytes_ = 0;
   bool peer_is_done_ = false;
   MixResult sums_;
-  Throttle throttle_;
+  size_t averaged_ = 0;  // elements, by a link
+  ExchangeLimit limit_;
 };
 
 }  // namespace grapevine::gossip

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/clock.h"
+#include "worker/gossip/fresh_parts.h"
 #include "worker/gossip/view.h"
 
 namespace grapevine::gossip {
@@ -17,9 +18,8 @@ struct HandedOver {
   Duration within{};          // for how long the script's weights are kept back for these exchanges
   bool script_waits = false;  // training stands still meanwhile
   Duration step{};            // of the script; all of them, if it exchanges once in several
-  // The time in which it hands over all parts of its model. An exchange of the whole model is
-  // throttled to take as long. 0: it hands over the model at once.
-  Duration cycle{};
+  ModelPart part;
+  double next_share = 1;  // of the model, that its next hand-over can afford
 };
 
 // Counts the exchanges that spread the update of one hand-over, and says for how long they are
@@ -43,6 +43,7 @@ class HandOverExchanges {
   bool IsPartner(MemberId peer) const { return wanted() && partners_.contains(peer); }
 
   void OnTime(Time now);
+  void EndWait() { until_.reset(); }
   // An exchange is under way, and such exchanges take at least `usual`. A script does not wait for
   // one that cannot end in time, nor for one that has been stuck for longer than it would wait.
   void OnExchanging(Time now, Time begun_at, Duration usual);

@@ -22,13 +22,6 @@ bool IsClearlyFaster(Duration delta, Duration floats) { return delta < floats * 
 
 }  // namespace
 
-bool LinkFitter::Peer::NeedsFullSpeed(const wire::ExchangePolicy& policy, Reason reason) const {
-  if (reason == Reason::kMeasuresFloats) return true;
-  if (reason == Reason::kFloatsAreLate) return measures() || !deltas.measured_twice();
-  if (speed.thin()) return !policy.encoding && measures();
-  return !speed.fast() || (!policy.encoding && floats.get() == Duration());
-}
-
 void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, Exchange::Terms& terms) {
   reason_ = Reason::kOther;
   const auto found = peers_.find(terms.peer);
@@ -46,7 +39,6 @@ void LinkFitter::Fit(const wire::ExchangePolicy& policy, Duration step, Exchange
     reason_ = ChooseOnFastLink(peer, std::max(step, period));
     if (reason_ == Reason::kFloatsAreLate) encoding = Encoding::kDelta4;
   }
-  if (by_chunks && peer.NeedsFullSpeed(policy, reason_)) terms.cycle = {};
   const bool measures_part =
       reason_ == Reason::kMeasuresFloats && PartToMeasure(peer).end < grid_.chunks();
   const bool wants_delta = wire::IsDelta(encoding);
@@ -129,7 +121,7 @@ wire::Part LinkFitter::NextPart(const LinkSpeed& speed, const Exchange::Terms& t
     most = std::clamp(std::floor(speed.bytes_per_second() * ToSeconds(time) / chunk), 1.0, most);
   }
   // A part of a link that is not measured must not be a short rest, which would end too soon.
-  // On a thin link, a throttled exchange may have been cut although the model would fit.
+  // On a thin link, an exchange may have been cut although the model would fit.
   const bool continues = speed.thin() || (speed.fast() && grid.chunks() > most);
   const auto next = static_cast<uint32_t>(next_element_ / grid.chunk_elements);
   const uint32_t first = continues ? next : 0;
@@ -175,7 +167,7 @@ void LinkFitter::OnEnded(const Exchange& exchange) {
   if (!exchange.accepted()) return;
   const Exchange::Terms& terms = exchange.terms();
   Peer& peer = peers_[terms.peer];
-  if (!exchange.throttle().has_limited()) Measure(exchange, reason, peer);
+  Measure(exchange, reason, peer);
   const bool completed = exchange.outcome() == Exchange::Outcome::kCompleted;
   const bool only_measured =
       reason == Reason::kMeasuresFloats || (peer.measures() && peer.speed.thin());

@@ -81,8 +81,6 @@ class LinkFitter {
 
     // Whether the next exchange measures the encoding that is not in use.
     bool measures() const { return exchanges % 64 == 0; }
-    // Whether the next exchange is a measurement, and so must not be throttled.
-    bool NeedsFullSpeed(const wire::ExchangePolicy& policy, Reason reason) const;
   };
 
   void FindSlowest();

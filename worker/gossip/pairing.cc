@@ -24,10 +24,8 @@ void Pairing::SetView(const View& view) {
     kept[neighbour.member] = peers_[neighbour.member];
   const bool some_left = kept.size() < peers_.size();
   peers_ = std::move(kept);
-  if (std::exchange(side_, view.side) != view.side || some_left) rests_until_ = until_ = since_;
+  if (std::exchange(side_, view.side) != view.side || some_left) until_ = since_;
 }
-
-void Pairing::SetCycle(Duration cycle) { rests_until_ = std::min(rests_until_, since_ + cycle); }
 
 void Pairing::OnDeclined(Time now, MemberId peer) {
   if (const auto found = peers_.find(peer); found != peers_.end()) found->second.declined_at = now;
@@ -37,10 +35,7 @@ void Pairing::OnLeaves(MemberId peer) {
   if (const auto found = peers_.find(peer); found != peers_.end()) found->second.leaves = true;
 }
 
-Time Pairing::WakeAt(Time now) const {
-  if (now < rests_until_) return rests_until_;
-  return now < until_ ? until_ : Time::max();
-}
+Time Pairing::WakeAt(Time now) const { return now < until_ ? until_ : Time::max(); }
 
 bool Pairing::Leaves(MemberId peer) const {
   const auto found = peers_.find(peer);
@@ -52,7 +47,7 @@ bool Pairing::HasLeaver() const {
 }
 
 bool Pairing::Allows(Time now, MemberId peer) const {
-  return (now >= rests_until_ && (now >= until_ || !excluded_.contains(peer))) || Leaves(peer);
+  return now >= until_ || !excluded_.contains(peer) || Leaves(peer);
 }
 
 std::vector<MemberId> Pairing::OnEnded(Time now, const Exchange& exchange) {
@@ -67,10 +62,6 @@ std::vector<MemberId> Pairing::OnEnded(Time now, const Exchange& exchange) {
   const auto scaled = [took](auto wanted, auto done) {
     return FromSeconds(ToSeconds(took) * static_cast<double>(wanted) / static_cast<double>(done));
   };
-  const Duration planned = FromSeconds(ToSeconds(exchange.terms().cycle) * exchange.MixedShare());
-  if (side_ == Side::kActive && took < planned / 2 && !exchange.throttle().is_open()) {
-    rests_until_ = exchange.begun_at() + planned;
-  }
   const wire::Range mixed = exchange.MixedRange();
   const bool by_chunks = exchange.terms().way == Exchange::Way::kByChunks;
   Peer& partner = found->second;
@@ -79,8 +70,7 @@ std::vector<MemberId> Pairing::OnEnded(Time now, const Exchange& exchange) {
   partner.declined_at = Time::min();
   model_.Note(scaled(elements_, mixed.elements));
   const Duration model = model_.get();
-  const bool is_long = (by_chunks || exchange.throttle().has_limited()) &&
-                       model_.measured_twice() &&
+  const bool is_long = (by_chunks || exchange.limit().was_set()) && model_.measured_twice() &&
                        model > std::max(exchange.terms().period / 2, kLeastLong);
   if (!is_long || !HasSimilarLinks()) return {};
 

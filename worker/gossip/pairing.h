@@ -22,7 +22,6 @@ namespace grapevine::gossip {
 //                                        its turn
 //   at the model's end          active   its recent partners
 //   at the model's end          passive  its partner, if it has just been too busy for another
-//   far sooner than throttled   active   anyone, since it cannot afford more exchanges
 //
 // Pairs that have waited for each other once end at about the same time from then on. Only the link
 // waits, for a bounded share of its time. Where some links are much slower than others, all
@@ -34,8 +33,6 @@ class Pairing {
   explicit Pairing(size_t elements) : elements_(elements) {}
 
   void SetView(const View& view);
-  // See HandedOver::cycle. The first estimates of it may be far too long.
-  void SetCycle(Duration cycle);
   // This member has answered Busy.
   void OnDeclined(Time now, MemberId peer);
   // It has little time for its last exchanges, so it is always allowed.
@@ -65,7 +62,7 @@ class Pairing {
   std::map<MemberId, Peer> peers_;
   ExchangeTime model_;  // what all weights take, with whichever neighbour
   std::set<MemberId> excluded_;
-  Time since_{}, until_{}, rests_until_{};
+  Time since_{}, until_{};
   Duration waited_{};  // grows with waits, and shrinks with exchanges
 };
 

@@ -96,7 +96,7 @@ class HostLink final : public Link {
   }
 
   void BeginAverage(const Averaging& terms) override {
-    momentum_ = terms.momentum;
+    terms_ = terms;
     sums_ = {};
     mixed_elements_ = 0;
     to_publish_ = to_mix_ = PieceAt(0);
@@ -111,7 +111,7 @@ class HostLink final : public Link {
   wire::Range PieceAt(size_t offset) const { return store_.grid().PieceAt(offset, kPieceElements); }
   wire::Range Next(const wire::Range& piece) const {
     const size_t end = piece.offset + piece.elements;
-    const bool momentum_begins = momentum_ && !piece.of_momentum && end == store_.elements();
+    const bool momentum_begins = terms_.momentum && !piece.of_momentum && end == store_.elements();
     wire::Range next = PieceAt(momentum_begins ? 0 : end);
     next.of_momentum = piece.of_momentum || momentum_begins;
     return next;
@@ -128,6 +128,7 @@ class HostLink final : public Link {
 
   void Publish() {
     const std::span slot = std::span(own_.pieces[published_ % kSlots]).first(to_publish_.elements);
+    to_publish_.predicted = terms_.predicted;
     store_.Encode(to_publish_, api::Encoding::kFloat32, std::as_writable_bytes(slot));
     to_publish_ = Next(to_publish_);
     own_.published.Set(++published_);
@@ -152,7 +153,7 @@ class HostLink final : public Link {
   End& peer_;
   // Counted as in Counter. Pieces before end_ are to be mixed.
   uint32_t published_ = 0, mixed_ = 0, end_ = 0;
-  bool momentum_ = false;
+  Averaging terms_;
   wire::Range to_publish_, to_mix_;
   size_t allowed_ = SIZE_MAX;
   size_t mixed_elements_ = 0;

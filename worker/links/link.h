@@ -9,7 +9,8 @@ namespace grapevine::links {
 // The terms of one averaging; the same at both ends.
 struct Averaging {
   api::Encoding encoding = api::Encoding::kFloat32;  // how values are sent over a network
-  bool momentum = false;  // the momentum too; REQUIRES: both stores mix it
+  bool momentum = false;   // the momentum too; REQUIRES: both stores mix it
+  bool predicted = false;  // see wire::Range
 };
 
 // One end of a link between two members' stores, over which their weights are averaged without the
@@ -32,8 +33,8 @@ class Link {
   // the same. Whatever else is added to them meanwhile is kept. Where x or y is not finite, both
   // are left unchanged. REQUIRES: kReady.
   virtual void BeginAverage(const Averaging& terms) = 0;
-  // From now on it goes beyond so many weights only to follow the other end: see gossip::Throttle.
-  // A link may ignore that.
+  // From now on it goes beyond so many weights only to follow the other end: see
+  // gossip::ExchangeLimit. A link may ignore that.
   virtual void Allow(size_t /*elements*/) {}
   // Weights averaged so far. While this grows, the other member is alive.
   virtual size_t mixed() const = 0;

@@ -181,7 +181,7 @@ GossipEvent Links::AdvanceAverage(size_t allowed) {
   if (state == State::kAveraging) {
     const size_t before = std::exchange(mixed_, known->link->mixed());
     if (mixed_ == before) return gossip::Tick{};
-    return gossip::AverageMoved{};
+    return gossip::AverageMoved{mixed_};
   }
   averaging_ = 0;
   if (state != State::kReady) return gossip::ExchangeBarred{};

@@ -17,14 +17,14 @@ constexpr double kAloneShare = 0.01;  // for hand-overs that no exchange follows
 constexpr double kHoldShare = 0.75;
 // With fewer steps between exchanges, the next hand-over brings a change as soon as a fetch would.
 constexpr int64_t kLeastToFetch = 4;
-// With fewer parts, the whole model is soon enough, and it has the lookahead and the prediction.
-constexpr double kLeastParts = 3;
+// Parts may take the lower share, or up to the higher one if they are then averaged so many steps
+// apart. Beyond that, the loss rises twice as fast with those steps.
+constexpr double kLeastPartShare = 0.1, kMostPartShare = 0.2, kGoodStepsApart = 4;
 // With smaller or more frequent parts, their messages and calls would cost as much as their copies.
 constexpr double kLeastPart = 1 << 20;  // elements
-constexpr double kLeastPartSeconds = 0.05;
+constexpr double kLeastPartSeconds = 0.02;
 constexpr double kMergeShare = 0.6;  // of the time between two parts, at most
 constexpr int kMostExchanges = 8;
-constexpr float kLookaheadSteps = 0.8f;  // with many members
 
 // The part of this process's processor time that training loses.
 double Contention(const ExchangeCosts& costs) {
@@ -61,26 +61,26 @@ int AffordableExchanges(const ExchangeCosts& costs) {
   return static_cast<int>(std::clamp<double>(left / (2 * ExchangeCost(costs)), 0, kMostExchanges));
 }
 
-// nullopt if the whole model is better.
+// nullopt if the whole model is affordable as often as a part.
 std::optional<ExchangePlan> PlanParts(const ExchangeCosts& costs) {
   const double most_parts = static_cast<double>(costs.elements) / kLeastPart;
-  if (costs.step <= 0 || most_parts < kLeastParts) return std::nullopt;
-  const int64_t whole = std::max(AffordablePeriod(costs), StepsFor(costs.merge, 1, costs.step));
-  const int64_t least = StepsFor(costs.fixed_copy, kFixedShare, costs.step);
-  if (static_cast<double>(whole) < kLeastParts * static_cast<double>(least)) return std::nullopt;
-  const double cycle = std::max(
-      (HandOverCost(costs) + Contention(costs) * costs.model_cpu) / kCostShare + costs.copy,
-      costs.merge / kMergeShare);
-  if (cycle < kLeastParts * kLeastPartSeconds) return std::nullopt;
+  if (costs.step <= 0 || most_parts < 2) return std::nullopt;
+  const double cost = (HandOverCost(costs) + Contention(costs) * costs.model_cpu) / costs.step;
+  const double apart =
+      std::max(std::clamp(kGoodStepsApart, cost / kMostPartShare, cost / kLeastPartShare),
+               costs.merge / kMergeShare / costs.step);
   const int64_t every =
-      std::max(least, StepsFor(std::max(cycle / most_parts, kLeastPartSeconds), 1, costs.step));
-  const double period = static_cast<double>(every) * costs.step / (1 - costs.copy / cycle);
+      std::max({StepsFor(costs.fixed_copy, kFixedShare, costs.step),
+                StepsFor(kLeastPartSeconds, 1, costs.step), StepsFor(apart, 1, most_parts)});
+  const double part = static_cast<double>(every) / apart;
+  if (part >= 1) return std::nullopt;
+  const double period = static_cast<double>(every) * costs.step;
   return ExchangePlan{.every = every,
-                      .step = costs.step,
+                      .hold = kHoldShare * (period - part * costs.merge),
+                      .step = period,
                       .exchanges = 1,
                       .asks = false,
-                      .cycle = cycle,
-                      .part = period / cycle};
+                      .part = part};
 }
 
 std::string Seconds(double seconds) {
@@ -150,11 +150,6 @@ ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& s
   const double until = plan.wait > 0 ? wait : static_cast<double>(plan.every) * costs.step;
   plan.hold = std::max(0.0, kHoldShare * (until - costs.merge));
   return plan;
-}
-
-float Lookahead(uint32_t members, int64_t steps) {
-  if (members < 2 || steps < 1) return 0;
-  return kLookaheadSteps * (1 - 1 / static_cast<float>(members)) / static_cast<float>(steps);
 }
 
 double LeastStepsApart(const ExchangeCosts& costs) {

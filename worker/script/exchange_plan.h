@@ -9,7 +9,8 @@ namespace grapevine::script {
 
 // How often a script exchanges, from what exchanges cost. The aim is the time to a given loss:
 // workers learn much less from their steps if exchanges are rare or late, so these may take 15 % of
-// the training time. Pure functions; the structs are thread-compatible.
+// the training time, and 10 % to 20 % for a model that is handed over in parts. Pure functions; the
+// structs are thread-compatible.
 
 // Recent measurements, in seconds. 0: not measured yet. Those of hand-overs are for the whole
 // model.
@@ -45,22 +46,12 @@ struct ExchangePlan {
   double step = 0;               // see gossip::HandedOver
   std::optional<int> exchanges;  // the same
   bool asks = true;              // the same
-  double cycle = 0;              // the same
   double part = 1;               // the share of the model in a hand-over
 };
 
 // `members`: of the job, with this one.
 ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& settings,
                            uint32_t members);
-
-// How far a script's next weights are ahead of the averaged ones, as a share of its last update,
-// which was made in `steps` steps.
-//
-// Other workers move the averaged weights on while a gradient is computed, by about half a step
-// more than with DistributedDataParallel. Together with momentum, this delay makes training
-// unstable at learning rates that are fine otherwise. So the gradient is computed where the weights
-// are going, as with Nesterov momentum. The lookahead never enters the average.
-float Lookahead(uint32_t members, int64_t steps);
 
 // The fewest steps between exchanges that these costs allow.
 double LeastStepsApart(const ExchangeCosts& costs);

@@ -64,9 +64,10 @@ void ExchangePlanner::NoteExchange(double seconds, double cpu_seconds, double sh
   if (window_) window_->models += share;
 }
 
-double ExchangePlanner::ExchangeSteps() const {
+double ExchangePlanner::ExchangeSteps(const ExchangePlan& plan) const {
   if (costs_.step <= 0 || settings_.every > 1 || settings_.per_step == 0) return 0;
-  return costs_.exchange / costs_.exchanged / costs_.step;
+  const double by_parts = plan.part < 1 ? static_cast<double>(plan.every) / plan.part : 0;
+  return std::max(by_parts, costs_.exchange / costs_.exchanged / costs_.step);
 }
 
 void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
@@ -103,7 +104,7 @@ void ExchangePlanner::NoteHandOver(Time now, uint32_t members) {
     if (std::exchange(were_rare_, rare) && rare) {
       const double period =
           static_cast<double>(window_->steps) / static_cast<double>(window_->hand_overs);
-      const double late = (Plan(members).part < 1 ? 2.5 : 1) * period + chunk_delay_ / costs_.step;
+      const double late = (Plan(members).part < 1 ? 1.5 : 1) * period + chunk_delay_ / costs_.step;
       warning_ = ExplainRareExchanges(of_whole_model, apart, late);
     }
   }

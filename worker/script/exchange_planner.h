@@ -40,6 +40,7 @@ class ExchangePlanner {
   // `share`: the part of the model that it has covered.
   void NoteCopy(double seconds, double share);
   void NoteMerge(double seconds, double cpu_seconds, double share);
+  // `seconds`: without those in which it has waited for parts.
   void NoteExchange(double seconds, double cpu_seconds, double share);
   void NoteChunkDelay(double seconds) { chunk_delay_ = seconds; }
   void NoteIdleCores(double cores) { costs_.idle_cores = cores; }
@@ -47,9 +48,9 @@ class ExchangePlanner {
   void NoteHandOver(Time now, uint32_t members);
 
   ExchangePlan Plan(uint32_t members) const { return PlanExchanges(costs_, settings_, members); }
-  // The steps that an exchange of the whole model takes; 0 if that is not measured, or if a setting
-  // makes exchanges rare.
-  double ExchangeSteps() const;
+  // The steps that an exchange of the whole model takes under this plan; 0 if that is not measured,
+  // or if a setting makes exchanges rare.
+  double ExchangeSteps(const ExchangePlan& plan) const;
   // Empty until exchanges have been rare for two windows of time in a row, or none was completed in
   // a long one. Then it never changes.
   const std::string& warning() const { return warning_; }

@@ -13,7 +13,7 @@ HandOverState::Action HandOverState::Next(bool asks_for_batch) {
     case Buffer::kReceived:
       return AfterReceived();
     case Buffer::kMerged:
-      return trains_on() && !discarded_ && !paused_
+      return trains_on() && accepted_ && !paused_
                  ? Enter(Buffer::kAwaitsExchanges, Action::kAwaitExchanges)
                  : AfterExchanged();
     case Buffer::kAwaitsExchanges:
@@ -30,18 +30,18 @@ HandOverState::Action HandOverState::Next(bool asks_for_batch) {
 }
 
 HandOverState::Action HandOverState::AfterReceived() {
-  merged_last_ = script_finished_ && !last_.part;
+  merged_last_ = script_finished_ && last_.is_exact();
   if (paused_ && !script_finished_) return Action::kNone;
   return new_weights_ ? AfterExchanged() : Enter(Buffer::kMerging, Action::kMerge);
 }
 
 HandOverState::Action HandOverState::AfterExchanged() {
-  if (merged_last_ || (script_finished_ && paused_ && !last_.part)) {
+  if (merged_last_ || (script_finished_ && paused_ && last_.is_exact())) {
     return Enter(Buffer::kFinal, Action::kReportLastStep);
   }
   if (paused_) return Enter(Buffer::kExchanged, Action::kNone);
   if (new_weights_) return Enter(Buffer::kWithScript, Action::kSendNewWeights);
-  if (discarded_) return Enter(Buffer::kWithScript, Action::kSendLastWeights);
+  if (!accepted_ && !last_.part) return Enter(Buffer::kWithScript, Action::kSendLastWeights);
   return Enter(Buffer::kWriting, Action::kWriteChanges);
 }
 
@@ -64,7 +64,7 @@ void HandOverState::OnWeights(const HandOver& hand_over) {
   if (!with_script()) return;
   buffer_ = Buffer::kReceived;
   last_ = hand_over;
-  wants_weights_ &= hand_over.part;
+  wants_weights_ &= !hand_over.is_exact();
 }
 
 void HandOverState::OnLoad() {
@@ -83,10 +83,10 @@ void HandOverState::OnFinalize() {
   buffer_ = Buffer::kEvaluating;
 }
 
-void HandOverState::OnMerged(bool discarded) {
+void HandOverState::OnMerged(bool accepted) {
   GRAPEVINE_CHECK(buffer_ == Buffer::kMerging);
   buffer_ = Buffer::kMerged;
-  discarded_ = discarded;
+  accepted_ = accepted;
 }
 
 void HandOverState::OnExchanged() {

@@ -10,20 +10,24 @@ struct HandOver {
   bool waits = false;       // the script waits for the hand back
   bool listens = false;     // the script wants a message after the next exchange
   bool part = false;        // the buffer has only the part that the sidecar has named
+  bool rounded = false;     // the buffer has that form: see ScriptStore
   double copy_seconds = 0;  // for which this and the last hand back have stopped the script
+
+  // Whether it has the script's model as it is.
+  bool is_exact() const { return !part && !rounded; }
 };
 
 // Decides who has the shared buffer, and in which order the messages about it follow each other.
 // After each event, the caller does what Next returns until that is kNone. The first row that fits
-// counts. Rows with * wait while the member is paused. No row leads to Final after a part.
+// counts. Rows with * wait while the member is paused. Only an exact hand-over leads to Final.
 //
 // clang-format off
 //   the buffer is    what happens or holds                     next             action
 //   ---------------  ----------------------------------------  ---------------  ---------------
 //   WithScript       the job or the script has finished        Requested        RequestWeights
 //   WithScript     * it asks for a batch, weights are new      Requested        RequestWeights
-//   these two        message "weights"; a part answers no      Received
-//                    request
+//   these two        message "weights"; only an exact one      Received
+//                    answers a request
 //   Received         the script has finished, weights are new  Final            ReportLastStep
 //   Received         the script has finished                   Merging          Merge
 //   Received       * the store's weights are new               WithScript       SendNewWeights
@@ -36,7 +40,7 @@ struct HandOver {
 //   Exchanged        the script has finished before the        Final            ReportLastStep
 //                    merge, or the member is paused too
 //   Exchanged      * the store's weights are new               WithScript       SendNewWeights
-//   Exchanged      * the update was discarded                  WithScript       SendLastWeights
+//   Exchanged      * a whole update was not accepted           WithScript       SendLastWeights
 //   Exchanged      *                                           Writing          WriteChanges
 //   Writing          the pass ends                             Written
 //   Written                                                    WithScript       SendChanges
@@ -84,7 +88,7 @@ class HandOverState {
   void OnFinalized() { buffer_ = Buffer::kFinal; }
 
   // The ends of actions.
-  void OnMerged(bool discarded);
+  void OnMerged(bool accepted);
   void OnExchanged();
   void OnWritten();
 
@@ -97,6 +101,7 @@ class HandOverState {
     return buffer_ == Buffer::kWithScript || buffer_ == Buffer::kRequested;
   }
   bool in_pass() const { return buffer_ == Buffer::kMerging || buffer_ == Buffer::kWriting; }
+  bool awaits_exchanges() const { return buffer_ == Buffer::kAwaitsExchanges; }
   bool is_final() const { return buffer_ == Buffer::kFinal; }
   const HandOver& last() const { return last_; }
   // Whether the last hand-over was planned, and more steps follow it.
@@ -129,7 +134,7 @@ class HandOverState {
   bool has_begun_ = false;
   bool new_weights_ = false;     // the store's replace the script's at the next hand back
   bool wants_weights_ = false;   // with all of the script's steps
-  bool discarded_ = false;       // the update that was merged last
+  bool accepted_ = true;         // the update that was merged last
   bool merged_last_ = false;     // no step follows that update
   bool owes_last_step_ = false;  // a report of it
 };

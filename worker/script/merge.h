@@ -2,55 +2,42 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <span>
-#include <vector>
-
-#include "worker/store/host_store.h"
 
 namespace grapevine::script {
 
-// The passes of a hand-over, between the weights x in a store and the buffer that a script shares
-// with this process. `base` is what the script got last, and is kept where the store has momentum.
-// They use the store's threads, and may run during an exchange.
+// The arithmetic of a hand-over for weights in Float32. rounded_merge.h has the same for weights
+// that are rounded to 16 bits.
+//
+// Pure functions, safe from any thread. All spans of a call have the same elements.
 
-// How much of a weight's update the next steps may repeat. Nothing if a mask has set it to zero:
-// the update then only undoes the last hand back, and extrapolating that would oscillate and grow.
-inline float LastingUpdate(float weight, float base) { return weight == 0 ? 0 : weight - base; }
-
-// Chunks of the store, in ascending order.
-using Chunks = std::vector<uint32_t>;
-// nullopt: the whole model.
-using Part = std::optional<Chunks>;
-
-// L2 norms over the trained elements.
+// L2 norms, or their squares.
 struct UpdateNorms {
-  double update = 0;   // of buffer - base; NaN if any element of the buffer is not finite
-  double weights = 0;  // of base
+  double update = 0;   // NaN if a weight of the script is not finite
+  double weights = 0;  // before the update
 };
 
-// The buffer has the script's weights, of which the first `trained` are parameters. Changes
-// nothing: an exchange may send any part of x at any time, so an update cannot be taken back.
-UpdateNorms MeasureUpdate(store::HostStore& store, std::span<const float> buffer, size_t trained,
-                          const Part& part = {});
+// What the sidecar keeps of some weights. Thread-compatible.
+struct ExactWeights {
+  std::span<float> weights;    // those that count for the average
+  std::span<float> base;       // the script's, at the last hand-over and with what it got since
+  std::span<int16_t> updates;  // the last one, in bfloat16; only for the trained elements
+};
 
-// The buffer has the script's weights: x += buffer - base.
-void AddUpdate(store::HostStore& store, std::span<const float> buffer);
+// The squares of the norms, over the trained elements. Changes nothing: an exchange may send any
+// weight at any time, so an update cannot be taken back.
+UpdateNorms MeasureUpdate(const ExactWeights& own, std::span<const float> script);
 
-// After AddUpdate: base = x + lookahead * (buffer - base) are the script's next weights, and buffer
-// becomes what it has to add to get them. Only the first `trained` elements get a lookahead: the
-// others are statistics, such as variances, which must not be extrapolated.
-void WriteChanges(store::HostStore& store, std::span<float> buffer, float lookahead,
-                  size_t trained);
+// weights += script - base; base = script. The update of a weight that a mask has set to zero
+// counts as 0: it only undoes the last changes, and extrapolating that would oscillate and grow.
+void AddUpdate(const ExactWeights& own, std::span<const float> script);
 
-// The same for some chunks, without a lookahead. Each of the two leaves base as the script has
-// those chunks, so any pass but WriteChanges may follow, for any chunks.
-// x += buffer - base; base = buffer.
-void AddUpdateOf(const Chunks& chunks, store::HostStore& store, std::span<const float> buffer);
-// buffer = x - base; base = x.
-void WriteChangesOf(const Chunks& chunks, store::HostStore& store, std::span<float> buffer);
+// base = weights + lookahead * updates. `changes` gets what the script has to add for that.
+void WriteChanges(const ExactWeights& own, float lookahead, std::span<float> changes);
 
-// buffer = base = x.
-void WriteWeights(store::HostStore& store, std::span<float> buffer);
+// out = weights + prediction * updates
+void ReadPredicted(const ExactWeights& own, float prediction, std::span<float> out);
+
+float UpdateAt(const ExactWeights& own, size_t element);
 
 }  // namespace grapevine::script

@@ -37,6 +37,7 @@ HandOver HandOverIn(const nlohmann::json& weights) {
           .waits = api::Child(weights, "waits") == true,
           .listens = api::Child(weights, "listens") == true,
           .part = api::Child(weights, "part") == true,
+          .rounded = api::Child(weights, "rounded") == true,
           .copy_seconds = NumberField(weights, "copy_seconds").value_or(0)};
 }
 
@@ -62,7 +63,7 @@ train::ScriptResult ResultIn(const nlohmann::json& finalized) {
   return result;
 }
 
-nlohmann::json RangesOf(const Chunks& chunks, const wire::ChunkGrid& grid) {
+nlohmann::json RangesOf(const gossip::Chunks& chunks, const wire::ChunkGrid& grid) {
   std::vector<std::pair<size_t, size_t>> ranges;
   for (const uint32_t chunk : chunks) {
     const size_t first = grid.OffsetOf(chunk);

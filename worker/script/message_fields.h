@@ -8,6 +8,7 @@
 #include "worker/script/script_batches.h"
 #include "worker/script/update_meter.h"
 #include "worker/train/trainer.h"
+#include "worker/wire/chunk_grid.h"
 
 namespace grapevine::script {
 
@@ -30,6 +31,6 @@ uint64_t PublicationIn(const nlohmann::json& of_carry);
 train::ScriptResult ResultIn(const nlohmann::json& finalized);
 
 // As the script gets them: the first element and the end of each range.
-nlohmann::json RangesOf(const Chunks& chunks, const wire::ChunkGrid& grid);
+nlohmann::json RangesOf(const gossip::Chunks& chunks, const wire::ChunkGrid& grid);
 
 }  // namespace grapevine::script

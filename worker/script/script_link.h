@@ -38,9 +38,10 @@ namespace grapevine::script {
 //                             them; listens: it wants `mixed`; rate_sum,
 //                             decay_sum, bound_sum, step_length,
 //                             training_changed: see train::UpdateGuard;
-//                             part: it has only next_part
+//                             part: it has only next_part; rounded:
+//                             see ScriptStore
 //   request_buffer   script   it cannot wait for exchanges                  buffer, if it is there
-//   request_weights  sidecar                                                weights, likewise
+//   request_weights  sidecar  all of them, not rounded                      weights, likewise
 //   mixed            sidecar  an exchange has changed the store since       weights, after a step
 //                             `buffer`
 //   next             script   want, start, wait, skip, done; as `weights`;  next: see ScriptBatches

@@ -5,7 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "api/object_fields.h"
 #include "fmt/format.h"
+#include "worker/wire/message.h"
 
 namespace grapevine::script {
 namespace {
@@ -110,6 +112,12 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
   if (text.contains("world_size")) {
     absl::Status status = ReadCount(text, "world_size", 1, model->world_size);
     if (!status.ok()) return status;
+  }
+  model->coded = api::Integer(text, "coded");
+  if (model->coded % wire::kChunkElements != 0 ||
+      static_cast<size_t>(model->coded) > model->layout.trained_size) {
+    return Wrong(
+        fmt::format("coded must be whole chunks of trained weights, got {}", model->coded));
   }
   if (model->batch_size > kMostElements / model->processes / model->world_size)
     return Wrong("its batches are too large");

@@ -20,6 +20,7 @@ namespace grapevine::script {
 // Immutable, except for the content of the buffer.
 struct ScriptModel {
   store::ParameterLayout layout;  // of the tensors that members average
+  int64_t coded = 0;              // elements that are handed over in 16 bits: see ScriptStore
   uint64_t hash = 0;              // of that, without parameters that were unfrozen during the job
   int64_t samples = 0;            // that count in each epoch
   int64_t dataset_samples = 0;    // that batches are drawn from; 0: the script draws by itself

@@ -3,38 +3,40 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/health_rules.h"
 #include "api/object_fields.h"
 #include "base/log.h"
 
 namespace grapevine::script {
-namespace {
 
 using nlohmann::json;
-using Action = HandOverState::Action;
-
-constexpr double kMostThreads = 8;  // more do not get more out of the memory
-
-}  // namespace
 
 ScriptTrainer::ScriptTrainer(ScriptTrainerOptions options, ScriptLink& link,
-                             std::shared_ptr<const ScriptModel> model, store::HostStore& store,
+                             std::shared_ptr<const ScriptModel> model, ScriptStore& store,
                              train::LeaseQueue& leases)
     : options_(std::move(options)),
       link_(link),
       model_(std::move(model)),
       store_(store),
       leases_(leases),
-      buffer_(model_->weights(), model_->layout.trained_size, store,
+      exchange_(SessionForExchange(), link, clock_, store, model_->every),
+      batches_(options_.seed, *model_, leases) {}
+
+ScriptExchange::Session ScriptTrainer::SessionForExchange() {
+  return {.on_hand_over = options_.on_hand_over,
+          .asks_for_batch = [this] { return request_.has_value(); },
+          .on_change = [this] { Serve(); },
+          .send_buffer =
+              [this](json message) {
+                if (message["add"] == false && initial_.OnWeights()) message["initial"] = true;
+                link_.Send(message, std::exchange(donated_, nullptr));
+              },
+          .on_last_step =
               [this] {
-                link_.Post([this] {
-                  buffer_.FinishPass();
-                  Serve();
-                });
-              }),
-      batches_(options_.seed, *model_, leases),
-      planner_(store.elements()) {
-  SetOverrides({});
+                options_.on_last_step();
+                AskToFinalize();
+              },
+          .on_discarded = options_.on_report_due,
+          .on_failure = options_.on_failure};
 }
 
 ScriptTrainer::~ScriptTrainer() { Stop(); }
@@ -55,7 +57,7 @@ void ScriptTrainer::Stop() {
   link_.Do([this] {
     link_.SetReceiver(nullptr);
     state_.OnPause();
-    FinishPasses();
+    exchange_.FinishPasses();
     request_.reset();
     const absl::Status stopped = absl::CancelledError("training was stopped");
     if (auto done = std::exchange(finalize_, nullptr)) done(stopped);
@@ -68,7 +70,7 @@ void ScriptTrainer::Stop() {
 void ScriptTrainer::Pause() {
   link_.Do([this] {
     state_.OnPause();
-    FinishPasses();
+    exchange_.FinishPasses();
   });
   MutexLock lock(mutex_);
   progress_meter_.SetProgress(progress_meter_.members(), 0);
@@ -88,7 +90,7 @@ void ScriptTrainer::TakeWeights() {
 void ScriptTrainer::Finish() {
   link_.Post([this] {
     state_.OnJobFinished(/*has_all_steps=*/request_ && request_->waits);
-    FinishPasses();
+    exchange_.FinishPasses();
     Serve();
   });
 }
@@ -99,22 +101,6 @@ void ScriptTrainer::Wake() {
     if (state_.script_finished() && !state_.job_finished() && leases_.unstarted() > 0)
       link_.Send({{"kind", "went_back"}});
     Serve();
-  });
-}
-
-void ScriptTrainer::NoteExchange(std::optional<Duration> took, double share, Duration chunk_delay) {
-  const double before = std::exchange(exchange_cpu_seconds_, ThreadCpuSeconds());
-  const double cpu_seconds = exchange_cpu_seconds_ - before;
-  {
-    MutexLock lock(mutex_);
-    planner_.NoteExchange(took ? ToSeconds(*took) : cpu_seconds, cpu_seconds, share);
-    planner_.NoteChunkDelay(ToSeconds(chunk_delay));
-  }
-  if (!tells_mixed_.exchange(false)) return;
-  // On the link's thread, so that it follows a buffer that is being handed back.
-  link_.Post([this] {
-    FinishPasses();
-    if (state_.with_script() && !state_.script_finished()) link_.Send({{"kind", "mixed"}});
   });
 }
 
@@ -131,14 +117,12 @@ void ScriptTrainer::NoteSaved() {
 void ScriptTrainer::SetProgress(uint32_t members, double epochs) {
   states_.DropOld();
   initial_.OnProgress(epochs / model_->total_epochs());
+  exchange_.SetMembers(members);
   MutexLock lock(mutex_);
   progress_meter_.SetProgress(members, epochs);
 }
 
-void ScriptTrainer::SetGuard(const train::GuardSettings& settings) {
-  MutexLock lock(mutex_);
-  progress_meter_.guard.Set(settings);
-}
+void ScriptTrainer::SetGuard(const train::GuardSettings& settings) { exchange_.SetGuard(settings); }
 
 void ScriptTrainer::SetBatching(const api::Batching& job) {
   link_.Do([&] { batches_.SetBatching(job); });
@@ -170,34 +154,6 @@ void ScriptTrainer::NoteWaiting() {
                            : state_.paused() || request_ || state_.script_finished());
 }
 
-void ScriptTrainer::SetOverrides(const ScriptOverrides& overrides) {
-  MutexLock lock(mutex_);
-  planner_.Set(CombineSettings(overrides.exchanges, model_->every));
-  lr_scale_ = overrides.lr_scale;
-}
-
-std::string ScriptTrainer::RareExchangesWarning() const {
-  MutexLock lock(mutex_);
-  return planner_.warning();
-}
-
-ExchangePlan ScriptTrainer::Plan() const {
-  MutexLock lock(mutex_);
-  return planner_.Plan(progress_meter_.members());
-}
-
-void ScriptTrainer::AddPlan(const ExchangePlan& plan, json& message) const {
-  MutexLock lock(mutex_);
-  // The measured time of a throttled exchange leaves out its pauses.
-  const double cycle_steps = static_cast<double>(plan.every) / plan.part;
-  message["members"] = progress_meter_.members();
-  message["plan"] = {{"every", plan.every},
-                     {"fetches", plan.fetches},
-                     {"wait", plan.wait},
-                     {"exchange_steps", std::max(cycle_steps, planner_.ExchangeSteps())},
-                     {"lr_scale", lr_scale_}};
-}
-
 void ScriptTrainer::AddChief(json& message) {
   const ScriptActivity::Role role = activity_.role();
   message["is_chief"] = role.is_chief;
@@ -217,7 +173,7 @@ double ScriptTrainer::Epochs() const {
 
 train::TrainerCounts ScriptTrainer::counts() const {
   MutexLock lock(mutex_);
-  return progress_meter_.counts;
+  return exchange_.AddCounts(progress_meter_.counts);
 }
 
 void ScriptTrainer::LoadOwnStart() {
@@ -240,7 +196,7 @@ void ScriptTrainer::TakeState() {
 void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state,
                             std::function<void(absl::Status)> done) {
   link_.Post([this, state = std::move(state), done = std::move(done)]() mutable {
-    FinishPasses();
+    exchange_.FinishPasses();
     restored_ = std::move(done);
     state_.OnLoad();
     link_.Send({{"kind", "load"}}, state);
@@ -260,7 +216,7 @@ void ScriptTrainer::AskToFinalize() {
   if (!finalize_ || !state_.script_finished()) return;
   if (result_) return std::exchange(finalize_, nullptr)(train::Finalized{.result = result_});
   if (!state_.is_final() || !activity_.BeginFinalEvaluation()) return;
-  buffer_.WriteWeights();
+  store_.WriteWeights();
   state_.OnFinalize();
   json request{{"kind", "finalize"}};
   AddChief(request);
@@ -271,13 +227,14 @@ void ScriptTrainer::On(const Message& message) {
   const json& body = message.body;
   const json& kind = body["kind"];
   NoteReport(ReportIn(body));
-  if (kind != "next" && kind != "status") FinishPasses();
+  if (kind != "next" && kind != "status") exchange_.FinishPasses();
   if (kind == "next") {
     request_ = RequestIn(body);
     if (!has_model_.exchange(true)) options_.on_report_due();
     Serve();
   } else if (kind == "weights") {
-    OnWeights(HandOverIn(body));
+    exchange_.OnWeights(HandOverIn(body));
+    Serve();
   } else if (kind == "request_buffer") {
     state_.OnExchanged();
     Serve();
@@ -302,7 +259,7 @@ void ScriptTrainer::On(const Message& message) {
     options_.on_report_due();
   } else if (kind == "finish") {
     state_.OnScriptFinished();
-    FinishPasses();
+    exchange_.FinishPasses();
   } else if (kind == "finalized") {
     OnFinalized(ResultIn(body));
   } else if (kind == "closed") {
@@ -319,15 +276,6 @@ void ScriptTrainer::CopyCarry(uint64_t publication) {
   options_.copy_carry(std::move(chief), publication, [this, answer](const absl::Status& status) {
     link_.Send(answer, status.ok() ? ReleaseState() : nullptr);
   });
-}
-
-void ScriptTrainer::OnWeights(const HandOver& hand_over) {
-  if (MutexLock lock(mutex_); hand_over.copy_seconds > 0) {
-    planner_.NoteCopy(hand_over.copy_seconds, buffer_.CopiedShare(hand_over.part));
-  }
-  state_.OnWeights(hand_over);
-  if (state_.script_finished()) FinishPasses();
-  Serve();
 }
 
 void ScriptTrainer::OnLoaded() {
@@ -350,10 +298,8 @@ json ScriptTrainer::Status() const {
 void ScriptTrainer::NoteReport(const ScriptReport& report) {
   NoteBatches(report.skipped, report.done);
   states_.OnSteps(report.steps.count);
-  unmerged_.Add(report.steps);
+  exchange_.NoteReport(report);
   MutexLock lock(mutex_);
-  if (report.training_changed) progress_meter_.guard.Restart();
-  if (report.step_seconds) planner_.NoteSteps(report.steps.count, *report.step_seconds);
   train::TrainerCounts& counts = progress_meter_.counts;
   counts.steps += report.steps.count;
   counts.skipped_steps += report.resets;
@@ -385,172 +331,8 @@ void ScriptTrainer::NoteBatches(int64_t skipped, int64_t done) {
 
 // Does everything that is possible now. Called after every change.
 void ScriptTrainer::Serve() {
-  Advance();
+  exchange_.Advance();
   if (request_ && state_.may_train()) AnswerNext();
-}
-
-void ScriptTrainer::Advance() {
-  const auto next = [this] { return state_.Next(request_.has_value()); };
-  for (Action action = next(); action != Action::kNone; action = next()) Do(action);
-}
-
-// Afterwards no other thread uses the buffer, and the script has been sent what the passes made.
-void ScriptTrainer::FinishPasses() {
-  for (Advance(); state_.in_pass(); Advance()) buffer_.FinishPass();
-}
-
-void ScriptTrainer::Do(Action action) {
-  switch (action) {
-    case Action::kNone:
-      return;
-    case Action::kRequestWeights:
-      return link_.Send({{"kind", "request_weights"}});
-    case Action::kMerge:
-      return Merge();
-    case Action::kAwaitExchanges:
-      return AwaitExchanges();
-    case Action::kWriteChanges:
-      return WriteChanges();
-    case Action::kSendChanges:
-      return SendBuffer({{"add", true}});
-    case Action::kSendNewWeights:
-    case Action::kSendLastWeights:
-      return SendWeights(/*discarded=*/action == Action::kSendLastWeights);
-    case Action::kReportLastStep:
-      options_.on_last_step();
-      return AskToFinalize();
-  }
-}
-
-void ScriptTrainer::AwaitExchanges() {
-  {
-    MutexLock lock(mutex_);
-    planner_.NoteIdleCores(cores_.idle());
-    planner_.NoteHandOver(clock_.Now(), progress_meter_.members());
-  }
-  const ExchangePlan plan = Plan();
-  // The script follows the plan that it got last. If it waits by that one only, it must not be kept
-  // for as long as exchanges in the background may take.
-  const bool outdated = state_.last().waits && plan.wait == 0;
-  const gossip::HandedOver hand_over{.exchanges = plan.exchanges,
-                                     .asks = plan.asks,
-                                     .within = FromSeconds(outdated ? 0 : plan.hold),
-                                     .script_waits = state_.last().waits,
-                                     .step = FromSeconds(plan.step),
-                                     .cycle = FromSeconds(plan.cycle)};
-  options_.on_hand_over(hand_over, [this, number = ++hand_overs_] {
-    link_.Post([this, number] {
-      if (number != hand_overs_) return;
-      state_.OnExchanged();
-      Serve();
-    });
-  });
-}
-
-// Before the pass, which may miss what is mixed meanwhile. Returns whether the whole model was
-// exchanged since the last time.
-bool ScriptTrainer::BeginHandBack() {
-  tells_mixed_ = state_.last().listens;
-  const uint64_t mixes = store_.mixes();
-  return std::exchange(mixes_, mixes) != mixes;
-}
-
-void ScriptTrainer::WriteChanges() {
-  bool looks_ahead = (BeginHandBack() || predictor_.lookahead()) && state_.trains_on();
-  if (MutexLock lock(mutex_); edited_) looks_ahead = false;  // the next steps do not repeat an edit
-  const float lookahead =
-      predictor_.lookahead().value_or(Lookahead(Members(), buffer_.update().steps));
-  buffer_.WriteChanges(clock_.Now(), looks_ahead ? lookahead : 0, [this] {
-    state_.OnWritten();
-    MutexLock lock(mutex_);
-    planner_.NoteMerge(buffer_.update().seconds, buffer_.update().cpu_seconds,
-                       buffer_.CopiedShare(state_.last().part));
-  });
-}
-
-void ScriptTrainer::SendWeights(bool discarded) {
-  BeginHandBack();
-  predictor_.Clear();
-  buffer_.WriteWeights();
-  json message{{"add", false}};
-  if (discarded) message["discarded"] = true;
-  if (initial_.OnWeights()) message["initial"] = true;
-  SendBuffer(std::move(message));
-}
-
-void ScriptTrainer::SendBuffer(json message) {
-  const ExchangePlan plan = Plan();
-  message["kind"] = "buffer";
-  AddPlan(plan, message);
-  if (const Part& part = buffer_.written()) message["changes"] = RangesOf(*part, store_.grid());
-  if (const Part& part =
-          buffer_.PlanNext(clock_.Now(), state_.job_finished() ? ExchangePlan() : plan)) {
-    message["next_part"] = RangesOf(*part, store_.grid());
-  }
-  link_.Send(message, std::exchange(donated_, nullptr));
-}
-
-// Adds the script's update to the store.
-void ScriptTrainer::Merge() {
-  cores_.Update(clock_.Now(), ProcessCpuSeconds());
-  // A member that is alone gains nothing from a faster pass.
-  const double most_threads = Members() > 1 ? kMostThreads : 1;
-  store_.SetThreads(static_cast<int>(std::clamp(cores_.idle() + cores_.own(), 1.0, most_threads)));
-  const Steps steps = std::exchange(unmerged_, {});
-  const bool trains_on = state_.trains_on();
-  const auto accepts = [this, steps, trains_on](const UpdateNorms& norms) {
-    updates_.Add(steps);
-    const bool accepted = Accepts(norms);
-    predictor_.Predict(buffer_.update().steps, accepted && trains_on ? StepsToPredictFor() : 0);
-    return accepted;
-  };
-  buffer_.Merge(state_.last().part, steps.count, accepts, [this] { NoteMerged(); });
-}
-
-// On the thread of the pass.
-bool ScriptTrainer::Accepts(const UpdateNorms& norms) {
-  using Verdict = train::UpdateGuard::Verdict;
-  const Part& part = buffer_.update().part;
-  if (part && updates_.has_large_steps()) return false;
-  const train::Update update = updates_.Measure(part, norms);
-  MutexLock lock(mutex_);
-  const train::UpdateGuard& guard = progress_meter_.guard;
-  if (part && !(guard.IsHealthy(update) && guard.IsHealthy(updates_.MeasureAlone(part, norms)))) {
-    return false;
-  }
-  if (update.length <= 2 * guard.Scale().length) updates_.AcceptLargeSteps();
-  if (!updates_.Take(part, norms)) return true;
-  const Verdict verdict = progress_meter_.Judge(update);
-  edited_ = train::UpdateGuard::IsEdit(update) &&
-            update.length > api::kOverMedianLength * progress_meter_.counts.updates.scale.length;
-  const bool counts = verdict == Verdict::kNotFinite && !guard.rejects();
-  not_finite_ = counts ? not_finite_ + 1 : 0;
-  return verdict == Verdict::kAccepted;
-}
-
-double ScriptTrainer::StepsToPredictFor() const {
-  MutexLock lock(mutex_);
-  return edited_ || progress_meter_.members() < 2 ? 0 : planner_.ExchangeSteps();
-}
-
-void ScriptTrainer::NoteMerged() {
-  bool diverged = false;
-  const uint64_t staleness = store_.mixes() - mixes_;
-  {
-    MutexLock lock(mutex_);
-    progress_meter_.counts.staleness_sum += static_cast<double>(staleness);
-    diverged = not_finite_ == api::kMostNotFinite;
-  }
-  state_.OnMerged(buffer_.update().discarded);
-  if (!buffer_.update().discarded) return;
-  if (!diverged) {
-    options_.on_report_due();
-  } else {
-    options_.on_failure(absl::InternalError(
-        "training diverged: the model's weights are no longer finite, even after repeated resets "
-        "to the last finite weights; try a lower learning rate or gradient clipping, or "
-        "script.learningRateRamp if several workers diverge in their first steps"));
-  }
 }
 
 void ScriptTrainer::AnswerNext() {
@@ -567,7 +349,7 @@ void ScriptTrainer::AnswerNext() {
   if (batches_.working() && !working_since_) working_since_ = clock_.Now();
   (*answer)["kind"] = "next";
   (*answer)["over"] = state_.job_finished();
-  AddPlan(Plan(), *answer);
+  exchange_.AddPlan(*answer);
   (*answer)["data_epochs"] = Epochs();
   if (MutexLock lock(mutex_); stopped_at_) (*answer)["stopped_at"] = *stopped_at_;
   AddChief(*answer);

@@ -10,23 +10,17 @@
 
 #include "base/clock.h"
 #include "base/mutex.h"
-#include "worker/gossip/hand_over.h"
 #include "worker/gossip/view.h"
 #include "worker/script/chief_news.h"
-#include "worker/script/exchange_planner.h"
-#include "worker/script/hand_over_state.h"
-#include "worker/script/idle_cores.h"
 #include "worker/script/initial_weights.h"
 #include "worker/script/message_fields.h"
-#include "worker/script/predictor.h"
 #include "worker/script/script_activity.h"
 #include "worker/script/script_batches.h"
+#include "worker/script/script_exchange.h"
 #include "worker/script/script_link.h"
 #include "worker/script/script_model.h"
 #include "worker/script/script_notices.h"
 #include "worker/script/script_states.h"
-#include "worker/script/shared_buffer.h"
-#include "worker/store/host_store.h"
 #include "worker/train/lease_queue.h"
 #include "worker/train/progress_meter.h"
 
@@ -34,9 +28,7 @@ namespace grapevine::script {
 
 struct ScriptTrainerOptions {
   uint64_t seed = 1;  // the job's, for the order of samples
-  // The script's update has reached the store: see gossip::Driver::HandOver.
-  std::function<void(const gossip::HandedOver&, std::function<void()> done)> on_hand_over =
-      [](const gossip::HandedOver&, const std::function<void()>& done) { done(); };
+  ScriptExchange::OnHandOver on_hand_over;
   // The script has called finish(), and all of its work is in the store. Each Finish repeats it.
   std::function<void()> on_last_step = [] {};
   // What the script's status() shows about exchanges and its member id.
@@ -49,38 +41,16 @@ struct ScriptTrainerOptions {
   std::function<void()> on_report_due = [] {};
 };
 
-// What the job sets, in place of what its script does.
-struct ScriptOverrides {
-  ExchangeSettings exchanges;
-  std::string lr_scale;  // as the script's option; empty: not set
-};
-
-// Trains through a script, which computes in a process of its own. Script and sidecar share
-// a buffer. The process that got it last owns it until it hands it over:
-//
-//   script, after its optimiser's step:   buffer = p                        hand over
-//   sidecar:                              x += buffer - base                exchanges change x
-//   sidecar, after them:                  base = x; buffer = base - buffer  hand back
-//   script, at once or after a step:      p += buffer
-//
-// p: the script's weights; x: those in the store; base: x at the last hand back. Every change that
-// the script makes to p is added to x exactly once, and every change that peers make to x reaches
-// p, so the sum over members stays as exchanges leave it. An ExchangePlan says how often this
-// happens, and for how long each side waits. While members exchange, base also has a Lookahead,
-// which the next hand back takes out again.
-//
-// Where the whole model would be handed over only once in several steps, each hand-over has a part
-// of it: see PartSchedule. HandOverState decides what happens next, and this class does it.
-//
-// A script that is set to hand over rarely is told when an exchange has changed x. It then hands
-// over at once to fetch the change; no exchange follows that.
+// Trains through a script, which computes in a process of its own. This is the script's session:
+// its batches, its role as the chief, its states and its ending. Its weights go through
+// ScriptExchange.
 //
 // Thread-safe: everything but long passes happens on the link's thread. Borrows link, store and
 // leases, which must outlive it.
 class ScriptTrainer final : public train::Trainer {
  public:
   ScriptTrainer(ScriptTrainerOptions options, ScriptLink& link,
-                std::shared_ptr<const ScriptModel> model, store::HostStore& store,
+                std::shared_ptr<const ScriptModel> model, ScriptStore& store,
                 train::LeaseQueue& leases);
   ~ScriptTrainer() override;
   ScriptTrainer(const ScriptTrainer&) = delete;
@@ -101,7 +71,6 @@ class ScriptTrainer final : public train::Trainer {
   // For both, see topology::v1::Progress.
   void SetStalled(bool stalled);
   void SetStoppedAt(std::optional<double> epochs);
-  void SetOverrides(const ScriptOverrides& overrides);
   // The script's last message as the chief, for the next report. From any thread.
   std::string chief_message() const { return chief_.published(); }
   // Whether the script waits for the job to end before its last batch.
@@ -118,6 +87,7 @@ class ScriptTrainer final : public train::Trainer {
 
   const ScriptActivity& activity() const { return activity_; }
   const ScriptNotices& notices() const { return notices_; }
+  ScriptExchange& exchange() { return exchange_; }
   ScriptStates& states() { return states_; }
   const InitialWeights& initial() const { return initial_; }
   // See gossip::ScriptState. The script gets a donor's state with the next weights. All from one
@@ -129,12 +99,6 @@ class ScriptTrainer final : public train::Trainer {
 
   // The script loads a checkpoint's state, and the store gets its weights from the script.
   void Restore(std::shared_ptr<MappedFile> state, std::function<void(absl::Status)> done);
-
-  // An exchange has changed `share` of the store. On the thread that has made it. `took`: nullopt
-  // if it was throttled.
-  void NoteExchange(std::optional<Duration> took, double share, Duration chunk_delay = {});
-  // See ExchangePlanner::warning. From any thread.
-  std::string RareExchangesWarning() const;
 
   // Call it when there may be batches again. From any thread.
   void Wake();
@@ -148,7 +112,6 @@ class ScriptTrainer final : public train::Trainer {
 
  private:
   void On(const Message& message);
-  void OnWeights(const HandOver& hand_over);
   void OnLoaded();
   void OnFinalized(train::ScriptResult result);
   void NoteReport(const ScriptReport& report);
@@ -159,20 +122,7 @@ class ScriptTrainer final : public train::Trainer {
   void AddChief(nlohmann::json& message);
   void NoteWaiting();
   void Serve();
-  void Advance();
-  void FinishPasses();
-  void Do(HandOverState::Action action);
-  void AwaitExchanges();
-  bool BeginHandBack();
-  void WriteChanges();
-  void SendWeights(bool discarded);
-  void SendBuffer(nlohmann::json message);
-  void Merge();
-  bool Accepts(const UpdateNorms& norms);
-  double StepsToPredictFor() const;
-  void NoteMerged();
-  ExchangePlan Plan() const;
-  void AddPlan(const ExchangePlan& plan, nlohmann::json& message) const;
+  ScriptExchange::Session SessionForExchange();
   void AnswerNext();
   void AskToFinalize();
   void CopyCarry(uint64_t publication);
@@ -185,8 +135,7 @@ class ScriptTrainer final : public train::Trainer {
   std::atomic<bool> has_model_ = false;
   std::atomic<bool> stopped_ = false;
   std::atomic<bool> finalized_ = false;
-  std::atomic<bool> tells_mixed_ = false;  // the script wants a message after the next exchange
-  store::HostStore& store_;
+  ScriptStore& store_;
   train::LeaseQueue& leases_;
   ScriptActivity activity_;
   ScriptNotices notices_;
@@ -195,19 +144,12 @@ class ScriptTrainer final : public train::Trainer {
   InitialWeights initial_{model_->weights(), store_.grid(), model_->frozen, clock_};
 
   std::shared_ptr<MappedFile> donor_buffer_;  // used only on the thread that copies a donor's state
-  double exchange_cpu_seconds_ = 0;  // of the gossip thread, at the end of its last exchange
+  ScriptExchange exchange_;
 
   // Used only on the link's thread.
-  HandOverState state_;
+  HandOverState& state_ = exchange_.state();
   bool saves_ = false;    // a checkpoint of its final weights follows
   bool stalled_ = false;  // as the coordinator has judged
-  Steps unmerged_;
-  uint64_t hand_overs_ = 0;
-  IdleCores cores_;
-  Predictor predictor_{model_->weights(), model_->layout.trained_size, store_};  // also in passes
-  UpdateMeter updates_{store_.chunks()};                                         // only in passes
-  SharedBuffer buffer_;
-  uint64_t mixes_ = 0;  // of the store, at the last hand back
   ScriptBatches batches_;
   std::optional<ScriptBatches::Request> request_;  // the script waits for the answer
   std::optional<Time> working_since_;
@@ -217,11 +159,7 @@ class ScriptTrainer final : public train::Trainer {
   std::function<void(absl::Status)> restored_;
 
   mutable Mutex mutex_;
-  int not_finite_ ABSL_GUARDED_BY(mutex_) = 0;   // updates in a row
-  bool edited_ ABSL_GUARDED_BY(mutex_) = false;  // the last update was the script's own edit
-  ExchangePlanner planner_ ABSL_GUARDED_BY(mutex_);
   std::optional<double> stopped_at_ ABSL_GUARDED_BY(mutex_);
-  std::string lr_scale_ ABSL_GUARDED_BY(mutex_);
   train::ProgressMeter progress_meter_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -41,7 +41,7 @@ void UpdateMeter::AcceptLargeSteps() {
   harmless_size_ = std::max(harmless_size_, 2 * large_.length.value_or(0) / large_.rate);
 }
 
-UpdateMeter::Sum UpdateMeter::With(const Sum& before, const Part& part,
+UpdateMeter::Sum UpdateMeter::With(const Sum& before, const gossip::ModelPart& part,
                                    const UpdateNorms& norms) const {
   if (!part) return {norms, std::ranges::max(unmerged_, {}, &Steps::rate), unmerged_.size()};
   Sum sum{.norms = {.update = Norm(before.norms.update, norms.update),
@@ -54,11 +54,12 @@ UpdateMeter::Sum UpdateMeter::With(const Sum& before, const Part& part,
   return sum;
 }
 
-train::Update UpdateMeter::Measure(const Part& part, const UpdateNorms& norms) const {
+train::Update UpdateMeter::Measure(const gossip::ModelPart& part, const UpdateNorms& norms) const {
   return ForWholeModel(With(sum_, part, norms));
 }
 
-train::Update UpdateMeter::MeasureAlone(const Part& part, const UpdateNorms& norms) const {
+train::Update UpdateMeter::MeasureAlone(const gossip::ModelPart& part,
+                                        const UpdateNorms& norms) const {
   return ForWholeModel(With({}, part, norms));
 }
 
@@ -80,7 +81,7 @@ train::Update UpdateMeter::ForWholeModel(Sum sum) const {
           .weights = sum.norms.weights};
 }
 
-bool UpdateMeter::Take(const Part& part, const UpdateNorms& norms) {
+bool UpdateMeter::Take(const gossip::ModelPart& part, const UpdateNorms& norms) {
   sum_ = With(sum_, part, norms);
   if (part) {
     for (const uint32_t chunk : *part) unmerged_[chunk] = {};

@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "worker/gossip/fresh_parts.h"
 #include "worker/script/merge.h"
 #include "worker/train/update_guard.h"
 
@@ -41,11 +42,11 @@ class UpdateMeter {
   // weights, which may be rows of an embedding that few batches use.
   void AcceptLargeSteps();
   // The update of the whole model, or an estimate of it from a part and the parts before that.
-  train::Update Measure(const Part& part, const UpdateNorms& norms) const;
+  train::Update Measure(const gossip::ModelPart& part, const UpdateNorms& norms) const;
   // An estimate from this part alone, which healthy parts before it cannot lower.
-  train::Update MeasureAlone(const Part& part, const UpdateNorms& norms) const;
+  train::Update MeasureAlone(const gossip::ModelPart& part, const UpdateNorms& norms) const;
   // The store has got it, or it was discarded. Returns whether that completes the sum.
-  bool Take(const Part& part, const UpdateNorms& norms);
+  bool Take(const gossip::ModelPart& part, const UpdateNorms& norms);
 
  private:
   struct Sum {
@@ -54,7 +55,7 @@ class UpdateMeter {
     size_t chunks = 0;
   };
 
-  Sum With(const Sum& before, const Part& part, const UpdateNorms& norms) const;
+  Sum With(const Sum& before, const gossip::ModelPart& part, const UpdateNorms& norms) const;
   train::Update ForWholeModel(Sum sum) const;
 
   std::vector<Steps> unmerged_;  // for each chunk

@@ -47,8 +47,6 @@ struct HostStore::Chunk {
   const size_t elements;
   const AlignedFloats weights_memory ABSL_GUARDED_BY(mutex);
   const AlignedFloats momentum_memory ABSL_GUARDED_BY(mutex);
-  std::vector<float> prediction ABSL_GUARDED_BY(mutex);  // empty: none
-  std::atomic<bool> mixed = false;
 };
 
 namespace {
@@ -102,52 +100,6 @@ void HostStore::Apply(const Update& update) {
   }
 }
 
-void HostStore::ApplyInParallel(const Update& update) {
-  pool().ParallelFor(chunks(), [&](int64_t c) {
-    Chunk& chunk = *chunks_[c];
-    MutexLock lock(chunk.mutex);
-    update(ChunkOffset(static_cast<uint32_t>(c)), chunk.weights(), chunk.momentum());
-  });
-}
-
-void HostStore::ApplyInParallel(std::span<const uint32_t> chunks, const Update& update) {
-  pool().ParallelFor(std::ssize(chunks), [&](int64_t i) {
-    Chunk& chunk = *chunks_[chunks[i]];
-    MutexLock lock(chunk.mutex);
-    update(ChunkOffset(chunks[i]), chunk.weights(), chunk.momentum());
-  });
-}
-
-std::vector<uint32_t> HostStore::TakeMixedChunks() {
-  std::vector<uint32_t> mixed;
-  for (uint32_t c = 0; c < chunks(); ++c) {
-    if (chunks_[c]->mixed.exchange(false)) mixed.push_back(c);
-  }
-  return mixed;
-}
-
-void HostStore::SetPredictions(const Predict& predict) {
-  const size_t first = asked_chunk_;
-  pool().ParallelFor(chunks(), [&](int64_t after) {
-    const auto c = static_cast<uint32_t>((first + after) % chunks());
-    Chunk& chunk = *chunks_[c];
-    MutexLock lock(chunk.mutex);
-    if (after < kPredictedChunks) {
-      chunk.prediction.resize(chunk.elements);
-      predict(ChunkOffset(c), chunk.prediction, chunk.momentum());
-    } else {
-      chunk.prediction = std::vector<float>();
-    }
-  });
-}
-
-void HostStore::ClearPredictions() {
-  for (const auto& chunk : chunks_) {
-    MutexLock lock(chunk->mutex);
-    chunk->prediction = std::vector<float>();
-  }
-}
-
 void HostStore::Snapshot(uint32_t chunk, std::span<float> out) const {
   Encode(grid().RangeOf(chunk), api::Encoding::kFloat32, std::as_writable_bytes(out));
 }
@@ -164,17 +116,7 @@ void HostStore::Encode(const wire::Range& range, api::Encoding encoding,
   const size_t size = grid().chunk_elements;
   Chunk& from = *chunks_[range.offset / size];
   MutexLock lock(from.mutex);
-  if (range.predicted) {
-    asked_ = true;
-    asked_chunk_ = range.offset / size;
-  }
-  const std::span<const float> values = from.Part(range, size);
-  if (!range.predicted || from.prediction.empty()) return wire::Encode(encoding, values, out);
-  thread_local std::vector<float> sums;
-  sums.resize(values.size());
-  const float* const prediction = &from.prediction[range.offset % size];
-  for (size_t i = 0; i < values.size(); ++i) sums[i] = values[i] + prediction[i];
-  wire::Encode(encoding, sums, out);
+  wire::Encode(encoding, from.Part(range, size), out);
 }
 
 wire::MixResult HostStore::Mix(const wire::Range& range, api::Encoding encoding,
@@ -183,8 +125,6 @@ wire::MixResult HostStore::Mix(const wire::Range& range, api::Encoding encoding,
   Chunk& into = *chunks_[range.offset / size];
   MutexLock lock(into.mutex);
   const wire::MixResult sums = wire::MixInto(into.Part(range, size), encoding, own, peer);
-  into.mixed = true;
-  next_to_mix_ = (range.offset + range.elements) % elements() / size;
   return range.of_momentum && !std::isnan(sums.distance_sq) ? wire::MixResult() : sums;
 }
 

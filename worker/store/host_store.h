@@ -37,30 +37,6 @@ class HostStore final : public ParameterStore {
   using Update =
       std::function<void(size_t offset, std::span<float> weights, std::span<float> momentum)>;
   void Apply(const Update& update);
-  // Like Apply, but for several chunks at once and in any order.
-  void ApplyInParallel(const Update& update);
-  void ApplyInParallel(std::span<const uint32_t> chunks, const Update& update);
-
-  // The chunks that Mix has changed since the last call, in ascending order.
-  std::vector<uint32_t> TakeMixedChunks();
-  // The chunk with the element after the last one that was mixed; 0 after the end.
-  uint32_t next_to_mix() const { return next_to_mix_; }
-
-  // A prediction says how the weights will change soon. Only Encode adds it, to a range that asks
-  // for it, so it never enters the sum of the models. This replaces all predictions: it calls
-  // `predict` for the kPredictedChunks from the one that was last asked for, as ApplyInParallel
-  // does. The other chunks have none, which bounds the memory.
-  static constexpr uint32_t kPredictedChunks = 32;
-  using Predict = std::function<void(size_t offset, std::span<float> prediction,
-                                     std::span<const float> momentum)>;
-  void SetPredictions(const Predict& predict);
-  void ClearPredictions();
-  // Whether a range has asked for a prediction since the last call.
-  bool TakeAskedForPrediction() { return asked_.exchange(false); }
-
-  // How many threads ApplyInParallel and exchanges may use, the calling one included. The default
-  // is 1. It may change at any time.
-  void SetThreads(int threads) { pool().SetThreads(threads); }
 
   // Time that Read and Apply have waited for locks since the start.
   Duration blocked() const;
@@ -70,9 +46,6 @@ class HostStore final : public ParameterStore {
 
   std::vector<std::unique_ptr<Chunk>> chunks_;
   mutable std::atomic<int64_t> blocked_ns_ = 0;
-  std::atomic<uint32_t> next_to_mix_ = 0;
-  mutable std::atomic<bool> asked_ = false;
-  mutable std::atomic<size_t> asked_chunk_ = 0;
 };
 
 }  // namespace grapevine::store

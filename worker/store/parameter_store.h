@@ -13,8 +13,8 @@ namespace grapevine::store {
 
 // The one object that the trainer and the gossip thread share: the flat vector of weights and
 // normalisation statistics, and beside it the momentum, both cut into chunks. They are kept where
-// the job is computed: in host memory (HostStore) or on a GPU. Exchanges access them a chunk at a
-// time, and never wait for a training step.
+// the job is computed: in host memory (HostStore, script::ScriptStore) or on a GPU. Exchanges
+// access them a chunk at a time, and never wait for a training step.
 //
 // Thread-safe.
 class ParameterStore {
@@ -34,7 +34,7 @@ class ParameterStore {
   // Whether Encode and Mix take ranges of the momentum.
   virtual bool mixes_momentum() const { return false; }
 
-  // For work on several chunks at once. It has one thread unless HostStore::SetThreads gives more.
+  // For work on several chunks at once. It has one thread until it is given more.
   ThreadPool& pool() { return pool_; }
 
   // Copies all weights, chunk by chunk.

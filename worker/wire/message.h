@@ -18,6 +18,8 @@ using api::MemberId;
 // - An exchange by chunks: Offer, perhaps with the first Chunk -> Accept | Busy | Refuse; then both
 //   sides send Chunk ... Done, or Abort. Later the passive side may repeat its Accept to ask for
 //   another Offer. With Delta4 and Delta3 both sides send their Scales before the first Chunk.
+//   Allow raises the limit that the sender has named in its offer or Accept
+//   (gossip::ExchangeLimit).
 // - State for a joiner: StateOpen -> StateAccept | StateRefuse (no free slot); then StateRequest ->
 //   StateChunk, of which the joiner keeps a few in flight; at the end StateClose. The payload of a
 //   StateRequest may be the digest of the joiner's own weights in that chunk (FNV-1a, a
@@ -74,6 +76,7 @@ enum class Kind : uint8_t {
   kLeaveOut,
   kReady,
   kScales,
+  kAllow,
   kFragment,
   kProgress,
 };
@@ -97,7 +100,9 @@ struct Header {
   Kind kind = Kind::kAbort;
   Encoding encoding = Encoding::kFloat32;
   uint16_t members = 0;  // Sum, Mean: how many members' weights are in it
-  uint32_t chunk = 0;    // Chunk, Sum, Mean, StateRequest, StateChunk: its index
+  // Chunk, Sum, Mean, StateRequest, StateChunk: its index. Offers, Accept, Allow: 1 + the sender's
+  // limit, or 0 for none.
+  uint32_t chunk = 0;
   // State frames carry the joiner's id and its own counter; Sum, Mean and LeaveOut those of the
   // lower member; Call and Ready those of their sender.
   ExchangeId exchange;

@@ -77,22 +77,21 @@ TEST(ExchangePlanTest, HandOversThatNoExchangeFollowsCostOnePercent) {
   }
 }
 
-TEST(ExchangePlanTest, ALargeModelIsHandedOverInPartsForTheSameCost) {
+TEST(ExchangePlanTest, ALargeModelIsHandedOverInPartsThatCostATenthToAFifthOfAStep) {
   ExchangeCosts costs = kLargeModel;
   costs.model_cpu = costs.exchange_cpu;
   costs.elements = 20'000'000;
   const ExchangePlan plan = PlanExchanges(costs, {}, 2);
   EXPECT_EQ(plan.every, 1);
-  EXPECT_NEAR(plan.cycle, 0.715, 0.001);
-  EXPECT_DOUBLE_EQ(plan.part * plan.cycle, costs.step + plan.part * costs.copy);
+  EXPECT_DOUBLE_EQ(plan.part * 0.103, 0.2 * costs.step);
   for (const ExchangePlan& whole :
        {PlanExchanges(costs, {}, 1), PlanExchanges(costs, {.every = 9}, 2),
-        PlanExchanges(costs, {.per_step = 1}, 2), PlanExchanges(WithIdleCores(costs), {}, 2)}) {
+        PlanExchanges(costs, {.per_step = 1}, 2)}) {
     EXPECT_EQ(whole.part, 1);
-    EXPECT_EQ(whole.cycle, 0);
   }
+  EXPECT_DOUBLE_EQ(PlanExchanges(WithIdleCores(costs), {}, 2).part * costs.copy, 0.1 * costs.step);
   costs.step = 0.001;
-  EXPECT_NEAR(PlanExchanges(costs, {}, 2).part, 0.073, 0.002) << "no part is very small";
+  EXPECT_NEAR(PlanExchanges(costs, {}, 2).part, 0.053, 0.002) << "no part is very small";
 }
 
 TEST(ExchangePlanTest, WhatIsSetKeepsItsMeaning) {

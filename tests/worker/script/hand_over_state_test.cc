@@ -77,7 +77,7 @@ class HandOverWorld {
     switch (action) {
       case Action::kMerge:
         store_ += buffer_ - base_;
-        return At(now_ + Draw(15), [this] { state_.OnMerged(false); });
+        return At(now_ + Draw(15), [this] { state_.OnMerged(/*accepted=*/true); });
       case Action::kAwaitExchanges:
         return At(now_ + Draw(30), [this] { state_.OnExchanged(); });
       case Action::kWriteChanges:
@@ -140,11 +140,26 @@ TEST_F(HandOverStateTest, NewWeightsAreRequestedOnceAndPrecedeTheNextBatch) {
 TEST_F(HandOverStateTest, NoExchangeFollowsADiscardedUpdateAndNoneIsMergedTwice) {
   state_.OnWeights({.due = true});
   Expect({Action::kMerge});
-  state_.OnMerged(/*discarded=*/true);
+  state_.OnMerged(/*accepted=*/false);
   state_.OnWeights({.due = true});
   Expect({Action::kSendLastWeights});
   state_.OnExchanged();
   Expect({});
+}
+
+TEST_F(HandOverStateTest, OnlyExactWeightsAreTheLastOnes) {
+  state_.OnScriptFinished();
+  Expect({Action::kRequestWeights});
+  state_.OnWeights({.rounded = true});
+  Expect({Action::kMerge});
+  state_.OnMerged(/*accepted=*/true);
+  Expect({Action::kWriteChanges});
+  state_.OnWritten();
+  Expect({Action::kSendChanges, Action::kRequestWeights});
+  state_.OnWeights({});
+  Expect({Action::kMerge});
+  state_.OnMerged(/*accepted=*/true);
+  Expect({Action::kReportLastStep});
 }
 
 TEST_F(HandOverStateTest, WeightsThatCrossALoadAreIgnored) {

@@ -36,19 +36,6 @@ TEST(HostStoreTest, ApplyGoesThroughAllChunksInOrderWithTheirOffsets) {
   EXPECT_EQ(all, Counting(10, 0));
 }
 
-TEST(HostStoreTest, ApplyInParallelUpdatesEachChunkOnce) {
-  for (const int threads : {1, 3}) {
-    HostStore store(1001, 4);
-    store.SetThreads(threads);
-    store.ApplyInParallel([](size_t offset, std::span<float> weights, std::span<float>) {
-      for (size_t i = 0; i < weights.size(); ++i) weights[i] += static_cast<float>(offset + i);
-    });
-    std::vector<float> all(1001);
-    store.Read(all);
-    EXPECT_EQ(all, Counting(1001, 0));
-  }
-}
-
 TEST(HostStoreTest, ChunksLieOnCacheLines) {
   HostStore store(10, 3);
   store.Apply([](size_t, std::span<float> weights, std::span<float> momentum) {

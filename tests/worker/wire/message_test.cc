@@ -84,7 +84,7 @@ TEST(Message, OnlySumsAndMeansNameANumberOfMembers) {
 
 TEST(Message, UnknownKindsAndEncodingsAndPaddingAreRefused) {
   for (const auto& [at, value] : std::vector<std::pair<size_t, int>>{
-           {0, 0}, {0, 29}, {0, 255}, {1, 5}, {1, 255}, {2, 1}, {3, 1}}) {
+           {0, 0}, {0, 30}, {0, 255}, {1, 5}, {1, 255}, {2, 1}, {3, 1}}) {
     auto bytes = EncodeHeader(kFull);
     bytes[at] = static_cast<std::byte>(value);
     EXPECT_EQ(DecodeHeader(bytes).status().code(), absl::StatusCode::kInvalidArgument)

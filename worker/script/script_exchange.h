@@ -1,0 +1,126 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "base/clock.h"
+#include "base/mutex.h"
+#include "worker/gossip/hand_over.h"
+#include "worker/script/background_pass.h"
+#include "worker/script/exchange_planner.h"
+#include "worker/script/hand_over_state.h"
+#include "worker/script/idle_cores.h"
+#include "worker/script/message_fields.h"
+#include "worker/script/script_link.h"
+#include "worker/script/script_store.h"
+#include "worker/script/update_meter.h"
+#include "worker/train/trainer.h"
+
+namespace grapevine::script {
+
+// What the job sets, in place of what its script does.
+struct ScriptOverrides {
+  ExchangeSettings exchanges;
+  std::string lr_scale;  // as the script's option; empty: not set
+};
+
+// Takes a script's weights, checks and adds its update, awaits exchanges, and hands back what they
+// have changed. The process that got the shared buffer last owns it. HandOverState decides what
+// happens next, an ExchangePlan how often and with how much of the model, and ScriptStore computes.
+//
+// A script that is set to hand over rarely is told when an exchange has changed the store. It then
+// hands over at once to fetch the change; no exchange follows that.
+//
+// Lives on the link's thread, unless a method says otherwise. Borrows link, clock and store, which
+// must outlive it.
+class ScriptExchange {
+ public:
+  // See gossip::Driver::HandOver.
+  using OnHandOver =
+      std::function<void(const gossip::HandedOver&, std::function<void(ModelPart next)> done)>;
+  struct Session {
+    OnHandOver on_hand_over;
+    std::function<bool()> asks_for_batch;  // see HandOverState::Next
+    std::function<void()> on_change;       // of state(); it has to call Advance
+    std::function<void(nlohmann::json message)> send_buffer;
+    std::function<void()> on_last_step;            // all of the script's work is in the store
+    std::function<void()> on_discarded;            // an update
+    std::function<void(absl::Status)> on_failure;  // the weights stay not finite; called once
+  };
+
+  // `script_every`: see CombineSettings.
+  ScriptExchange(Session session, ScriptLink& link, const Clock& clock, ScriptStore& store,
+                 int64_t script_every);
+
+  // The session tells it of the member's and the script's events.
+  HandOverState& state() { return state_; }
+  // Does everything that is possible now.
+  void Advance();
+  // Afterwards no other thread uses the buffer, and the script has been sent what the passes made.
+  void FinishPasses();
+  void OnWeights(const HandOver& hand_over);
+  void NoteReport(const ScriptReport& report);
+
+  // An exchange has changed `share` of the store. On the thread that has made it.
+  void NoteExchange(Duration took, double share, Duration chunk_delay = {});
+
+  // All of these from any thread.
+  void SetMembers(uint32_t members);
+  void SetGuard(const train::GuardSettings& settings);
+  void SetOverrides(const ScriptOverrides& overrides);
+  void AddPlan(nlohmann::json& message) const;
+  train::TrainerCounts AddCounts(train::TrainerCounts counts) const;
+  std::string warning() const;  // see ExchangePlanner
+
+ private:
+  void Do(HandOverState::Action action);
+  void Merge();
+  bool Accepts(const UpdateNorms& norms);
+  void NoteMerged();
+  void AwaitExchanges();
+  void WriteChanges();
+  void SendWeights(bool discarded);
+  void SendBuffer(nlohmann::json message);
+  void StartPass(std::function<void()> work, std::function<void()> then);
+  double ShareOf(const ModelPart& part) const;
+
+  const Session session_;
+  ScriptLink& link_;
+  const Clock& clock_;
+  ScriptStore& store_;
+  const int64_t script_every_;
+  std::atomic<bool> tells_mixed_ = false;  // the script wants a message after the next exchange
+  double exchange_cpu_seconds_ = 0;        // of the gossip thread, at the end of its last exchange
+
+  HandOverState state_;
+  IdleCores cores_;
+  Steps unmerged_;
+  uint64_t hand_overs_ = 0;
+  uint64_t mixes_ = 0;  // of the store, at the last hand back
+  // That of the last hand-over, of the last hand back, and of the next planned hand-over.
+  ModelPart merged_, written_, next_;
+  double steps_per_part_ = 0;  // a moving average
+
+  // A running pass uses these.
+  UpdateMeter updates_{store_.chunks()};
+  bool accepted_ = true;                            // the last update
+  bool edited_ = false;                             // it was the script's own edit
+  double pass_seconds_ = 0, pass_cpu_seconds_ = 0;  // since the last hand-over
+
+  mutable Mutex mutex_;
+  uint32_t members_ ABSL_GUARDED_BY(mutex_) = 1;
+  ExchangePlanner planner_ ABSL_GUARDED_BY(mutex_){store_.elements()};
+  std::string lr_scale_ ABSL_GUARDED_BY(mutex_);
+  train::UpdateGuard guard_ ABSL_GUARDED_BY(mutex_);
+  int64_t not_finite_ ABSL_GUARDED_BY(mutex_) = 0;  // updates
+  int not_finite_in_a_row_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t staleness_ ABSL_GUARDED_BY(mutex_) = 0;
+
+  BackgroundPass pass_;
+};
+
+}  // namespace grapevine::script

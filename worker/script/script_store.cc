@@ -1,0 +1,282 @@
+#include "worker/script/script_store.h"
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cmath>
+#include <numeric>
+#include <utility>
+
+#include "base/check.h"
+#include "base/mutex.h"
+#include "worker/script/extrapolation.h"
+
+namespace grapevine::script {
+namespace {
+
+constexpr size_t kSampleSize = 2048;  // of a chunk's update
+// Covers the pause in which a member waits for its next partner.
+constexpr int kUpdatesAfterAsked = 32;
+
+// Gives the whole pages in it back to the system.
+void FreePages(std::span<std::byte> bytes, int advice) {
+  const auto page = static_cast<size_t>(getpagesize());
+  const size_t before = -reinterpret_cast<uintptr_t>(bytes.data()) % page;
+  if (bytes.size() > before) madvise(&bytes[before], (bytes.size() - before) / page * page, advice);
+}
+
+// Zeros that take memory only where they are used.
+template <typename T>
+class SparseArray {
+ public:
+  explicit SparseArray(size_t size)
+      : bytes_(std::max<size_t>(size, 1) * sizeof(T)),
+        memory_(mmap(nullptr, bytes_, PROT_READ | PROT_WRITE,
+                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0)) {
+    GRAPEVINE_CHECK(memory_ != MAP_FAILED);
+  }
+  ~SparseArray() { munmap(memory_, bytes_); }
+  SparseArray(const SparseArray&) = delete;
+  SparseArray& operator=(const SparseArray&) = delete;
+
+  std::span<T> At(size_t first, size_t count) const {
+    return {static_cast<T*>(memory_) + first, count};
+  }
+
+ private:
+  const size_t bytes_;
+  void* const memory_;
+};
+
+// Memory of the calling thread, valid until its next call.
+std::span<float> Scratch(size_t elements) {
+  thread_local std::vector<float> values;
+  if (values.size() < elements) values.resize(elements);
+  return std::span(values).first(elements);
+}
+
+wire::Range WholeBlocks(const wire::Range& range) {
+  const size_t first = range.offset / kCodeBlock * kCodeBlock;
+  return {first,
+          (range.offset + range.elements - first + kCodeBlock - 1) / kCodeBlock * kCodeBlock};
+}
+
+}  // namespace
+
+// The mutex guards the other fields, and the chunk's part of the arrays.
+struct ScriptStore::Chunk {
+  Mutex mutex;
+  bool rounded = false;
+  std::atomic<bool> mixed = false;
+  int64_t added_at = 0;  // the script's steps at its last update
+  Extrapolation extrapolation;
+};
+
+struct ScriptStore::Arrays {
+  SparseArray<float> weights, base;
+  SparseArray<int16_t> updates, base_codes, offsets;
+  SparseArray<uint8_t> exponents;
+};
+
+ScriptStore::ScriptStore(std::span<float> buffer, size_t chunk_elements, size_t trained,
+                         size_t coded)
+    : ParameterStore(buffer.size(), chunk_elements),
+      buffer_(buffer),
+      trained_(trained),
+      coded_(coded),
+      arrays_(new Arrays{SparseArray<float>(elements()), SparseArray<float>(elements()),
+                         SparseArray<int16_t>(elements()), SparseArray<int16_t>(coded),
+                         SparseArray<int16_t>(coded), SparseArray<uint8_t>(coded / kCodeBlock)}),
+      chunks_(std::make_unique<Chunk[]>(chunks())) {}
+
+ScriptStore::~ScriptStore() = default;
+
+ExactWeights ScriptStore::Exact(const wire::Range& range) const {
+  const size_t trained = std::min(range.elements, trained_ - std::min(trained_, range.offset));
+  return {.weights = arrays_->weights.At(range.offset, range.elements),
+          .base = arrays_->base.At(range.offset, range.elements),
+          .updates = arrays_->updates.At(range.offset, trained)};
+}
+
+RoundedWeights ScriptStore::Rounded(const wire::Range& range) const {
+  return {
+      .base = arrays_->base_codes.At(range.offset, range.elements),
+      .offsets = arrays_->offsets.At(range.offset, range.elements),
+      .updates = arrays_->updates.At(range.offset, range.elements),
+      .exponents = arrays_->exponents.At(range.offset / kCodeBlock, range.elements / kCodeBlock)};
+}
+
+Codes ScriptStore::CodesInBuffer(uint32_t chunk) const {
+  auto* const codes = reinterpret_cast<int16_t*>(buffer_.data());
+  auto* const exponents = reinterpret_cast<uint8_t*>(codes + coded_);
+  return {{codes + ChunkOffset(chunk), ChunkElements(chunk)},
+          {exponents + ChunkOffset(chunk) / kCodeBlock, ChunkElements(chunk) / kCodeBlock}};
+}
+
+std::span<float> ScriptStore::FloatsInBuffer(uint32_t chunk) const {
+  return buffer_.subspan(ChunkOffset(chunk), ChunkElements(chunk));
+}
+
+// REQUIRES: the chunk's lock.
+void ScriptStore::SetForm(uint32_t chunk, bool rounded) {
+  rounded &= ChunkOffset(chunk) < coded_;
+  if (std::exchange(chunks_[chunk].rounded, rounded) == rounded) return;
+  const ExactWeights floats = Exact(grid().RangeOf(chunk));
+  const RoundedWeights codes = Rounded(grid().RangeOf(chunk));
+  const auto free = [](auto... arrays) {
+    (FreePages(std::as_writable_bytes(arrays), MADV_DONTNEED), ...);
+  };
+  chunks_[chunk].extrapolation.Reset(0);
+  if (rounded) {
+    Convert(floats, codes);
+    free(floats.weights, floats.base);
+  } else {
+    Convert(codes, floats);
+    free(codes.base, codes.offsets, codes.updates);
+  }
+}
+
+void ScriptStore::ForEach(const Chunks& chunks, bool rounded,
+                          const std::function<void(Chunk&, uint32_t)>& body) {
+  pool().ParallelFor(std::ssize(chunks), [&](int64_t i) {
+    Chunk& chunk = chunks_[chunks[i]];
+    MutexLock lock(chunk.mutex);
+    SetForm(chunks[i], rounded);
+    body(chunk, chunks[i]);
+  });
+}
+
+void ScriptStore::Read(std::span<float> out) const {
+  GRAPEVINE_CHECK(out.size() == elements());
+  for (uint32_t c = 0; c < chunks(); ++c)
+    Snapshot(c, out.subspan(ChunkOffset(c), ChunkElements(c)));
+}
+
+void ScriptStore::Snapshot(uint32_t chunk, std::span<float> out) const {
+  Encode(grid().RangeOf(chunk), api::Encoding::kFloat32, std::as_writable_bytes(out));
+}
+
+void ScriptStore::SnapshotMomentum(uint32_t, std::span<float> out) const {
+  std::ranges::fill(out, 0.0f);
+}
+
+void ScriptStore::Encode(const wire::Range& range, api::Encoding encoding,
+                         std::span<std::byte> out) const {
+  if (range.predicted) predicted_updates_ = kUpdatesAfterAsked;
+  Chunk& chunk = chunks_[range.offset / grid().chunk_elements];
+  MutexLock lock(chunk.mutex);
+  const float prediction = range.predicted ? chunk.extrapolation.prediction() : 0;
+  const wire::Range read = chunk.rounded ? WholeBlocks(range) : range;
+  const bool directly = encoding == api::Encoding::kFloat32 && read.elements == range.elements;
+  const std::span<float> values =
+      directly ? std::span(reinterpret_cast<float*>(out.data()), range.elements)
+               : Scratch(read.elements);
+  chunk.rounded ? ReadPredicted(Rounded(read), prediction, values)
+                : ReadPredicted(Exact(read), prediction, values);
+  if (!directly) {
+    wire::Encode(encoding, values.subspan(range.offset - read.offset, range.elements), out);
+  }
+}
+
+wire::MixResult ScriptStore::Mix(const wire::Range& range, api::Encoding encoding,
+                                 std::span<const std::byte> own, wire::Pieces peer) {
+  Chunk& chunk = chunks_[range.offset / grid().chunk_elements];
+  MutexLock lock(chunk.mutex);
+  chunk.mixed = true;
+  if (!chunk.rounded) return wire::MixInto(Exact(range).weights, encoding, own, peer);
+  const wire::Range blocks = WholeBlocks(range);
+  const std::span<float> changes = Scratch(blocks.elements);
+  std::ranges::fill(changes, 0.0f);
+  const wire::MixResult sums = wire::MixInto(
+      changes.subspan(range.offset - blocks.offset, range.elements), encoding, own, peer);
+  AddChanges(Rounded(blocks), changes);
+  return sums;
+}
+
+void ScriptStore::LoadWeights(uint32_t chunk, std::span<const float> values) {
+  GRAPEVINE_CHECK(values.size() == ChunkElements(chunk));
+  MutexLock lock(chunks_[chunk].mutex);
+  SetForm(chunk, /*rounded=*/false);
+  std::ranges::copy(values, Exact(grid().RangeOf(chunk)).weights.begin());
+}
+
+UpdateNorms ScriptStore::MeasureUpdate(const Update& update) {
+  if (std::exchange(buffer_has_floats_, !update.rounded) && update.rounded) {
+    const auto unused = std::as_writable_bytes(buffer_.first(coded_));
+    FreePages(unused.subspan(coded_ * sizeof(int16_t) + coded_ / kCodeBlock), MADV_REMOVE);
+  }
+  std::vector<UpdateNorms> sums(chunks());
+  ForEach(update.chunks, update.rounded, [&](const Chunk& chunk, uint32_t c) {
+    sums[c] = chunk.rounded ? script::MeasureUpdate(Rounded(grid().RangeOf(c)), CodesInBuffer(c))
+                            : script::MeasureUpdate(Exact(grid().RangeOf(c)), FloatsInBuffer(c));
+  });
+  UpdateNorms total;
+  for (const UpdateNorms& each : sums) {
+    total.update += each.update;
+    total.weights += each.weights;
+  }
+  return {.update = std::sqrt(total.update), .weights = std::sqrt(total.weights)};
+}
+
+// REQUIRES: the chunk's lock.
+std::vector<float> ScriptStore::SampleUpdates(uint32_t chunk) const {
+  const wire::Range range = grid().RangeOf(chunk);
+  const ExactWeights floats = Exact(range);
+  const size_t stride = floats.updates.size() / kSampleSize | 1;  // odd, to meet all columns
+  std::vector<float> sample;
+  for (size_t i = 0; i < floats.updates.size(); i += stride) {
+    sample.push_back(chunks_[chunk].rounded ? UpdateAt(Rounded(range), i) : UpdateAt(floats, i));
+  }
+  return sample;
+}
+
+void ScriptStore::AddUpdate(const Update& update) {
+  steps_ += update.steps;
+  const bool predicts = predicted_updates_ > 0 && update.goes_on && update.exchange_steps > 1;
+  if (predicts) --predicted_updates_;
+  ForEach(update.chunks, update.rounded, [&](Chunk& chunk, uint32_t c) {
+    const std::vector<float> before = predicts ? SampleUpdates(c) : std::vector<float>();
+    chunk.rounded ? script::AddUpdate(Rounded(grid().RangeOf(c)), CodesInBuffer(c))
+                  : script::AddUpdate(Exact(grid().RangeOf(c)), FloatsInBuffer(c));
+    const int64_t steps = steps_ - std::exchange(chunk.added_at, steps_);
+    chunk.extrapolation.Reset(update.goes_on ? steps : 0, update.chunks.size() < chunks());
+    if (predicts) chunk.extrapolation.Predict(before, SampleUpdates(c), update.exchange_steps);
+  });
+}
+
+void ScriptStore::WriteChanges(const Chunks& chunks, std::optional<float> lookahead_steps) {
+  ForEach(chunks, /*rounded=*/true, [&](Chunk& chunk, uint32_t c) {
+    const bool mixed = chunk.mixed.exchange(false);
+    const float lookahead =
+        lookahead_steps ? chunk.extrapolation.Lookahead(mixed ? *lookahead_steps : 0) : 0;
+    chunk.rounded ? script::WriteChanges(Rounded(grid().RangeOf(c)), lookahead, CodesInBuffer(c))
+                  : script::WriteChanges(Exact(grid().RangeOf(c)), lookahead, FloatsInBuffer(c));
+  });
+}
+
+void ScriptStore::WriteWeights() {
+  buffer_has_floats_ = true;
+  ForEach(AllChunks(), /*rounded=*/false, [&](Chunk& chunk, uint32_t c) {
+    const ExactWeights own = Exact(grid().RangeOf(c));
+    std::ranges::copy(own.weights, FloatsInBuffer(c).begin());
+    std::ranges::copy(own.weights, own.base.begin());
+    chunk.mixed = false;
+    chunk.added_at = steps_;
+    chunk.extrapolation.Reset(0);
+  });
+}
+
+Chunks ScriptStore::AllChunks() const {
+  Chunks all(chunks());
+  std::iota(all.begin(), all.end(), 0u);
+  return all;
+}
+
+Chunks ScriptStore::MixedChunks() const {
+  Chunks mixed = AllChunks();
+  std::erase_if(mixed, [this](uint32_t chunk) { return !chunks_[chunk].mixed; });
+  return mixed;
+}
+
+}  // namespace grapevine::script
