@@ -15,6 +15,7 @@ import torch
 from torch.distributed.fsdp._fully_shard._fsdp_state import FSDPStateContext
 
 import buffer_test
+import codes_test
 import pretended_gpu
 from buffer_test import buffer_of, flat, weights
 from grapevine._optimizers.optimizer_weights import OptimizerWeights
@@ -22,7 +23,9 @@ from grapevine._sidecar.protocol import Memory
 from grapevine._sidecar.ranks import Ranks
 from grapevine._weights import stage as _stage
 from grapevine._weights.buffer import SharedBuffer
+from grapevine._weights.places import Form, Part
 from pretended_gpu import compute
+from rounded import add_codes, small_chunks
 from single import Single
 
 BENCHMARK = pathlib.Path(__file__).parents[1] / "bench/gpu_large_model.py"
@@ -345,6 +348,75 @@ class Test(unittest.TestCase):
                 self.assertEqual(flat(models[1]), ELEMENTS * [2])
                 self.assertLess(stopped(first), STEP / COPY)
 
+    @small_chunks()
+    def test_rounded_tensors_of_several_types_and_layouts(self):
+        for enlarged in (False, True):
+            codes_test.RoundedBufferTest().check_pieces("cuda", enlarged=enlarged)
+
+    @small_chunks()
+    def test_only_codes_and_exponents_are_pinned_staged_and_copied(self):
+        size = 6400
+        rounded, model = 2 * size + size // 32, torch.nn.ParameterList([torch.ones(size + 10, device="cuda")])
+        with unittest.mock.patch.object(_stage, "PIECE_ELEMENTS", size // 10):
+            buffer = buffer_of(model)
+        self.assertEqual({first - buffer._flat.data_ptr(): size for first, (size, _) in self.machine.pinned.items()},
+                         {0: rounded, 4 * size: 40})
+        for in_training_stream, staged in ((2 * (rounded + 40), 0), (0, rounded + 40)):
+            self.machine.waits.clear()
+            training, both, allocated = self.training.host_bytes, self.machine.host_bytes, self.machine.allocated[0]
+            buffer.put(rounded=True)
+            while not buffer.ready():
+                pass
+            add_codes(buffer, None)
+            self.assertEqual(self.machine.waits, {})
+            self.assertEqual(self.training.host_bytes - training, in_training_stream)
+            self.assertLess(self.machine.host_bytes - both, 4.1 * (size + 10))
+            self.assertEqual(self.machine.allocated[0] - allocated, staged)
+            buffer.enlarge()
+
+    @small_chunks()
+    def test_shrinking_loses_no_codes_that_were_loaded(self):
+        with in_pieces():
+            buffer = buffer_of(model := network("cuda"))
+        buffer.enlarge()
+        buffer.put(rounded=True)
+        buffer.wait()
+        add = buffer.add
+        with unittest.mock.patch.object(buffer, "add", lambda: (buffer.shrink(), add())):
+            change = add_codes(buffer, None)
+        self.assertEqual(flat(model), (1 + change).tolist())
+
+    @small_chunks()
+    def test_devices_must_not_share_a_block_and_do_not_overwrite_each_other(self):
+        self.assertEqual(buffer_of(network("cuda", "cpu")).coded, 0)
+        model = torch.nn.ParameterList(torch.ones(128, device=each) for each in ("cpu", "cuda", "cpu", "cuda"))
+        buffer = buffer_of(model)
+        self.assertEqual(buffer.coded, 512)
+        expected = (1 + add_codes(buffer, None)).tolist()
+        buffer.put(rounded=True)
+        buffer.put()
+        buffer.wait()
+        self.assertEqual(weights(buffer), expected)
+        buffer.take()
+        buffer.put(rounded=True)
+        self.assertEqual(flat(model), expected)
+
+    def test_the_rounded_columns_of_tensor_parallelism_do_not_block(self):
+        form, tensors = Form.of(torch.zeros(256), 192), [torch.ones(4, 32, device="cuda")]
+        stage = _stage.CudaStage([Part(0, form.floats.view(4, 64)[:, 32:], True)], form, tensors[0].device, True)
+        for used in (form.floats[:98], form.floats[192:]):
+            _stage.pin(used, tensors[0].device, stage)
+        self.machine.waits.clear()
+        for _ in range(2):
+            stage.put(tensors, None, rounded=True)
+            while not stage.done():
+                pass
+            stage.load(None, rounded=True)
+            stage.apply("add_", tensors)
+        self.assertEqual(self.machine.waits, {})
+        self.assertEqual((form.exponents.tolist(), flat(tensors)), (3 * [0, 128], 128 * [4]))
+        self.assertEqual(form.codes.tolist(), 3 * (32 * [0] + 32 * [8192]))
+
     def test_the_benchmark_of_a_hand_over_runs(self):
         arguments = ["", "stop", "--layers", "1", "--width", "20", "--tokens", "2", "--steps", "1"]
         with in_pieces(), unittest.mock.patch.object(sys, "argv", arguments), \
@@ -355,19 +427,18 @@ class Test(unittest.TestCase):
 
     def test_the_columns_of_tensor_parallelism_do_not_block(self):
         whole, tensors = torch.arange(8.0).view(2, 4), [torch.ones(2, 2, device="cuda")]
-        stage = _stage.CudaStage([_stage.Part(0, whole[:, 2:], True)], tensors[0].device, pinned=True)
+        stage = _stage.CudaStage([Part(0, whole[:, 2:], True)], Form.of(whole.view(-1), 0), tensors[0].device, True)
         self.machine.waits.clear()
-        stage.load()
+        stage.load(None, rounded=False)
         stage.apply("add_", tensors)
-        stage.put(tensors)
+        stage.put(tensors, None, rounded=False)
         while not stage.done():
             pass
         self.assertEqual(self.machine.waits, {})
         self.assertEqual(whole.tolist(), [[0, 1, 3, 4], [4, 5, 7, 8]])
-        stage.select([[3, 7]])
-        stage.load()
+        stage.load([[3, 7]], rounded=False)
         stage.apply("add_", tensors)
-        stage.put(tensors)
+        stage.put(tensors, [[3, 7]], rounded=False)
         stage.wait()
         self.assertEqual(whole.tolist(), [[0, 1, 3, 8], [4, 5, 14, 8]])
 

@@ -9,6 +9,7 @@ class Surroundings:
     """The shared buffer and the group of one worker. `calls` lists what was done with them."""
 
     next_part = None
+    coded = 0
 
     def __init__(self):
         self.calls = []
@@ -19,7 +20,7 @@ class Surroundings:
         self.weights.receive(add=False)
 
     def _hand_over(self, message):
-        self._away = True
+        self._away, self.message = True, message
         self.calls.append("hand over" if message["due"] else "fetch")
 
     def _answer(self):
@@ -42,8 +43,8 @@ class Surroundings:
     def add(self):
         self.calls.append("add")
 
-    def put(self, ranges):
-        self.calls.append("put" if ranges is None else f"put {ranges}")
+    def put(self, final=False, ranges=None, rounded=False):
+        self.calls.append(("round" if rounded else "put") + ("" if ranges is None else f" {ranges}"))
 
     def ready(self):
         return self.written
@@ -108,6 +109,27 @@ class WeightSyncTest(unittest.TestCase):
         self.worker.written = False
         self.assertEqual(self.worker.step(), ["add", "put [[0, 5]]"])
         self.assertEqual(self.worker.after(self.weights.return_buffer), ["put", "fetch"])
+
+    def test_hand_overs_of_a_large_model_are_rounded_but_not_what_it_writes(self):
+        self.worker.coded = 32
+        self.weights.follow(ExchangePlan(every=2, fetches=1))
+        self.assertEqual([self.worker.step() for _ in range(2)], [[], ["round", "hand over"]])
+        self.assertIs(self.worker.message["rounded"], True)
+        self.worker.poll()
+        self.weights.note_mixed()
+        self.assertEqual(self.worker.step(), ["add", "round", "fetch"])
+        self.assertEqual(self.worker.after(self.weights.flush), ["ask for buffer", "add", "round", "fetch"])
+        self.assertEqual(self.worker.after(self.weights.write), ["put"])
+
+    def test_a_request_for_the_weights_gets_floats_even_if_codes_are_leaving(self):
+        self.worker.written = False
+        for self.worker.coded, step, answer in ((0, ["put"], ["hand over"]), (32, ["add", "round"], ["put", "fetch"])):
+            self.assertEqual(self.worker.step(), step)
+            self.assertEqual(self.worker.after(lambda: self.weights.return_buffer(float32=True)), answer)
+            self.assertIs(self.worker.message["rounded"], False)
+        self.worker.step()
+        self.assertEqual(self.worker.after(self.weights.return_buffer), ["hand over"])
+        self.assertIs(self.worker.message["rounded"], True)
 
     def test_fetches_are_limited_and_never_waited_for(self):
         self.weights.follow(ExchangePlan(every=5, fetches=1, wait=0.01))

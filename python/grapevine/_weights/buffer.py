@@ -1,6 +1,7 @@
 """The memory that the script shares with its sidecar for the tensors that workers average."""
 
 import contextlib
+import itertools
 import time
 import zlib
 from collections import defaultdict
@@ -13,8 +14,12 @@ from .._optimizers.optimizer_weights import OptimizerWeights
 from .._sidecar.group import Group
 from .._sidecar.protocol import MOST_DRAWS
 from .._types import Unsupported
-from .stage import BlockingStage, CudaStage, Part, Ranges, Stage, pin, views
+from .places import Form, Part, Places, Ranges, views
+from .stage import CudaStage, HostStage, Stage, pin
 from .tensors import NO_RULES, BufferRules, Slot, can_average, slots
+
+CHUNK = 1 << 18  # elements; the sidecar has codes only for whole chunks
+LEAST_CODED = 4 << 20  # trained elements; the floats of a smaller model cost little
 
 
 def needs_stage(device: torch.device) -> bool:
@@ -27,16 +32,20 @@ def _changeable(tensors: list[torch.Tensor]) -> contextlib.AbstractContextManage
 
 
 class SharedBuffer:
-    """The whole model in float32. Its methods may be called only while the script owns it: see `WeightSync`.
+    """The whole model. Its methods may be called only while the script owns it: see `WeightSync`.
+
+    It has a float32 for each element. In rounded form, which changes always have, the first `coded` elements are codes
+    of 16 bits: see codes.py. These begin the buffer, and their exponents follow them. The other floats stay in place.
 
     Each rank reads the parts that it has. Where several ranks have the same part, the first one writes it.
     """
 
     def __init__(self, models: list[torch.nn.Module], step_samples: int, frozen: Sequence[Slot], group: Group,
-                 optimizer_weights: OptimizerWeights | None = None, buffers: BufferRules = NO_RULES) -> None:
+                 optimizer_weights: OptimizerWeights | None = None, buffers: BufferRules = NO_RULES,
+                 float32: bool = False) -> None:
         """`step_samples`: how many samples the sidecar chooses for a step.
 
-        `frozen`: the frozen parameters that are averaged too. They come first.
+        `frozen`: the frozen parameters that are averaged too. They come first. `float32`: nothing is ever rounded.
         """
         self.optimizer_weights = optimizer_weights or OptimizerWeights()
         self._group = group
@@ -58,7 +67,10 @@ class SharedBuffer:
         self._own_shapes = [slot.tensor().shape for slot in self.slots]
         with torch.inference_mode(False):
             self._flat = torch.frombuffer(self.memory.map, dtype=torch.float32, count=elements)
-            self._stages = self._make_stages()
+            parts = self._parts_by_device()
+            self.coded = 0 if float32 else self._count_coded(parts)
+            self._form = Form.of(self._flat, self.coded)
+            self._stages = self._make_stages(parts)
         self.gpus = list(dict.fromkeys(part.device for slot in self.slots if (part := slot.tensor()).is_cuda))
         on_gpu = any(isinstance(stage, CudaStage) for stage in self._stages)
         self._may_lag = not group.meet(not on_gpu)  # on some rank, `put` returns before it has finished
@@ -68,8 +80,7 @@ class SharedBuffer:
         self._has_ranges = False  # at the last `load`
         self.uses = 0  # calls of `put`, `take` and `add`
 
-    def _make_stages(self) -> list[Stage]:
-        """One for each device that the model is on."""
+    def _parts_by_device(self) -> dict[torch.device, list[Part]]:
         by_device = defaultdict(list)
         for number, (slot, view) in enumerate(zip(self.slots, views(self._flat, self._shapes), strict=True)):
             full, own = slot.full(), slot.tensor()
@@ -79,10 +90,25 @@ class SharedBuffer:
             if own.numel():
                 by_device[own.device].append(Part(number, shards.part_of(view, full),
                                                   shards.writes(full, self._group.ranks.rank)))
+        return by_device
+
+    def _count_coded(self, by_device: dict[torch.device, list[Part]]) -> int:
+        """0 if ranks or devices share a block, since its exponent depends on all its elements."""
+        trained = sum(slot.shape.numel() for slot in itertools.takewhile(lambda slot: slot.trained, self.slots))
+        if trained < LEAST_CODED:
+            return 0
+        coded = trained // CHUNK * CHUNK
+        whole = all(Places(some).has_whole_blocks(coded) for parts in by_device.values()
+                    for some in (parts, [part for part in parts if part.written]))
+        return coded if self._group.meet(whole) else 0
+
+    def _make_stages(self, by_device: dict[torch.device, list[Part]]) -> list[Stage]:
         gpus = [device for device in by_device if device.type == "cuda"]
-        pinned = bool(gpus) and pin(self._flat, gpus[0], self)
-        return [CudaStage(parts, device, pinned) if device in gpus
-                else BlockingStage(parts, device) if needs_stage(device) else Stage(parts)
+        first, end = self._form.unused
+        pinned = bool(gpus) and all(pin(used, gpus[0], self) for used in (self._flat[:first], self._flat[end:])
+                                    if len(used))
+        return [CudaStage(parts, self._form, device, pinned) if device in gpus
+                else Stage(parts, self._form, device) if needs_stage(device) else HostStage(parts, self._form)
                 for device, parts in by_device.items()]
 
     def describe(self) -> list[tuple[str, list[int], bool]]:
@@ -94,45 +120,50 @@ class SharedBuffer:
         return self._order[first:first + count].tolist()
 
     @torch.no_grad()
-    def put(self, final: bool = False, ranges: Ranges = None) -> None:
+    def put(self, final: bool = False, ranges: Ranges = None, rounded: bool = False) -> None:
         """Starts to copy the weights into the buffer. See `ready` and `wait`.
 
         `final`: the model as the script has left it, whatever weights its optimisers keep.
         """
         self.uses += 1
+        if self.coded and not rounded:  # the floats of one device overwrite the codes of another
+            self.wait()
+            self._wait_until_loaded()
         if self._group.ranks.size > 1:  # another rank may still be reading the buffer
-            for stage in self._stages:
-                stage.wait_until_loaded()
+            self._wait_until_loaded()
             self._group.meet()
         with self._stop():
             tensors = self._tensors() if final else self._exact()
             with contextlib.nullcontext() if final else self.optimizer_weights.reading():
                 for stage in self._stages:
-                    stage.select(ranges)
-                    stage.put(tensors)
+                    stage.put(tensors, ranges, rounded)
 
     def load(self, ranges: Ranges = None) -> None:
         """The buffer has arrived with changes: starts their copy to the GPU. Call it once before `add`, at any time."""
         self._has_ranges = ranges is not None
         with self._stop():
             for stage in self._stages:
-                stage.select(ranges)
-                stage.load()
+                stage.load(ranges, rounded=True)
+
+    def _wait_until_loaded(self) -> None:
+        for stage in self._stages:
+            stage.wait_until_loaded()
 
     def _changed(self) -> set[int]:
         """The slots that `add` changes in this rank after the last `load`."""
-        return {part.number for stage in self._stages for part in stage.selected()}
+        return {part.number for stage in self._stages for part in stage.loaded()}
 
     @torch.no_grad()
     def take(self, again: bool = False) -> None:
-        """Copies the buffer's weights into the model. `again`: only the script has changed it since the last time."""
+        """Copies the buffer's floats into the model. `again`: only the script has changed it since the last time."""
         self.uses += 1
         tensors = self._exact()
         with self.optimizer_weights.writing() if again else self.optimizer_weights.replacing(), _changeable(tensors):
             for stage in self._stages:
-                stage.select(None)
-                stage.load()
+                stage.load(None, rounded=False)
                 stage.apply("copy_", tensors)
+        if self.coded:  # the next codes of one device overwrite the floats of another
+            self._wait_until_loaded()
         if self._fsdp and self.gpus:
             shards.delay_all_gather(self._fsdp, torch.cuda.current_stream(self.gpus[0]))
 

@@ -72,7 +72,7 @@ class Replica:
         self._loss_reported_at = -math.inf
         connection.on("next", self._follow_plan)
         connection.on("mixed", lambda _: self.sync.note_mixed())
-        connection.on("request_weights", lambda _: self.sync.return_buffer())
+        connection.on("request_weights", lambda _: self.sync.return_buffer(float32=True))
         connection.on("finalize", lambda _: self.before_evaluation())
 
     @property
@@ -129,7 +129,7 @@ class Replica:
         group, options = self._connection.group, self.options
         self._groups = sum(len(each.param_groups) for each in self.optimizers)
         buffer = SharedBuffer(self.models, step_samples, self.averaged_frozen, group, self.optimizer_weights,
-                              self.buffers)
+                              self.buffers, float32=bool(self._connection.settings.get("float32")))
         if buffer.gpus:
             self._connection.uninterrupted = self._streams = OnTrainingStreams(buffer.gpus, lambda: buffer.uses)
         self._rates = (GpuStepRates if buffer.gpus else StepRates)(self.optimizers)
@@ -145,7 +145,7 @@ class Replica:
         sync.write()
         buffer.stopped_seconds()  # the first copy allocates the memory, so it says nothing about later ones
         text = json.dumps({"tensors": buffer.describe(), "unfrozen": len(self.unfreezing.added), **data,
-                           "every": math.ceil(min(options.every or 0, 2**31))})
+                           "every": math.ceil(min(options.every or 0, 2**31)), "coded": buffer.coded})
         model = Memory.make(len(text), text.encode())  # it may be too long for a message
         group.send({"kind": "model"}, [model.file, buffer.memory.file])
         model.close()

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from .._sidecar.group import Group
 from .._sidecar.protocol import Message
 from .buffer import SharedBuffer
-from .stage import Ranges
+from .places import Ranges
 
 _TIMED_STEPS = 16
 
@@ -40,6 +40,7 @@ class WeightSync:
     hand-over fetches what a peer's exchange has changed as soon as that has ended.
 
     For a large model, the sidecar may name a part for the next planned hand-over. All others have the whole model.
+    Its weights are rounded, unless the sidecar needs them as they are: see `write` and `return_buffer`.
     """
 
     def __init__(self, buffer: SharedBuffer, group: Group, send: Callable[[Message], None],
@@ -58,6 +59,7 @@ class WeightSync:
         self._due = False  # the buffer is leaving for a planned hand-over
         self._next_part: Ranges = None
         self._put_part = False  # last, so the sidecar lacks steps of the other parts
+        self._put_rounded = False  # last
         self._step_times: deque[float] = deque(maxlen=_TIMED_STEPS)
         self._stepped_at: float | None = None
 
@@ -93,7 +95,7 @@ class WeightSync:
         self._mixed = True
 
     def write(self, final: bool = False) -> None:
-        """Writes the weights into the buffer, which the sidecar then has. `final`: see `SharedBuffer.put`."""
+        """Writes all weights as floats, and the sidecar then has the buffer. `final`: see `SharedBuffer.put`."""
         self.buffer.put(final)
         self.buffer.wait()
         self._at, self._put_part = _At.SIDECAR, False
@@ -132,10 +134,11 @@ class WeightSync:
             self.note_batch()
         self._stepped_at = time.perf_counter() - computing
 
-    def return_buffer(self) -> None:
-        """Hands over the buffer with the weights as they are, if it is here."""
-        if self._at in (_At.HERE, _At.ADDED) or self._at is _At.LEAVING and self._put_part:
-            self._hand_over(due=False)
+    def return_buffer(self, float32: bool = False) -> None:
+        """Hands over the buffer with all weights, if it is here. `float32`: they must not be rounded."""
+        puts_again = self._put_part or float32 and self._put_rounded
+        if self._at in (_At.HERE, _At.ADDED) or self._at is _At.LEAVING and puts_again:
+            self._hand_over(due=False, float32=float32)
         if self._at is _At.LEAVING:
             self.buffer.wait()
             self._release()
@@ -184,15 +187,16 @@ class WeightSync:
                 self.buffer.add()
             self._at = _At.ADDED
 
-    def _hand_over(self, due: bool) -> None:
+    def _hand_over(self, due: bool, float32: bool = False) -> None:
         self._add()
         self._before_put()
         self._put_part = due and self._next_part is not None
-        self.buffer.put(ranges=self._next_part if due else None)
+        self._put_rounded = self.buffer.coded > 0 and not float32
+        self.buffer.put(ranges=self._next_part if due else None, rounded=self._put_rounded)
         self._at = _At.LEAVING
         self._due = due
 
     def _release(self, waits: bool = False) -> None:
         self._at = _At.SIDECAR
         self._send({"due": self._due, "waits": waits, "listens": self._fetches_left > 0, "part": self._put_part,
-                    "copy_seconds": self.buffer.stopped_seconds()})
+                    "rounded": self._put_rounded, "copy_seconds": self.buffer.stopped_seconds()})

@@ -2,6 +2,8 @@
 
 import contextlib
 import itertools
+import pathlib
+import sys
 import unittest.mock
 
 import torch
@@ -16,16 +18,20 @@ from grapevine._optimizers.optimizer_weights import OptimizerWeights
 from grapevine._sidecar import group as _group
 from grapevine._weights import buffer, frozen, state
 
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
+import rounded
+
 torch.distributed.init_process_group("gloo")
 line = init_device_mesh("cpu", (4,))
 square = init_device_mesh("cpu", (2, 2), mesh_dim_names=("dp", "tp"))
 group = _group.open_group(print)
 
 
-def network(kind):
+def network(kind, sizes=(7, 12, 5, 1)):
     """Ranks have parts of different sizes, and of the last bias some have nothing."""
     torch.manual_seed(1)
-    model = torch.nn.Sequential(torch.nn.Linear(7, 12), torch.nn.ReLU(), torch.nn.Linear(12, 5), torch.nn.Linear(5, 1))
+    first, *others = (torch.nn.Linear(*each) for each in itertools.pairwise(sizes))
+    model = torch.nn.Sequential(first, torch.nn.ReLU(), *others)
     if "tp" in kind:
         mesh = line if kind == "tp" else square["tp"]
         parallelize_module(model, mesh, {"0": ColwiseParallel(), "2": RowwiseParallel()})
@@ -76,6 +82,23 @@ def check_buffer(model, staged):
         shared.put(ranges=[[first, end]])
         group.meet()
         assert flat(model).equal(expected) and shared._flat[first:end].equal(expected[first:end])
+
+
+@rounded.small_chunks()
+def check_rounded(kind):
+    """Only if no ranks share a block."""
+    assert buffer.SharedBuffer([network(kind)], 0, [], group).coded == (128 if kind == "plain" else 0)
+    model = network(kind, (3, 128, 128, 1))  # the last layer's bias is a float
+    shared = buffer.SharedBuffer([model], 0, [], group)
+    assert shared.coded == len(shared._flat) - 1
+    for ranges in (None, [[64, 576], [1088, 1152]], [[8000, len(shared._flat)]]):
+        expected = flat(model) + rounded.add_codes(shared, ranges, group.meet)
+        assert flat(model).equal(expected)
+        group.meet()
+        shared._flat.view(torch.uint8).fill_(rounded.UNUSED)
+        shared.put(ranges=ranges, rounded=True)
+        group.meet()
+        rounded.check_put(shared, expected, ranges)
 
 
 def check_state(kind, other):
@@ -147,6 +170,7 @@ for kind, staged in itertools.product(KINDS, (False, True)):
 for kind, other in itertools.pairwise([*KINDS, "plain"]):
     check_state(kind, other)
 for kind in KINDS:
+    check_rounded(kind)
     check_digests(kind)
     check_master_weights(kind)
     shards.check([network(kind)])

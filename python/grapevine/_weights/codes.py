@@ -1,0 +1,41 @@
+"""Rounds weights to codes of 16 bits, and turns the sidecar's codes back into changes.
+
+Each block of 32 elements has one exponent E, and a code stands for code * 2^(E - 140). For weights, E is the biased
+float32 exponent of the block's largest magnitude, and at least 32. So it is 255 if the block is not finite.
+"""
+
+import math
+
+import torch
+
+BLOCK = 32  # elements
+BLOCK_BYTES = 2 * BLOCK + 1
+_LEAST_EXPONENT = 32  # so that no change is a denormal number
+_BIAS = 140
+_FLOAT_BIAS, _FRACTION_BITS = 127, 23
+_ROUNDING = 1.5 * 2**_FRACTION_BITS  # adding it leaves the nearest integer in the low bits of a small float
+
+
+class Coder:
+    """Converts between codes and the beginning of `values`, on any device. Its calls neither allocate nor wait."""
+
+    def __init__(self, elements: int, device: torch.device) -> None:
+        self.values = torch.empty(elements, dtype=torch.float32, device=device)
+        self._scales = torch.empty(elements // BLOCK, dtype=torch.float32, device=device)
+        self._rounding = torch.empty(min(elements, 1), dtype=torch.float32, device=device).fill_(_ROUNDING)
+
+    def encode(self, codes: torch.Tensor, exponents: torch.Tensor) -> None:
+        """Overwrites `values` too."""
+        values, scales = self.values[:len(codes)], self._scales[:len(exponents)]
+        blocks = values.view(-1, BLOCK)
+        torch.linalg.vector_norm(blocks, math.inf, dim=1, out=scales)
+        bits = scales.view(torch.int32).bitwise_right_shift_(_FRACTION_BITS).bitwise_and_(255)  # a NaN may have a sign
+        exponents.copy_(bits.clamp_(min=_LEAST_EXPONENT))
+        bits.sub_(_BIAS + _FLOAT_BIAS).mul_(-1 << _FRACTION_BITS)  # 2^(140 - E)
+        torch.addcmul(self._rounding, blocks, scales.view(-1, 1), out=blocks)
+        codes.copy_(values.view(torch.int16)[::2])
+
+    def decode(self, codes: torch.Tensor, exponents: torch.Tensor) -> None:
+        blocks, scales = self.values[:len(codes)].view(-1, BLOCK), self._scales[:len(exponents)]
+        scales.view(torch.int32).copy_(exponents).sub_(_BIAS - _FLOAT_BIAS).mul_(1 << _FRACTION_BITS)  # 2^(E - 140)
+        torch.mul(codes.view(-1, BLOCK), scales.view(-1, 1), out=blocks)
