@@ -4,8 +4,6 @@ Each block of 32 elements has one exponent E, and a code stands for code * 2^(E 
 float32 exponent of the block's largest magnitude, and at least 32. So it is 255 if the block is not finite.
 """
 
-import math
-
 import torch
 
 BLOCK = 32  # elements
@@ -21,19 +19,20 @@ class Coder:
 
     def __init__(self, elements: int, device: torch.device) -> None:
         self.values = torch.empty(elements, dtype=torch.float32, device=device)
-        self._scales = torch.empty(elements // BLOCK, dtype=torch.float32, device=device)
+        self._scales, self._lows = torch.empty(2, elements // BLOCK, dtype=torch.float32, device=device)
         self._rounding = torch.empty(min(elements, 1), dtype=torch.float32, device=device).fill_(_ROUNDING)
 
     def encode(self, codes: torch.Tensor, exponents: torch.Tensor) -> None:
         """Overwrites `values` too."""
-        values, scales = self.values[:len(codes)], self._scales[:len(exponents)]
+        values, scales, lows = self.values[:len(codes)], self._scales[:len(exponents)], self._lows[:len(exponents)]
         blocks = values.view(-1, BLOCK)
-        torch.linalg.vector_norm(blocks, math.inf, dim=1, out=scales)
-        bits = scales.view(torch.int32).bitwise_right_shift_(_FRACTION_BITS).bitwise_and_(255)  # a NaN may have a sign
+        torch.amax(blocks, dim=1, out=scales)  # on a CPU, aminmax and the maximum norm take 4 and 11 times as long
+        torch.maximum(scales, torch.amin(blocks, dim=1, out=lows).neg_(), out=scales)
+        bits = scales.view(torch.int32).bitwise_right_shift_(_FRACTION_BITS).bitwise_and_(255)  # NaN and 0 have signs
         exponents.copy_(bits.clamp_(min=_LEAST_EXPONENT))
         bits.sub_(_BIAS + _FLOAT_BIAS).mul_(-1 << _FRACTION_BITS)  # 2^(140 - E)
         torch.addcmul(self._rounding, blocks, scales.view(-1, 1), out=blocks)
-        codes.copy_(values.view(torch.int16)[::2])
+        codes.copy_(values.view(torch.int32))  # keeps the low bits
 
     def decode(self, codes: torch.Tensor, exponents: torch.Tensor) -> None:
         blocks, scales = self.values[:len(codes)].view(-1, BLOCK), self._scales[:len(exponents)]
