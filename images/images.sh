@@ -28,8 +28,8 @@ wheel_is_current() {
     -newer "${built[0]}" -type f) ]]
 }
 
-# programs FOLDER: copies the programs, oneDNN and GCC's libraries there. Every wheel build calls it, including
-# `pip install`, so it installs no system packages.
+# programs FOLDER: copies the programs, the package's library, oneDNN and GCC's libraries there. Every wheel build calls
+# it, including `pip install`, so it installs no system packages.
 programs() {
   local missing=() preset component
   ! command -v dpkg-query >/dev/null || mapfile -t missing < <(missing_packages "${program_packages[@]}")
@@ -39,7 +39,7 @@ programs() {
     die "building Grapevine needs ${missing[*]}. To install them, run this in a clone of Grapevine: ./dev setup programs"
   preset=$(preset_of_programs)
   compile "$preset" grapevine grapevine-worker || return
-  for component in grapevine grapevine-worker libraries; do
+  for component in grapevine grapevine-worker grapevine-codes libraries; do
     cmake --install build/release --component "$component" --strip --prefix "$1" || return
   done
   strip "$1"/lib/* && patchelf --force-rpath --set-rpath '$ORIGIN/../lib' "$1"/{bin,lib}/* # comes before LD_LIBRARY_PATH

@@ -1,4 +1,5 @@
 """Builds the programs for a wheel, which has them in grapevine/bin and oneDNN and GCC's libraries in grapevine/lib.
+The library that the package loads for weights on the CPU lies beside the programs.
 
 Outside Linux, or with GRAPEVINE_SMALL_WHEEL set, the result is the small wheel: it has no programs, installs on any
 platform, and has the dependencies of `grapevine submit`.

@@ -1,15 +1,22 @@
 # labels: also_oldest
 """Tests the codes of 16 bits, and how weights and changes go through the shared buffer in rounded form."""
 
+import itertools
 import math
+import os
+import pathlib
 import random
+import tempfile
 import unittest
 import unittest.mock
 
 import torch
 
+import grapevine
+from exchanging_sidecar import worker
+from fake_sidecar import SidecarTest, batches, end
 from grapevine._optimizers.optimizer_weights import OptimizerWeights
-from grapevine._weights import buffer, stage
+from grapevine._weights import buffer, kernel, stage
 from grapevine._weights.codes import Coder
 from rounded import UNUSED, add_codes, check_put, decoded, encoded, random_codes, small_chunks
 from single import Single
@@ -58,6 +65,55 @@ class CoderTest(unittest.TestCase):
         coder, changes = Coder(64000, CPU), random_codes(64000, 32, 254)
         coder.decode(*changes)
         self.assertTrue(same_bits(coder.values, decoded(*changes)))
+
+
+class KernelTest(unittest.TestCase):
+    """The library of the build is equal to the operations of PyTorch."""
+
+    def setUp(self):
+        self.kernel, self.values = kernel.load(), hard_values(3000)
+        self.assertIsNotNone(self.kernel, "it is built with grapevine-worker")
+        self.coder = Coder(len(self.values), CPU)
+
+    def segments(self):
+        """Tensors of a few elements and of many blocks, at any address."""
+        draw, size = random.Random(1), len(self.values)
+        edges = {min(first + more, size) for first in draw.sample(range(size), 200) for more in (0, draw.randrange(40))}
+        return [(torch.cat([torch.zeros(first % 7), self.values[first:end]])[first % 7:], first)
+                for first, end in itertools.pairwise(sorted({0, *edges, size}))]
+
+    def test_codes(self):
+        expected, (codes, exponents) = random_codes(len(self.values)), random_codes(len(self.values))
+        self.coder.values.copy_(self.values)
+        self.coder.encode(*expected)
+        self.kernel.encode(self.segments(), codes, exponents)
+        finite = (exponents != 255).repeat_interleave(32)
+        self.assertTrue(exponents.equal(expected[1]) and codes[finite].equal(expected[0][finite]))
+
+    def test_changes(self):
+        changes, segments = random_codes(len(self.values), 32, 254), self.segments()
+        self.coder.decode(*changes)
+        self.kernel.add(segments, *changes)
+        self.assertTrue(same_bits(torch.cat([tensor for tensor, _ in segments]), self.values + self.coder.values))
+
+    @small_chunks()
+    def test_contiguous_floats_are_not_staged(self):
+        shared = buffer.SharedBuffer([plain_model()], 0, [], Single())
+        with unittest.mock.patch.object(stage, "_Piece", None):
+            shared.put(rounded=True)
+            add_codes(shared, [[64, 128], [192, 715]])
+
+    def test_it_is_beside_the_program_and_may_be_missing_or_broken(self):
+        folder, load = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())), kernel.load.__wrapped__
+        (folder / "link").symlink_to(os.environ["GRAPEVINE_WORKER"])
+        (folder / "program").touch(0o755)
+        with unittest.mock.patch.dict(os.environ, GRAPEVINE_WORKER="link", PATH=str(folder)):
+            self.assertIsNotNone(load())
+            for os.environ["GRAPEVINE_WORKER"] in ("", "missing", "program"):
+                self.assertIsNone(load())
+            (folder / kernel.LIBRARY).touch()
+            with self.assertWarnsRegex(UserWarning, "take longer, since .*libgrapevine-codes.so"):
+                self.assertIsNone(load())
 
 
 def mixed_model(device):
@@ -123,6 +179,10 @@ class RoundedBufferTest(unittest.TestCase):
     def test_tensors_of_several_types_and_layouts(self):
         self.check_pieces("cpu")
 
+    def test_without_the_kernel(self):
+        with unittest.mock.patch.object(kernel, "load", lambda: None):
+            self.check_pieces("cpu")
+
     def test_by_way_of_a_device(self):
         with unittest.mock.patch.object(buffer, "needs_stage", lambda device: True):
             self.check_pieces("cpu")
@@ -163,6 +223,30 @@ class CodedTest(unittest.TestCase):
     def test_a_small_model_and_a_job_that_asks_for_floats_have_no_codes(self):
         self.assertEqual(self.coded((4 << 20) - 1, statistics=1 << 20), 0)
         self.assertEqual(self.coded(4 << 20, float32=True), 0)
+
+
+class MessagesTest(SidecarTest):
+    @small_chunks()
+    def test_the_sidecar_learns_the_form_and_gets_floats_when_it_asks(self):
+        for settings, coded in (({}, 704), ({"float32": True}, 0)):
+            with self.subTest(settings), self.job(batches(0), end(1), **settings) as sidecar:
+                model = plain_model()
+                grapevine.join(model, optimizer := torch.optim.SGD(model.parameters()))
+                for _ in grapevine.steps(1):
+                    self.assertEqual(sidecar.model["coded"], coded)
+                    with unittest.mock.patch.object(sidecar, "send") as send:
+                        sidecar._answers.append({"kind": "request_weights"})
+                        worker().connection.group.poll()
+                        self.assertIs(send.call_args.args[0]["rounded"], False)
+                        sync = worker().replica.sync
+                        self.assertTrue(sync.buffer._flat.equal(floats(model)))
+                        sync.receive(add=False)
+                        sync.return_buffer()
+                        self.assertIs(send.call_args.args[0]["rounded"], coded > 0)
+                    sync.write()
+                    sync.receive(add=False)
+                    optimizer.step()
+                grapevine.finish()
 
 
 if __name__ == "__main__":

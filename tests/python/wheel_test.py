@@ -80,6 +80,10 @@ class WheelTest(Installed):
         self.assertIn("demo", self.run_there("grapevine", "--help"))
         self.assertIn("--", self.run_there("grapevine-worker", "--help"))
 
+    def test_the_library_for_weights_on_the_cpu_is_beside_the_sidecar(self):
+        [library] = self.folder.glob("venv/lib/*/site-packages/grapevine/bin/libgrapevine-codes.so")
+        self.run_there("python", "-c", f"import ctypes; ctypes.CDLL('{library}').GrapevineEncode")
+
     def test_the_package_needs_no_other(self):
         self.run_there("python", "-c", "import grapevine")
 

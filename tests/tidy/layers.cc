@@ -65,6 +65,7 @@ const std::vector<Component>& Components() {
         "worker/builtin/optimizer", "worker/links", "worker/store", "worker/train"}},
       {"worker/builtin/train/cuda", 3, {"worker/builtin/backend/cuda"}},
       {"worker/checkpoint", 3, {}},
+      {"worker/codes", 3, {}},
       {"worker/control", 3, {}},
       {"worker/metrics", 3, {}},
       {"worker/assembly", 4, {}},

@@ -60,6 +60,15 @@ def _program() -> str:
     return found
 
 
+def beside_program(name: str) -> pathlib.Path | None:
+    """The file of this name in the folder of the sidecar's program, if both exist."""
+    try:
+        program = shutil.which(_program())
+    except Error:
+        return None
+    return file if program and (file := pathlib.Path(program).resolve().with_name(name)).exists() else None
+
+
 class Sidecar:
     """The process and the socket to it. Tests replace this class by a fake."""
 

@@ -111,8 +111,11 @@ class _Series:
     def slices(self, spans: Spans) -> Iterator[tuple[int, _Index]]:
         for first, end in spans:
             for at in range(bisect.bisect(self.starts, first) - 1, bisect.bisect_left(self.starts, end)):
-                for index in _between(self._shapes[at], first - self.starts[at], end - self.starts[at]):
-                    yield at, index
+                if first <= self.starts[at] and self.starts[at + 1] <= end:
+                    yield at, ()
+                else:
+                    yield from ((at, index) for index in
+                                _between(self._shapes[at], first - self.starts[at], end - self.starts[at]))
 
 
 def _runs(hosts: list[torch.Tensor]) -> list[torch.Tensor]:
@@ -154,7 +157,7 @@ class Places:
         """No span crosses an end of `form.unused`: CUDA refuses a copy of memory that is only partly pinned."""
         def spans(*edges: int) -> Spans:
             cut = ((self._before(max(first, low)), self._before(min(end, high)))
-                   for low, high in itertools.pairwise(edges)
+                   for low, high in itertools.pairwise(edges) if low < high
                    for first, end in ([(low, high)] if ranges is None else ranges))
             return [(first, end) for first, end in cut if first < end]
 

@@ -15,6 +15,7 @@ import torch
 
 from .._compat.torch import apply_pairs
 from .._optimizers.optimizer_weights import Scaled
+from . import kernel
 from .codes import BLOCK, BLOCK_BYTES, Coder
 from .places import Form, Part, Places, Ranges, Selection, Spans, Tensors, length, split, views
 
@@ -112,7 +113,7 @@ class Stage:
         if form.coded:
             floats = max(floats // 2 // BLOCK, 1) * BLOCK
         with torch.inference_mode(False):  # a tensor of that mode cannot be changed outside it
-            self._coder = Coder(min(length(whole.codes), floats), device)
+            self._coder = self._make_coder(min(length(whole.codes), floats))
         self._staging = self._allocate(min(self._all_bytes, 4 * floats))
         self._recent: dict[Places, tuple[Selection, list[_Piece]]] = {}
 
@@ -161,6 +162,9 @@ class Stage:
             piece.load(non_blocking=False)
             piece.apply(operation, tensors, scaled)
 
+    def _make_coder(self, elements: int) -> Coder:
+        return Coder(elements, self._device)
+
     def _allocate(self, size: int) -> torch.Tensor:
         with torch.inference_mode(False):
             return torch.empty(size, dtype=torch.uint8, device=self._device)
@@ -178,22 +182,38 @@ class Stage:
         return [_Piece(places, self._form, each, staging, self._coder) for each in cut]
 
 
+def _segments(parts: list[Part], tensors: Tensors) -> kernel.Segments:
+    """Empty unless the kernel takes all."""
+    pairs = [(part.of(tensors), part.host) for part in parts]
+    if all(kernel.takes(tensor) and host.is_contiguous() and tensor.shape == host.shape for tensor, host in pairs):
+        return [(tensor, int(host.storage_offset())) for tensor, host in pairs]
+    return []
+
+
 class HostStage(Stage):
-    """For tensors in host memory. Floats need no staging buffer."""
+    """For tensors in host memory. Floats need no staging buffer, nor do the codes of tensors that the kernel takes."""
 
     def __init__(self, parts: list[Part], form: Form) -> None:
+        self._kernel = kernel.load() if form.coded else None
         super().__init__(parts, form, torch.device("cpu"), _HOST_ELEMENTS if form.coded else 0)
         self._recent_floats: dict[Places, tuple[Spans, _Floats]] = {}
 
     def _put(self, tensors: Tensors, selection: Selection) -> None:
         self._floats(self._written, selection.floats).put(tensors)
-        if selection.codes:
+        if self._kernel and (segments := _segments(self._written.parts(selection.codes), tensors)):
+            self._kernel.encode(segments, self._form.codes, self._form.exponents)
+        elif selection.codes:
             super()._put(tensors, selection._replace(floats=[]))
 
     def _apply(self, operation: str, tensors: Tensors, scaled: Sequence[Scaled], selection: Selection) -> None:
         self._floats(self._read, selection.floats).apply(operation, tensors, scaled)
-        if selection.codes:
+        if self._kernel and not scaled and (segments := _segments(self._read.parts(selection.codes), tensors)):
+            self._kernel.add(segments, self._form.codes, self._form.exponents)
+        elif selection.codes:
             super()._apply(operation, tensors, scaled, selection._replace(floats=[]))
+
+    def _make_coder(self, elements: int) -> Coder:
+        return kernel.KernelCoder(elements, self._kernel) if self._kernel else super()._make_coder(elements)
 
     def _floats(self, places: Places, spans: Spans) -> _Floats:
         if places not in self._recent_floats or self._recent_floats[places][0] != spans:
