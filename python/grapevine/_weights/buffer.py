@@ -97,10 +97,10 @@ class SharedBuffer:
         trained = sum(slot.shape.numel() for slot in itertools.takewhile(lambda slot: slot.trained, self.slots))
         if trained < LEAST_CODED:
             return 0
-        coded = trained // CHUNK * CHUNK
-        whole = all(Places(some).has_whole_blocks(coded) for parts in by_device.values()
+        form = Form.of(self._flat, trained // CHUNK * CHUNK)
+        whole = all(Places(some, form).has_whole_blocks() for parts in by_device.values()
                     for some in (parts, [part for part in parts if part.written]))
-        return coded if self._group.meet(whole) else 0
+        return form.coded if self._group.meet(whole) else 0
 
     def _make_stages(self, by_device: dict[torch.device, list[Part]]) -> list[Stage]:
         gpus = [device for device in by_device if device.type == "cuda"]

@@ -140,27 +140,33 @@ def _like(run: torch.Tensor, flat: torch.Tensor, unit: int) -> torch.Tensor:
 class Places:
     """Numbers the elements of some parts without gaps, in the order of the shared buffer."""
 
-    def __init__(self, parts: list[Part]) -> None:
-        self._parts, self._runs = parts, _runs([part.host for part in parts])
+    def __init__(self, parts: list[Part], form: Form) -> None:
+        self._form, self._parts, self._runs = form, parts, _runs([part.host for part in parts])
         self._of_parts, self._of_runs = _Series([part.host for part in parts]), _Series(self._runs)
         self._offsets = [int(run.storage_offset()) for run in self._runs]
+        self._whole = {rounded: self.select([(0, len(form.floats))], rounded) for rounded in (False, True)}
 
-    def has_whole_blocks(self, coded: int) -> bool:
-        """Whether the parts have all or nothing of each block before this element."""
+    def has_whole_blocks(self) -> bool:
+        """Whether the parts have all or nothing of each block of codes."""
+        coded = self._form.coded
+
         def edges(run: torch.Tensor, offset: int) -> Sequence[int]:
             return [min(offset + len(run), coded)] if run.dim() == 1 else [run.shape[-1], *run.stride()[:-1]]
 
         return all(edge % BLOCK == 0 for run, offset in zip(self._runs, self._offsets, strict=True) if offset < coded
                    for edge in (offset, *edges(run, offset)))
 
-    def select(self, form: Form, ranges: Ranges, rounded: bool) -> Selection:
-        """No span crosses an end of `form.unused`: CUDA refuses a copy of memory that is only partly pinned."""
+    def select(self, ranges: Ranges, rounded: bool) -> Selection:
+        """No span crosses an end of `Form.unused`: CUDA refuses a copy of memory that is only partly pinned."""
+        if ranges is None:
+            return self._whole[rounded]
+
         def spans(*edges: int) -> Spans:
             cut = ((self._before(max(first, low)), self._before(min(end, high)))
-                   for low, high in itertools.pairwise(edges) if low < high
-                   for first, end in ([(low, high)] if ranges is None else ranges))
+                   for low, high in itertools.pairwise(edges) for first, end in ranges)
             return [(first, end) for first, end in cut if first < end]
 
+        form = self._form
         if rounded:
             return Selection(spans(0, form.coded), spans(form.coded, len(form.floats)))
         return Selection([], spans(0, *form.unused, len(form.floats)))

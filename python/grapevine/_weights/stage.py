@@ -104,10 +104,10 @@ class Stage:
 
     def __init__(self, parts: list[Part], form: Form, device: torch.device, most_floats: int | None = None) -> None:
         self._form, self._device = form, device
-        self._read = Places(parts)
+        self._read = Places(parts, form)
         self._written = self._read if all(part.written for part in parts) else Places(
-            [part for part in parts if part.written])
-        self._loaded = whole = self._read.select(form, None, rounded=True)
+            [part for part in parts if part.written], form)
+        self._loaded = whole = self._read.select(None, rounded=True)
         self._all_bytes = whole.nbytes
         floats = PIECE_ELEMENTS if most_floats is None else most_floats
         if form.coded:
@@ -119,11 +119,11 @@ class Stage:
 
     def put(self, tensors: Tensors, ranges: Ranges, rounded: bool) -> None:
         """Starts to copy these ranges of the tensors into the shared buffer."""
-        self._put(tensors, self._written.select(self._form, ranges, rounded))
+        self._put(tensors, self._written.select(ranges, rounded))
 
     def load(self, ranges: Ranges, rounded: bool) -> None:
         """Chooses what `apply` reads, and starts to copy that to the device if it can."""
-        self._loaded = self._read.select(self._form, ranges, rounded)
+        self._loaded = self._read.select(ranges, rounded)
 
     def loaded(self) -> list[Part]:
         return self._read.parts(self._loaded.codes + self._loaded.floats)
@@ -276,7 +276,7 @@ class CudaStage(Stage):
         self._stops: deque[tuple[torch.cuda.Event, torch.cuda.Event]] = deque()
 
     def put(self, tensors: Tensors, ranges: Ranges, rounded: bool) -> None:
-        if self._enlarges and self._read.select(self._form, ranges, rounded).nbytes > len(self._staging):
+        if self._enlarges and self._read.select(ranges, rounded).nbytes > len(self._staging):
             self._enlarges = False
             self._allocate_if_it_fits()
         super().put(tensors, ranges, rounded)
