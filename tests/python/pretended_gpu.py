@@ -7,8 +7,12 @@ The tensors of a pretended GPU say `cuda` to Python, are of a PrivateUse1 device
 - An operation that changes a tensor in place waits in its stream until somebody waits for that stream. So a missing
   wait gives wrong numbers in every run. So do those in `QUEUED`, and a non-blocking copy to the host, whose results
   are NaN until then. Other operations run at once, after all that is before them in their stream.
-- Time is simulated. Only copies between host and GPU, and `compute`, take any.
-- `machine` counts bytes, waits and memory, and has the limits that a test may set.
+- Only copies between host and GPU, and `compute`, take time on a GPU. Its streams share one copy engine for each
+  direction, which works in the order of the launches.
+- The host waits where it does with CUDA: for a result, for a blocking copy, and while a stream has `MOST_PENDING`
+  unfinished launches.
+- The clock is real. For exact times, a test replaces `machine` with a `Machine()`, whose clock is simulated.
+- `machine` counts bytes, launches, waits and memory, and has the limits that a test may set.
 - The backward pass runs on a thread of its own. An exception in it aborts the process.
 - Libraries are told of one GPU, but a test may put tensors on `cuda:1` too.
 - Collectives of gloo work. NCCL, FSDP, autocast and printing a tensor do not.
@@ -20,6 +24,7 @@ import functools
 import os
 import runpy
 import sys
+import time
 import types
 import weakref
 
@@ -32,59 +37,93 @@ aten = torch.ops.aten
 COPIES = (aten.copy_, aten._foreach_copy_, aten._to_copy)
 MAY_MIX_DEVICES = (*COPIES, aten.index, aten.index_put_)
 QUEUED = (aten.clone, aten.mul, aten.stack, aten.linalg_vector_norm)
+RESULT_IS_READ = {torch.Tag.data_dependent_output, torch.Tag.dynamic_output_shape}  # by the host, or its size is
+MOST_PENDING = 1000
+CYCLES_PER_SECOND = 1e9
 real_device = torch._C.TensorBase.device.__get__
 
 
 class Event:
     def __init__(self, enable_timing=False, blocking=False):
         self._timed, self._blocking = enable_timing, blocking
-        self._stream, self._asked = None, False
-        self.time = None  # at which its stream has reached it
+        self._stream, self._asked, self._reached = None, False, False
+        self.time = None  # at which its stream reaches it
 
     def record(self, stream=None):
         self._stream = stream or current_stream()
-        self._stream.enqueue(lambda: setattr(self, "time", self._stream.time))
+        self._stream.enqueue(lambda: setattr(self, "_reached", True))
+        self.time = self._stream.time
 
     def reach(self):
-        while self.time is None:
+        """Runs the work before it, for which the host does not wait."""
+        while not self._reached:
             self._stream.run_next()
 
+    def _is_complete(self):
+        return self._reached and self.time <= machine.time
+
     def query(self):
-        """Not reached when first asked, as a GPU is behind its script."""
-        if self._asked:
+        machine.refuse_in_capture()
+        if not machine.polls_wait and self.time <= machine.time:
             self.reach()
-            machine.time = max(machine.time, self.time)
+        elif machine.polls_wait and self._asked:
+            self.reach()
+            machine.wait_until(self.time)
         self._asked = True
-        return self.time is not None
+        return self._is_complete()
 
     def synchronize(self):
-        if self.time is None:
+        machine.refuse_in_capture()
+        if not self._is_complete():
             machine.waits["sleeping" if self._blocking else "spinning"] += 1
         self.reach()
-        machine.time = max(machine.time, self.time)
+        machine.wait_until(self.time)
 
     def elapsed_time(self, end):
-        if not (self._timed and end._timed) or None in (self.time, end.time):
+        if not all(each._timed and each._is_complete() for each in (self, end)):
             raise RuntimeError("both events must have enable_timing, and be completed")
+        if self._stream.device != end._stream.device:
+            raise RuntimeError("CUDA error: invalid resource handle")
         return 1000 * (end.time - self.time)
 
 
 class Stream:
+    """Knows at once when its work will end, but runs it as late as possible."""
+
     def __init__(self, device=None):
         self.device = torch.device("cuda", index_of(device))
-        self.time = 0.0  # at which the work that it has run has ended
+        self.time = 0.0  # at which all its work ends
         self.host_bytes = 0  # of all copies between host and GPU
         self._work = collections.deque()
+        self._ends = collections.deque(maxlen=MOST_PENDING)  # of the last launches
         machine.all_streams.append(self)
 
-    def enqueue(self, work, seconds=0.0):
-        self._work.append((work, machine.time, seconds))
+    def launch(self, seconds=0.0, copied=0, direction=None):
+        """Counts a kernel, or a copy of so many bytes "to_gpu" or "to_host", and gives it its time."""
+        if len(self._ends) == MOST_PENDING and self._ends[0] > machine.time:
+            machine.waits["spinning"] += 1
+            machine.wait_until(self._ends[0])
+        machine.launches += 1
+        self.time = max(self.time, machine.time) + seconds
+        if copied:
+            self.host_bytes += copied
+            machine.copied[direction] += copied
+            engine = self.device.index, direction
+            self.time = max(self.time, machine.engines[engine]) + copied / machine.bytes_per_second
+            machine.engines[engine] = self.time
+        self._ends.append(self.time)
+
+    def enqueue(self, work):
+        self.time = max(self.time, machine.time)
+        self._work.append(work)
 
     def run_next(self):
-        work, enqueued, seconds = self._work.popleft()
-        self.time = max(self.time, enqueued) + seconds
         with torch.inference_mode(), torch._C._DisableTorchDispatch():  # `check` has seen the caller's mode
-            work()
+            self._work.popleft()()
+
+    def run_all(self):
+        while self._work:
+            self.run_next()
 
     def record_event(self):
         event = Event()
@@ -94,22 +133,17 @@ class Stream:
     def wait_event(self, event):
         if machine.graph is not None:
             raise RuntimeError("CUDA error: dependency created on uncaptured work in another stream")
-
-        def wait():
-            event.reach()
-            self.time = max(self.time, event.time)
-
-        self.enqueue(wait)
+        self.enqueue(event.reach)
+        self.time = max(self.time, event.time)
 
     def wait_stream(self, stream):
         self.wait_event(stream.record_event())
 
     def synchronize(self):
-        if self._work:
+        if self._work or self.time > machine.time:
             machine.waits["spinning"] += 1
-        while self._work:
-            self.run_next()
-        machine.time = max(machine.time, self.time)
+        self.run_all()
+        machine.wait_until(self.time)
 
     def is_capturing(self):
         return machine.graph is not None
@@ -122,6 +156,7 @@ class Graph:
         self.work = []
 
     def replay(self):
+        current_stream().launch()
         for work in self.work:
             current_stream().enqueue(work)
 
@@ -129,20 +164,44 @@ class Graph:
 class Machine:
     """The state of the pretended driver."""
 
-    def __init__(self):
-        self.time = 0.0  # of the host
+    def __init__(self, real_clock=False):
+        self._simulated_time = None if real_clock else 0.0
+        # An event is incomplete when first queried, as a GPU is behind its script, and the second query waits for it.
+        # So a loop that polls ends although simulated time does not pass by itself.
+        self.polls_wait = not real_clock
         self.device = 0
         self.default_streams, self.streams = {}, {}  # by GPU; the latter are current in their place
         self.all_streams = []
         self.graph = None  # that is being captured
         self.bytes_per_second = 25e9  # between host and GPU
-        self.host_bytes = 0  # of all streams
+        self.engines = collections.defaultdict(float)  # by GPU and direction: when the last copy ends
+        self.copied = collections.Counter()  # bytes of all streams: "to_gpu" and "to_host"
+        self.launches = 0  # of kernels, copies and graphs; a _foreach operation counts as one
         self.waits = collections.Counter()  # of the host for a GPU: "sleeping" or "spinning"
         self.capacity = 16 << 30  # bytes of each GPU
         self.allocated, self.peak = collections.Counter(), collections.Counter()  # bytes, by GPU
         self.can_pin = True
         self.pinned = {}  # by address: the size, and the GPU that was current
         self.error = None  # that the next kernel raises
+
+    @property
+    def time(self):
+        """The host's."""
+        return time.monotonic() if self._simulated_time is None else self._simulated_time
+
+    @property
+    def host_bytes(self):
+        return self.copied.total()
+
+    def wait_until(self, moment):
+        if self._simulated_time is not None:
+            self._simulated_time = max(self._simulated_time, moment)
+        while (left := moment - self.time) > 0:
+            time.sleep(left)
+
+    def refuse_in_capture(self):
+        if self.graph is not None:
+            raise RuntimeError("CUDA error: operation not permitted when stream is capturing")
 
     def allocate(self, index, storage):
         size = storage.nbytes()
@@ -172,7 +231,7 @@ class Machine:
         return "out of memory"
 
 
-machine = Machine()
+machine = Machine(real_clock=True)
 
 
 def index_of(device):
@@ -198,8 +257,8 @@ def synchronize(device=None):
 
 
 def compute(seconds):
-    """Enqueues a kernel that takes so long."""
-    current_stream().enqueue(lambda: None, seconds)
+    """Launches a kernel that takes so long."""
+    current_stream().launch(seconds)
 
 
 @contextlib.contextmanager
@@ -280,14 +339,25 @@ def check(op, args, devices):
         raise RuntimeError(f"{op} changes an inference tensor outside InferenceMode")
 
 
-def host_bytes(op, args, to_gpu):
-    """How many an operation copies between host and GPU."""
+def host_copy(op, args, to_gpu):
+    """How many bytes an operation copies between host and GPU, and in which direction."""
+    if op.overloadpacket is aten._local_scalar_dense:
+        return args[0].itemsize, "to_host"
     if op.overloadpacket is aten._to_copy:
-        return args[0].nbytes if args[0].is_cuda != to_gpu else 0
+        return args[0].nbytes if args[0].is_cuda != to_gpu else 0, "to_gpu" if to_gpu else "to_host"
     if op.overloadpacket not in COPIES:
-        return 0
-    pairs = zip(tensors_in(args[:1]), tensors_in(args[1:2]), strict=True)
-    return sum(target.nbytes for target, source in pairs if target.is_cuda != source.is_cuda)
+        return 0, None
+    targets, sources = tensors_in(args[:1]), tensors_in(args[1:2])
+    copied = sum(target.nbytes for target, source in zip(targets, sources, strict=True)
+                 if target.is_cuda != source.is_cuda)
+    return copied, "to_gpu" if targets[0].is_cuda else "to_host"
+
+
+def blocks(op, args, kwargs, copied):
+    """Whether the host waits for an operation that makes a new tensor or a number."""
+    if op.overloadpacket is aten.index:  # the size of its result depends on the values of a mask only
+        return any(each.dtype == torch.bool or not each.is_cuda for each in tensors_in(args[1:]))
+    return not kwargs.get("non_blocking") if copied else not RESULT_IS_READ.isdisjoint(op.tags)
 
 
 class Dispatch(TorchDispatchMode):
@@ -308,23 +378,25 @@ class Dispatch(TorchDispatchMode):
             return op.redispatch(HOST_KERNELS, *args, **kwargs)
         check(op, args, {*given, *(each.device for each in hosts if each.dim())})
         index = index_of(asked if asked and asked.type == "cuda" else given[0] if given else None)
-        stream, copied = current_stream(index), host_bytes(op, args, to_gpu)
-        stream.host_bytes += copied
-        machine.host_bytes += copied
+        stream, (copied, direction) = current_stream(index), host_copy(op, args, to_gpu)
+        if machine.graph is None and op.overloadpacket is not aten.empty:
+            stream.launch(copied=copied, direction=direction)
         named = {name: "cpu" if name == "device" else convert(value, on_host) for name, value in kwargs.items()}
         run = functools.partial(op, *convert(args, on_host), **named)
         if op.namespace == "c10d":
             return self._collective(stream, run, args)
         if not op._schema.is_mutable:
             is_queued = op.overloadpacket in QUEUED or kwargs.get("non_blocking") and not to_gpu
-            if not is_queued and op.overloadpacket is not aten.empty:
+            if blocks(op, args, kwargs, copied):
                 stream.synchronize()
+            elif not is_queued and op.overloadpacket is not aten.empty:
+                stream.run_all()
             result = self._queued(stream, run) if is_queued else run()
             return convert(result, functools.partial(on_gpu, index)) if to_gpu else result
         if machine.graph is not None:
             machine.graph.work.append(run)
         else:
-            stream.enqueue(run, copied / machine.bytes_per_second)
+            stream.enqueue(run)
             non_blocking = op.overloadpacket is aten.copy_ and args[2:] == (True,)
             if hosts and not (non_blocking and machine.is_pinned(hosts[0])):
                 stream.synchronize()
@@ -366,6 +438,7 @@ def install():
     vars(torch.cuda).update(
         Event=Event, Stream=Stream, CUDAGraph=Graph, graph=capture, stream=on_stream, device=OnDevice,
         current_stream=current_stream, synchronize=synchronize,
+        _sleep=lambda cycles: compute(cycles / CYCLES_PER_SECOND),
         current_device=lambda: machine.device, set_device=lambda device: setattr(machine, "device", index_of(device)),
         default_stream=default_stream, is_current_stream_capturing=lambda: machine.graph is not None,
         mem_get_info=lambda device=None: (machine.capacity - machine.allocated[index_of(device)], machine.capacity),
