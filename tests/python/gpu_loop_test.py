@@ -5,6 +5,7 @@ import gc
 import os
 import threading
 import unittest
+from typing import NamedTuple
 from unittest import mock
 
 import torch
@@ -16,8 +17,9 @@ from exchanging_sidecar import ExchangeTest, worker
 from fake_sidecar import batches, end
 from grapevine._optimizers.gpu_rates import GpuStepRates
 from grapevine._optimizers.measures import StepRates
-from grapevine._weights import stage
+from grapevine._weights import changes, stage
 from grapevine._weights.state import read_state
+from grapevine._weights.sync import WeightSync
 
 ELEMENTS = 10_000
 
@@ -156,6 +158,76 @@ class RatesTest(GpuTest):
             rates.note_step(1.0)
         torch.cuda.synchronize()
         self.assertEqual((rates.report()["rate_sum"], rates.first_rate()), (32, 0.5))
+
+
+class Loop(NamedTuple):
+    leads: list[int]  # after each iteration: how many the GPU has not finished
+    waits: dict[str, int]  # of the host
+    seconds: float  # of an iteration on the GPU, rounded so that copies of single numbers do not count
+    hand_overs: list[float]  # the time of a step that each has reported
+
+
+class LeadTest(GpuTest):
+    """Steps of 8 s, in a script that never waits for its GPU. A copy of the weights takes 1 s."""
+
+    def setUp(self):
+        super().setUp()
+        self.machine.polls_wait = False
+        self.machine.bytes_per_second = 4 * ELEMENTS
+
+    def step(self):
+        pretended_gpu.compute(8)
+        self.optimizer.step()
+
+    def run_loop(self, step, optimizers=None, members=2):
+        """Describes 20 iterations after the first 20."""
+        ends, leads = [], []
+        with (self.exchanging(41, members=members) as sidecar,
+              mock.patch.object(sidecar, "send", wraps=sidecar.send) as send,
+              # Both wait for the GPU: a look for constraints, and a worker whose sidecar has drawn no batch ahead.
+              mock.patch.object(changes._Looks, "is_due", lambda _: len(ends) < 10),
+              mock.patch.object(WeightSync, "flush")):
+            grapevine.join(self.model, optimizers or self.optimizer)
+            for _ in grapevine.steps(41):
+                if len(ends) == 40:
+                    waits, sent = dict(self.machine.waits), [each.args[0] for each in send.call_args_list]
+                if len(ends) == 20:
+                    self.machine.waits.clear()
+                    send.reset_mock()
+                step()
+                ends.append(torch.cuda.current_stream().time)
+                leads.append(sum(each > self.machine.time for each in ends))
+        return Loop(leads[20:40], waits, round((ends[39] - ends[19]) / 20, 2),
+                    [round(each["step_seconds"], 6) for each in sent if each["kind"] == "weights"])
+
+    def test_the_host_sleeps_until_the_previous_step_has_ended_and_the_gpu_is_never_idle(self):
+        loop = self.run_loop(self.step)
+        self.assertEqual((loop.leads, list(loop.waits), loop.seconds), (20 * [1], ["sleeping"], 8))
+
+    def test_weights_leave_during_the_step_after_their_own(self):
+        self.assertEqual(self.run_loop(self.step).hand_overs, 20 * [8])
+
+    def test_steps_are_timed_on_the_gpu_without_hand_overs(self):
+        with mock.patch.object(stage, "PIECE_ELEMENTS", ELEMENTS // 4), \
+                mock.patch.dict(os.environ, GRAPEVINE_SMALL_STAGING="1"):
+            loop = self.run_loop(self.step)
+        self.assertEqual((loop.seconds, loop.hand_overs), (10, 20 * [8]))
+
+    def test_a_second_optimizer_does_not_wait_for_the_first(self):
+        self.model.append(torch.zeros(1, device="cuda"))
+        second = AddRate([self.model[1]], {"lr": 1.0})
+
+        def step():
+            self.machine.wait_until(self.machine.time + 2)  # for a batch
+            self.step()
+            second.step()
+
+        loop = self.run_loop(step, [self.optimizer, second])
+        self.assertEqual((loop.leads, loop.seconds), (20 * [1], 8))
+
+    def test_a_single_worker_never_waits(self):
+        loop = self.run_loop(self.step, members=1)
+        self.assertEqual((loop.leads, loop.waits), (list(range(21, 41)), {}))
 
 
 class GraphTest(GpuTest):

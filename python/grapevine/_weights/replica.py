@@ -24,6 +24,7 @@ from .buffer import SharedBuffer
 from .changes import Changes, Constraints
 from .limits import Limits
 from .loads import Loads
+from .step_timer import StepTimer
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
 from .tensors import BufferRules, Slot, slots
@@ -141,7 +142,7 @@ class Replica:
         self.loads = Loads(trained)
         sync = self._sync = WeightSync(
             buffer, group, lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}),
-            self._before_put, self._around_add)
+            self._before_put, self._around_add, StepTimer(buffer.gpus))
         sync.write()
         buffer.stopped_seconds()  # the first copy allocates the memory, so it says nothing about later ones
         text = json.dumps({"tensors": buffer.describe(), "unfrozen": len(self.unfreezing.added), **data,
@@ -244,6 +245,8 @@ class Replica:
         with self._connection.uninterrupted:
             self._in_step = True
             self.sync.note_step()
+            if is_first and self._connection.workers > 1:  # a single worker has no exchanges that its lead could delay
+                self.sync.wait_for_previous_step()
             if not self._constraints.possible:
                 self.sync.exchange()
             elif is_first:  # a constraint may follow any step of the iteration, and has to apply to the changes too

@@ -1,8 +1,6 @@
 """Decides when the shared buffer goes from the script to the sidecar, and when the changes in it are added."""
 
 import enum
-import time
-from collections import deque
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from typing import NamedTuple
@@ -11,8 +9,7 @@ from .._sidecar.group import Group
 from .._sidecar.protocol import Message
 from .buffer import SharedBuffer
 from .places import Ranges
-
-_TIMED_STEPS = 16
+from .step_timer import StepTimer
 
 
 class ExchangePlan(NamedTuple):
@@ -45,7 +42,8 @@ class WeightSync:
 
     def __init__(self, buffer: SharedBuffer, group: Group, send: Callable[[Message], None],
                  before_put: Callable[[], None] = lambda: None,
-                 around_add: Callable[[], AbstractContextManager[None]] = nullcontext) -> None:
+                 around_add: Callable[[], AbstractContextManager[None]] = nullcontext,
+                 timer: StepTimer | None = None) -> None:
         """`send` tells the sidecar that it has the buffer, with these fields of "weights"."""
         self.buffer = buffer
         self._plan = ExchangePlan()
@@ -60,14 +58,11 @@ class WeightSync:
         self._next_part: Ranges = None
         self._put_part = False  # last, so the sidecar lacks steps of the other parts
         self._put_rounded = False  # last
-        self._step_times: deque[float] = deque(maxlen=_TIMED_STEPS)
-        self._stepped_at: float | None = None
+        self._timer = timer or StepTimer()
 
     @property
     def step_seconds(self) -> float:
-        """The mean of recent steps except the longest, which may include an evaluation. 0 before the second step."""
-        times = self._step_times
-        return (sum(times) - max(times)) / (len(times) - 1) if len(times) > 1 else sum(times)
+        return self._timer.seconds
 
     @property
     def every(self) -> int:
@@ -110,6 +105,13 @@ class WeightSync:
         self._steps += 1
         self._new_steps += 1
 
+    def wait_for_previous_step(self) -> None:
+        """Call it when a GPU has the next step to compute. Weights that were put before that step leave now."""
+        self._timer.wait_for_previous_step()
+        if self._at is _At.LEAVING:
+            self.buffer.wait()
+            self._release()
+
     def add_arrived(self) -> None:
         """Adds the other workers' changes to the model, if the sidecar has sent them."""
         if self._at in (_At.SIDECAR, _At.LEAVING) or self._fetches_left > 0:
@@ -121,18 +123,15 @@ class WeightSync:
         steps, self._new_steps = self._new_steps, 0
         if not steps:
             return
-        if self._stepped_at is not None:
-            self._step_times.append((time.perf_counter() - self._stepped_at) / steps)
-        if may_add:
-            self.add_arrived()
-        if self._at is _At.ADDED:
-            self._hand_over_if_due()
-        computing = 0.0
-        if may_add and self._at is _At.LEAVING and self._due and self._plan.wait > 0:
-            computing = self._wait_for_exchanges()
-        else:
-            self.note_batch()
-        self._stepped_at = time.perf_counter() - computing
+        with self._timer.pause(steps):
+            if may_add:
+                self.add_arrived()
+            if self._at is _At.ADDED:
+                self._hand_over_if_due()
+            if may_add and self._at is _At.LEAVING and self._due and self._plan.wait > 0:
+                self._wait_for_exchanges()
+            else:
+                self.note_batch()
 
     def return_buffer(self, float32: bool = False) -> None:
         """Hands over the buffer with all weights, if it is here. `float32`: they must not be rounded."""
@@ -170,20 +169,16 @@ class WeightSync:
             self._fetches_left -= 1
             self._hand_over(due=False)
 
-    def _wait_for_exchanges(self) -> float:
-        """Returns for how long it has waited for a GPU to end the step, which counts as time of a step."""
-        began = time.perf_counter()
+    def _wait_for_exchanges(self) -> None:
         self.buffer.wait()
-        computing = time.perf_counter() - began
         self._release(waits=True)
         self._group.wait_briefly_for("buffer", self._plan.wait)
         self._add()
-        return computing
 
     def _add(self) -> None:
         """Adds the other workers' changes to the model, if they are here."""
         if self._at is _At.HERE:
-            with self._around_add():
+            with self._timer.pause(), self._around_add():
                 self.buffer.add()
             self._at = _At.ADDED
 
