@@ -1,7 +1,7 @@
 """A script with 124 M parameters on a GPU, for gpu.py. python/ and tests/python/ must be in PYTHONPATH.
 
 stop     prints for how long a hand-over stops training, as a line of JSON for each way of copying; needs no job
-train    trains under `grapevine run`, with one sample for each step
+train    trains under `grapevine run`, and appends each worker's figures to --results as a line of JSON
 """
 
 import argparse
@@ -10,7 +10,6 @@ import time
 
 import torch
 
-import grapevine
 from grapevine._weights.buffer import SharedBuffer
 from single import Single
 
@@ -21,7 +20,9 @@ parser.add_argument("what", choices=("stop", "train"))
 parser.add_argument("--layers", type=int, default=30)
 parser.add_argument("--width", type=int, default=2032)
 parser.add_argument("--tokens", type=int, default=4096, help="of a pass")
-parser.add_argument("--steps", type=int, default=20, help="of each measurement; `train` makes ten times as many")
+parser.add_argument("--steps", type=int, default=20, help="of each measurement; `train` makes twenty times as many")
+parser.add_argument("--results", metavar="FILE")
+parser.add_argument("--every", type=int, help="steps between hand-overs; default: as the sidecar plans")
 options = parser.parse_args()
 
 torch.set_float32_matmul_precision("high")
@@ -73,16 +74,9 @@ def measure_stop():
         buffer.enlarge()
 
 
-def train():
-    loader = grapevine.loader(range(10 * options.steps))
-    grapevine.join(model, optimizer)
-    for _ in grapevine.epochs(1):
-        for _ in loader:
-            step()
-    grapevine.finish()
-
-
 if options.what == "stop":
     measure_stop()
 else:
-    train()
+    import gpu_meter
+
+    gpu_meter.measure(model, optimizer, step, 20 * options.steps, options.results, options.every)

@@ -1,7 +1,9 @@
 """The section `scripts` of gpu.py: PyTorch scripts whose model is on the GPU."""
 
+import json
 import pathlib
 import re
+import statistics
 import sys
 import tempfile
 from typing import TYPE_CHECKING, Any
@@ -12,8 +14,10 @@ if TYPE_CHECKING:
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SCRIPTS = ROOT / "tests/python/scripts"
 LARGE_MODEL = ROOT / "tests/bench/gpu_large_model.py"
-FILES = ("tests/bench/gpu_scripts.py", "tests/bench/gpu_large_model.py", "tests/bench/pytorch.py",
-         "tests/bench/pytorch_workload.py", "tests/python/buffer_test.py", "tests/python/single.py",
+HOST_AHEAD = ROOT / "tests/bench/gpu_host_ahead.py"
+FILES = (*(f"tests/bench/gpu_{name}.py" for name in ("scripts", "large_model", "host_ahead", "meter")),
+         "tests/bench/pytorch.py", "tests/bench/pytorch_workload.py",
+         "tests/python/buffer_test.py", "tests/python/single.py",
          *(f"tests/python/scripts/{name}.py"
            for name in ("digits", "cuda_task", "cuda_loop", "cuda_trainer", "cuda_lightning")),
          "python/grapevine", "worker/builtin/dataset/digits_samples.inc")
@@ -25,6 +29,9 @@ LOOPS: tuple[tuple[str, str, str, dict[str, str]], ...] = (
     ("the Trainer", "cuda_trainer.py", "transformers, accelerate", {}),
     ("Lightning", "cuda_lightning.py", "lightning", {}))
 MOST_STOP_MS = 10  # adding and copying 0.5 GB within a GPU moves 2.5 GB
+MOST_STEPS_BETWEEN = 3  # hand-overs, with a host that can run 100 steps ahead
+MOST_STEP_ERROR = 0.1  # of the time of a step as the package believes it
+NEVER = 10**6  # steps between hand-overs
 
 # Starts one of our programs with its own libraries. A script's Python, which it may start, is to find other ones.
 STARTER = """\
@@ -84,11 +91,37 @@ class Scripts:
             bar = (f"<= {MOST_STOP_MS}", line["stop_ms"] <= MOST_STOP_MS) if line["way"] == "side stream" else ()
             self.bench.note(f"{name} stops training, ms", round(line["stop_ms"], 1), *bar)
             self.bench.note(f"{name} makes the step longer, ms", round(line["longer_ms"], 1))
-        if report := self.two_workers(0.5, LARGE_MODEL, "train"):
-            steps = report["samples"] / 2  # of each worker, which takes part in every exchange
-            self.bench.note("124 M parameters, 2 workers: steps between exchanges",
-                            f"{steps / max(report['exchanges']['completed'], 1):.2f}, with steps of "
-                            f"{1e3 * report['training_seconds'] / steps:.0f} ms")
+        self.hand_overs("124 M parameters", 0.35, LARGE_MODEL, "train")
+
+    def host_ahead(self) -> None:
+        self.hand_overs("a host that can run 100 steps ahead", 0.2, HOST_AHEAD, "--steps", 600,
+                        most_between=MOST_STEPS_BETWEEN)
+
+    def measure(self, share: float, *script: object) -> dict[str, float]:
+        """The figures of gpu_meter.py, as means of two workers. Empty if the job has failed."""
+        with tempfile.NamedTemporaryFile("r", dir=self.folder) as results:
+            if not (report := self.two_workers(share, *script, "--results", results.name)):
+                return {}
+            workers = [json.loads(line) for line in results]
+        # Each worker makes half of the steps, and takes part in every exchange.
+        return {"steps_between_exchanges": report["samples"] / 2 / max(report["exchanges"]["completed"], 1),
+                **{name: statistics.fmean(each[name] for each in workers) for name in workers[0]}}
+
+    def hand_overs(self, name: str, share: float, *script: object, most_between: int | None = None) -> None:
+        """Compares a job with one that has no hand-overs, whose steps have the true time."""
+        plain, job = self.measure(share, *script, "--every", NEVER), self.measure(share, *script)
+        if not (plain and job):
+            return
+        name, true, between = f"{name}, 2 workers", plain["step_ms"], job["steps_between"]
+        self.bench.note(f"{name}: a step as the package believes it, and truly, ms",
+                        f"{job['believed_ms']:.1f}, {true:.1f}", f"within {MOST_STEP_ERROR:.0%}",
+                        abs(job["believed_ms"] / true - 1) <= MOST_STEP_ERROR)
+        bar = (f"<= {most_between}", between <= most_between) if most_between else ()
+        self.bench.note(f"{name}: steps between hand-overs", f"{between:.2f}, planned {job['planned_steps']:g}", *bar)
+        self.bench.note(f"{name}: steps between exchanges", round(job["steps_between_exchanges"], 2))
+        self.bench.note(f"{name}: a hand-over's cost as the package believes it, and truly, ms",
+                        f"{job['stop_ms']:.1f}, {(job['step_ms'] - true) * between:.1f}")
+        self.bench.note(f"{name}: hand-overs make steps longer by", f"{job['step_ms'] / true - 1:.1%}")
 
     def speed(self) -> None:
         status, said = self.python(1, ROOT / "tests/bench/pytorch.py", "speed")
@@ -104,5 +137,6 @@ def run(bench: Bench) -> None:
         scripts = Scripts(bench, folder)
         scripts.shared_buffer()
         scripts.loops()
+        scripts.host_ahead()
         scripts.large_model()
         scripts.speed()
