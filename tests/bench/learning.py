@@ -4,6 +4,8 @@
 usage: ./dev bench learning [PART...] [OPTIONS]    all parts when none is named, which takes over two hours
 
   gpt       effective workers for a small GPT that trains from scratch (learning_gpt.py), with nothing set
+  load      the same for 4 workers if the GPT has further weights that get noise as gradients (learning_load.py), and
+            the time of a step beside that of 4 such scripts without Grapevine
   time      its wall time to DDP's final loss, beside torchrun: 4 equal workers, and one of them slower
   links     effective workers of 4 with nothing set, on links on which the model takes k steps; needs unshare, ip and tc
   settings  the GPT's effective workers with short encodings and rare exchanges
@@ -42,11 +44,13 @@ SLEEP = 0.1
 TIMED_WORKERS = LINK_WORKERS = 4
 MORE_STEPS = 1.25  # from one run to the next, until one reaches DDP's loss
 MOST_RUNS = 4
+ALONE_STEPS = 200
 
 
 class Result(NamedTuple):
     loss: float
     seconds: float  # from the first step to the final model
+    step_seconds: float  # the mean of all workers, without the start and the final average
     curve: Curve
     report: dict[str, Any]  # of `grapevine run`
 
@@ -82,7 +86,7 @@ def train_gpt(training: Training, launcher: Sequence[object], **environment: str
         run([*launcher, learning_gpt.__file__, json.dumps(dataclasses.asdict(training))], folder, **environment)
         result, report = json.loads((folder / "result.json").read_text()), folder / "report.json"
         curve = [*learning_gpt.read_curve(folder), (result["seconds"], result["loss"])] if training.curve else []
-        return Result(result["loss"], result["seconds"], curve,
+        return Result(result["loss"], result["seconds"], statistics.mean(learning_gpt.read_step_seconds(folder)), curve,
                       json.loads(report.read_text()) if report.exists() else {})
 
 
@@ -122,6 +126,25 @@ def measure_gpt(options: argparse.Namespace) -> None:
                   f"{gpt_ddp_loss(options.steps, seed, workers, task=name):.4f}; {found[-1]:.2f} effective workers; "
                   f"{exchanges:.1f} exchanges in a worker's step of {result.seconds / options.steps:.3f} s")
         print(f"{title}: {statistics.mean(found):.2f} effective workers")
+
+
+def loaded_training(options: argparse.Namespace, seed: int) -> Training:
+    return Training(TIMED_WORKERS, options.steps, seed, step=options.step_seconds, further=round(options.further))
+
+
+def measure_load(options: argparse.Namespace) -> None:
+    title = f"GPT with {options.further / 1e6:g} M further weights, {TIMED_WORKERS} workers"
+    trainings = [loaded_training(options, seed) for seed in options.seeds]
+    alone = by_torchrun(dataclasses.replace(trainings[0], steps=min(options.steps, ALONE_STEPS), alone=True))
+    print(f"{title}, without Grapevine: steps of {alone.step_seconds:.4f} s")
+    found, ratios = [], []
+    for training in trainings:
+        result = by_gossip(training, *options.set)
+        found.append(gpt_effective_workers(training, result.loss))
+        ratios.append(result.step_seconds / alone.step_seconds)
+        print(f"{title}, seed {training.seed}: loss {result.loss:.4f}; {found[-1]:.2f} effective workers; steps of "
+              f"{result.step_seconds:.4f} s, {ratios[-1]:.3f} times as long; {result.report['exchange']}")
+    print(f"{title}: {statistics.mean(found):.2f} effective workers; steps {statistics.mean(ratios):.3f} times as long")
 
 
 def time_to(loss: float, training: Training, settings: Sequence[str]) -> tuple[float, Result]:
@@ -238,8 +261,8 @@ def measure_finetune(options: argparse.Namespace) -> None:
                   f"{ddp_loss(workers):.4f}; {effective} effective workers")
 
 
-PARTS = {"gpt": measure_gpt, "time": measure_time, "links": measure_links, "settings": measure_settings,
-         "finetune": measure_finetune}
+PARTS = {"gpt": measure_gpt, "load": measure_load, "time": measure_time, "links": measure_links,
+         "settings": measure_settings, "finetune": measure_finetune}
 
 
 def main() -> None:
@@ -253,12 +276,18 @@ def main() -> None:
                         help="for `gpt` (default: gpt) and `links` (default: gpt muon cnn)")
     parser.add_argument("--link-steps", type=float, nargs="+", default=[1, 4, 16, 64], metavar="K", help="for `links`")
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
+    parser.add_argument("--step-seconds", type=float, default=SLEEP, help="for `load`")
+    parser.add_argument("--further", type=float, default=48e6, metavar="WEIGHTS", help="for `load`")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")
     parser.add_argument("--plot", type=pathlib.Path, metavar="FILE", help="draws `time` if it runs, or else `links`")
     options = parser.parse_args()
     if unknown := [part for part in options.parts if part not in PARTS]:
         parser.error(f"no part {unknown[0]!r}; there are {', '.join(PARTS)}")
+    if options.steps <= learning_gpt.UNTIMED_STEPS:
+        parser.error(f"--steps must be more than {learning_gpt.UNTIMED_STEPS}, got {options.steps}")
+    if options.further < 1:
+        parser.error(f"--further must be at least 1, got {options.further:g}")
     options.parts = options.parts or list(PARTS)
     torch.set_num_threads(1)
     for part in options.parts:

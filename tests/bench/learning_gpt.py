@@ -3,11 +3,13 @@ Other tasks (TASKS) learn the same text with another model or optimiser.
 
 The same training runs in one process, under torchrun with DistributedDataParallel, and under `grapevine run`:
 
-usage: learning_gpt.py TRAINING    the fields of Training as JSON; writes result.json into the current folder
+usage: learning_gpt.py TRAINING    the fields of Training as JSON; writes its results into the current folder
 """
 
+import contextlib
 import dataclasses
 import functools
+import itertools
 import json
 import math
 import os
@@ -22,11 +24,13 @@ import torch
 import torch.nn.functional as F
 
 import grapevine
+from learning_load import Loaded
 
 BATCH, CONTEXT, WIDTH, HEADS, LAYERS, CHARACTERS = 8, 32, 64, 4, 2, 96
 RATE = 0.003
 HELD_OUT_SAMPLES = 4000
 CURVE_POINTS = 20
+UNTIMED_STEPS = 3  # the first ones allocate memory, and DDP arranges its buckets
 TASKS = {"gpt": "GPT with AdamW", "muon": "GPT with Muon", "cnn": "CNN with BatchNorm and SGD",
          "sgd": "GPT with SGD without momentum"}
 
@@ -44,6 +48,8 @@ class Training:
     task: str = "gpt"
     step: float = 0.0  # instead of `sleep`: each step sleeps until it has taken so many seconds
     link_steps: float = 0.0  # while it trains, a worker's link needs so many such steps for the model in Delta3
+    further: int = 0  # weights that are only load; with them, hand-overs are added to `step`
+    alone: bool = False  # under torchrun: the processes only start together, and exchange nothing
 
 
 class Block(torch.nn.Module):
@@ -140,40 +146,59 @@ class Learner:
         torch.manual_seed(training.seed)
         self.model: Gpt | Cnn = Cnn() if training.task == "cnn" else Gpt()
         self.optimizers = optimizers_for(training.task, self.model)
+        self.whole: Gpt | Cnn | Loaded = self.model
+        if training.further:
+            self.whole = Loaded(self.model, training.further, training.step, training.seed * training.workers + rank)
+            self.optimizers[-1].add_param_group({"params": list(self.whole.further)})
         self.schedules = [torch.optim.lr_scheduler.LambdaLR(each, lambda step: rate_factor(step, training.steps))
                           for each in self.optimizers]
         self.samples = samples(training.workers * training.steps * BATCH, training.seed)
         self.began, self._steps = 0.0, 0
         self._snapshots: list[tuple[float, dict[str, torch.Tensor]]] = []
         self._sleep = training.sleep * (training.slowdown if rank == training.workers - 1 else 1)
-        self._step = training.step
+        self._step = 0.0 if training.further else training.step
+        self._rank = rank
+        self._step_seconds: list[float] = []
         self._snapshot_every = training.steps // CURVE_POINTS if training.curve and rank == 0 else 0
 
     def learn(self, batches: Iterable[torch.Tensor], forward: Callable[[torch.Tensor], torch.Tensor]) -> None:
         """Snapshots are evaluated afterwards, which costs the training no time."""
         woken = time.monotonic()
         self.began = self.began or woken  # a fast worker has a second pass
-        snapshots = self._snapshots
-        for batch in batches:
-            step = self._steps = self._steps + 1
-            self.model.zero_grad()
-            loss = forward(batch)
-            time.sleep(max(self._sleep, woken + self._step - time.monotonic()))
-            woken = time.monotonic()
-            loss.backward()
-            torch.nn.utils.clip_grad_norm_(self.model.parameters(), 1.0, foreach=True)
-            for optimizer, schedule in zip(self.optimizers, self.schedules, strict=True):
-                optimizer.step()
-                schedule.step()
-            if self._snapshot_every and step % self._snapshot_every == 0:
-                snapshots.append((time.monotonic() - self.began,
-                                  {name: value.clone() for name, value in self.model.state_dict().items()}))
+        snapshots, ends = self._snapshots, []
+        with (self.optimizers[-1].register_step_pre_hook(self.whole.update) if isinstance(self.whole, Loaded)
+              else contextlib.nullcontext()):  # only now, so that it follows Grapevine's hook
+            for batch in batches:
+                step = self._steps = self._steps + 1
+                self.model.zero_grad()
+                loss = forward(batch)
+                time.sleep(max(self._sleep, woken + self._step - time.monotonic()))
+                woken = time.monotonic()
+                loss.backward()
+                torch.nn.utils.clip_grad_norm_(self.model.parameters(), 1.0, foreach=True)
+                for optimizer, schedule in zip(self.optimizers, self.schedules, strict=True):
+                    optimizer.step()
+                    schedule.step()
+                if self._snapshot_every and step % self._snapshot_every == 0:
+                    snapshots.append((time.monotonic() - self.began,
+                                      {name: value.clone() for name, value in self.model.state_dict().items()}))
+                if step >= UNTIMED_STEPS:
+                    ends.append(time.monotonic())
+        self._step_seconds += [after - before for before, after in itertools.pairwise(ends)]
         if self._snapshot_every:
             torch.save(snapshots, "snapshots.pt")
+
+    def write_step_seconds(self) -> None:
+        pathlib.Path(f"steps-{self._rank}.json").write_text(json.dumps(self._step_seconds))
 
     def write_result(self) -> None:
         seconds = time.monotonic() - self.began
         pathlib.Path("result.json").write_text(json.dumps({"seconds": seconds, "loss": held_out_loss(self.model)}))
+
+
+def read_step_seconds(folder: pathlib.Path) -> list[float]:
+    """Of all workers."""
+    return [seconds for file in folder.glob("steps-*.json") for seconds in json.loads(file.read_text())]
 
 
 def read_curve(folder: pathlib.Path) -> Curve:
@@ -211,9 +236,10 @@ def train_by_ddp(training: Training) -> None:
     torch.distributed.init_process_group("gloo")
     rank = torch.distributed.get_rank()
     learner = Learner(training, rank)
-    wrapped = torch.nn.parallel.DistributedDataParallel(learner.model)
+    wrapped = learner.whole if training.alone else torch.nn.parallel.DistributedDataParallel(learner.whole)
     torch.distributed.barrier()
     learner.learn(learner.samples.split(BATCH)[rank::training.workers], wrapped)
+    learner.write_step_seconds()
     if rank == 0:
         learner.write_result()
     torch.distributed.barrier()
@@ -233,10 +259,13 @@ def train_by_gossip(training: Training) -> None:
     slot = int(os.environ["GRAPEVINE_POD"].split("-")[-2])
     learner = Learner(training, slot)
     loader = grapevine.loader(learner.samples, batch_size=BATCH)
-    grapevine.join(learner.model, learner.optimizers, *learner.schedules)
+    grapevine.join(learner.whole, learner.optimizers, *learner.schedules)
     limit_link(training, learner.model, training.link_steps)
     for _ in grapevine.epochs(1):
-        learner.learn(loader, learner.model)
+        while training.further and not learner.began and grapevine.status().members < training.workers:
+            time.sleep(0.05)  # a large model takes long to join, which is not a part of the training
+        learner.learn(loader, learner.whole)
+    learner.write_step_seconds()
     limit_link(training, learner.model, 0)  # the loss does not depend on how long the final average takes
     grapevine.finish()
     learner.write_result()
