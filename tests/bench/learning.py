@@ -197,7 +197,7 @@ def measure_links(options: argparse.Namespace) -> None:
         control = [learning_gpt.loss_in_one_process(each, lookahead=True) for each in trainings]
         print(f"{title}, DDP with a lookahead of one step: {effective(trainings, control)}")
         for k in options.link_steps:
-            results = [by_gossip(dataclasses.replace(each, step=SLEEP, link_steps=k), *options.set)
+            results = [by_gossip(dataclasses.replace(each, step=options.step_seconds, link_steps=k), *options.set)
                        for each in trainings]
             losses = [each.loss for each in results]
             print(f"{title}, k = {k:g}: {effective(trainings, losses)}; "
@@ -276,7 +276,7 @@ def main() -> None:
                         help="for `gpt` (default: gpt) and `links` (default: gpt muon cnn)")
     parser.add_argument("--link-steps", type=float, nargs="+", default=[1, 4, 16, 64], metavar="K", help="for `links`")
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
-    parser.add_argument("--step-seconds", type=float, default=SLEEP, help="for `load`")
+    parser.add_argument("--step-seconds", type=float, default=SLEEP, help="for `load` and `links`")
     parser.add_argument("--further", type=float, default=48e6, metavar="WEIGHTS", help="for `load`")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")

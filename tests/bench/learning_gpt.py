@@ -32,7 +32,7 @@ HELD_OUT_SAMPLES = 4000
 CURVE_POINTS = 20
 UNTIMED_STEPS = 3  # the first ones allocate memory, and DDP arranges its buckets
 TASKS = {"gpt": "GPT with AdamW", "muon": "GPT with Muon", "cnn": "CNN with BatchNorm and SGD",
-         "sgd": "GPT with SGD without momentum"}
+         "sgd": "GPT with SGD without momentum", "defaults": "GPT with PyTorch's initialisation and AdamW's defaults"}
 
 Curve = list[tuple[float, float]]  # seconds since the first step, and the held-out loss then
 
@@ -66,14 +66,15 @@ class Block(torch.nn.Module):
 
 
 class Gpt(torch.nn.Module):
-    def __init__(self) -> None:
+    def __init__(self, default_initialisation: bool = False) -> None:
         super().__init__()
         self.characters = torch.nn.Embedding(CHARACTERS, WIDTH)
         self.positions = torch.nn.Embedding(CONTEXT, WIDTH)
         self.blocks = torch.nn.Sequential(*(Block() for _ in range(LAYERS)))
         self.head = torch.nn.Linear(WIDTH, CHARACTERS, bias=False)
-        for weights in self.parameters():
-            torch.nn.init.normal_(weights, std=0.05)
+        if not default_initialisation:
+            for weights in self.parameters():
+                torch.nn.init.normal_(weights, std=0.05)
 
     def forward(self, samples: torch.Tensor) -> torch.Tensor:
         """The mean loss."""
@@ -105,6 +106,8 @@ def optimizers_for(task: str, model: Gpt | Cnn) -> list[torch.optim.Optimizer]:
     adamw = functools.partial(torch.optim.AdamW, lr=RATE, betas=(0.9, 0.95), weight_decay=0.1, fused=True)
     if task == "gpt":
         return [adamw(model.parameters())]
+    if task == "defaults":
+        return [torch.optim.AdamW(model.parameters(), fused=True)]
     if task == "muon":
         return [torch.optim.Muon(model.blocks.parameters(), lr=RATE, momentum=0.9, adjust_lr_fn="match_rms_adamw"),
                 adamw([each for name, each in model.named_parameters() if not name.startswith("blocks.")])]
@@ -144,7 +147,7 @@ class Learner:
 
     def __init__(self, training: Training, rank: int = 0) -> None:
         torch.manual_seed(training.seed)
-        self.model: Gpt | Cnn = Cnn() if training.task == "cnn" else Gpt()
+        self.model: Gpt | Cnn = Cnn() if training.task == "cnn" else Gpt(training.task == "defaults")
         self.optimizers = optimizers_for(training.task, self.model)
         self.whole: Gpt | Cnn | Loaded = self.model
         if training.further:
