@@ -22,6 +22,7 @@ from collections.abc import Callable, Iterable
 
 import torch
 import torch.nn.functional as F
+from torch.distributed.algorithms.ddp_comm_hooks import default_hooks
 
 import grapevine
 from learning_load import Loaded
@@ -33,6 +34,7 @@ CURVE_POINTS = 20
 UNTIMED_STEPS = 3  # the first ones allocate memory, and DDP arranges its buckets
 TASKS = {"gpt": "GPT with AdamW", "muon": "GPT with Muon", "cnn": "CNN with BatchNorm and SGD",
          "sgd": "GPT with SGD without momentum", "defaults": "GPT with PyTorch's initialisation and AdamW's defaults"}
+COMPRESSIONS = {"fp16": default_hooks.fp16_compress_hook, "bf16": default_hooks.bf16_compress_hook}
 
 Curve = list[tuple[float, float]]  # seconds since the first step, and the held-out loss then
 
@@ -50,6 +52,7 @@ class Training:
     link_steps: float = 0.0  # while it trains, a worker's link needs so many such steps for the model in Delta3
     further: int = 0  # weights that are only load; with them, hand-overs are added to `step`
     alone: bool = False  # under torchrun: the processes only start together, and exchange nothing
+    compression: str = ""  # under torchrun: of DDP's gradients, one of COMPRESSIONS
 
 
 class Block(torch.nn.Module):
@@ -235,11 +238,18 @@ def loss_in_one_process(training: Training, lookahead: bool = False) -> float:
     return held_out_loss(learner.model)
 
 
+def with_ddp(model: torch.nn.Module, compression: str) -> torch.nn.Module:
+    wrapped = torch.nn.parallel.DistributedDataParallel(model, gradient_as_bucket_view=True)
+    if compression:
+        wrapped.register_comm_hook(None, COMPRESSIONS[compression])
+    return wrapped
+
+
 def train_by_ddp(training: Training) -> None:
     torch.distributed.init_process_group("gloo")
     rank = torch.distributed.get_rank()
     learner = Learner(training, rank)
-    wrapped = learner.whole if training.alone else torch.nn.parallel.DistributedDataParallel(learner.whole)
+    wrapped = learner.whole if training.alone else with_ddp(learner.whole, training.compression)
     torch.distributed.barrier()
     learner.learn(learner.samples.split(BATCH)[rank::training.workers], wrapped)
     learner.write_step_seconds()
