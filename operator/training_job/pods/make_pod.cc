@@ -121,6 +121,33 @@ void KeepOutOfMesh(json& metadata) {
 constexpr char kHostname[] = "kubernetes.io/hostname";
 
 constexpr char kRequired[] = "requiredDuringSchedulingIgnoredDuringExecution";
+constexpr char kPreferred[] = "preferredDuringSchedulingIgnoredDuringExecution";
+
+// True if the template has a pod affinity, even an empty one, or keeps pods apart by zone.
+bool DecidesOnZones(const json& spec) {
+  const auto by_zone = [](const json& term) {
+    return api::Text(term, "topologyKey").contains("zone");  // clouds also have labels of their own
+  };
+  const auto preferably_by_zone = [&](const json& weighted) {
+    return by_zone(api::Child(weighted, "podAffinityTerm"));
+  };
+  const json& affinity = api::Child(spec, "affinity");
+  const json& apart = api::Child(affinity, "podAntiAffinity");
+  return !api::Child(affinity, "podAffinity").is_null() ||
+         std::ranges::any_of(api::Child(apart, kRequired), by_zone) ||
+         std::ranges::any_of(api::Child(apart, kPreferred), preferably_by_zone) ||
+         std::ranges::any_of(api::Child(spec, "topologySpreadConstraints"), by_zone);
+}
+
+// Clouds charge for traffic between zones. A scheduler compares the weight only with those of other
+// pod affinities and anti-affinities, so the lowest one lets those of the template prevail.
+void PreferOneZone(const api::TrainingJob& job, json& spec) {
+  if (DecidesOnZones(spec)) return;
+  const json term = {{"topologyKey", "topology.kubernetes.io/zone"},
+                     {"labelSelector", {{"matchLabels", {{api::kJobUidLabel, job.metadata.uid}}}}}};
+  List(Mapping(Mapping(spec, "affinity"), "podAffinity"), kPreferred)
+      .push_back({{"weight", 1}, {"podAffinityTerm", term}});
+}
 
 // True if the template has its own rules for which pods share a node.
 bool SpeaksOfNodes(const json& spec) {
@@ -167,8 +194,7 @@ void AvoidNodes(const std::set<std::string>& nodes, json& spec) {
     fields.push_back(
         {{"key", "metadata.name"}, {"operator", "NotIn"}, {"values", json::array({node})}});
   }
-  List(Mapping(Mapping(spec, "affinity"), "nodeAffinity"),
-       "preferredDuringSchedulingIgnoredDuringExecution")
+  List(Mapping(Mapping(spec, "affinity"), "nodeAffinity"), kPreferred)
       .push_back({{"weight", kHighestWeight}, {"preference", {{"matchFields", fields}}}});
 }
 
@@ -393,6 +419,7 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
     spec["subdomain"] = ServiceName(job.metadata.name);
     // The node's own DNS does not know the coordinator's name.
     if (IsOnHostNetwork(spec)) spec.emplace("dnsPolicy", "ClusterFirstWithHostNet");
+    PreferOneZone(job, spec);  // before KeepBeside, whose affinity is not the template's
     if (!pod.one_node_claim.empty()) KeepBeside(PodsWithClaim(job, pod.one_node_claim), spec);
     metadata["annotations"].erase(kAvoidsNodesAnnotation);  // the template may be a copy of a pod
     if (!pod.avoided_nodes.empty()) {

@@ -186,7 +186,8 @@ TEST_F(WorkerGroupsTest, APodIsKeptBesideOnlyThoseThatHaveItsClaim) {
   };
   const auto groups_beside = [&](const char* group, const char* claim) {
     const json pod = MakeWorkerPod(observed_.job, {0, 0, group, claim}, {.pod_network = true});
-    const json& term = pod["spec"]["affinity"]["podAffinity"].front()[0];
+    const json& term =
+        pod["spec"]["affinity"]["podAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"][0];
     const json rules = term["labelSelector"].value("matchExpressions", json());
     return rules.is_null() ? "all"
                            : rules[0]["operator"].get<std::string>() + rules[0]["values"].dump();

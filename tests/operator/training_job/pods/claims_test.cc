@@ -120,8 +120,9 @@ TEST(Claims, PodsOfOneNodeAreDrawnToEachOtherUnlessTheTemplateSaysOtherwise) {
   constexpr const char* kRequired = "requiredDuringSchedulingIgnoredDuringExecution";
   const json ours = {{"topologyKey", "kubernetes.io/hostname"},
                      {"labelSelector", {{"matchLabels", {{api::kJobUidLabel, "u"}}}}}};
-  EXPECT_TRUE(affinity(false).is_null());
-  const json added = {{"podAffinity", {{kRequired, json::array({ours})}}}};
+  json added = affinity(false);  // the preference for one zone
+  EXPECT_FALSE(added["podAffinity"].contains(kRequired));
+  added["podAffinity"][kRequired] = json::array({ours});
   EXPECT_EQ(affinity(true), added);
   json& own = job.spec.workers.pod_template["spec"]["affinity"];
   const json zone = {{"topologyKey", "topology.kubernetes.io/zone"}};
@@ -129,8 +130,8 @@ TEST(Claims, PodsOfOneNodeAreDrawnToEachOtherUnlessTheTemplateSaysOtherwise) {
   EXPECT_EQ(affinity(true)["podAffinity"][kRequired], json::array({zone, ours}));
   for (const char* kind : {"podAffinity", "podAntiAffinity"}) {
     own = {{kind, {{kRequired, {{{"topologyKey", "kubernetes.io/hostname"}}}}}}};
-    const json as_it_was = own;
-    EXPECT_EQ(affinity(true), as_it_was);
+    EXPECT_EQ(affinity(true)[kind], own[kind]);
+    EXPECT_EQ(affinity(true), affinity(false));
   }
 }
 

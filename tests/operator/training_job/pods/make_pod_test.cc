@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "api/labels.h"
+#include "api/yaml.h"
 #include "gtest/gtest.h"
 #include "operator/training_job/pods/pod_reader.h"
 #include "operator/training_job/policy/elasticity.h"
@@ -70,6 +72,44 @@ TEST(MakeWorkerPod, TheOperatorsImageGoesToNodesThatCanRunIt) {
   EXPECT_FALSE(SpecOf(own_image).contains("nodeSelector"));
   EXPECT_FALSE(
       SpecOf(json::object(), {.coordinator_address = "h", .image = "i"}).contains("nodeSelector"));
+}
+
+TEST(MakeWorkerPod, PrefersTheZoneOfItsJobsPodsOnlyInACluster) {
+  api::TrainingJob job;
+  job.metadata.uid = "u";
+  const json pod = MakeWorkerPod(job, {0, 0}, kOnCluster);
+  EXPECT_EQ(pod["metadata"]["labels"][api::kJobUidLabel], "u");
+  EXPECT_EQ(pod["spec"]["affinity"], json::parse(R"(
+    {"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [
+      {"weight": 1, "podAffinityTerm": {
+        "topologyKey": "topology.kubernetes.io/zone",
+        "labelSelector": {"matchLabels": {"grapevine.dev/job-uid": "u"}}}}]}})"));
+  EXPECT_FALSE(SpecOf(json::object(), {.coordinator_address = "h"}).contains("affinity"));
+}
+
+TEST(MakeWorkerPod, LeavesZonesToATemplateThatHasRulesForThem) {
+  const json preference = SpecOf(json::object())["affinity"]["podAffinity"];
+  const auto check = [&](const std::string& text, bool prefers) {
+    const json own = api::ParseYaml(text).value();
+    json affinity = own.value("affinity", json());
+    if (prefers) affinity["podAffinity"] = preference;
+    EXPECT_EQ(SpecOf(own).value("affinity", json()), affinity) << text;
+  };
+  for (const std::string key :
+       {"topology.kubernetes.io/zone", "topology.k8s.aws/zone-id", "kubernetes.io/hostname"}) {
+    const std::string term = "{topologyKey: " + key + "}";
+    const bool by_node = key == "kubernetes.io/hostname";
+    check("topologySpreadConstraints: [" + term + "]", by_node);
+    for (const std::string& rules :
+         {"{requiredDuringSchedulingIgnoredDuringExecution: [" + term + "]}",
+          "{preferredDuringSchedulingIgnoredDuringExecution: [{podAffinityTerm: " + term + "}]}"}) {
+      check("affinity: {podAntiAffinity: " + rules + "}", by_node);
+      check("affinity: {podAffinity: " + rules + "}", false);
+    }
+  }
+  check("affinity: {podAffinity: {}}", false);
+  check("affinity: {nodeAffinity: {}}", true);
+  check("{affinity: {podAntiAffinity: 3}, topologySpreadConstraints: [4]}", true);
 }
 
 TEST(MakeWorkerPod, NamesTheContainerOfTheWorker) {

@@ -107,6 +107,7 @@ TEST_F(NamedTemplatesTest, TheServersDefaultsDoNotOverrideTheOperators) {
     (*each)["containers"][0].erase("env");
     each->erase("hostname");
     each->erase("subdomain");
+    each->at("affinity").at("podAffinity").front()[0]["podAffinityTerm"].erase("labelSelector");
   }
   EXPECT_EQ(spec, plain);
 }
@@ -136,8 +137,34 @@ TEST_F(NamedTemplatesTest, ClaimsAndGpusAreJudgedAfterTheMerge) {
                       {"spec", {{"accessModes", {"ReadWriteOnce"}}}}};
   ASSERT_TRUE(server_.Create(kVolumeClaims, claim).ok());
   Settle(ClaimReader::kClaimsWait);
-  EXPECT_TRUE(PodNamed("job-1-0")["spec"]["affinity"].contains("podAffinity"));
+  EXPECT_TRUE(PodNamed("job-1-0")["spec"]["affinity"]["podAffinity"].contains(
+      "requiredDuringSchedulingIgnoredDuringExecution"));
   EXPECT_THAT(WorkerOf("job-1-0")["env"].dump(), HasSubstr("GRAPEVINE_GPU"));
+}
+
+TEST_F(NamedTemplatesTest, ZonesAreJudgedAfterTheMerge) {
+  Offer("default", "{topologySpreadConstraints: [{topologyKey: topology.kubernetes.io/zone}]}");
+  SubmitDigits();
+  Settle();
+  EXPECT_FALSE(PodNamed("job-0-0")["spec"].contains("affinity"));
+}
+
+// As after an upgrade from a release that made pods without it.
+TEST_F(NamedTemplatesTest, APodWithoutThePreferenceForOneZoneIsNotReplaced) {
+  OfferImage("default", "a");
+  SubmitDigits();
+  Restart(/*pod_network=*/false);
+  Settle();
+  ASSERT_FALSE(PodNamed("job-0-0")["spec"].contains("affinity"));
+  Restart();
+  SubmitDigits("{replicas: 2}");
+  Settle();
+  ASSERT_THAT(PodNames(), ElementsAre("job-0-0", "job-1-0"));
+  const json before = PodNamed("job-0-0"), after = PodNamed("job-1-0");
+  EXPECT_TRUE(after["spec"].contains("affinity"));
+  EXPECT_FALSE(before["metadata"].contains("deletionTimestamp"));
+  EXPECT_EQ(before["metadata"]["annotations"][api::kTemplateHashAnnotation],
+            after["metadata"]["annotations"][api::kTemplateHashAnnotation]);
 }
 
 TEST_F(NamedTemplatesTest, WithoutTheRightOnlyGroupsThatNameOneWait) {
