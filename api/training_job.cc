@@ -393,6 +393,7 @@ json ToJson(const TrainingJobStatus& status) {
   if (!status.completion_time.empty()) result["completionTime"] = status.completion_time;
   if (!status.checkpoint_path.empty()) result["checkpointPath"] = status.checkpoint_path;
   if (status.world_size > 0) result["worldSize"] = status.world_size;
+  if (status.bytes_sent > 0) result["bytesSent"] = status.bytes_sent;
   if (status.result) {
     json& outcome = result["result"] = {{"checkpoint", status.result->checkpoint}};
     if (status.result->samples > 0) outcome["samples"] = status.result->samples;
@@ -421,6 +422,7 @@ TrainingJobStatus StatusFromJson(const json& status) {
   Take(status, "completionTime", result.completion_time);
   Take(status, "checkpointPath", result.checkpoint_path);
   Take(status, "worldSize", result.world_size);
+  Take(status, "bytesSent", result.bytes_sent);
   const json& conditions = Child(status, "conditions");
   if (conditions.is_array()) {
     for (const json& each : conditions) result.conditions.push_back(ConditionFromJson(each));

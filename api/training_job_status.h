@@ -58,6 +58,8 @@ struct ResultStatus {
   bool operator==(const ResultStatus&) const = default;
 };
 
+inline constexpr int64_t kMostBytesSent = (int64_t{1} << 53) - 1;  // the schema's maximum
+
 struct TrainingJobStatus {
   int64_t observed_generation = 0;
   std::string start_time;  // RFC 3339; empty until then
@@ -70,6 +72,7 @@ struct TrainingJobStatus {
   std::vector<UnhealthyWorker> unhealthy_workers;  // oldest first
   ProgressStatus progress;
   std::optional<ExchangeStatus> exchange;
+  int64_t bytes_sent = 0;  // by all workers so far, to each other through sockets
   GraphStatus graph;
   std::optional<ResultStatus> result;
 

@@ -38,6 +38,7 @@ HubMessage StopMessage(const std::string& reason) {
 Job::Job(const JobConfig& config, const JobRecord& before, uint64_t first_request, Time now)
     : config_(config),
       registrants_{.next_request = first_request},
+      aggregator_(before.bytes_sent),
       takeover_(registrants_, aggregator_, before, now),
       views_(config_, registrants_, before),
       leasing_(config_, registrants_, views_, before),
@@ -318,6 +319,7 @@ Snapshot Job::Observe() const {
                     .exchanges_completed = aggregator_.exchanges_completed(),
                     .exchanges_failed = aggregator_.exchanges_failed(),
                     .exchange = aggregator_.Exchange(),
+                    .bytes_sent = aggregator_.bytes_sent(),
                     .ending = ending_.state(),
                     .evaluation = evaluations_.state(),
                     .saving = saving_.state(),

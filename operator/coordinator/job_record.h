@@ -53,6 +53,7 @@ struct JobRecord {
   graph::Graph graph;
   std::optional<progress::Progress> progress;  // nullopt before the size of the data is known
   bool incomplete = false;                     // no members, but pods run: some may be members
+  int64_t bytes_sent = 0;                      // stored in the job's status, not with the graph
 };
 
 }  // namespace grapevine::coordinator

@@ -114,6 +114,7 @@ struct JobStats {
   // known.
   std::optional<double> exchanges_per_second;
   std::optional<api::ExchangeStatus> exchange;
+  int64_t bytes_sent = 0;  // see StatsAggregator::bytes_sent
 
   uint64_t graph_epoch = 0;
   int64_t graph_changes = 0;  // epochs published

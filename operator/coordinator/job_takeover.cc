@@ -35,7 +35,7 @@ Registrant& Takeover::Await(const JobRecord::Member& member, Time now) {
   registrant.awaited = true;
   registrant.rules.pod = member.pod;
   registrant.rules.last_report = now;
-  aggregator_.Admit(member.id, member.pod, /*copy_seconds=*/0);
+  aggregator_.TakeOver(member.id, member.pod);
   ++registrants_.members;
   ++registrants_.awaited;
   return registrant;

@@ -167,6 +167,7 @@ struct Snapshot {
   int64_t exchanges_completed = 0;
   int64_t exchanges_failed = 0;  // timed out or torn
   std::optional<api::ExchangeStatus> exchange;
+  int64_t bytes_sent = 0;  // see StatsAggregator::bytes_sent
 
   EndState ending;
   EvaluationState evaluation;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
+#include <utility>
 
 #include "api/training_job.h"
 #include "base/text.h"
@@ -82,6 +83,11 @@ void StatsAggregator::Admit(MemberId id, const std::string& pod, double copy_sec
   ++alive_;
 }
 
+void StatsAggregator::TakeOver(MemberId id, const std::string& pod) {
+  Admit(id, pod, /*copy_seconds=*/0);
+  entries_[id].counts_bytes = false;
+}
+
 void StatsAggregator::SetDevice(MemberId id, std::string_view device) {
   constexpr size_t kMostBytes = 100;
   const auto it = entries_.find(id);
@@ -107,7 +113,11 @@ void StatsAggregator::Report(MemberId id, const topology::v1::Report& report) {
                static_cast<double>(std::max<size_t>(alive_, 1));
   stats.averages = averages;
   stats.missed_averages = Count(report.missed_averages());
-  stats.bytes_sent = report.bytes_sent();
+  const int64_t sent = std::clamp(report.bytes_sent(), stats.bytes_sent, api::kMostBytesSent);
+  if (std::exchange(it->second.counts_bytes, true)) {
+    bytes_sent_ = std::min(bytes_sent_ + sent - stats.bytes_sent, api::kMostBytesSent);
+  }
+  stats.bytes_sent = sent;
   stats.bytes_received = report.bytes_received();
   AddPartners(report.partners(), stats);
   const ExchangeTotals totals = ToTotals(report);
@@ -190,6 +200,7 @@ void StatsAggregator::Fill(JobStats& stats) const {
   stats.loss = Loss();
   stats.consensus_distance = ConsensusDistance();
   stats.exchange = Exchange();
+  stats.bytes_sent = bytes_sent_;
 }
 
 double StatsAggregator::Loss() const {

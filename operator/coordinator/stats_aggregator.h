@@ -14,7 +14,12 @@ namespace grapevine::coordinator {
 // totals, and membership changes. Thread-compatible.
 class StatsAggregator {
  public:
+  // `bytes_sent` is what earlier coordinators have counted.
+  explicit StatsAggregator(int64_t bytes_sent = 0) : bytes_sent_(bytes_sent) {}
+
   void Admit(MemberId id, const std::string& pod, double copy_seconds);
+  // Admits a member of an earlier coordinator.
+  void TakeOver(MemberId id, const std::string& pod);
   void SetDevice(MemberId id, std::string_view device);
   // Replaces the member's previous report. A member that has left may still report.
   void Report(MemberId id, const topology::v1::Report& report);
@@ -29,6 +34,9 @@ class StatsAggregator {
   // Totals that Fill computes, in O(1).
   int64_t exchanges_completed() const { return exchanges_completed_; }
   int64_t exchanges_failed() const { return exchanges_failed_; }  // timed out or interrupted
+  // By all members that the job has had; it never falls. A member that was taken over counts from
+  // its first report on, since an earlier coordinator has counted an unknown part of its total.
+  int64_t bytes_sent() const { return bytes_sent_; }
   // How often all members have averaged at once.
   int64_t averages() const { return static_cast<int64_t>(averages_); }
   // Estimates sqrt(mean ||x_i - mean x||^2) over the current members, from the distances that they
@@ -46,6 +54,7 @@ class StatsAggregator {
     ExchangeTotals exchanges;
     std::optional<double> peer_distance;
     double models = 0;
+    bool counts_bytes = true;  // false from TakeOver until the first report
     std::optional<topology::v1::Link> link;
   };
 
@@ -56,6 +65,7 @@ class StatsAggregator {
   ExchangeTotals forgotten_;
   int64_t exchanges_completed_ = 0;
   int64_t exchanges_failed_ = 0;
+  int64_t bytes_sent_;
   double averages_ = 0;  // each counts in parts, as the members report it
   // Steps and exchanged models of all members, in which earlier ones count less.
   double recent_steps_ = 0, recent_models_ = 0;

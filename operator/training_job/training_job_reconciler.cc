@@ -218,6 +218,7 @@ absl::StatusOr<coordinator::JobRecord> TrainingJobReconciler::TakeOver(const api
     memory.graph_reason = graph->reason;
   }
   record->incomplete = record->members.empty() && pods_run;
+  record->bytes_sent = job.status.bytes_sent;
   memory.recorded_samples = graph->progress ? graph->progress->samples : 0;
   if (IsOver(job.status)) return record;
   if (seen || pods_run) {
@@ -448,14 +449,17 @@ absl::Status TrainingJobReconciler::WriteGraphIfNew(const Observed& observed, De
 
 absl::Status TrainingJobReconciler::WriteStatusIfNew(const ViewReconciler::Decided& decided,
                                                      JobMemory& memory) {
-  const api::TrainingJobStatus& next = decided.decision.status;
+  api::TrainingJobStatus next = decided.decision.status;
   const Time now = parts_.clock->Now();
   const api::TrainingJobStatus& last = memory.status ? *memory.status : decided.observed.job.status;
+  // The bytes cause no write of their own: they also grow while the job makes no progress.
+  const int64_t bytes_sent = std::exchange(next.bytes_sent, last.bytes_sent);
   if (next == last) return absl::OkStatus();
   if (memory.status && now - memory.status_at < kProgressWrites &&
       DiffersByProgressAlone(next, last)) {
     return absl::OkStatus();
   }
+  next.bytes_sent = bytes_sent;
   const auto dropped = WriteStatus(*parts_.client, decided.object, next);
   if (dropped.ok()) {
     if (!dropped->empty()) NoteOutdatedCrd(*dropped, next, memory);

@@ -127,6 +127,7 @@ TEST_F(TrainingJobCrdTest, TakesAndGivesBackAllThatTheOperatorWrites) {
   job.status.workers = {3, 3, 3, 1, 2, "grapevine.dev/job-name=x"};
   job.status.worker_groups = {{"large", 2, 1}};
   job.status.progress = {int64_t{1} << 50, 4, 100, 1e20, 0};
+  job.status.bytes_sent = api::kMostBytesSent;
   job.status.graph = {17, 3, 2, 1e-9};
   job.status.result = api::ResultStatus{.loss = 1e-30,
                                         .accuracy = 0.9919,

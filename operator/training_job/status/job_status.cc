@@ -376,6 +376,7 @@ void FillStatus(const Observed& observed, const Standing& standing, Decision& de
     status.progress.remaining_seconds = 0;
   }
   if (observed.coordinator.exchange) status.exchange = observed.coordinator.exchange;
+  status.bytes_sent = std::max(status.bytes_sent, observed.coordinator.bytes_sent);
   status.result = FinalResult(observed);
   if (status.result) RoundResult(*status.result);
   TellVoidResult(observed, decision);

@@ -23,6 +23,22 @@ TEST_F(JobTest, WhatIsUnsavedIsWhatTheNewestCheckpointLacks) {
   EXPECT_FALSE(job_->Observe().unsaved_at.has_value());
 }
 
+TEST_F(JobTest, CountsNoBytesAgainThatAnEarlierCoordinatorHasCounted) {
+  const std::vector<Worker> members = Admit(1);
+  JobRecord record = job_->Record();
+  record.bytes_sent = 1000;
+  Make(Config(), record);
+  const Worker member = Return(members[0]);
+  const auto total_after = [&](int64_t bytes) {
+    WorkerMessage message;
+    message.mutable_report()->set_bytes_sent(bytes);
+    EXPECT_TRUE(Tell(member, message).ok());
+    return job_->Observe().bytes_sent;
+  };
+  EXPECT_EQ(total_after(600), 1000);
+  EXPECT_EQ(total_after(650), 1050);
+}
+
 TEST_F(JobTest, AwaitsTheMembersOfAnEarlierCoordinator) {
   const std::vector<Worker> members = Admit(2);
   const JobRecord record = job_->Record();

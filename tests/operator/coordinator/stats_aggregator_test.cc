@@ -3,6 +3,7 @@
 #include <cmath>
 #include <limits>
 
+#include "api/training_job_status.h"
 #include "gtest/gtest.h"
 
 namespace grapevine::coordinator {
@@ -35,6 +36,24 @@ TEST(StatsAggregator, CountsWhoJoinedLeftAndWasLost) {
   ASSERT_EQ(stats.members.size(), 4u);
   EXPECT_FALSE(stats.members[0].alive);
   EXPECT_TRUE(stats.members[2].alive);
+}
+
+TEST(StatsAggregator, BytesSentNeverFallOrOverflow) {
+  StatsAggregator aggregator;
+  const auto total_after = [&](MemberId id, int64_t bytes) {
+    topology::v1::Report report;
+    report.set_bytes_sent(bytes);
+    aggregator.Report(id, report);
+    return StatsOf(aggregator).bytes_sent;
+  };
+  aggregator.Admit(1, "a", 0);
+  aggregator.Admit(2, "b", 0);
+  EXPECT_EQ(total_after(1, 10), 10);
+  EXPECT_EQ(total_after(1, 30), 30);
+  aggregator.Leave(1, /*lost=*/true);
+  EXPECT_EQ(total_after(2, 5'000'000'000'000), 5'000'000'000'030);
+  EXPECT_EQ(total_after(2, std::numeric_limits<int64_t>::min()), 5'000'000'000'030);
+  EXPECT_EQ(total_after(2, std::numeric_limits<int64_t>::max()), api::kMostBytesSent);
 }
 
 TEST(StatsAggregator, SaysWhatEachMemberComputesOn) {

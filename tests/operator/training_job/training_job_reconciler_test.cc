@@ -389,6 +389,30 @@ TEST_F(ReconcilerTest, WritesStatusOnceAndSpeaksAfterwards) {
   EXPECT_THAT(events_, SizeIs(2));
 }
 
+TEST_F(ReconcilerTest, BytesSentAddToAnEarlierLeadersAndCauseNoWrite) {
+  nlohmann::json job = ListOf(kTrainingJobs)[0];
+  job["status"]["bytesSent"] = 1000;
+  ASSERT_TRUE(server_.UpdateStatus(kTrainingJobs, job).ok());
+  const auto settle = [&] {
+    for (int round = 0; round < 3; ++round) {
+      Refresh();
+      EXPECT_TRUE(Reconcile().ok());
+    }
+    return ListOf(kTrainingJobs)[0];
+  };
+  settle();
+  const coordinator::SessionId session = Join("digits-0-0");
+  job = settle();
+  clock_.Advance(3s);
+  coordinator::WorkerMessage message;
+  message.mutable_report()->set_bytes_sent(234);
+  coordinator_.OnMessage(session, message);
+  EXPECT_EQ(settle(), job);
+  const nlohmann::json scaled = {{"spec", {{"workers", {{"replicas", 4}}}}}};
+  ASSERT_TRUE(server_.Patch(kTrainingJobs, "default", "digits", scaled).ok());
+  EXPECT_EQ(settle()["status"]["bytesSent"], 1234);
+}
+
 TEST_F(ReconcilerTest, AGraphThatCouldNotBeWrittenIsWrittenLater) {
   ASSERT_TRUE(Reconcile().ok());
   Refresh();

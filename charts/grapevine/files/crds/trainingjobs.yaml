@@ -1024,6 +1024,15 @@ spec:
                       description: >-
                         Measured bandwidth of the slowest link in each direction, as a decimal number. Absent if all
                         links are fast.
+                bytesSent:
+                  type: integer
+                  format: int64
+                  minimum: 0
+                  maximum: 9007199254740991
+                  description: >-
+                    Bytes that the job's workers, including former ones, have sent each other through sockets, for
+                    exchanges, state transfers and the final average. It leaves out shared memory, GPU memory, NCCL, and
+                    what was sent while no operator ran. It never falls, and is only updated along with other fields.
                 graph:
                   type: object
                   description: >-

@@ -97,6 +97,19 @@ TEST(JobStatus, ProgressDoesNotGoBackWhileMembersReturnToANewLeader) {
   EXPECT_EQ(samples(true), 950);
 }
 
+TEST(JobStatus, BytesSentNeverFall) {
+  Observed observed = JobOf(2);
+  observed.job.status.bytes_sent = 900;
+  const auto written = [&](int64_t counted) {
+    observed.coordinator.bytes_sent = counted;
+    Decision decision{.status = observed.job.status};
+    FillStatus(observed, {}, decision);
+    return decision.status.bytes_sent;
+  };
+  EXPECT_EQ(written(700), 900);
+  EXPECT_EQ(written(950), 950);
+}
+
 TEST(JobStatus, AJobIsDegradedOnceItHasHadItsMembersAndNoSooner) {
   Observed observed = JobOf(2);
   observed.job.spec.workers.min_replicas = 2;
