@@ -44,6 +44,12 @@ std::string TerminalFigures(const files::Outcome& outcome, const nlohmann::json&
   return text + ", " + AverageCount(outcome, "worker");
 }
 
+std::string Traffic(int64_t bytes) {
+  const bool large = bytes >= 1'000'000'000;
+  return fmt::format("workers sent each other {:.1f} {} through sockets",
+                     static_cast<double>(bytes) / (large ? 1e9 : 1e6), large ? "GB" : "MB");
+}
+
 // True if `line` begins like one of the lines that programs look for in the output.
 bool ImitatesOwnLine(std::string_view line, const std::string& job) {
   for (const char* result : {"Succeeded", "Failed", "Stopped"}) {
@@ -91,6 +97,7 @@ std::string Summary(const files::Outcome& outcome, const files::RunFolder& folde
   for (const api::UnhealthyWorker& worker : outcome.unhealthy_workers) {
     add("warning: worker " + training_job::DescribeHealth(worker));
   }
+  if (outcome.stats.bytes_sent > 0) add(Traffic(outcome.stats.bytes_sent));
   if (!outcome.stats.final_checkpoint.empty()) add("checkpoint " + outcome.stats.final_checkpoint);
   for (const files::EventRecord& event : outcome.events) {
     if (!event.at) add("never fired: " + event.what);

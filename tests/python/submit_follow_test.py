@@ -112,6 +112,13 @@ class UnhealthyWorkersTest(unittest.TestCase):
         job["status"]["conditions"].append(warning)
         self.assertEqual(list(progress.outcome(job, []))[1:], ["warning: a GPU is unused", replaced])
 
+    def test_the_last_lines_have_the_bytes_sent_also_without_a_result(self):
+        failed = {"type": "Failed", "status": "True", "reason": "Stopped", "message": "why"}
+        for count, amount in ((12_340_000, "12.3 MB"), (5 * 10**12, "5000.0 GB")):
+            job = {"status": {"conditions": [failed], "bytesSent": count}}
+            self.assertEqual(list(progress.outcome(job, [])),
+                             ["Failed (Stopped): why", f"workers sent each other {amount} through sockets"])
+
 
 def initializing(**terminated):
     """A failed pod whose last init container has ended so. The first runs beside the worker, and was then killed."""

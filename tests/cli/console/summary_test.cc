@@ -65,6 +65,19 @@ TEST(Summary, OnATerminalLeavesOutWhatIsUnknownOrNormal) {
             "logs in none/logs\n");
 }
 
+TEST(Summary, HasTheBytesSentInALineOfTheirOwn) {
+  files::Outcome outcome{.job = "train", .result = files::JobResult::kSucceeded};
+  const files::RunFolder folder("none");
+  outcome.stats.bytes_sent = 12'340'000;
+  EXPECT_EQ(Summary(outcome, folder, output::Style::kTerminal),
+            "train Succeeded: 0.0 s\nworkers sent each other 12.3 MB through sockets\n"
+            "logs in none/logs\n");
+  outcome.stats.bytes_sent = 5'000'000'000'000;
+  EXPECT_EQ(Summary(outcome, folder, output::Style::kPlain),
+            "train Succeeded: accuracy unknown, 0.0 s, 0 members joined, 0 left, 0 lost, 0 "
+            "exchanges\nworkers sent each other 5000.0 GB through sockets\nlogs in none/logs\n");
+}
+
 TEST(Summary, AWorkerCannotForgeALine) {
   files::Outcome outcome{.job = "train",
                          .result = files::JobResult::kFailed,

@@ -52,6 +52,9 @@ def outcome(job: Object, pods: list[Object]) -> Iterator[str]:
     end = _true(job, "Succeeded", "Failed")[0]
     yield f"{end['type']} ({end['reason']}): {end['message']}"
     yield from _warnings(job, "WorkerWarning")
+    if sent := at(job, "status", "bytesSent"):
+        amount = f"{sent / 1e9:.1f} GB" if sent >= 1e9 else f"{sent / 1e6:.1f} MB"
+        yield f"workers sent each other {amount} through sockets"
     result = at(job, "status", "result") or {}
     numbers = {name: result[name] for name in ("accuracy", "loss") if name in result} | result.get("metrics", {})
     if numbers:
