@@ -133,6 +133,7 @@ void MakeScriptTrainer(const JobPartsOptions& options, script::ScriptStore& stor
       script::ScriptTrainerOptions{
           .seed = SeedOf(job.uid),
           .on_hand_over = std::bind_front(&gossip::Driver::HandOver, job.driver.get()),
+          .on_edit = std::bind_front(&gossip::Driver::BeginEdit, job.driver.get()),
           .on_last_step = [driver = job.driver.get()] { driver->NoteLastStep(); },
           .status =
               [&job] {

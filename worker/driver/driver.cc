@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <future>
 #include <thread>
 #include <utility>
 
@@ -350,6 +351,17 @@ void Driver::NoteStep() { thread_->NoteStep(); }
 
 void Driver::HandOver(const HandedOver& hand_over, std::function<void(ModelPart)> done) {
   thread_->Post([this, hand_over, done = std::move(done)] { thread_->HandOver(hand_over, done); });
+}
+
+void Driver::BeginEdit(uint32_t job_step) {
+  // If the task is dropped, so is the promise, which also ends the wait.
+  auto done = std::make_shared<std::promise<void>>();
+  const std::future<void> end = done->get_future();
+  thread_->Post([this, job_step, done = std::move(done)] {
+    thread_->Happened(EditBegun{job_step});
+    done->set_value();
+  });
+  end.wait();
 }
 
 void Driver::AwaitExchanges() { thread_->pacer().gate().Await(); }

@@ -76,6 +76,10 @@ class Driver {
   // ended. It gets the part that the script is to hand over next.
   void HandOver(const HandedOver& hand_over, std::function<void(ModelPart next)> done);
 
+  // Call it before a script's edit enters the store. Waits until no exchange can pass that to a
+  // member that is yet to make it (EditOrder). Not on the gossip thread. REQUIRES: started.
+  void BeginEdit(uint32_t job_step);
+
   // Waits until the policy's pace allows another step; does not wait after Stop. Only for the
   // trainer thread, and only while no other thread waits for it.
   void AwaitExchanges();

@@ -136,6 +136,12 @@ bool Engine::MayPairWith(Time now, MemberId peer) const {
   return finishing_ || leaves_since_ || pairing_.Allows(now, peer);
 }
 
+// A member that leaves or finishes cannot wait. Its offers have no edit.
+bool Engine::MayMix(const Header& offer) const {
+  return finishing_ || leaves_since_ ||
+         edits_.MayMixWith({.passed = offer.passed_step, .edited = offer.edited_step});
+}
+
 // A second exchange with the same peer would not spread an update further. It is allowed once all
 // other neighbours are slow or have failed.
 bool Engine::Repeats(MemberId peer) const {
@@ -163,6 +169,7 @@ void Engine::On(Time now, const IdentityChanged& event, Effects& effects) {
   debt_ = 0;
   awaits_until_.reset();
   hand_over_ = {};
+  edits_ = {};
   accepted_.clear();
   askers_.clear();
   view_ = {};
@@ -213,6 +220,7 @@ void Engine::On(Time now, const HandedOver& event, Effects& effects) {
   sampler_.SetStep(event.step);
   parts_.OnHandOver(now, event.part, Patience());
   next_share_ = event.next_share;
+  edits_.OnHandOver(event.job_step);
   const bool active = view_.side == Side::kActive;
   const int useful = HandOverExchanges::MostUseful(view_.neighbours.size());
   if (event.exchanges) {
@@ -221,6 +229,13 @@ void Engine::On(Time now, const HandedOver& event, Effects& effects) {
     hand_over_.Begin(now, event, active && useful > 0 ? static_cast<int>(policy_.per_step) : 0);
   }
   if (!active && !exchange_ && hand_over_.asks()) AskForOffer(now, effects);
+}
+
+void Engine::On(Time now, const EditBegun& event, Effects& effects) {
+  edits_.OnEdit(event.job_step);
+  if (!exchange_ || exchange_->state() == Exchange::State::kAwaitingDone) return;
+  exchange_->GiveUp(effects);
+  Close(now, Cause::kTold, effects);
 }
 
 void Engine::On(Time, const Starved& event, Effects&) { starved_ = event.on; }
@@ -320,7 +335,8 @@ void Engine::JudgeOffer(Time now, const FrameArrived& event, Effects& effects) {
   // To average together, our end of the link must be open too. If it is not yet, it soon will be:
   // answer Busy.
   const bool ready = terms.way != Exchange::Way::kTogether || WayTo(event.peer) == terms.way;
-  if (exchange_ || (willing && (held_ || !ready || !MayPairWith(now, event.peer)))) {
+  if (exchange_ ||
+      (willing && (held_ || !ready || !MayPairWith(now, event.peer) || !MayMix(offer)))) {
     pairing_.OnDeclined(now, event.peer);
     return Send(event.peer, Kind::kBusy, offer, effects);
   }
@@ -562,14 +578,16 @@ Time Engine::TryOffer(Time now, Effects& effects) {
   const Exchange::Way way = WayTo(peer);
   const bool whole = way == Exchange::Way::kInPlace || finishing_;
   const bool by_chunks = way == Exchange::Way::kByChunks;
-  Exchange::Terms terms{.id = {.active = member_, .counter = ++offers_},
-                        .peer = peer,
-                        .begun_here = true,
-                        .way = way,
-                        .ahead = by_chunks && sampler_.HasCompletedLast(peer),
-                        .momentum = round_ && !whole && round_->SharesMomentum(peer),
-                        .period = policy_.Period(sampler_.step_took()),
-                        .trained = trained_};
+  Exchange::Terms terms{
+      .id = {.active = member_, .counter = ++offers_},
+      .peer = peer,
+      .begun_here = true,
+      .way = way,
+      .ahead = by_chunks && sampler_.HasCompletedLast(peer),
+      .momentum = round_ && !whole && round_->SharesMomentum(peer),
+      .period = policy_.Period(sampler_.step_took()),
+      .trained = trained_,
+      .edits = finishing_ || leaves_since_ ? EditOrder{.passed = UINT32_MAX} : edits_};
   const auto answer = takes_small_chunks_.find(peer);
   const bool asked = answer != takes_small_chunks_.end();
   const std::optional<Duration> round_trip = round_trip_(peer);

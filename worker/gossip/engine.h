@@ -38,6 +38,9 @@ struct PolicyChanged {
 struct StepsMade {
   uint64_t steps = 0;
 };
+struct EditBegun {  // a script's edit is about to enter the store: see EditOrder
+  uint32_t job_step = 0;
+};
 struct Starved {  // while on, exchanges run back to back
   bool on = false;
 };
@@ -82,8 +85,8 @@ struct PeerRejected {
 struct Tick {};  // only time has passed
 
 using GossipEvent =
-    std::variant<IdentityChanged, ViewChanged, PolicyChanged, StepsMade, HandedOver, Starved,
-                 Resting, ExchangesHeld, LeaveBegun, FinishBegun, IdleBegun, StopBegun,
+    std::variant<IdentityChanged, ViewChanged, PolicyChanged, StepsMade, HandedOver, EditBegun,
+                 Starved, Resting, ExchangesHeld, LeaveBegun, FinishBegun, IdleBegun, StopBegun,
                  FrameArrived, AverageMoved, ChunkMixed, ChunkSpoilt, ExchangeBarred, PeerReached,
                  PeerProgressed, PeerLost, PeerRejected, Tick>;
 
@@ -156,6 +159,7 @@ class Engine {
   void On(Time now, const PolicyChanged& event, Effects& effects);
   void On(Time now, const StepsMade& event, Effects& effects);
   void On(Time now, const HandedOver& event, Effects& effects);
+  void On(Time now, const EditBegun& event, Effects& effects);
   void On(Time now, const Starved& event, Effects& effects);
   void On(Time now, const Resting& event, Effects& effects);
   void On(Time now, const ExchangesHeld& event, Effects& effects);
@@ -194,6 +198,7 @@ class Engine {
   void AskForOffer(Time now, Effects& effects);
 
   bool MayPairWith(Time now, MemberId peer) const;
+  bool MayMix(const Header& offer) const;
   bool Repeats(MemberId peer) const;
   Duration TimeoutFor(MemberId peer) const;
   Duration Patience() const;
@@ -226,6 +231,7 @@ class Engine {
   std::optional<Time> awaits_until_;  // while the trainer waits for an exchange first
   HandOverExchanges hand_over_;
   FreshParts parts_;
+  EditOrder edits_;
   double next_share_ = 1;  // see HandedOver
   std::optional<Time> leaves_since_;
   std::set<std::pair<size_t, size_t>> parting_;  // first and end of the parts exchanged since then

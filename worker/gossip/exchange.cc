@@ -394,6 +394,10 @@ void Exchange::Send(Kind kind, Effects& effects) const {
   if (kind == OfferOf(terms_.way) || kind == Kind::kAccept || kind == Kind::kAllow) {
     header.chunk = limit_.own() + 1;
   }
+  if (kind == OfferOf(terms_.way)) {
+    header.passed_step = terms_.edits.passed;
+    header.edited_step = terms_.edits.edited;
+  }
   if (kind == Kind::kOffer || kind == Kind::kAccept) {
     header.chunk_elements = static_cast<uint32_t>(grid_.chunk_elements);
   }

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "base/clock.h"
+#include "worker/gossip/edit_order.h"
 #include "worker/gossip/effects.h"
 #include "worker/gossip/exchange_limit.h"
 #include "worker/wire/average.h"
@@ -114,6 +115,7 @@ class Exchange {
     // See ExchangeLimit. REQUIRES: no limits in place.
     uint32_t own_limit = kNoLimit, peer_limit = kNoLimit;
     Duration patience{};
+    EditOrder edits;  // for an offer
   };
 
   // The longest chunks of exchanges in parts, for a store with this grid.

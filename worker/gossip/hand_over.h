@@ -18,6 +18,7 @@ struct HandedOver {
   Duration within{};          // for how long the script's weights are kept back for these exchanges
   bool script_waits = false;  // training stands still meanwhile
   Duration step{};            // of the script; all of them, if it exchanges once in several
+  uint32_t job_step = 0;      // as the script counts them
   ModelPart part;
   double next_share = 1;  // of the model, that its next hand-over can afford
 };

@@ -11,6 +11,7 @@ struct HandOver {
   bool listens = false;     // the script wants a message after the next exchange
   bool part = false;        // the buffer has only the part that the sidecar has named
   bool rounded = false;     // the buffer has that form: see ScriptStore
+  uint32_t job_step = 0;    // as the script counts them
   double copy_seconds = 0;  // for which this and the last hand back have stopped the script
 
   // Whether it has the script's model as it is.

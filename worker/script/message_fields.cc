@@ -38,6 +38,7 @@ HandOver HandOverIn(const nlohmann::json& weights) {
           .listens = api::Child(weights, "listens") == true,
           .part = api::Child(weights, "part") == true,
           .rounded = api::Child(weights, "rounded") == true,
+          .job_step = static_cast<uint32_t>(api::Integer(weights, "job_step")),
           .copy_seconds = NumberField(weights, "copy_seconds").value_or(0)};
 }
 

@@ -167,10 +167,11 @@ void ScriptExchange::Merge() {
   }
   pass_seconds_ = pass_cpu_seconds_ = 0;
   StartPass(
-      [this, steps, update = std::move(update)]() mutable {
+      [this, steps, update = std::move(update), job_step = state_.last().job_step]() mutable {
         updates_.Add(steps);
         accepted_ = Accepts(store_.MeasureUpdate(update));
         update.goes_on &= !edited_;  // the next steps do not repeat an edit
+        if (accepted_ && stands_out_) session_.on_edit(job_step);
         if (!accepted_) update.chunks.clear();
         store_.AddUpdate(update);
       },
@@ -185,8 +186,10 @@ bool ScriptExchange::Accepts(const UpdateNorms& norms) {
   const train::Update alone = updates_.MeasureAlone(merged_, norms);
   MutexLock lock(mutex_);
   if (merged_ && !(guard_.IsHealthy(update) && guard_.IsHealthy(alone))) return false;
-  edited_ = train::UpdateGuard::IsEdit(alone) &&
-            alone.length > api::kOverMedianLength * guard_.Scale().length;
+  const double usual = guard_.Scale().length;  // 0 in the first steps
+  edited_ = train::UpdateGuard::IsEdit(alone) && alone.length > api::kOverMedianLength * usual;
+  stands_out_ = edited_ && usual > 0;
+  if (merged_ && stands_out_) return false;  // peers must get all of it at once
   if (update.length <= 2 * guard_.Scale().length) updates_.AcceptLargeSteps();
   if (!updates_.Take(merged_, norms)) return true;
   const Verdict verdict = guard_.Judge(update);
@@ -232,6 +235,7 @@ void ScriptExchange::AwaitExchanges() {
                                      .within = FromSeconds(outdated ? 0 : plan.hold),
                                      .script_waits = state_.last().waits,
                                      .step = FromSeconds(plan.step),
+                                     .job_step = state_.last().job_step,
                                      .part = merged_,
                                      .next_share = plan.part * rarer};
   session_.on_hand_over(hand_over, [this, number = ++hand_overs_](ModelPart next) {

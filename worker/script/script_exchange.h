@@ -44,8 +44,9 @@ class ScriptExchange {
       std::function<void(const gossip::HandedOver&, std::function<void(ModelPart next)> done)>;
   struct Session {
     OnHandOver on_hand_over;
-    std::function<bool()> asks_for_batch;  // see HandOverState::Next
-    std::function<void()> on_change;       // of state(); it has to call Advance
+    std::function<void(uint32_t job_step)> on_edit;  // see gossip::Driver::BeginEdit
+    std::function<bool()> asks_for_batch;            // see HandOverState::Next
+    std::function<void()> on_change;                 // of state(); it has to call Advance
     std::function<void(nlohmann::json message)> send_buffer;
     std::function<void()> on_last_step;            // all of the script's work is in the store
     std::function<void()> on_discarded;            // an update
@@ -107,8 +108,9 @@ class ScriptExchange {
 
   // A running pass uses these.
   UpdateMeter updates_{store_.chunks()};
-  bool accepted_ = true;                            // the last update
-  bool edited_ = false;                             // it was the script's own edit
+  bool accepted_ = true;     // the last update
+  bool edited_ = false;      // it was the script's own edit
+  bool stands_out_ = false;  // that too, and the updates before it were far shorter
   double pass_seconds_ = 0, pass_cpu_seconds_ = 0;  // since the last hand-over
 
   mutable Mutex mutex_;

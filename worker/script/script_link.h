@@ -39,7 +39,7 @@ namespace grapevine::script {
 //                             decay_sum, bound_sum, step_length,
 //                             training_changed: see train::UpdateGuard;
 //                             part: it has only next_part; rounded:
-//                             see ScriptStore
+//                             see ScriptStore; job_step
 //   request_buffer   script   it cannot wait for exchanges                  buffer, if it is there
 //   request_weights  sidecar  all of them, not rounded                      weights, likewise
 //   mixed            sidecar  an exchange has changed the store since       weights, after a step

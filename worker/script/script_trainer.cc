@@ -23,6 +23,7 @@ ScriptTrainer::ScriptTrainer(ScriptTrainerOptions options, ScriptLink& link,
 
 ScriptExchange::Session ScriptTrainer::SessionForExchange() {
   return {.on_hand_over = options_.on_hand_over,
+          .on_edit = options_.on_edit,
           .asks_for_batch = [this] { return request_.has_value(); },
           .on_change = [this] { Serve(); },
           .send_buffer =

@@ -28,7 +28,9 @@ namespace grapevine::script {
 
 struct ScriptTrainerOptions {
   uint64_t seed = 1;  // the job's, for the order of samples
+  // For both, see ScriptExchange::Session.
   ScriptExchange::OnHandOver on_hand_over;
+  std::function<void(uint32_t)> on_edit = [](uint32_t) {};
   // The script has called finish(), and all of its work is in the store. Each Finish repeats it.
   std::function<void()> on_last_step = [] {};
   // What the script's status() shows about exchanges and its member id.

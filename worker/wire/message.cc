@@ -45,6 +45,8 @@ absl::InlinedVector<std::byte, kMostHeaderBytes> EncodeHeader(const Header& head
   Put(out, 32, header.chunk_elements);
   Put(out, 36, header.script_chunks);
   Put(out, 40, header.initial_digest);
+  Put(out, 44, header.passed_step);
+  Put(out, 48, header.edited_step);
   out.resize(HeaderBytes(header.kind));
   return out;
 }
@@ -83,6 +85,8 @@ absl::StatusOr<Header> DecodeHeader(std::span<const std::byte> bytes) {
       .chunk_elements = opens ? Get<uint32_t>(bytes, 32) : 0,
       .script_chunks = opens ? Get<uint32_t>(bytes, 36) : 0,
       .initial_digest = opens ? Get<uint32_t>(bytes, 40) : 0,
+      .passed_step = opens ? Get<uint32_t>(bytes, 44) : 0,
+      .edited_step = opens ? Get<uint32_t>(bytes, 48) : 0,
       .momentum = (bits & kMomentum) != 0,
       .in_parts = (bits & kInParts) != 0,
       .last = (bits & kLast) != 0,

@@ -115,6 +115,7 @@ struct Header {
   // StateAccept: the digest of the donor's gossip::InitialOffer, if it has one. StateOpen: the
   // joiner accepts that offer, and then gets no weights.
   uint32_t initial_digest = 0;
+  uint32_t passed_step = 0, edited_step = 0;  // Offer, OfferTogether: see gossip::EditOrder
   // Ready: the sender can average the momentum too. Offer or OfferTogether to such a member: this
   // exchange does, in as many chunks again after the weights.
   bool momentum = false;
@@ -141,12 +142,14 @@ struct Part {
 
 // Little-endian: kind u8; u8 with the encoding in bits 0 to 3, then momentum, in_parts, last and
 // leaves; members u16, chunk u32, active u64, counter u64, payload_bytes u32, crc32c u32. Only a
-// frame that opens an exchange or a state transfer goes on with chunk_elements, script_chunks and
-// initial_digest, each a u32: on a slow link, every byte of a short chunk's header counts.
-inline constexpr size_t kLeastHeaderBytes = 32, kMostHeaderBytes = 44;
+// frame that opens an exchange or a state transfer goes on with chunk_elements, script_chunks,
+// initial_digest, passed_step and edited_step, each a u32: on a slow link, every byte of a short
+// chunk's header counts.
+inline constexpr size_t kLeastHeaderBytes = 32, kMostHeaderBytes = 52;
 
 inline size_t HeaderBytes(Kind kind) {
-  const bool opens = kind == Kind::kOffer || kind == Kind::kAccept || kind == Kind::kStateOpen ||
+  const bool opens = kind == Kind::kOffer || kind == Kind::kOfferTogether ||
+                     kind == Kind::kAccept || kind == Kind::kStateOpen ||
                      kind == Kind::kStateAccept;
   return opens ? kMostHeaderBytes : kLeastHeaderBytes;
 }

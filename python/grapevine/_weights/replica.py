@@ -121,7 +121,7 @@ class Replica:
                                      self._connection.group, None if with_all else settings.get("unfrozen", ""))
         self.averaged_frozen = frozen if with_all else self.unfreezing.added
 
-    def begin(self, step_samples: int, data: Message, left: Callable[[], int]) -> None:
+    def begin(self, step_samples: int, data: Message, left: Callable[[], int], job_step: Callable[[], int]) -> None:
         """Describes the model and the `data` to the job, and waits for the job's weights. `left`: see `_Looks`."""
         shards.reshard(shards.fsdp_modules(self.models))
         self.optimizer_weights = OptimizerWeights(self.models, self.optimizers)
@@ -141,7 +141,8 @@ class Replica:
         self._constraints = Constraints(trained, group, left, lambda: buffer.uses, self.limits)
         self.loads = Loads(trained)
         sync = self._sync = WeightSync(
-            buffer, group, lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report()}),
+            buffer, group, lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report(),
+                                                      "job_step": job_step()}),
             self._before_put, self._around_add, StepTimer(buffer.gpus))
         sync.write()
         buffer.stopped_seconds()  # the first copy allocates the memory, so it says nothing about later ones

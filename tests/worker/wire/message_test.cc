@@ -18,6 +18,8 @@ const Header kFull{.kind = Kind::kStateAccept,
                    .chunk_elements = 0x41424344,
                    .script_chunks = 0x51525354,
                    .initial_digest = 0x61626364,
+                   .passed_step = 0x71727374,
+                   .edited_step = 0x01020305,
                    .momentum = true,
                    .last = true};
 
@@ -27,6 +29,7 @@ Header FullOf(int kind) {
   header.kind = static_cast<Kind>(kind);
   if (HeaderBytes(header.kind) == kLeastHeaderBytes) {
     header.chunk_elements = header.script_chunks = header.initial_digest = 0;
+    header.passed_step = header.edited_step = 0;
   }
   return header;
 }
@@ -47,7 +50,8 @@ TEST(Message, TheBytesAreWhereTheHeaderSaysLittleEndian) {
   const std::vector<int> expected{10,   0x52, 0,    0,    0x04, 0x03, 0x02, 0x01, 0x18, 0x17, 0x16,
                                   0x15, 0x14, 0x13, 0x12, 0x11, 0x28, 0x27, 0x26, 0x25, 0x24, 0x23,
                                   0x22, 0x21, 0x0C, 0x0B, 0x0A, 0x00, 0x34, 0x33, 0x32, 0x31, 0x44,
-                                  0x43, 0x42, 0x41, 0x54, 0x53, 0x52, 0x51, 0x64, 0x63, 0x62, 0x61};
+                                  0x43, 0x42, 0x41, 0x54, 0x53, 0x52, 0x51, 0x64, 0x63, 0x62, 0x61,
+                                  0x74, 0x73, 0x72, 0x71, 0x05, 0x03, 0x02, 0x01};
   ASSERT_EQ(bytes.size(), expected.size());
   for (size_t i = 0; i < bytes.size(); ++i)
     EXPECT_EQ(std::to_integer<int>(bytes[i]), expected[i]) << i;
