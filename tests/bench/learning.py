@@ -12,12 +12,14 @@ usage: ./dev bench learning [PART...] [OPTIONS]    all parts when none is named,
   links     effective workers of 4 with nothing set, on links on which the model takes k steps; needs unshare, ip and tc
   settings  the GPT's effective workers with short encodings and rare exchanges
   finetune  effective workers for distilgpt2 with LoRA (examples/pytorch/finetune.py); downloads that model
+  memory    the peak memory of 2 workers that train all of distilgpt2 and write checkpoints, beside torchrun's
 
 Effective workers are the DDP processes that reach the same loss in as many steps each. Their number is interpolated in
 its logarithm. The GPT's steps sleep, as if a GPU computed them, so that a few cores do not limit eight workers.
 """
 
 import argparse
+import concurrent.futures
 import dataclasses
 import functools
 import itertools
@@ -37,6 +39,7 @@ import torch
 
 import finetune_task as task
 import learning_gpt
+import memory
 import thin
 from learning_gpt import Curve, Training
 
@@ -47,6 +50,7 @@ TIMED_WORKERS = LINK_WORKERS = 4
 MORE_STEPS = 1.25  # from one run to the next, until one reaches DDP's loss
 MOST_RUNS = 4
 ALONE_STEPS = 200
+MEMORY_WORKERS, CHECKPOINT_SECONDS = 2, 10
 # After thin.IN_NETWORK: runs `PYTHON SCRIPT...` under torchrun, with a node in the network of each member.
 ON_EACH_NODE = """
 python=$1
@@ -317,8 +321,32 @@ def measure_finetune(options: argparse.Namespace) -> None:
                   f"{ddp_loss(workers):.4f}; {effective} effective workers")
 
 
+def peak_memory(launcher: Sequence[object], options: argparse.Namespace) -> tuple[int, int]:
+    """Its bytes, and the checkpoints that a job has written after its first step, with the final one."""
+    with tempfile.TemporaryDirectory() as name, concurrent.futures.ThreadPoolExecutor() as threads:
+        folder = pathlib.Path(name).resolve()
+        meter, peak, checkpoints = memory.Meter(folder), 0, set[pathlib.Path]()
+        running = threads.submit(run, [*launcher, ROOT / "tests/bench/memory_workload.py", options.memory_model,
+                                       options.memory_steps], folder, OMP_NUM_THREADS="1")
+        while concurrent.futures.wait([running], timeout=0.05).not_done:
+            peak = max(peak, meter.bytes())
+            checkpoints.update(folder.glob("checkpoints/*/*[1-9]*.safetensors"))
+        running.result()
+        return peak, len(checkpoints)
+
+
+def measure_memory(options: argparse.Namespace) -> None:
+    ddp, _ = peak_memory(torchrun(MEMORY_WORKERS), options)
+    job = grapevine_run(MEMORY_WORKERS, [f"checkpoint.everySeconds={CHECKPOINT_SECONDS}", *options.set])
+    gossip, checkpoints = peak_memory([*job, sys.executable, "-m", "grapevine"], options)
+    print(f"{options.memory_model} in full, {MEMORY_WORKERS} workers: a peak of {gossip >> 20} MiB, with {checkpoints} "
+          f"checkpoints of the job; torchrun has {ddp >> 20} MiB; {gossip / ddp:.3f} times as much")
+    if checkpoints < 2:
+        sys.exit("the job has written no checkpoint while it trained; raise --memory-steps")
+
+
 PARTS = {"gpt": measure_gpt, "load": measure_load, "time": measure_time, "ethernet": measure_ethernet,
-         "links": measure_links, "settings": measure_settings, "finetune": measure_finetune}
+         "links": measure_links, "settings": measure_settings, "finetune": measure_finetune, "memory": measure_memory}
 
 
 def main() -> None:
@@ -336,6 +364,8 @@ def main() -> None:
     parser.add_argument("--further", type=float, default=48e6, metavar="WEIGHTS", help="for `load` and `ethernet`")
     parser.add_argument("--gigabits", type=float, nargs="+", default=[1, 10], help="of each link, for `ethernet`")
     parser.add_argument("--ddp-steps", type=int, default=15, help="that `ethernet` times")
+    parser.add_argument("--memory-model", default=task.MODEL, metavar="NAME", help="on the model hub, or a folder")
+    parser.add_argument("--memory-steps", type=int, default=40, help="of each worker, for `memory`")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")
     parser.add_argument("--plot", type=pathlib.Path, metavar="FILE", help="draws `time` if it runs, or else `links`")

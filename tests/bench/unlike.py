@@ -18,6 +18,8 @@ import sys
 import tempfile
 import time
 
+import memory
+
 ROOT = pathlib.Path(__file__).parents[2]
 GRAPEVINE = ROOT / "build/release/grapevine"
 WORKLOAD = pathlib.Path(__file__).with_name("unlike_workload.py")
@@ -41,6 +43,7 @@ class Run:
     def __init__(self, sizes, job, *options, **variables):
         self._folder = tempfile.TemporaryDirectory()
         self.folder = pathlib.Path(self._folder.name)
+        self.meter = memory.Meter(self.folder)
         self._ranks = sum(int(size.split(":")[1]) for size in sizes)
         environment = {**os.environ, "PYTHONPATH": str(ROOT / "python"), "OMP_NUM_THREADS": "1",
                        "GRAPEVINE_POD": "alone-0-0", **{name: str(value) for name, value in variables.items()}}
@@ -56,21 +59,12 @@ class Run:
         return self
 
     def __exit__(self, *_):
-        for process in self.processes():
+        for process in memory.processes_in(self.folder):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(process, signal.SIGKILL)
         for process in self.started:
             process.wait()
         self._folder.cleanup()
-
-    def processes(self):
-        """All work in its folder."""
-        found = []
-        for process in pathlib.Path("/proc").glob("[0-9]*"):
-            with contextlib.suppress(OSError):
-                if (process / "cwd").readlink() == self.folder:
-                    found.append(int(process.name))
-        return found
 
     def check(self):
         """Whether it still runs."""
@@ -100,15 +94,6 @@ class Run:
             counts.append(after_next_step(files))
         self.signal_scripts(signal.SIGSTOP)
         return sum((last[0] - first[0]) / (last[1] - first[1]) for first, last in zip(*counts, strict=True))
-
-    def bytes(self):
-        """Shared memory counts once."""
-        total = 0
-        for process in self.processes():
-            with contextlib.suppress(OSError, IndexError):
-                lines = pathlib.Path(f"/proc/{process}/smaps_rollup").read_text()
-                total += 1024 * int(lines.split("Pss:")[1].split()[0])
-        return total
 
 
 def mean_loss(sizes, optimizer):
@@ -149,7 +134,7 @@ def measure_memory(millions=1000):
         with Run(["plain:1:56"], job, TASK="large", MILLIONS=millions) as run:
             samples = []
             while run.check():
-                samples.append(run.bytes())
+                samples.append(run.meter.bytes())
                 time.sleep(0.2)
             # While it trains: what it has for the longest time.
             found.append((statistics.mode(round(each, -8) for each in samples), max(samples)))
