@@ -146,7 +146,9 @@ GRAPEVINE_CLONED void AddUpdate(const RoundedWeights& own, const Codes& script) 
   for (size_t block = 0; block < own.exponents.size(); ++block) {
     const int16_t* const p = &script.codes[block * kCodeBlock];
     int16_t *b = &own.base[block * kCodeBlock], *u = &own.updates[block * kCodeBlock];
-    Prefetch(p, b, u, &own.offsets[block * kCodeBlock]);
+    Prefetch(p, b, u);
+    const size_t later = std::min(block + kAhead / kCodeBlock, own.exponents.size() - 1);
+    if (script.exponents[later] != own.exponents[later]) Prefetch(&own.offsets[block * kCodeBlock]);
     if (script.exponents[block] != own.exponents[block]) {
       AddUpdateAtNewExponent(own, script, block);
       continue;

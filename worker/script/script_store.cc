@@ -15,7 +15,9 @@
 namespace grapevine::script {
 namespace {
 
-constexpr size_t kSampleSize = 2048;  // of a chunk's update
+// Places at which an update is sampled: in the model, at least in a chunk, and the elements at
+// each.
+constexpr size_t kSamplePlaces = 1024, kLeastSamplePlaces = 32, kSampleRun = 8;
 // Covers the pause in which a member waits for its next partner.
 constexpr int kUpdatesAfterAsked = 32;
 
@@ -35,6 +37,7 @@ class SparseArray {
         memory_(mmap(nullptr, bytes_, PROT_READ | PROT_WRITE,
                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0)) {
     GRAPEVINE_CHECK(memory_ != MAP_FAILED);
+    madvise(memory_, bytes_, MADV_HUGEPAGE);
   }
   ~SparseArray() { munmap(memory_, bytes_); }
   SparseArray(const SparseArray&) = delete;
@@ -223,10 +226,14 @@ UpdateNorms ScriptStore::MeasureUpdate(const Update& update) {
 std::vector<float> ScriptStore::SampleUpdates(uint32_t chunk) const {
   const wire::Range range = grid().RangeOf(chunk);
   const ExactWeights floats = Exact(range);
-  const size_t stride = floats.updates.size() / kSampleSize | 1;  // odd, to meet all columns
+  const RoundedWeights codes = chunks_[chunk].rounded ? Rounded(range) : RoundedWeights();
+  const size_t places = std::max(kLeastSamplePlaces, kSamplePlaces / chunks());
+  const size_t size = floats.updates.size(), stride = std::max(size / places, kSampleRun) | 1;
   std::vector<float> sample;
-  for (size_t i = 0; i < floats.updates.size(); i += stride) {
-    sample.push_back(chunks_[chunk].rounded ? UpdateAt(Rounded(range), i) : UpdateAt(floats, i));
+  for (size_t first = 0; first < size; first += stride) {
+    for (size_t i = first; i < std::min(size, first + kSampleRun); ++i) {
+      sample.push_back(chunks_[chunk].rounded ? UpdateAt(codes, i) : UpdateAt(floats, i));
+    }
   }
   return sample;
 }
