@@ -89,7 +89,7 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
         optimizer: Its optimizer, or a list of all optimizers.
         carry: Other objects with `state_dict` and `load_state_dict`, such as a scheduler. Workers that join later and
             checkpoints get their state.
-        every: Optimizer steps between two exchanges. By default as few as possible, while exchanges take at most 15 %
+        every: Optimizer steps between two exchanges. By default as few as possible, while exchanges take about 15 %
             of the time. The job's spec can override it with a value above 1.
         lr_scale: The factor of the learning rate for n workers: 1 for "none", √n for "sqrt", n for "linear". "auto"
             gives the rate of DDP: it is √n for optimizers such as Adam, and √(n / world size) for those such as SGD.
