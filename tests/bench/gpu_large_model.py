@@ -58,7 +58,7 @@ def measure_stop():
 
     def two_steps_and_a_hand_over():
         """The weights leave during the first step, and a change arrives during the second."""
-        buffer.put()
+        buffer.put(rounded=True)
         step()
         buffer.wait()
         buffer.load()
