@@ -4,7 +4,7 @@ set_source_files_properties(http_server.cc PROPERTIES
   COMPILE_OPTIONS "-O1;$<$<CXX_COMPILER_ID:GNU>:-Wno-tsan>" SKIP_PRECOMPILE_HEADERS ON)
 grapevine_library(base
   SOURCES child_process.cc http_server.cc last_message.cc log.cc open_files.cc printable.cc process_tree.cc
-    resource_limits.cc run_to_end.cc supervisor.cc tcp_address.cc text_file.cc thread_pool.cc
+    resource_limits.cc run_to_end.cc shared_mapping.cc supervisor.cc tcp_address.cc text_file.cc thread_pool.cc
   DEPS absl::core_headers absl::status absl::statusor absl::synchronization fmt::fmt Threads::Threads
   PRIVATE_DEPS absl::strings absl::time Boost::headers nlohmann_json::nlohmann_json spdlog::spdlog)
 # A target of its own, so that only programs that serve metrics link prometheus-cpp.
