@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <ranges>
 #include <span>
 #include <vector>
 
 #include "base/log.h"
+#include "base/shared_mapping.h"
 #include "base/volume_read.h"
 #include "fmt/format.h"
 #include "worker/checkpoint/checkpoint.h"
@@ -108,6 +110,15 @@ bool IsWriteOnly(const std::string& file) {
   return IsReadDenied(checkpoint::TensorReader(frozen).contents().status());
 }
 
+uint32_t ChecksumOfState(std::span<const std::byte> state) {
+  uint32_t crc = 0;
+  for (const std::span<const std::byte> piece : state | std::views::chunk(wire::kChunkBytes)) {
+    crc = wire::Crc32c(piece, crc);
+    DropPages(piece);
+  }
+  return crc;
+}
+
 // `state` gets a script's; a built-in model's goes into the store.
 absl::Status ReadCheckpoint(const std::string& path, JobParts& job,
                             std::shared_ptr<script::MappedFile>& state) {
@@ -116,7 +127,7 @@ absl::Status ReadCheckpoint(const std::string& path, JobParts& job,
   if (!status.ok()) return status;
   const checkpoint::OnProgress progress = job.OnProgress(proto::Transfer::KIND_FROM_CHECKPOINT);
   const auto allocate = [&state](size_t bytes) {
-    state = script::MappedFile::Make(bytes);
+    state = script::MappedFile::MakeForState(bytes);
     return state ? state->bytes() : std::span<std::byte>();
   };
   status = job.script ? checkpoint::LoadScript(path, allocate,
@@ -157,7 +168,7 @@ void CopyFinalState(const std::shared_ptr<JobParts>& job, const proto::WriteChec
     job->copies_final_state = false;
     if (!status.ok()) return done(status);
     const auto bytes = file->bytes().first(std::min<size_t>(file->bytes().size(), offered.bytes()));
-    if (wire::Crc32c(bytes) != offered.crc32c()) {
+    if (ChecksumOfState(bytes) != offered.crc32c()) {
       return done(absl::UnavailableError("the chief no longer has the final state"));
     }
     done(script::SavedState{.state = {.bytes = bytes, .owner = file}});
@@ -168,7 +179,7 @@ void CopyFinalState(const std::shared_ptr<JobParts>& job, const proto::WriteChec
 proto::OfferedState OfferFinalState(JobParts& job, const gossip::SharedBytes& state) {
   proto::OfferedState offered;
   offered.set_bytes(state.bytes.size());
-  offered.set_crc32c(wire::Crc32c(state.bytes));
+  offered.set_crc32c(ChecksumOfState(state.bytes));
   job.script_trainer->states().Offer(state);
   return offered;
 }

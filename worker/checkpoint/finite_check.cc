@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <cstring>
 #include <limits>
+#include <ranges>
 
+#include "base/shared_mapping.h"
 #include "base/text.h"
 #include "worker/checkpoint/checkpoint.h"
 #include "worker/checkpoint/file.h"
@@ -15,7 +17,8 @@
 namespace grapevine::checkpoint {
 namespace {
 
-constexpr size_t kLongestName = 200;  // bytes of a tensor's name
+constexpr size_t kLongestName = 200;       // bytes of a tensor's name
+constexpr size_t kCheckedBytes = 1 << 20;  // at a time
 
 // Without its sign, a NaN has larger bits than infinity, and a finite number has smaller ones.
 template <typename Bits>
@@ -75,7 +78,10 @@ absl::Status FiniteCheck::OfState(std::span<const std::byte> state) const {
   if (!contents.ok()) return absl::OkStatus();
   for (const TensorEntry& tensor : contents->header.tensors) {
     const auto values = state.subspan(contents->tensors_at + tensor.offset, tensor.bytes);
-    if (auto status = OfValues(tensor, values); !status.ok()) return status;
+    for (const std::span<const std::byte> piece : values | std::views::chunk(kCheckedBytes)) {
+      if (auto status = OfValues(tensor, piece); !status.ok()) return status;
+      DropPages(piece);
+    }
   }
   return absl::OkStatus();
 }

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/shared_mapping.h"
 #include "worker/wire/average.h"
 
 namespace grapevine::checkpoint {
@@ -45,6 +46,7 @@ absl::Status WriteContents(const File& file, const FileHeader& header, const Ten
         rest = rest.subspan(own);
         done += own;
       }
+      DropPages(std::as_bytes(piece));
       if (progress) progress(done, TensorBytes(header));
     }
     return absl::OkStatus();
@@ -112,6 +114,7 @@ absl::Status TensorReader::ReadAll(std::span<char> memory, const Inspect& inspec
       if (status.ok() && inspect) status = Damaged(inspect(tensor, std::as_bytes(piece)));
       if (!status.ok()) return status;
       if (whole != header.metadata.end()) crc = wire::Crc32c(std::as_bytes(piece), crc);
+      DropPages(std::as_bytes(piece));
     }
   }
   if (whole == header.metadata.end() || whole->second == fmt::format("{:08x}", crc))

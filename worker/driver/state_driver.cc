@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/shared_mapping.h"
 #include "base/text.h"
 
 namespace grapevine::gossip {
@@ -259,6 +260,8 @@ void StateDriver::SendChunk(MemberId joiner, Header header, const transport::Pay
     chunk = script_states_[joiner].state;
     chunk.bytes = chunk.bytes.subspan((header.chunk - grid_.chunks()) * wire::kChunkBytes,
                                       header.payload_bytes);
+    // The transport reads the chunk later.
+    chunk.owner = {chunk.bytes.data(), [chunk](const void*) { DropPages(chunk.bytes); }};
   } else if (script_ && script_states_[joiner].initial != nullptr) {
     header.crc32c = script_states_[joiner].initial->checksums[header.chunk];
     header.payload_bytes = 0;
@@ -322,6 +325,7 @@ bool StateDriver::LoadScriptState(MemberId donor, const Header& header,
   }
   if (first + bytes > script_state_.size()) return false;
   wire::Gather(payload.pieces, script_state_.subspan(first, bytes));
+  DropPages(script_state_.subspan(first, bytes));
   if (carry_ || header.chunk + 1 < joiner_.chunks()) return true;
   const absl::Status status = script_->check(script_state_.first(first + bytes));
   if (!status.ok()) LogRejected(donor, std::string(status.message()));
