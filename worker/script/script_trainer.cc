@@ -184,7 +184,7 @@ void ScriptTrainer::LoadOwnStart() {
 }
 
 std::span<std::byte> ScriptTrainer::AllocateState(size_t bytes) {
-  donor_buffer_ = MappedFile::Make(bytes);
+  donor_buffer_ = MappedFile::MakeForState(bytes);
   if (donor_buffer_) return donor_buffer_->bytes();
   LogError("cannot allocate {} bytes for a state transfer", bytes);
   return {};
