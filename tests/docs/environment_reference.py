@@ -43,6 +43,9 @@ VARIABLES = {
     "GRAPEVINE_SMALL_STAGING": (SetBy.USER, "Unless it is `0` or empty, a script keeps the small "
                                 "[staging buffer](gpus.md#staging-buffer). Default: `1` for workers to which "
                                 "`grapevine run` or `join` gives the same GPU."),
+    "GRAPEVINE_STATE_FOLDER": (SetBy.USER, "Folder on a local disk for the [temporary files](compatibility.md#memory) "
+                               "of a script's checkpoints and state transfers. If it is empty, they are kept in "
+                               "memory. Default: the first suitable one of `TMPDIR`, `/tmp` and `/var/tmp`."),
     "GRAPEVINE_KEEP_FILES": (SetBy.USER, "If it is `0`, any worker of a script may delete and replace "
                              "[the job's files](../concepts/failures.md#the-jobs-files)."),
     "GRAPEVINE_JOIN_TOKEN": (SetBy.USER, "The head's token, for `grapevine join` with an address and without `--token` "

@@ -6,6 +6,7 @@ from typing import Any
 import torch
 
 from .._types import Unsupported
+from . import mapped
 from .torch import TORCH
 
 _NAMES = ("distributed.tensor:DTensor._local_tensor", "distributed.tensor:DTensor._spec",
@@ -83,14 +84,14 @@ def copy_for(parameter: Any, full: torch.Tensor) -> torch.Tensor:
     if not full.dim():  # a count of steps, which the optimiser places itself
         return full.clone()
     if full.shape == parameter.shape:
-        return as_part(part_of(full, parameter).to(parameter.device, copy=True), parameter)
-    copy = full.to(parameter.device, copy=True)
+        return as_part(mapped.copy_to(parameter.device, part_of(full, parameter)), parameter)
+    copy = mapped.copy_to(parameter.device, full)
     return _distributed(copy, parameter.device_mesh) if is_sharded(parameter) else copy
 
 
 def copy_into(own: torch.Tensor, full: torch.Tensor) -> None:
     """Overwrites this rank's part of `own`."""
-    local(own).copy_(part_of(full, own))
+    mapped.copy(local(own), part_of(full, own))
 
 
 def fsdp_modules(models: Iterable[torch.nn.Module]) -> list[Any]:

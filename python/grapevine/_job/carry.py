@@ -8,9 +8,10 @@ from typing import Any
 
 import torch
 
-from .._compat import shards
+from .._compat import mapped, shards
 from .._types import Unsupported
 from .._weights.encoding import pack
+from .._weights.frozen import address
 from .._weights.health import tensors_in
 
 
@@ -49,12 +50,21 @@ def load(carry: Any, state: Any, name: str, tensors: Mapping[str, torch.Tensor])
     if state == {} and (now == {} or hasattr(carry, "get_scale")):  # a disabled GradScaler has none, as on a CPU
         return
     is_copied_again = isinstance(carry, torch.nn.Module)  # so that it needs no memory of a GPU
+    # PyTorch's `load_state_dict` would overwrite these with the copies.
+    is_standard = getattr(type(carry), "load_state_dict", None) is torch.nn.Module.load_state_dict
+    parameters = carry.parameters() if is_standard else ()
+    in_place = {address(each) for each in parameters if not torch.nn.parameter.is_lazy(each) and shards.is_plain(each)}
     placed = {}
     for key, own in tensors_in(now, name).items():
-        if key in tensors and shards.is_sharded(own):
-            placed[id(tensors[key])] = shards.copy_for(own, tensors[key])
-        elif key in tensors and not is_copied_again:
-            placed[id(tensors[key])] = tensors[key].to(own.device, copy=True)
+        if (saved := tensors.get(key)) is None:
+            continue
+        if shards.is_plain(own) and address(own) in in_place and own.shape == saved.shape:
+            shards.copy_into(own, saved)
+            placed[id(saved)] = own
+        elif shards.is_sharded(own):
+            placed[id(saved)] = shards.copy_for(own, saved)
+        elif not is_copied_again:
+            placed[id(saved)] = mapped.copy_to(own.device, saved)
     state = copy.deepcopy(state, placed)
     if is_schedule(carry):
         _with_own(state, carry)

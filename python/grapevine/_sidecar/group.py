@@ -86,11 +86,11 @@ class Group(abc.ABC):
         own = {"kind": "gather", "rank": self.ranks.rank, "value": value}
         return self.agree([each["value"] for each in sorted([own, *self._gather(own)], key=lambda each: each["rank"])])
 
-    def share(self, size: int, beginning: bytes = b"") -> Memory:
+    def share(self, size: int, beginning: bytes = b"", is_state: bool = False) -> Memory:
         """Memory that all ranks map, made with the leader's arguments."""
         if self.ranks.rank > 0:
             return Memory(self._broadcast({"kind": "agreed"})["file"])
-        memory = Memory.make(size, beginning)
+        memory = Memory.make(size, beginning, is_state)
         self._broadcast({"kind": "agreed"}, [memory.file])
         return memory
 

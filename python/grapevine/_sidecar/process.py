@@ -19,6 +19,7 @@ from .._compat import before_os_exit
 from .._types import Error
 from . import protocol
 from .protocol import Message
+from .state_file import FOLDER_VARIABLE, state_folder
 
 _EXIT_SECONDS = 30.0  # more than the limits in worker/assembly/work.cc
 _MOST_ERROR = 200  # characters
@@ -79,7 +80,8 @@ class Sidecar:
         with theirs:
             command = [self._program, "--guest", str(theirs.fileno()), "--package-release", __version__]
             try:
-                self._process = subprocess.Popen(command, pass_fds=[theirs.fileno()], stdin=subprocess.DEVNULL)
+                self._process = subprocess.Popen(command, pass_fds=[theirs.fileno()], stdin=subprocess.DEVNULL,
+                                                 env={**os.environ, FOLDER_VARIABLE: state_folder()})
             except OSError as error:
                 raise Error(f"cannot start {command[0]}: {error.strerror}") from error
         self._own = os.getpid()

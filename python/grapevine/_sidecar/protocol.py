@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from .._types import Error
+from .state_file import state_file
 
 Message = dict[str, Any]
 
@@ -45,9 +46,11 @@ class Memory:
         self.map = mmap.mmap(file, 0)
 
     @classmethod
-    def make(cls, size: int, beginning: bytes = b"") -> Memory:
-        file = memory_file("grapevine")
-        os.ftruncate(file, size)
+    def make(cls, size: int, beginning: bytes = b"", is_state: bool = False) -> Memory:
+        """`is_state`: it may be on a disk."""
+        if not is_state or (file := state_file(size)) is None:
+            file = memory_file("grapevine")
+            os.ftruncate(file, size)
         memory = cls(file)
         memory.map[:len(beginning)] = beginning
         return memory

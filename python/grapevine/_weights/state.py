@@ -2,7 +2,6 @@
 
 import copy
 import json
-import math
 import mmap
 import warnings
 from collections import deque
@@ -12,7 +11,7 @@ from typing import Any
 import torch
 from torch.nn.utils import prune
 
-from .._compat import shards
+from .._compat import mapped, shards
 from .._compat.torch import own_tensors
 from .._sidecar.group import Group
 from .._sidecar.protocol import Memory
@@ -66,10 +65,10 @@ def write_state(objects: dict[str, Any], plain: dict[str, torch.Tensor], group: 
         header[name] = {"dtype": TYPES[tensor.dtype], "shape": list(tensor.shape), "data_offsets": [begin, end]}
     text = json.dumps(header).encode()
     text += b" " * (-len(text) % 8)
-    memory = group.share(8 + len(text) + end, len(text).to_bytes(8, "little") + text)
+    memory = group.share(8 + len(text) + end, len(text).to_bytes(8, "little") + text, is_state=True)
     for name, target in _tensors_in(memory.map, *_header(memory.map)):
         if name in tensors and shards.writes(tensors[name], group.ranks.rank):
-            shards.part_of(target, tensors[name]).copy_(shards.local(tensors[name]))
+            mapped.copy(shards.part_of(target, tensors[name]), shards.local(tensors[name]))
     return memory
 
 
@@ -82,15 +81,8 @@ def _header(data: mmap.mmap) -> tuple[int, dict[str, Any]]:
 def _tensors_in(data: mmap.mmap, first: int, header: dict[str, Any]) -> Iterator[tuple[str, torch.Tensor]]:
     """The tensors of the file, which share its memory."""
     for name, entry in header.items():
-        if name == "__metadata__":
-            continue
-        dtype, shape = _NAMED[entry["dtype"]], entry["shape"]
-        count = math.prod(shape)
-        if count == 0:
-            yield name, torch.empty(shape, dtype=dtype)
-            continue
-        offset = first + entry["data_offsets"][0]
-        yield name, torch.frombuffer(data, dtype=dtype, offset=offset, count=count).view(shape)
+        if name != "__metadata__":
+            yield name, mapped.tensor_in(data, first + entry["data_offsets"][0], _NAMED[entry["dtype"]], entry["shape"])
 
 
 def read_file(data: mmap.mmap) -> tuple[dict[str, str], dict[str, torch.Tensor]]:
