@@ -8,9 +8,9 @@ from runs import RunTest
 
 class Test(RunTest):
     def test_half_of_the_weights_stay_pruned(self):
-        for rows in (100, 300_000):  # the second is handed over in 16 bits
-            with self.subTest(rows=rows):
-                report = self.run_script("prunes_once.py", "--workers", "2", arguments=[str(rows)])
+        for arguments in (["100", "1"], ["100", "5"], ["300000", "1"]):  # the last is handed over in 16 bits
+            with self.subTest(arguments=arguments):
+                report = self.run_script("prunes_once.py", "--workers", "2", arguments=arguments)
                 self.assertAlmostEqual(report["metrics"]["near_zero"], 0.5, delta=0.005)
 
 

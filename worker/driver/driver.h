@@ -77,7 +77,8 @@ class Driver {
   void HandOver(const HandedOver& hand_over, std::function<void(ModelPart next)> done);
 
   // Call it before a script's edit enters the store. Waits until no exchange can pass that to a
-  // member that is yet to make it (EditOrder). Not on the gossip thread. REQUIRES: started.
+  // member that is yet to make it (EditOrder). REQUIRES: started, and the gossip thread
+  // never waits for the caller's.
   void BeginEdit(uint32_t job_step);
 
   // Waits until the policy's pace allows another step; does not wait after Stop. Only for the

@@ -186,9 +186,11 @@ bool ScriptExchange::Accepts(const UpdateNorms& norms) {
   const train::Update alone = updates_.MeasureAlone(merged_, norms);
   MutexLock lock(mutex_);
   if (merged_ && !(guard_.IsHealthy(update) && guard_.IsHealthy(alone))) return false;
-  const double usual = guard_.Scale().length;  // 0 in the first steps
+  const double usual = guard_.Scale().length;  // 0 in the first steps, and after a restart
   edited_ = train::UpdateGuard::IsEdit(alone) && alone.length > api::kOverMedianLength * usual;
-  stands_out_ = edited_ && usual > 0;
+  if (usual > 0) usual_length_ = usual;
+  stands_out_ =
+      edited_ && usual_length_ > 0 && alone.length > api::kOverMedianLength * usual_length_;
   if (merged_ && stands_out_) return false;  // peers must get all of it at once
   if (update.length <= 2 * guard_.Scale().length) updates_.AcceptLargeSteps();
   if (!updates_.Take(merged_, norms)) return true;

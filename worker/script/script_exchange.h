@@ -111,6 +111,7 @@ class ScriptExchange {
   bool accepted_ = true;     // the last update
   bool edited_ = false;      // it was the script's own edit
   bool stands_out_ = false;  // that too, and the updates before it were far shorter
+  double usual_length_ = 0;  // of an update, when the guard knew it last
   double pass_seconds_ = 0, pass_cpu_seconds_ = 0;  // since the last hand-over
 
   mutable Mutex mutex_;

@@ -55,6 +55,11 @@ class Clock:
         return self.steps.made_by(self._batches.done_by_job())
 
     @property
+    def in_own_epoch(self) -> int:
+        """`reported`, within the epoch that this worker is in. Other workers may be in the one before or after it."""
+        return min(max(self.reported, self.epoch_start), self.epoch_start + self.steps.per_epoch - 1)
+
+    @property
     def first(self) -> int:
         """The step at which the script's loop begins. That of the job's first worker may be lower than this one's."""
         return min(self.steps.made_by(self._batches.plan.before), self.reported)

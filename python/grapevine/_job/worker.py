@@ -194,7 +194,7 @@ class Worker:
         self.recovery.note_healthy()
         data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
         replica.begin(plan.batch_size * plan.parts * plan.together, data, self.batches.left_in_job,
-                      lambda: clock.reported)
+                      lambda: clock.in_own_epoch)
         self._clock = clock
         same_data.check()
         torch_compat.before_loads(lambda _: self.ending.before_load())
