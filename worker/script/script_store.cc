@@ -244,8 +244,13 @@ void ScriptStore::AddUpdate(const Update& update) {
   if (predicts) --predicted_updates_;
   ForEach(update.chunks, update.rounded, [&](Chunk& chunk, uint32_t c) {
     const std::vector<float> before = predicts ? SampleUpdates(c) : std::vector<float>();
-    chunk.rounded ? script::AddUpdate(Rounded(grid().RangeOf(c)), CodesInBuffer(c))
-                  : script::AddUpdate(Exact(grid().RangeOf(c)), FloatsInBuffer(c));
+    if (chunk.rounded) {
+      script::AddUpdate(Rounded(grid().RangeOf(c)), CodesInBuffer(c));
+    } else {
+      ExactWeights own = Exact(grid().RangeOf(c));
+      if (!update.goes_on) own.updates = {};  // which then take no memory
+      script::AddUpdate(own, FloatsInBuffer(c));
+    }
     const int64_t steps = steps_ - std::exchange(chunk.added_at, steps_);
     chunk.extrapolation.Reset(update.goes_on ? steps : 0, update.chunks.size() < chunks());
     if (predicts) chunk.extrapolation.Predict(before, SampleUpdates(c), update.exchange_steps);
