@@ -18,6 +18,8 @@ void ExchangeLimit::OnAccept(uint32_t peer) {
 
 bool ExchangeLimit::OnTime(Time now, uint32_t own, uint32_t reached) {
   own_ = std::max(own_, own);
+  // A peer that ignores the limit moves the exchange on. That time is not counted.
+  if (std::exchange(reached_, reached) != reached && since_) since_ = now;
   if (since_ && now >= *since_ + patience_) {
     if (own_ <= reached) own_ = kNoLimit;
     if (peer_ <= reached) peer_ = kNoLimit;

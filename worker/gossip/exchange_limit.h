@@ -40,6 +40,7 @@ class ExchangeLimit {
 
  private:
   uint32_t own_, told_, peer_;
+  uint32_t reached_ = 0;
   const Duration patience_;
   bool was_set_;
   std::optional<Time> since_;  // it stands still

@@ -26,6 +26,12 @@ TEST(ExchangeLimit, BothEndsKnowWhetherOneHadALimit) {
   }
 }
 
+TEST(ExchangeLimit, DoesNotStandStillWhileItFollowsThePeer) {
+  ExchangeLimit limit(0, kNoLimit, 10s);
+  for (uint32_t chunk = 0; chunk < 5; ++chunk) limit.OnTime(Time() + chunk * 1s, chunk, chunk);
+  EXPECT_EQ(limit.Stood(Time() + 4s), 0s);
+}
+
 TEST(ExchangeLimit, KeepsThePeerFromTimingOutAndThenIgnoresIt) {
   ExchangeLimit limit(9, 2, 10s);
   Time now{};
