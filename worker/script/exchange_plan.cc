@@ -66,9 +66,10 @@ std::optional<ExchangePlan> PlanParts(const ExchangeCosts& costs) {
   const double most_parts = static_cast<double>(costs.elements) / kLeastPart;
   if (costs.step <= 0 || most_parts < 2) return std::nullopt;
   const double cost = (HandOverCost(costs) + Contention(costs) * costs.model_cpu) / costs.step;
-  const double apart =
-      std::max(std::clamp(kGoodStepsApart, cost / kMostPartShare, cost / kLeastPartShare),
-               costs.merge / kMergeShare / costs.step);
+  const double affordable = cost <= kCostShare ? 1
+                                               : std::clamp(kGoodStepsApart, cost / kMostPartShare,
+                                                            cost / kLeastPartShare);
+  const double apart = std::max(affordable, costs.merge / kMergeShare / costs.step);
   const int64_t every =
       std::max({StepsFor(costs.fixed_copy, kFixedShare, costs.step),
                 StepsFor(kLeastPartSeconds, 1, costs.step), StepsFor(apart, 1, most_parts)});

@@ -90,6 +90,8 @@ TEST(ExchangePlanTest, ALargeModelIsHandedOverInPartsThatCostATenthToAFifthOfASt
     EXPECT_EQ(whole.part, 1);
   }
   EXPECT_DOUBLE_EQ(PlanExchanges(WithIdleCores(costs), {}, 2).part * costs.copy, 0.1 * costs.step);
+  costs.step = 0.7;
+  EXPECT_EQ(PlanExchanges(costs, {}, 2).part, 1) << "as a small model, for 15 %";
   costs.step = 0.001;
   EXPECT_NEAR(PlanExchanges(costs, {}, 2).part, 0.053, 0.002) << "no part is very small";
 }
