@@ -3,6 +3,7 @@
 usage: example.py SCRIPT ARGS...
 """
 
+import itertools
 import runpy
 import sys
 
@@ -14,17 +15,19 @@ import torchvision
 class TwoColours(torch.utils.data.Dataset):
     """Each image has one colour, and is always cropped alike: with random crops, training on so few is unstable.
 
-    A worker's batch needs both colours, or BatchNorm removes the colour.
+    The colours alternate in each batch, whatever its indices. BatchNorm's statistics would otherwise differ between
+    batches, and those of the last few would decide the accuracy.
     """
 
     def __init__(self, folder, train, download, transform):
         self.images = [transform(PIL.Image.new("RGB", (32, 32), colour)) for colour in ("red", "cyan")]
+        self.colours = itertools.cycle((0, 1))
 
     def __len__(self):
         return 12
 
     def __getitem__(self, index):
-        return self.images[index % 2], index % 2
+        return self.images[colour := next(self.colours)], colour
 
 
 torchvision.datasets.CIFAR10 = TwoColours
