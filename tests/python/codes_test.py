@@ -17,7 +17,7 @@ from exchanging_sidecar import worker
 from fake_sidecar import SidecarTest, batches, end
 from grapevine._optimizers.optimizer_weights import OptimizerWeights
 from grapevine._weights import buffer, kernel, stage
-from grapevine._weights.codes import Coder
+from grapevine._weights.codes import Coder, are_precise
 from rounded import UNUSED, add_codes, check_put, decoded, encoded, random_codes, small_chunks
 from single import Single
 
@@ -51,6 +51,17 @@ class CoderTest(unittest.TestCase):
     def test_an_example(self):
         codes, exponents = self.encode(torch.tensor([1, -1.5, 2 - 2**-23, 2**-14, 3 * 2**-14, *59 * [0]]))
         self.assertEqual((codes[:6].tolist(), exponents.tolist()), ([8192, -12288, 16384, 0, 2, 0], [127, 32]))
+
+    def test_a_huge_constant_among_ordinary_weights_is_found(self):
+        torch.manual_seed(0)
+        ordinary = [torch.randn(100, 64), torch.ones(96), torch.full((96,), 1e-6), torch.zeros(5), torch.empty(0)]
+        ordinary[0][3, 3] = 1e4  # which spoils a single block
+        self.assertTrue(are_precise(ordinary))
+        for constant in (-1e4, torch.finfo(torch.float32).min):
+            transitions = torch.randn(20, 20)
+            transitions[:, 7] = constant
+            self.assertFalse(are_precise([*ordinary, transitions]))
+            self.assertFalse(are_precise([torch.tensor(constant), torch.randn(10)]))
 
     def test_codes_are_those_of_the_definition(self):
         values = hard_values(1000)

@@ -14,6 +14,7 @@ from .._optimizers.optimizer_weights import OptimizerWeights
 from .._sidecar.group import Group
 from .._sidecar.protocol import MOST_DRAWS
 from .._types import Unsupported
+from .codes import are_precise
 from .places import Form, Part, Places, Ranges, views
 from .stage import CudaStage, HostStage, Stage, pin
 from .tensors import NO_RULES, BufferRules, Slot, can_average, slots
@@ -93,14 +94,15 @@ class SharedBuffer:
         return by_device
 
     def _count_coded(self, by_device: dict[torch.device, list[Part]]) -> int:
-        """0 if ranks or devices share a block, since its exponent depends on all its elements."""
+        """0 if ranks or devices share a block, which has one exponent, or if codes would be too coarse."""
         trained = sum(slot.shape.numel() for slot in itertools.takewhile(lambda slot: slot.trained, self.slots))
         if trained < LEAST_CODED:
             return 0
         form = Form.of(self._flat, trained // CHUNK * CHUNK)
         whole = all(Places(some, form).has_whole_blocks() for parts in by_device.values()
                     for some in (parts, [part for part in parts if part.written]))
-        return form.coded if self._group.meet(whole) else 0
+        precise = are_precise([slot.tensor() for slot in self.slots if slot.trained])
+        return form.coded if self._group.meet(whole and precise) else 0
 
     def _make_stages(self, by_device: dict[torch.device, list[Part]]) -> list[Stage]:
         gpus = [device for device in by_device if device.type == "cuda"]

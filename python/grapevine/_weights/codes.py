@@ -12,6 +12,24 @@ _LEAST_EXPONENT = 32  # so that no change is a denormal number
 _BIAS = 140
 _FLOAT_BIAS, _FRACTION_BITS = 127, 23
 _ROUNDING = 1.5 * 2**_FRACTION_BITS  # adding it leaves the nearest integer in the low bits of a small float
+_SAMPLED = 1024  # elements at each end of a tensor
+_COARSE, _MOST_COARSE = 2**-10, 0.25  # of the largest magnitude in a block; the share of such weights in a tensor
+
+
+def are_precise(tensors: list[torch.Tensor]) -> bool:
+    """Whether codes would resolve these consecutive tensors. Waits for a GPU.
+
+    They do not where a constant such as -10000, which forbids a transition of a CRF, lies among ordinary weights.
+    """
+    def ends(flat: torch.Tensor) -> torch.Tensor:  # in the blocks that they have in the whole tensor
+        return torch.cat([flat[:_SAMPLED], flat[max(_SAMPLED, (len(flat) - _SAMPLED) // BLOCK * BLOCK):]])
+
+    samples = [ends(each.flatten()).float().abs().cpu() for each in tensors]
+    values = torch.cat([*samples, torch.zeros(-sum(map(len, samples)) % BLOCK, device="cpu")]).view(-1, BLOCK)
+    largest = values.amax(dim=1, keepdim=True)
+    coarse = ((values > 0) & (values < _COARSE * largest) | (largest >= 2.0**_FLOAT_BIAS)).flatten()
+    sizes = [len(each) for each in samples]
+    return all(each.sum() <= _MOST_COARSE * len(each) for each in coarse[:sum(sizes)].split(sizes))
 
 
 class Coder:
