@@ -7,6 +7,7 @@
 #include <cstring>
 #include <limits>
 
+#include "worker/train/finite.h"
 #include "worker/wire/kernel.h"
 
 namespace grapevine::script {
@@ -51,9 +52,9 @@ template <typename... Arrays>
 float StepOf(int exponent) { return std::bit_cast<float>((exponent - 13) << 23); }
 float InverseStepOf(int exponent) { return std::bit_cast<float>((267 - exponent) << 23); }
 
-// To the nearest, with the same magnitude for both signs.
+// To the nearest, with the same magnitude for both signs. NaN becomes -most.
 [[gnu::always_inline]] inline int16_t Rounded(float value, float most) {
-  const float limited = std::min(std::max(value, -most), most);
+  const float limited = std::min(most, std::max(-most, value));
   return static_cast<int16_t>(std::bit_cast<int>(limited + wire::kRoundingMagic));
 }
 
@@ -106,6 +107,37 @@ GRAPEVINE_CLONED void AddChangesAtNewExponent(const RoundedWeights& own, const f
   for (size_t i = 0; i < kCodeBlock; ++i) offsets[i] += changes[i];
   Pack(Decoded(&own.base[first], exponent), offsets, Decoded(&own.updates[first], exponent), own,
        block);
+}
+
+// False, and nothing is added, if a change is not finite.
+[[gnu::always_inline]] inline bool AddToBlock(const RoundedWeights& own, const float* changes,
+                                              size_t block) {
+  const size_t first = block * kCodeBlock;
+  const float inverse_step = InverseStepOf(own.exponents[block]);
+  std::array<int16_t, kCodeBlock> offsets;
+  for (size_t i = 0; i < kCodeBlock; ++i) {
+    offsets[i] = Rounded(changes[i] * inverse_step, 2 * kMostOffset + 1);
+  }
+  Shorts beyond = {};
+  for (size_t i = 0; i < kCodeBlock; i += kShorts) {
+    Shorts base, offset, change;
+    Load(base, &own.base[first + i]);
+    Load(offset, &own.offsets[first + i]);
+    Load(change, &offsets[i]);
+    offset += change;
+    const Shorts half = (base >> 1) + (offset >> 1);  // of the weight, which may overflow
+    beyond |= ((offset < 0 ? -offset : offset) > kMostOffset) |
+              ((half < 0 ? -half : half) >= (kMostCode + kMostOffset) / 2);
+    Store(&offsets[i], offset);
+  }
+  const auto words = std::bit_cast<std::array<uint64_t, 4>>(beyond);
+  if ((words[0] | words[1] | words[2] | words[3]) == 0) {
+    Store(&own.offsets[first], offsets);
+    return true;
+  }
+  if (!train::AllFinite({changes, kCodeBlock})) return false;
+  AddChangesAtNewExponent(own, changes, block);
+  return true;
 }
 
 }  // namespace
@@ -218,31 +250,37 @@ float UpdateAt(const RoundedWeights& own, size_t element) {
 
 GRAPEVINE_CLONED void AddChanges(const RoundedWeights& own, std::span<const float> changes) {
   for (size_t block = 0; block < own.exponents.size(); ++block) {
-    const size_t first = block * kCodeBlock;
-    const float inverse_step = InverseStepOf(own.exponents[block]);
-    std::array<int16_t, kCodeBlock> offsets;
-    for (size_t i = 0; i < kCodeBlock; ++i) {
-      offsets[i] = Rounded(changes[first + i] * inverse_step, 2 * kMostOffset + 1);
-    }
-    Shorts beyond = {};
-    for (size_t i = 0; i < kCodeBlock; i += kShorts) {
-      Shorts base, offset, change;
-      Load(base, &own.base[first + i]);
-      Load(offset, &own.offsets[first + i]);
-      Load(change, &offsets[i]);
-      offset += change;
-      const Shorts half = (base >> 1) + (offset >> 1);  // of the weight, which may overflow
-      beyond |= ((offset < 0 ? -offset : offset) > kMostOffset) |
-                ((half < 0 ? -half : half) >= (kMostCode + kMostOffset) / 2);
-      Store(&offsets[i], offset);
-    }
-    const auto words = std::bit_cast<std::array<uint64_t, 4>>(beyond);
-    if ((words[0] | words[1] | words[2] | words[3]) != 0) {
-      AddChangesAtNewExponent(own, &changes[first], block);
-    } else {
-      Store(&own.offsets[first], offsets);
-    }
+    AddToBlock(own, &changes[block * kCodeBlock], block);
   }
+}
+
+GRAPEVINE_CLONED wire::MixResult MixInto(const RoundedWeights& own, const std::byte* sent,
+                                         const std::byte* arrived) {
+  Floats distances = {}, norms = {};
+  for (size_t block = 0; block < own.exponents.size(); ++block) {
+    Block changes;
+    Floats block_distances = {}, block_norms = {};
+    for (size_t i = 0; i < kCodeBlock; i += kFloats) {
+      const size_t at = (block * kCodeBlock + i) * sizeof(float);
+      Floats mine, theirs;
+      Load(mine, sent + at);
+      Load(theirs, arrived + at);
+      const Floats half = theirs * 0.5f - mine * 0.5f;
+      block_distances += half * half;
+      block_norms += mine * mine;
+      Store(&changes[i], half);
+    }
+    Prefetch(arrived + block * sizeof changes, arrived + block * sizeof changes + 64);
+    distances += block_distances;
+    norms += block_norms;
+    if (!AddToBlock(own, changes.data(), block)) return {.distance_sq = std::nan("")};
+  }
+  wire::MixResult sums;
+  for (size_t i = 0; i < kFloats; ++i) {
+    sums.distance_sq += 4.0 * distances[i];
+    sums.norm_sq += norms[i];
+  }
+  return sums;
 }
 
 GRAPEVINE_CLONED void Convert(const ExactWeights& from, const RoundedWeights& to) {

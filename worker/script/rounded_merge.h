@@ -5,6 +5,7 @@
 #include <span>
 
 #include "worker/script/merge.h"
+#include "worker/wire/average.h"
 
 namespace grapevine::script {
 
@@ -45,6 +46,8 @@ float UpdateAt(const RoundedWeights& own, size_t element);
 
 // weights += changes. REQUIRES: they are finite.
 void AddChanges(const RoundedWeights& own, std::span<const float> changes);
+// As wire::MixInto, for two whole payloads in Float32. It stops at a block that is not finite.
+wire::MixResult MixInto(const RoundedWeights& own, const std::byte* sent, const std::byte* arrived);
 
 // Both leave out the updates. The second is exact.
 void Convert(const ExactWeights& from, const RoundedWeights& to);

@@ -189,6 +189,11 @@ wire::MixResult ScriptStore::Mix(const wire::Range& range, api::Encoding encodin
   chunk.mixed = true;
   if (!chunk.rounded) return wire::MixInto(Exact(range).weights, encoding, own, peer);
   const wire::Range blocks = WholeBlocks(range);
+  if (encoding == api::Encoding::kFloat32 && peer.size() == 1 &&
+      blocks.elements == range.elements) {
+    GRAPEVINE_CHECK(own.size() == range.elements * sizeof(float) && peer[0].size() == own.size());
+    return MixInto(Rounded(range), own.data(), peer[0].data());
+  }
   const std::span<float> changes = Scratch(blocks.elements);
   std::ranges::fill(changes, 0.0f);
   const wire::MixResult sums = wire::MixInto(

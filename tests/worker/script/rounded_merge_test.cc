@@ -87,6 +87,25 @@ TEST_F(RoundedMergeTest, TellsValuesThatAreNotFiniteFromLargeOnes) {
   EXPECT_GT(Measure(), 1e19);
 }
 
+TEST_F(RoundedMergeTest, MixesHalfOfTheDifferenceButNothingThatIsNotFinite) {
+  std::ranges::fill(script_.values, 64.0f);
+  HandOver();
+  const std::vector<float> sent = Weights();
+  std::vector<float> arrived(kSize, 66);
+  const auto mix = [&] {
+    return MixInto(own_, std::as_bytes(std::span(sent)).data(),
+                   std::as_bytes(std::span(arrived)).data());
+  };
+  const wire::MixResult sums = mix();
+  EXPECT_EQ(sums.distance_sq, 4 * kSize);
+  EXPECT_EQ(sums.norm_sq, 64 * 64 * kSize);
+  for (const float value : {INFINITY, -INFINITY, NAN}) {
+    arrived[5] = value;
+    EXPECT_TRUE(std::isnan(mix().distance_sq));
+  }
+  EXPECT_EQ(Weights(), std::vector<float>(kSize, 65));
+}
+
 // Steps, changes and lookaheads of all sizes, in any order.
 TEST_F(RoundedMergeTest, NoCodeOverflows) {
   std::mt19937_64 random(1);
