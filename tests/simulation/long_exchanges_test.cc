@@ -255,6 +255,16 @@ TEST(ExchangesInParts, ReachTheEndOfTheModelOnASlowLink) {
   EXPECT_GE(job.LeastTurns(1), 9);
 }
 
+TEST(ExchangesInParts, EndAtAnEditAndGoOnOnceThePeerHasMadeItToo) {
+  for (const MemberId first : {1, 2}) {
+    JobInParts job(2);
+    job.world.Tell(first, EditBegun{});
+    EXPECT_EQ(job.Run(10s), 0);
+    job.world.Tell(3 - first, EditBegun{});
+    EXPECT_GE(job.Run(10s), 4);
+  }
+}
+
 TEST(ExchangesInParts, DoNotDelayAMemberThatLeaves) {
   for (const MemberId leaver : {1, 2, 3}) {
     JobInParts job(3);

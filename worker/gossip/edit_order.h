@@ -5,8 +5,8 @@
 
 namespace grapevine::gossip {
 
-// Keeps a script's edit of its weights, such as pruning, out of the models of workers that are about
-// to make the same edit. They would make it on weights that have half of it already.
+// Keeps a script's edit of its weights, such as pruning, out of the models of workers that are
+// about to make the same edit. They would make it on weights that have half of it already.
 //
 // Two members exchange only if each has passed the other's last edit: it has made one at about the
 // same step, or has gone on without one.

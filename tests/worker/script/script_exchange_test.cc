@@ -345,6 +345,20 @@ TEST_F(ScriptExchangeTest, RejectsALargeUpdateUnlessTheScriptExplainsIt) {
   EXPECT_THAT(Store(), ElementsAre(2001, 2, 3));
 }
 
+TEST_F(ScriptExchangeTest, TellsOfAnEditBeforeItIsInTheStoreAlsoAfterANewRate) {
+  trainer_->SetGuard({.rejects = true, .peers = {.length = 0.01, .size = 0.01}});
+  Begin();
+  json step{
+      {"kind", "weights"}, {"due", true}, {"steps", 1}, {"rate_sum", 1}, {"step_length", 0.01}};
+  SetBuffer({1, 2, 3.01f});
+  Ask(step);
+  step.update({{"job_step", 7}, {"training_changed", true}});
+  SetBuffer({0, 2, 3.01f});
+  Ask(step);
+  EXPECT_THAT(edits_, ElementsAre(testing::Pair(7, ElementsAre(1, 2, 3.01f))));
+  EXPECT_THAT(Store(), ElementsAre(0, 2, 3.01f));
+}
+
 TEST_F(ScriptExchangeTest, NeverRejectsAChangeOfTheSizeOfRoundingToBFloat16) {
   trainer_->SetGuard({.rejects = true, .peers = {.length = 1e-9, .size = 1e-9}});
   Begin();

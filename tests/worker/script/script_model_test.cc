@@ -64,6 +64,9 @@ TEST(ScriptModel, NamesWhatIsWrong) {
   EXPECT_THAT(wrong("samples", 0), HasSubstr("samples must be an integer of at least 1, got 0"));
   EXPECT_THAT(wrong("processes", 0),
               HasSubstr("processes must be an integer of at least 1, got 0"));
+  for (const int coded : {4, -(1 << 18), 1 << 18}) {
+    EXPECT_THAT(wrong("coded", coded), HasSubstr("coded must be whole chunks of trained weights"));
+  }
   EXPECT_THAT(wrong("processes", 2), HasSubstr("the shared buffer must be"));
   EXPECT_THAT(wrong("processes", int64_t{1} << 62), HasSubstr("too large"));
   EXPECT_THAT(wrong("batch_size", "8"),

@@ -48,6 +48,7 @@ class ScriptTrainerTest : public testing::Test {
                   };
                   holds_ ? exchanged_.push_back(end) : end();
                 },
+            .on_edit = [this](uint32_t step) { edits_.emplace_back(step, Store()); },
             .on_last_step = [this] { last_steps_.push_back(Store()); },
             .on_failure = [this](const absl::Status& why) { failure_ = why; }},
         *script_.link, model_, store_, leases_);
@@ -110,6 +111,7 @@ class ScriptTrainerTest : public testing::Test {
   std::atomic<bool> holds_ = false;               // exchanges end only when the test says so
   std::vector<std::function<void()>> exchanged_;  // for each such hand-over; on the link's thread
   std::vector<std::vector<float>> last_steps_;    // the store at each; on the link's thread
+  std::vector<std::pair<uint32_t, std::vector<float>>> edits_;  // their steps, and the store then
   absl::Status failure_;
   std::unique_ptr<ScriptTrainer> trainer_;
 };
