@@ -359,7 +359,7 @@ TEST_P(TransportConformance, TrafficCountsHeadersAndPayloads) {
   a.transport->Send(2, Control(Kind::kOffer, 1));
   a.transport->Send(2, Chunk(0, Pattern(1000, 1)));
   ASSERT_TRUE(PollUntil({&a, &b}, [&] { return b.frames(1) == 2; }));
-  const auto due = static_cast<int64_t>(44 + 32 + 1000);
+  const auto due = static_cast<int64_t>(52 + 32 + 1000);
   EXPECT_EQ(a.transport->traffic().bytes_sent, due);
   EXPECT_EQ(b.transport->traffic().bytes_received, due);
   EXPECT_EQ(b.transport->traffic().bytes_sent, 0);

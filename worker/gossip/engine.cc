@@ -13,10 +13,6 @@ namespace {
 constexpr Duration kLinger = 1s;
 constexpr double kSettledRatio = 1e-3;
 constexpr size_t kSmallChunk = Exchange::kSmallChunk;
-// Bytes in flight: few, so that they and the kernel's copies of them stay in the caches, plus what
-// a network of 25 Gb/s holds during a round trip.
-constexpr int64_t kNearBytes = 512 << 10;
-constexpr int64_t kBytesPerNs = 3;
 // A round trip is little for a larger model, whose first chunk may not be fresh at the peer.
 constexpr size_t kMostElementsAhead = 1 << 21;
 
@@ -30,13 +26,6 @@ void Send(MemberId peer, Kind kind, const Header& answered, Effects& effects) {
 
 void Do(Effect::Kind kind, MemberId peer, Effects& effects) {
   effects.list.push_back({.kind = kind, .peer = peer, .header = {}, .address = {}});
-}
-
-// See Exchange::Terms::window_bytes.
-int64_t WindowOf(std::optional<Duration> round_trip) {
-  if (!round_trip) return 0;
-  return std::min(Exchange::kMostBytes,
-                  kNearBytes + kBytesPerNs * std::min<Duration>(*round_trip, 1s).count());
 }
 
 }  // namespace
@@ -91,9 +80,8 @@ Effects Engine::Step(Time now, const GossipEvent& event) {
 
 void Engine::AdvanceExchange(Time now, Effects& effects) {
   parts_.OnReached(exchange_->reached());
-  exchange_->OnTime(
-      now, IsUrgent() ? std::nullopt : std::optional(parts_.LimitFrom(now, exchange_->reached())),
-      effects);
+  const uint32_t limit = parts_.LimitFrom(now, exchange_->reached());
+  exchange_->OnTime(now, IsUrgent() ? std::nullopt : std::optional(limit), effects);
   // Only one chunk per step: the transport sends between steps, so the first chunk does not wait
   // until the eighth is ready.
   if (exchange_->MaySend()) exchange_->SendChunk(effects);
@@ -104,8 +92,7 @@ void Engine::AdvanceExchange(Time now, Effects& effects) {
 Duration Engine::Patience() const { return 4 * sampler_.step_took() + 100ms; }
 
 void Engine::Limit(Time now, Exchange::Terms& terms) {
-  const size_t first = terms.part ? terms.part->first * terms.chunk_elements : 0;
-  const auto chunk = static_cast<uint32_t>(first / grid_.chunk_elements);
+  const uint32_t chunk = terms.FirstElement() / grid_.chunk_elements;
   parts_.OnBegun(chunk);
   terms.own_limit = IsUrgent() ? kNoLimit : parts_.LimitFrom(now, chunk);
   terms.patience = Patience();
@@ -301,7 +288,7 @@ Exchange::Terms Engine::TermsOf(const FrameArrived& offer) const {
                         .peer = offer.peer,
                         .encoding = header.encoding,
                         .momentum = header.momentum,
-                        .window_bytes = WindowOf(round_trip_(offer.peer)),
+                        .window_bytes = Exchange::WindowBytes(round_trip_(offer.peer)),
                         .in_parts = header.in_parts,
                         .period = policy_.Period(sampler_.step_took()),
                         .trained = trained_,
@@ -591,7 +578,7 @@ Time Engine::TryOffer(Time now, Effects& effects) {
   const auto answer = takes_small_chunks_.find(peer);
   const bool asked = answer != takes_small_chunks_.end();
   const std::optional<Duration> round_trip = round_trip_(peer);
-  terms.window_bytes = WindowOf(round_trip);
+  terms.window_bytes = Exchange::WindowBytes(round_trip);
   if (by_chunks && has_small_chunks_ && round_trip && (!asked || answer->second)) {
     terms.chunk_elements = kSmallChunk;
     terms.ahead &= asked;  // what is sent ahead must be what the peer takes

@@ -17,6 +17,10 @@ constexpr uint32_t kMostInPartWindow = 64;  // chunks
 constexpr size_t kMostProbeChunks = 256;
 // A batch holds what the link carries in this time, so it delays no chunk by much more.
 constexpr Duration kBatchTime = 10ms;
+// Bytes in flight: few, so that they and the kernel's copies of them stay in the caches, plus what
+// a network of 25 Gb/s holds during a round trip.
+constexpr int64_t kNearBytes = 512 << 10;
+constexpr int64_t kBytesPerNs = 3;
 
 Kind OfferOf(Exchange::Way way) {
   switch (way) {
@@ -52,6 +56,12 @@ size_t Exchange::ProbeSize(const wire::ChunkGrid& grid) {
 
 uint32_t Exchange::MostDeltaChunks(size_t chunk_elements) {
   return static_cast<uint32_t>(wire::kMaxPayloadBytes / wire::DeltaBlocks(chunk_elements));
+}
+
+int64_t Exchange::WindowBytes(std::optional<Duration> round_trip) {
+  if (!round_trip) return 0;
+  return std::min(kMostBytes,
+                  kNearBytes + kBytesPerNs * std::min<Duration>(*round_trip, 1s).count());
 }
 
 bool Exchange::Fits(const Terms& terms, const wire::ChunkGrid& grid) {

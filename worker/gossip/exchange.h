@@ -116,6 +116,8 @@ class Exchange {
     uint32_t own_limit = kNoLimit, peer_limit = kNoLimit;
     Duration patience{};
     EditOrder edits;  // for an offer
+
+    size_t FirstElement() const { return part ? part->first * chunk_elements : 0; }
   };
 
   // The longest chunks of exchanges in parts, for a store with this grid.
@@ -128,6 +130,8 @@ class Exchange {
   static size_t ProbeSize(const wire::ChunkGrid& grid);
   // The most chunks of a part in a Delta, whose scales are one payload.
   static uint32_t MostDeltaChunks(size_t chunk_elements);
+  // See Terms::window_bytes. `round_trip`: nullopt unless frames go over TCP.
+  static int64_t WindowBytes(std::optional<Duration> round_trip);
   // Whether an exchange with these terms is possible.
   static bool Fits(const Terms& terms, const wire::ChunkGrid& grid);
 
