@@ -10,7 +10,7 @@ import fake_sidecar
 import grapevine
 from grapevine import _job
 
-PLAN = {"every": 1, "fetches": 0, "wait": 0, "exchange_steps": 0}
+PLAN = {"every": 1, "wait": 0, "exchange_steps": 0}
 
 
 class ExchangingSidecar(fake_sidecar.FakeSidecar):

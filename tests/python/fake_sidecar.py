@@ -20,7 +20,7 @@ from grapevine._sidecar.protocol import MOST_DRAWS, Memory
 from grapevine._weights.state import read_state
 
 STOPPED = {"kind": "stopped", "how": "over", "reason": "the job needs no new members"}
-_PLAN = {"members": 3, "plan": {"every": 10**6, "fetches": 0, "wait": 0, "exchange_steps": 0, "lr_scale": "none"}}
+_PLAN = {"members": 3, "plan": {"every": 10**6, "wait": 0, "exchange_steps": 0, "lr_scale": "none"}}
 # What the chief of a hand-written loop publishes at its start.
 CHIEF_STATE = {"epochs": 0, "number": 1, "turn": 0, "takes_turns": False, "carry": {}, "large": {}, "plateaus": {},
                "order": None}

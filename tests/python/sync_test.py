@@ -112,13 +112,11 @@ class WeightSyncTest(unittest.TestCase):
 
     def test_hand_overs_of_a_large_model_are_rounded_but_not_what_it_writes(self):
         self.worker.coded = 32
-        self.weights.follow(ExchangePlan(every=2, fetches=1))
+        self.weights.follow(ExchangePlan(every=2))
         self.assertEqual([self.worker.step() for _ in range(2)], [[], ["round", "hand over"]])
         self.assertIs(self.worker.message["rounded"], True)
-        self.worker.poll()
-        self.weights.note_mixed()
-        self.assertEqual(self.worker.step(), ["add", "round", "fetch"])
-        self.assertEqual(self.worker.after(self.weights.flush), ["ask for buffer", "add", "round", "fetch"])
+        self.assertEqual(self.worker.step(), ["add"])
+        self.assertEqual(self.worker.after(self.weights.flush), ["round", "fetch"])
         self.assertEqual(self.worker.after(self.weights.write), ["put"])
 
     def test_a_request_for_the_weights_gets_floats_even_if_codes_are_leaving(self):
@@ -130,16 +128,6 @@ class WeightSyncTest(unittest.TestCase):
         self.worker.step()
         self.assertEqual(self.worker.after(self.weights.return_buffer), ["hand over"])
         self.assertIs(self.worker.message["rounded"], True)
-
-    def test_fetches_are_limited_and_never_waited_for(self):
-        self.weights.follow(ExchangePlan(every=5, fetches=1, wait=0.01))
-        for _ in range(5):
-            self.worker.step()
-        self.weights.note_mixed()
-        self.assertEqual(self.worker.step(), ["put", "fetch"])
-        self.assertEqual(self.worker.step(), ["add"])
-        self.weights.note_mixed()
-        self.assertEqual(self.worker.step(), [])
 
     def test_a_script_that_leaves_does_not_wait_for_a_long_exchange(self):
         self.worker.answers = False

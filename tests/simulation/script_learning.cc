@@ -65,7 +65,7 @@ class SimulatedScript {
     weights_.values = student_.weights();
     if (holds_) HandBack();
     AddChanges();
-    if (steps_ % plan_.every == 0) HandOver();
+    if (steps_ % std::max(plan_.every, plan_.exchange_after) == 0) HandOver();
     BeginStep();
   }
 
@@ -89,7 +89,7 @@ class SimulatedScript {
     for (const uint32_t chunk : chunks) weights_.Put(store_->grid().RangeOf(chunk));
     store_->AddUpdate({.chunks = chunks,
                        .rounded = true,
-                       .steps = plan_.every,
+                       .steps = std::max(plan_.every, plan_.exchange_after),
                        .goes_on = job_.extrapolates,
                        .exchange_steps = std::max(job_.link_steps, 1 / plan_.part)});
     holds_ = true;

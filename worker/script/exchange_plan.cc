@@ -12,11 +12,10 @@ namespace {
 constexpr double kCostShare = 0.15;
 constexpr double kWaitShare = 0.1;    // a part of kCostShare
 constexpr double kFixedShare = 0.05;  // for the cost of a part that does not shrink with it
-constexpr double kAloneShare = 0.01;  // for hand-overs that no exchange follows
+constexpr double kRareShare = 0.05;   // for hand-overs between exchanges that are set to be rare
+constexpr double kAloneShare = 0.01;  // for those of a member that does not exchange
 // Of the time until the next hand-over. The rest allows for steps that are shorter than usual.
 constexpr double kHoldShare = 0.75;
-// With fewer steps between exchanges, the next hand-over brings a change as soon as a fetch would.
-constexpr int64_t kLeastToFetch = 4;
 // Parts may take the lower share, or up to the higher one if they are then averaged so many steps
 // apart. Beyond that, the loss rises twice as fast with those steps.
 constexpr double kLeastPartShare = 0.1, kMostPartShare = 0.2, kGoodStepsApart = 4;
@@ -50,6 +49,16 @@ int64_t AffordablePeriod(const ExchangeCosts& costs) {
   // Exchanges that run back to back cost the same, however many hand-overs there are.
   const double left = kCostShare - Contention(costs) * costs.exchange_cpu / costs.exchange;
   return left > 0 ? std::min(steps, StepsFor(hand_over, left, costs.step)) : steps;
+}
+
+// The steps between hand-overs if exchanges are set to be `every` steps apart. Peers begin theirs
+// at other times, and a change is worth less the later it arrives.
+int64_t PeriodWithin(int64_t every, const ExchangeCosts& costs) {
+  const int64_t least = StepsFor(HandOverCost(costs), kRareShare, costs.step);
+  for (int64_t steps = least; steps <= std::min(every / 2, 2 * least); ++steps) {
+    if (every % steps == 0) return steps;
+  }
+  return every;
 }
 
 // How many exchanges each member may begin or ask for in each step; perhaps none. For each of them,
@@ -126,12 +135,8 @@ ExchangePlan PlanExchanges(const ExchangeCosts& costs, const ExchangeSettings& s
         settings.every.value_or(StepsFor(costs.copy + costs.merge_cpu, kAloneShare, costs.step));
     return plan;
   }
-  plan.every = settings.every.value_or(AffordablePeriod(costs));
-  if (settings.every >= kLeastToFetch) {
-    // Two neighbours may come in one period, whatever a hand-over costs.
-    plan.fetches =
-        std::max<int64_t>(2, plan.every / StepsFor(HandOverCost(costs), kCostShare, costs.step));
-  }
+  plan.every = settings.every ? PeriodWithin(*settings.every, costs) : AffordablePeriod(costs);
+  plan.exchange_after = settings.every.value_or(0);
   if (!settings.every && !settings.per_step) {
     if (const auto parts = PlanParts(costs)) return *parts;
     // A second exchange for the same hand-overs gains less than more frequent hand-overs do.

@@ -30,8 +30,8 @@ struct ExchangeCosts {
 
 // What the script or its job has set.
 struct ExchangeSettings {
-  std::optional<int64_t> every;     // steps from one hand-over to the next
-  std::optional<int32_t> per_step;  // exchanges of an active member for each hand-over
+  std::optional<int64_t> every;     // steps from one exchange to the next
+  std::optional<int32_t> per_step;  // exchanges of an active member each time
 };
 
 // The job's settings together with the script's own `every`, which is 0 if it has none. The job's
@@ -40,7 +40,7 @@ ExchangeSettings CombineSettings(ExchangeSettings job, int64_t script_every);
 
 struct ExchangePlan {
   int64_t every = 1;             // steps from one hand-over to the next
-  int64_t fetches = 0;           // how often the script may fetch the changes of peers in between
+  int64_t exchange_after = 0;    // steps; no exchange follows the hand-overs in between
   double wait = 0;               // for how long it waits for the changes after a hand-over, at most
   double hold = 0;               // for how long this process awaits exchanges before it hands back
   double step = 0;               // see gossip::HandedOver

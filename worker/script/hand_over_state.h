@@ -8,7 +8,6 @@ namespace grapevine::script {
 struct HandOver {
   bool due = false;         // it was planned, so exchanges follow
   bool waits = false;       // the script waits for the hand back
-  bool listens = false;     // the script wants a message after the next exchange
   bool part = false;        // the buffer has only the part that the sidecar has named
   bool rounded = false;     // the buffer has that form: see ScriptStore
   uint32_t job_step = 0;    // as the script counts them

@@ -35,7 +35,6 @@ ScriptReport ReportIn(const nlohmann::json& any) {
 HandOver HandOverIn(const nlohmann::json& weights) {
   return {.due = api::Child(weights, "due") == true,
           .waits = api::Child(weights, "waits") == true,
-          .listens = api::Child(weights, "listens") == true,
           .part = api::Child(weights, "part") == true,
           .rounded = api::Child(weights, "rounded") == true,
           .job_step = static_cast<uint32_t>(api::Integer(weights, "job_step")),

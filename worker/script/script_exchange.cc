@@ -50,9 +50,9 @@ void ScriptExchange::AddPlan(nlohmann::json& message) const {
   const ExchangePlan plan = planner_.Plan(members_);
   message["members"] = members_;
   message["plan"] = {{"every", plan.every},
-                     {"fetches", plan.fetches},
                      {"wait", plan.wait},
-                     {"exchange_steps", planner_.ExchangeSteps(plan)},
+                     {"exchange_steps", std::max(planner_.ExchangeSteps(plan),
+                                                 static_cast<double>(plan.exchange_after))},
                      {"lr_scale", lr_scale_}};
 }
 
@@ -71,6 +71,7 @@ std::string ScriptExchange::warning() const {
 
 void ScriptExchange::NoteReport(const ScriptReport& report) {
   unmerged_.Add(report.steps);
+  unexchanged_ += report.steps.count;
   MutexLock lock(mutex_);
   if (report.training_changed) guard_.Restart();
   if (report.step_seconds) planner_.NoteSteps(report.steps.count, *report.step_seconds);
@@ -78,27 +79,25 @@ void ScriptExchange::NoteReport(const ScriptReport& report) {
 
 void ScriptExchange::NoteExchange(Duration took, double share, Duration chunk_delay) {
   const double before = std::exchange(exchange_cpu_seconds_, ThreadCpuSeconds());
-  {
-    MutexLock lock(mutex_);
-    planner_.NoteExchange(ToSeconds(took), exchange_cpu_seconds_ - before, share);
-    planner_.NoteChunkDelay(ToSeconds(chunk_delay));
-  }
-  if (!tells_mixed_.exchange(false)) return;
-  // On the link's thread, so that it follows a buffer that is being handed back.
-  link_.Post([this] {
-    FinishPasses();
-    if (state_.with_script() && !state_.script_finished()) link_.Send({{"kind", "mixed"}});
-  });
+  MutexLock lock(mutex_);
+  planner_.NoteExchange(ToSeconds(took), exchange_cpu_seconds_ - before, share);
+  planner_.NoteChunkDelay(ToSeconds(chunk_delay));
 }
 
 double ScriptExchange::ShareOf(const ModelPart& part) const {
   return part ? static_cast<double>(part->size()) / store_.chunks() : 1;
 }
 
-void ScriptExchange::OnWeights(const HandOver& hand_over) {
-  if (MutexLock lock(mutex_); hand_over.copy_seconds > 0) {
-    planner_.NoteCopy(hand_over.copy_seconds,
-                      (ShareOf(written_) + (hand_over.part ? ShareOf(next_) : 1)) / 2);
+void ScriptExchange::OnWeights(HandOver hand_over) {
+  {
+    MutexLock lock(mutex_);
+    if (hand_over.copy_seconds > 0) {
+      planner_.NoteCopy(hand_over.copy_seconds,
+                        (ShareOf(written_) + (hand_over.part ? ShareOf(next_) : 1)) / 2);
+    }
+    // A part has to reach the engine, which names the next one.
+    const ExchangePlan plan = planner_.Plan(members_);
+    hand_over.due &= hand_over.part || unexchanged_ + plan.every > plan.exchange_after;
   }
   state_.OnWeights(hand_over);
   if (state_.script_finished()) FinishPasses();
@@ -220,6 +219,7 @@ void ScriptExchange::NoteMerged() {
 }
 
 void ScriptExchange::AwaitExchanges() {
+  unexchanged_ = 0;
   ExchangePlan plan;
   {
     MutexLock lock(mutex_);
@@ -251,7 +251,6 @@ void ScriptExchange::AwaitExchanges() {
 }
 
 void ScriptExchange::WriteChanges() {
-  tells_mixed_ = state_.last().listens;
   mixes_ = store_.mixes();
   written_ = merged_ ? store_.MixedChunks() : ModelPart();
   std::optional<float> lookahead;
@@ -267,7 +266,6 @@ void ScriptExchange::WriteChanges() {
 }
 
 void ScriptExchange::SendWeights(bool discarded) {
-  tells_mixed_ = state_.last().listens;
   mixes_ = store_.mixes();
   written_.reset();
   store_.WriteWeights();

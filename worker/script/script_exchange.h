@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -32,9 +31,6 @@ struct ScriptOverrides {
 // have changed. The process that got the shared buffer last owns it. HandOverState decides what
 // happens next, an ExchangePlan how often and with how much of the model, and ScriptStore computes.
 //
-// A script that is set to hand over rarely is told when an exchange has changed the store. It then
-// hands over at once to fetch the change; no exchange follows that.
-//
 // Lives on the link's thread, unless a method says otherwise. Borrows link, clock and store, which
 // must outlive it.
 class ScriptExchange {
@@ -63,7 +59,7 @@ class ScriptExchange {
   void Advance();
   // Afterwards no other thread uses the buffer, and the script has been sent what the passes made.
   void FinishPasses();
-  void OnWeights(const HandOver& hand_over);
+  void OnWeights(HandOver hand_over);
   void NoteReport(const ScriptReport& report);
 
   // An exchange has changed `share` of the store. On the thread that has made it.
@@ -94,12 +90,12 @@ class ScriptExchange {
   const Clock& clock_;
   ScriptStore& store_;
   const int64_t script_every_;
-  std::atomic<bool> tells_mixed_ = false;  // the script wants a message after the next exchange
-  double exchange_cpu_seconds_ = 0;        // of the gossip thread, at the end of its last exchange
+  double exchange_cpu_seconds_ = 0;  // of the gossip thread, at the end of its last exchange
 
   HandOverState state_;
   IdleCores cores_;
   Steps unmerged_;
+  int64_t unexchanged_ = 0;  // steps
   uint64_t hand_overs_ = 0;
   uint64_t mixes_ = 0;  // of the store, at the last hand back
   // That of the last hand-over, of the last hand back, and of the next planned hand-over.

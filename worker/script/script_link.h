@@ -34,16 +34,13 @@ namespace grapevine::script {
 //   initialized      script   it has set weights, which ends that offer
 //   weights          script   hands over the buffer: steps, step_seconds,   buffer
 //                             learning_rate, loss; copy_seconds; due: as
-//                             planned, so exchanges follow; waits: for
-//                             them; listens: it wants `mixed`; rate_sum,
+//                             planned; waits: for the answer; rate_sum,
 //                             decay_sum, bound_sum, step_length,
 //                             training_changed: see train::UpdateGuard;
 //                             part: it has only next_part; rounded:
 //                             see ScriptStore; job_step
 //   request_buffer   script   it cannot wait for exchanges                  buffer, if it is there
 //   request_weights  sidecar  all of them, not rounded                      weights, likewise
-//   mixed            sidecar  an exchange has changed the store since       weights, after a step
-//                             `buffer`
 //   next             script   want, start, wait, skip, done; as `weights`;  next: see ScriptBatches
 //                             skipped: batches done without training
 //   next             sidecar  drawn, started, over, members, data_epochs;

@@ -1,5 +1,7 @@
 """The lines that tell the user, at the start, what a job does with the script."""
 
+import math
+
 from .._compat.torch import own_tensors
 from .._data.batches import Batches
 from .._optimizers.measures import rate_of
@@ -69,9 +71,10 @@ def _rate(replica: Replica, workers: int) -> str:
 def _exchanges(replica: Replica, job_every: int | None) -> list[str]:
     """Which value counts, if the script and the job have different ones."""
     own = replica.options.every
-    if not own or job_every in (None, own):
+    if not own or not job_every or job_every == own:
         return []
-    return [f"exchanges: every {_counted(replica.sync.every, 'step')}; the script has every={own:g} and the job "
+    every = job_every if job_every > 1 else math.ceil(own)
+    return [f"exchanges: every {_counted(every, 'step')}; the script has every={own:g} and the job "
             f"exchange.everySteps={job_every}, which counts if it is above 1"]
 
 

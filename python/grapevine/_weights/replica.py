@@ -72,7 +72,6 @@ class Replica:
         self._loss: Any = None  # a number or a tensor
         self._loss_reported_at = -math.inf
         connection.on("next", self._follow_plan)
-        connection.on("mixed", lambda _: self.sync.note_mixed())
         connection.on("request_weights", lambda _: self.sync.return_buffer(float32=True))
         connection.on("finalize", lambda _: self.before_evaluation())
 
@@ -177,7 +176,7 @@ class Replica:
         plan = message["plan"]
         self._job_lr_scale = plan["lr_scale"]
         self._update_factor()
-        self.sync.follow(ExchangePlan(plan["every"], plan["fetches"], plan["wait"]))
+        self.sync.follow(ExchangePlan(plan["every"], plan["wait"]))
         self.sync.buffer.optimizer_weights.additions_apart = max(1, plan["exchange_steps"] / plan["every"])
 
     def _update_factor(self) -> None:

@@ -16,7 +16,6 @@ class ExchangePlan(NamedTuple):
     """What the sidecar has planned from the costs that it measures: see worker/script/exchange_plan.h."""
 
     every: int = 1
-    fetches: int = 0
     wait: float = 0.0
 
 
@@ -32,9 +31,8 @@ class _At(enum.Enum):
 class WeightSync:
     """Hands the buffer over as often as the sidecar has planned, and adds the changes that come back.
 
-    Exchanges follow each of these hand-overs. If they are short, the script waits for them, so that its next forward
-    pass has their change: late changes cost accuracy, as late gradients do. If `every` makes them rare, another
-    hand-over fetches what a peer's exchange has changed as soon as that has ended.
+    If exchanges are short, the script waits for them, so that its next forward pass has their change: late changes
+    cost accuracy, as late gradients do. Otherwise it trains on.
 
     For a large model, the sidecar may name a part for the next planned hand-over. All others have the whole model.
     Its weights are rounded, unless the sidecar needs them as they are: see `write` and `return_buffer`.
@@ -52,8 +50,6 @@ class WeightSync:
         self._at = _At.SIDECAR
         self._steps = 0  # since the last planned hand-over
         self._new_steps = 0  # steps since `exchange`
-        self._fetches_left = 0  # until the next one
-        self._mixed = False  # the sidecar has a change to fetch
         self._due = False  # the buffer is leaving for a planned hand-over
         self._next_part: Ranges = None
         self._put_part = False  # last, so the sidecar lacks steps of the other parts
@@ -75,7 +71,7 @@ class WeightSync:
     def receive(self, add: bool, changes: Ranges = None, next_part: Ranges = None) -> None:
         """The sidecar has handed over the buffer. `add`: it has `changes` to add, not the weights themselves."""
         self._at = _At.HERE if add else _At.ADDED
-        self._mixed, self._next_part = False, next_part
+        self._next_part = next_part
         if add:
             self.buffer.load(changes)
         else:
@@ -84,10 +80,6 @@ class WeightSync:
     def discard_steps(self) -> None:
         """The steps since the last hand-over are lost with the weights, so there is nothing to hand over yet."""
         self._steps = 0
-
-    def note_mixed(self) -> None:
-        """An exchange has changed the sidecar's weights since it handed over the buffer."""
-        self._mixed = True
 
     def write(self, final: bool = False) -> None:
         """Writes all weights as floats, and the sidecar then has the buffer. `final`: see `SharedBuffer.put`."""
@@ -114,7 +106,7 @@ class WeightSync:
 
     def add_arrived(self) -> None:
         """Adds the other workers' changes to the model, if the sidecar has sent them."""
-        if self._at in (_At.SIDECAR, _At.LEAVING) or self._fetches_left > 0:
+        if self._at in (_At.SIDECAR, _At.LEAVING):
             self._group.poll()
         self._add()
 
@@ -126,8 +118,9 @@ class WeightSync:
         with self._timer.pause(steps):
             if may_add:
                 self.add_arrived()
-            if self._at is _At.ADDED:
-                self._hand_over_if_due()
+            if self._at is _At.ADDED and self._steps >= self._plan.every:
+                self._steps = 0
+                self._hand_over(due=True)
             if may_add and self._at is _At.LEAVING and self._due and self._plan.wait > 0:
                 self._wait_for_exchanges()
             else:
@@ -161,14 +154,6 @@ class WeightSync:
         self._group.ask({"kind": "request_buffer"}, "buffer")
         self._add()
 
-    def _hand_over_if_due(self) -> None:
-        if self._steps >= self._plan.every:
-            self._steps, self._fetches_left = 0, self._plan.fetches
-            self._hand_over(due=True)
-        elif self._mixed and self._fetches_left > 0:
-            self._fetches_left -= 1
-            self._hand_over(due=False)
-
     def _wait_for_exchanges(self) -> None:
         self.buffer.wait()
         self._release(waits=True)
@@ -193,5 +178,5 @@ class WeightSync:
 
     def _release(self, waits: bool = False) -> None:
         self._at = _At.SIDECAR
-        self._send({"due": self._due, "waits": waits, "listens": self._fetches_left > 0, "part": self._put_part,
-                    "rounded": self._put_rounded, "copy_seconds": self.buffer.stopped_seconds()})
+        self._send({"due": self._due, "waits": waits, "part": self._put_part, "rounded": self._put_rounded,
+                    "copy_seconds": self.buffer.stopped_seconds()})

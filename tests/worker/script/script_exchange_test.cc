@@ -264,22 +264,17 @@ TEST_F(ScriptExchangeTest, TellsTheScriptWhatTheJobOverrides) {
   EXPECT_EQ(plan["lr_scale"], "linear");
 }
 
-TEST_F(ScriptExchangeTest, TellsAScriptThatListensOfAnExchangeOnceAndItsFetchOwesNone) {
+TEST_F(ScriptExchangeTest, BetweenRareExchangesAHandOverOnlyBringsThePeersChanges) {
+  trainer_->SetProgress(2, 0);
+  trainer_->exchange().SetOverrides({.exchanges = {.every = 3}});
   Begin();
-  Ask({{"kind", "weights"}, {"due", true}});
-  trainer_->exchange().NoteExchange(1ms, 1);
-  EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status") << "it does not listen";
-  SetBuffer({1, 2, 3});
-  Ask({{"kind", "weights"}, {"due", true}, {"listens", true}});
-  store_.LoadWeights(0, std::vector<float>{2, 2});
-  trainer_->exchange().NoteExchange(1ms, 1);
-  trainer_->exchange().NoteExchange(1ms, 1);
-  EXPECT_EQ(script_.Receive()["kind"], "mixed");
-  SetBuffer({1, 2, 4});
-  EXPECT_EQ(Ask({{"kind", "weights"}})["kind"], "buffer");
-  EXPECT_THAT(Buffer(), ElementsAre(1, 0, 0));
-  EXPECT_THAT(Store(), ElementsAre(2, 2, 4));
-  EXPECT_EQ(steps_, 2);
+  for (int step = 1; step <= 7; ++step) {
+    Mix(0, 1);
+    SetBuffer({static_cast<float>(step), static_cast<float>(step + 1), 3});
+    EXPECT_EQ(Ask({{"kind", "weights"}, {"due", true}, {"steps", 1}})["plan"]["every"], 1);
+    EXPECT_THAT(Buffer(), ElementsAre(1, 1, 0));
+    EXPECT_EQ(steps_, step / 3);
+  }
 }
 
 TEST_F(ScriptExchangeTest, KeepsSoundWeightsFromAScriptThatHasLostIts) {
