@@ -1,6 +1,9 @@
 #pragma once
 
 #include <deque>
+#include <functional>
+#include <future>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -57,5 +60,17 @@ class Inbox {
   std::deque<Task> tasks_ ABSL_GUARDED_BY(mutex_);
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
 };
+
+// Waits until `thread.Post` has run the task on that thread, or has dropped it.
+void PostAndWait(auto& thread, const std::function<void()>& task) {
+  // If the task is dropped, so is the promise, which also ends the wait.
+  auto done = std::make_shared<std::promise<void>>();
+  const std::future<void> end = done->get_future();
+  thread.Post([&task, done = std::move(done)] {
+    task();
+    done->set_value();
+  });
+  end.wait();
+}
 
 }  // namespace grapevine

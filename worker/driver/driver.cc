@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <future>
 #include <thread>
 #include <utility>
 
@@ -354,14 +353,7 @@ void Driver::HandOver(const HandedOver& hand_over, std::function<void(ModelPart)
 }
 
 void Driver::BeginEdit(uint32_t job_step) {
-  // If the task is dropped, so is the promise, which also ends the wait.
-  auto done = std::make_shared<std::promise<void>>();
-  const std::future<void> end = done->get_future();
-  thread_->Post([this, job_step, done = std::move(done)] {
-    thread_->Happened(EditBegun{job_step});
-    done->set_value();
-  });
-  end.wait();
+  PostAndWait(*thread_, [&] { thread_->Happened(EditBegun{job_step}); });
 }
 
 void Driver::AwaitExchanges() { thread_->pacer().gate().Await(); }

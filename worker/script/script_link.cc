@@ -8,7 +8,6 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <future>
 #include <string>
 #include <utility>
 
@@ -90,16 +89,7 @@ void ScriptLink::Post(std::function<void()> task) {
   eventfd_write(wake_, 1);
 }
 
-void ScriptLink::Do(const std::function<void()>& task) {
-  // If the task is dropped, so is the promise, which also ends the wait.
-  auto done = std::make_shared<std::promise<void>>();
-  std::future<void> end = done->get_future();
-  Post([&task, done = std::move(done)] {
-    task();
-    done->set_value();
-  });
-  end.wait();
-}
+void ScriptLink::Do(const std::function<void()>& task) { PostAndWait(*this, task); }
 
 void ScriptLink::SetReceiver(std::function<void(const Message&)> receiver) {
   receiver_ = std::move(receiver);
