@@ -28,13 +28,10 @@ std::expected<int, int> ReserveTemporaryFile(const std::string& folder, size_t b
   if (disk.f_bavail * disk.f_frsize < bytes + std::max(bytes, disk.f_blocks * disk.f_frsize / 10)) {
     return std::unexpected(ENOSPC);
   }
-  int file = open(folder.c_str(), O_TMPFILE | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
-  if (file < 0) {  // as on overlayfs before Linux 6.10
-    std::string path = folder + "/grapevine-XXXXXX";
-    file = mkostemp(path.data(), O_CLOEXEC);
-    if (file < 0) return std::unexpected(errno);
-    unlink(path.c_str());
-  }
+  std::string path = folder + "/grapevine-XXXXXX";
+  const int file = mkostemp(path.data(), O_CLOEXEC);
+  if (file < 0) return std::unexpected(errno);
+  unlink(path.c_str());
   const int error = posix_fallocate(file, 0, static_cast<off_t>(bytes));
   if (error == 0) return file;
   close(file);
