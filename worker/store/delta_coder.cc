@@ -2,22 +2,12 @@
 
 #include <algorithm>
 
+#include "worker/store/scratch.h"
 #include "worker/wire/delta.h"
 
 namespace grapevine::store {
 
 using api::Encoding;
-
-namespace {
-
-// Memory of the calling thread, valid until its next call.
-std::span<float> Scratch(size_t elements) {
-  thread_local std::vector<float> values;
-  if (values.size() < elements) values.resize(elements);
-  return std::span(values).first(elements);
-}
-
-}  // namespace
 
 DeltaCoder::DeltaCoder(ParameterStore& store, size_t trained, size_t chunk_elements)
     : store_(store),
@@ -80,7 +70,7 @@ std::span<uint8_t> DeltaCoder::Scales(const wire::Range& range) {
 double DeltaCoder::Encode(const wire::Range& range, const wire::Header& header,
                           std::span<std::byte> out) {
   const std::span<uint8_t> scales = Scales(range);
-  const auto values = Scratch(range.elements);
+  const auto values = Scratch<DeltaCoder>(range.elements);
   store_.Encode(range, Encoding::kFloat32, std::as_writable_bytes(values));
   const size_t coded = wire::CodedIn(range, trained_);
   const size_t code_bytes = wire::DeltaBytes(header.encoding, coded);
@@ -106,7 +96,7 @@ double DeltaCoder::Mix(const wire::Range& range, Encoding encoding, std::span<co
     return store_.Mix(part, Encoding::kFloat32, from, {&to, 1}).distance_sq;
   };
   const std::span<uint8_t> scales = Scales(range);
-  const auto difference = Scratch(coded);
+  const auto difference = Scratch<DeltaCoder>(coded);
   const auto known = std::span(known_).subspan(scales.data() - scales_.data(), scales.size());
   std::vector<uint8_t> before;
   if (std::ranges::contains(known, 0)) before.assign(scales.begin(), scales.end());

@@ -100,10 +100,6 @@ void HostStore::Apply(const Update& update) {
   }
 }
 
-void HostStore::Snapshot(uint32_t chunk, std::span<float> out) const {
-  Encode(grid().RangeOf(chunk), api::Encoding::kFloat32, std::as_writable_bytes(out));
-}
-
 void HostStore::SnapshotMomentum(uint32_t chunk, std::span<float> out) const {
   Chunk& from = *chunks_[chunk];
   GRAPEVINE_CHECK(out.size() == from.elements);

@@ -23,7 +23,6 @@ class HostStore final : public ParameterStore {
   bool prefers_whole_chunks() const override { return false; }  // smaller ones stay in the cache
   bool mixes_momentum() const override { return true; }
   void Read(std::span<float> out) const override;
-  void Snapshot(uint32_t chunk, std::span<float> out) const override;
   void SnapshotMomentum(uint32_t chunk, std::span<float> out) const override;
   void Encode(const wire::Range& range, api::Encoding encoding,
               std::span<std::byte> out) const override;

@@ -38,10 +38,16 @@ class ParameterStore {
   ThreadPool& pool() { return pool_; }
 
   // Copies all weights, chunk by chunk.
-  virtual void Read(std::span<float> out) const = 0;
+  virtual void Read(std::span<float> out) const {
+    for (uint32_t chunk = 0; chunk < chunks(); ++chunk) {
+      Snapshot(chunk, out.subspan(ChunkOffset(chunk), ChunkElements(chunk)));
+    }
+  }
 
   // Copies one chunk of the weights, or of the momentum.
-  virtual void Snapshot(uint32_t chunk, std::span<float> out) const = 0;
+  virtual void Snapshot(uint32_t chunk, std::span<float> out) const {
+    Encode(grid_.RangeOf(chunk), api::Encoding::kFloat32, std::as_writable_bytes(out));
+  }
   virtual void SnapshotMomentum(uint32_t chunk, std::span<float> out) const = 0;
 
   // Encodes a consistent snapshot of a range in one chunk, see wire::Encode.
