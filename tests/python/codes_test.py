@@ -246,7 +246,7 @@ class MessagesTest(SidecarTest):
                 for _ in grapevine.steps(1):
                     self.assertEqual(sidecar.model["coded"], coded)
                     with unittest.mock.patch.object(sidecar, "send") as send:
-                        sidecar._answers.append({"kind": "request_weights"})
+                        sidecar._answers.append({"kind": "request_weights", "exact": True})
                         worker().connection.group.poll()
                         self.assertIs(send.call_args.args[0]["rounded"], False)
                         sync = worker().replica.sync

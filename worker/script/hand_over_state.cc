@@ -64,7 +64,7 @@ void HandOverState::OnWeights(const HandOver& hand_over) {
   if (!with_script()) return;
   buffer_ = Buffer::kReceived;
   last_ = hand_over;
-  wants_weights_ &= !hand_over.is_exact();
+  wants_weights_ &= script_finished_ ? !hand_over.is_exact() : hand_over.part;
 }
 
 void HandOverState::OnLoad() {

@@ -26,8 +26,9 @@ struct HandOver {
 //   ---------------  ----------------------------------------  ---------------  ---------------
 //   WithScript       the job or the script has finished        Requested        RequestWeights
 //   WithScript     * it asks for a batch, weights are new      Requested        RequestWeights
-//   these two        message "weights"; only an exact one      Received
-//                    answers a request
+//   these two        message "weights"; only a whole one       Received
+//                    answers a request; after the script has
+//                    finished, only an exact one
 //   Received         the script has finished, weights are new  Final            ReportLastStep
 //   Received         the script has finished                   Merging          Merge
 //   Received       * the store's weights are new               WithScript       SendNewWeights

@@ -67,7 +67,7 @@ float InverseStepOf(int exponent) { return std::bit_cast<float>((267 - exponent)
 
 // Sets a block, with the least exponent that fits it.
 [[gnu::always_inline]] inline void Pack(const Block& base, const Block& offsets,
-                                        const Block& updates, const RoundedWeights& own,
+                                        const Block* updates, const RoundedWeights& own,
                                         size_t block) {
   int largest = 0;
   for (size_t i = 0; i < kCodeBlock; ++i) {
@@ -80,11 +80,12 @@ float InverseStepOf(int exponent) { return std::bit_cast<float>((267 - exponent)
   for (size_t i = 0; i < kCodeBlock; ++i) {
     b[i] = Rounded(base[i] * inverse_step, kMostCode);
     o[i] = Rounded(offsets[i] * inverse_step, kMostOffset);
-    u[i] = Rounded(updates[i] * inverse_step, kMostUpdate);
   }
   own.exponents[block] = static_cast<uint8_t>(exponent);
   Store(&own.base[block * kCodeBlock], b);
   Store(&own.offsets[block * kCodeBlock], o);
+  if (updates == nullptr) return;
+  for (size_t i = 0; i < kCodeBlock; ++i) u[i] = Rounded((*updates)[i] * inverse_step, kMostUpdate);
   Store(&own.updates[block * kCodeBlock], u);
 }
 
@@ -96,7 +97,7 @@ GRAPEVINE_CLONED void AddUpdateAtNewExponent(const RoundedWeights& own, const Co
   for (size_t i = 0; i < kCodeBlock; ++i) {
     updates[i] = (weights[i] - updates[i]) * static_cast<float>(weights[i] != 0);
   }
-  Pack(weights, Decoded(&own.offsets[first], own.exponents[block]), updates, own, block);
+  Pack(weights, Decoded(&own.offsets[first], own.exponents[block]), &updates, own, block);
 }
 
 GRAPEVINE_CLONED void AddChangesAtNewExponent(const RoundedWeights& own, const float* changes,
@@ -105,8 +106,8 @@ GRAPEVINE_CLONED void AddChangesAtNewExponent(const RoundedWeights& own, const f
   const int exponent = own.exponents[block];
   Block offsets = Decoded(&own.offsets[first], exponent);
   for (size_t i = 0; i < kCodeBlock; ++i) offsets[i] += changes[i];
-  Pack(Decoded(&own.base[first], exponent), offsets, Decoded(&own.updates[first], exponent), own,
-       block);
+  const Block updates = Decoded(&own.updates[first], exponent);
+  Pack(Decoded(&own.base[first], exponent), offsets, &updates, own, block);
 }
 
 // False, and nothing is added, if a change is not finite.
@@ -283,22 +284,17 @@ GRAPEVINE_CLONED wire::MixResult MixInto(const RoundedWeights& own, const std::b
   return sums;
 }
 
-GRAPEVINE_CLONED void Convert(const ExactWeights& from, const RoundedWeights& to) {
-  for (size_t block = 0; block < to.exponents.size(); ++block) {
-    Block base, offsets;
-    for (size_t i = 0; i < kCodeBlock; ++i) {
-      base[i] = from.base[block * kCodeBlock + i];
-      offsets[i] = from.weights[block * kCodeBlock + i] - base[i];
-    }
-    Pack(base, offsets, {}, to, block);
+GRAPEVINE_CLONED void Round(std::span<const float> weights, const RoundedWeights& own) {
+  for (size_t block = 0; block < own.exponents.size(); ++block) {
+    Block base;
+    Load(base, &weights[block * kCodeBlock]);
+    Pack(base, {}, nullptr, own, block);
   }
 }
 
-GRAPEVINE_CLONED void Convert(const RoundedWeights& from, const ExactWeights& to) {
-  ReadPredicted(from, 0, to.weights);
-  for (size_t block = 0; block < from.exponents.size(); ++block) {
-    const size_t first = block * kCodeBlock;
-    std::ranges::copy(Decoded(&from.base[first], from.exponents[block]), &to.base[first]);
+GRAPEVINE_CLONED void ReadBase(const RoundedWeights& own, std::span<float> out) {
+  for (size_t block = 0; block < own.exponents.size(); ++block) {
+    Store(&out[block * kCodeBlock], Decoded(&own.base[block * kCodeBlock], own.exponents[block]));
   }
 }
 

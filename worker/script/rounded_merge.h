@@ -49,8 +49,8 @@ void AddChanges(const RoundedWeights& own, std::span<const float> changes);
 // As wire::MixInto, for two whole payloads in Float32. It stops at a block that is not finite.
 wire::MixResult MixInto(const RoundedWeights& own, const std::byte* sent, const std::byte* arrived);
 
-// Both leave out the updates. The second is exact.
-void Convert(const ExactWeights& from, const RoundedWeights& to);
-void Convert(const RoundedWeights& from, const ExactWeights& to);
+// base = weights. It does not touch the updates.
+void Round(std::span<const float> weights, const RoundedWeights& own);
+void ReadBase(const RoundedWeights& own, std::span<float> out);
 
 }  // namespace grapevine::script

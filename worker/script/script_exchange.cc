@@ -118,7 +118,8 @@ void ScriptExchange::Do(HandOverState::Action action) {
     case kNone:
       return;
     case kRequestWeights:
-      return link_.Send({{"kind", "request_weights"}});
+      if (state_.script_finished()) store_.ForgetUpdates();  // which makes room for the floats
+      return link_.Send({{"kind", "request_weights"}, {"exact", state_.script_finished()}});
     case kMerge:
       return Merge();
     case kAwaitExchanges:

@@ -40,7 +40,7 @@ namespace grapevine::script {
 //                             part: it has only next_part; rounded:
 //                             see ScriptStore; job_step
 //   request_buffer   script   it cannot wait for exchanges                  buffer, if it is there
-//   request_weights  sidecar  all of them, not rounded                      weights, likewise
+//   request_weights  sidecar  all of them; exact: not rounded               weights, likewise
 //   next             script   want, start, wait, skip, done; as `weights`;  next: see ScriptBatches
 //                             skipped: batches done without training
 //   next             sidecar  drawn, started, over, members, data_epochs;

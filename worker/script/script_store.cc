@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/mutex.h"
 #include "worker/script/extrapolation.h"
+#include "worker/store/scratch.h"
 
 namespace grapevine::script {
 namespace {
@@ -27,6 +28,8 @@ void FreePages(std::span<std::byte> bytes, int advice) {
   const size_t before = -reinterpret_cast<uintptr_t>(bytes.data()) % page;
   if (bytes.size() > before) madvise(&bytes[before], (bytes.size() - before) / page * page, advice);
 }
+
+void Free(auto... arrays) { (FreePages(std::as_writable_bytes(arrays), MADV_DONTNEED), ...); }
 
 // Zeros that take memory only where they are used.
 template <typename T>
@@ -52,12 +55,7 @@ class SparseArray {
   void* const memory_;
 };
 
-// Memory of the calling thread, valid until its next call.
-std::span<float> Scratch(size_t elements) {
-  thread_local std::vector<float> values;
-  if (values.size() < elements) values.resize(elements);
-  return std::span(values).first(elements);
-}
+constexpr auto Scratch = store::Scratch<ScriptStore>;
 
 wire::Range WholeBlocks(const wire::Range& range) {
   const size_t first = range.offset / kCodeBlock * kCodeBlock;
@@ -71,6 +69,7 @@ wire::Range WholeBlocks(const wire::Range& range) {
 struct ScriptStore::Chunk {
   Mutex mutex;
   bool rounded = false;
+  bool ended = false;  // its last update was in Float32
   std::atomic<bool> mixed = false;
   int64_t added_at = 0;  // the script's steps at its last update
   Extrapolation extrapolation;
@@ -97,9 +96,21 @@ ScriptStore::~ScriptStore() = default;
 
 ExactWeights ScriptStore::Exact(const wire::Range& range) const {
   const size_t trained = std::min(range.elements, trained_ - std::min(trained_, range.offset));
-  return {.weights = arrays_->weights.At(range.offset, range.elements),
-          .base = arrays_->base.At(range.offset, range.elements),
+  const std::span<float> weights = arrays_->weights.At(range.offset, range.elements);
+  return {.weights = weights,
+          .base = IsCoded(range.offset) ? weights : arrays_->base.At(range.offset, range.elements),
           .updates = arrays_->updates.At(range.offset, trained)};
+}
+
+// As Exact, but the base of a coded chunk is a copy in Scratch. REQUIRES: the chunk's lock.
+ExactWeights ScriptStore::WithBase(uint32_t chunk) const {
+  const wire::Range range = grid().RangeOf(chunk);
+  ExactWeights floats = Exact(range);
+  if (!IsCoded(range.offset)) return floats;
+  floats.base = Scratch(range.elements);
+  chunks_[chunk].rounded ? ReadBase(Rounded(range), floats.base)
+                         : void(std::ranges::copy(floats.weights, floats.base.begin()));
+  return floats;
 }
 
 RoundedWeights ScriptStore::Rounded(const wire::Range& range) const {
@@ -123,41 +134,26 @@ std::span<float> ScriptStore::FloatsInBuffer(uint32_t chunk) const {
 
 // REQUIRES: the chunk's lock.
 void ScriptStore::SetForm(uint32_t chunk, bool rounded) {
-  rounded &= ChunkOffset(chunk) < coded_;
+  rounded &= IsCoded(ChunkOffset(chunk));
   if (std::exchange(chunks_[chunk].rounded, rounded) == rounded) return;
-  const ExactWeights floats = Exact(grid().RangeOf(chunk));
+  const std::span<float> floats = Exact(grid().RangeOf(chunk)).weights;
   const RoundedWeights codes = Rounded(grid().RangeOf(chunk));
-  const auto free = [](auto... arrays) {
-    (FreePages(std::as_writable_bytes(arrays), MADV_DONTNEED), ...);
-  };
   chunks_[chunk].extrapolation.Reset(0);
   if (rounded) {
-    Convert(floats, codes);
-    free(floats.weights, floats.base);
+    Round(floats, codes);
+    Free(floats);
   } else {
-    Convert(codes, floats);
-    free(codes.base, codes.offsets, codes.updates);
+    ReadPredicted(codes, 0, floats);
+    Free(codes.base, codes.offsets, codes.updates);
   }
 }
 
-void ScriptStore::ForEach(const Chunks& chunks, bool rounded,
-                          const std::function<void(Chunk&, uint32_t)>& body) {
+void ScriptStore::ForEach(const Chunks& chunks, const std::function<void(Chunk&, uint32_t)>& body) {
   pool().ParallelFor(std::ssize(chunks), [&](int64_t i) {
     Chunk& chunk = chunks_[chunks[i]];
     MutexLock lock(chunk.mutex);
-    SetForm(chunks[i], rounded);
     body(chunk, chunks[i]);
   });
-}
-
-void ScriptStore::Read(std::span<float> out) const {
-  GRAPEVINE_CHECK(out.size() == elements());
-  for (uint32_t c = 0; c < chunks(); ++c)
-    Snapshot(c, out.subspan(ChunkOffset(c), ChunkElements(c)));
-}
-
-void ScriptStore::Snapshot(uint32_t chunk, std::span<float> out) const {
-  Encode(grid().RangeOf(chunk), api::Encoding::kFloat32, std::as_writable_bytes(out));
 }
 
 void ScriptStore::SnapshotMomentum(uint32_t, std::span<float> out) const {
@@ -187,6 +183,7 @@ wire::MixResult ScriptStore::Mix(const wire::Range& range, api::Encoding encodin
   Chunk& chunk = chunks_[range.offset / grid().chunk_elements];
   MutexLock lock(chunk.mutex);
   chunk.mixed = true;
+  SetForm(range.offset / grid().chunk_elements, /*rounded=*/!chunk.ended);
   if (!chunk.rounded) return wire::MixInto(Exact(range).weights, encoding, own, peer);
   const wire::Range blocks = WholeBlocks(range);
   if (encoding == api::Encoding::kFloat32 && peer.size() == 1 &&
@@ -215,9 +212,11 @@ UpdateNorms ScriptStore::MeasureUpdate(const Update& update) {
     FreePages(unused.subspan(coded_ * sizeof(int16_t) + coded_ / kCodeBlock), MADV_REMOVE);
   }
   std::vector<UpdateNorms> sums(chunks());
-  ForEach(update.chunks, update.rounded, [&](const Chunk& chunk, uint32_t c) {
-    sums[c] = chunk.rounded ? script::MeasureUpdate(Rounded(grid().RangeOf(c)), CodesInBuffer(c))
-                            : script::MeasureUpdate(Exact(grid().RangeOf(c)), FloatsInBuffer(c));
+  ForEach(update.chunks, [&](const Chunk& chunk, uint32_t c) {
+    if (update.rounded) SetForm(c, /*rounded=*/true);
+    sums[c] = chunk.rounded && update.rounded
+                  ? script::MeasureUpdate(Rounded(grid().RangeOf(c)), CodesInBuffer(c))
+                  : script::MeasureUpdate(WithBase(c), FloatsInBuffer(c));
   });
   UpdateNorms total;
   for (const UpdateNorms& each : sums) {
@@ -247,12 +246,16 @@ void ScriptStore::AddUpdate(const Update& update) {
   steps_ += update.steps;
   const bool predicts = predicted_updates_ > 0 && update.goes_on && update.exchange_steps > 1;
   if (predicts) --predicted_updates_;
-  ForEach(update.chunks, update.rounded, [&](Chunk& chunk, uint32_t c) {
+  ForEach(update.chunks, [&](Chunk& chunk, uint32_t c) {
+    if (update.rounded) SetForm(c, /*rounded=*/true);
     const std::vector<float> before = predicts ? SampleUpdates(c) : std::vector<float>();
-    if (chunk.rounded) {
+    if (chunk.rounded && update.rounded) {
+      chunk.ended = false;
       script::AddUpdate(Rounded(grid().RangeOf(c)), CodesInBuffer(c));
     } else {
-      ExactWeights own = Exact(grid().RangeOf(c));
+      ExactWeights own = WithBase(c);
+      SetForm(c, /*rounded=*/false);
+      chunk.ended = true;
       if (!update.goes_on) own.updates = {};  // which then take no memory
       script::AddUpdate(own, FloatsInBuffer(c));
     }
@@ -263,7 +266,8 @@ void ScriptStore::AddUpdate(const Update& update) {
 }
 
 void ScriptStore::WriteChanges(const Chunks& chunks, std::optional<float> lookahead_steps) {
-  ForEach(chunks, /*rounded=*/true, [&](Chunk& chunk, uint32_t c) {
+  ForEach(chunks, [&](Chunk& chunk, uint32_t c) {
+    SetForm(c, /*rounded=*/true);
     const bool mixed = chunk.mixed.exchange(false);
     const float lookahead =
         lookahead_steps ? chunk.extrapolation.Lookahead(mixed ? *lookahead_steps : 0) : 0;
@@ -272,12 +276,20 @@ void ScriptStore::WriteChanges(const Chunks& chunks, std::optional<float> lookah
   });
 }
 
+void ScriptStore::ForgetUpdates() {
+  ForEach(AllChunks(), [this](Chunk& chunk, uint32_t c) {
+    chunk.extrapolation.Reset(0);
+    Free(Exact(grid().RangeOf(c)).updates);
+  });
+}
+
 void ScriptStore::WriteWeights() {
   buffer_has_floats_ = true;
-  ForEach(AllChunks(), /*rounded=*/false, [&](Chunk& chunk, uint32_t c) {
+  ForEach(AllChunks(), [&](Chunk& chunk, uint32_t c) {
+    SetForm(c, /*rounded=*/false);
     const ExactWeights own = Exact(grid().RangeOf(c));
     std::ranges::copy(own.weights, FloatsInBuffer(c).begin());
-    std::ranges::copy(own.weights, own.base.begin());
+    if (!IsCoded(ChunkOffset(c))) std::ranges::copy(own.weights, own.base.begin());
     chunk.mixed = false;
     chunk.added_at = steps_;
     chunk.extrapolation.Reset(0);

@@ -34,8 +34,10 @@ using gossip::ModelPart;
 // Encode may add a prediction: see Extrapolation. Neither enters x.
 //
 // The buffer has Float32. In its rounded form, the codes of its first `coded` elements lie at its
-// beginning, and their exponents follow. Changes always have that form. A chunk of the store has
-// the form of its last pass, and takes 6 bytes for each weight while it is rounded.
+// beginning, and their exponents follow. Changes always have that form. The store then takes 6
+// bytes for each of those weights. It has them in Float32 only while they need no base: from
+// LoadWeights or WriteWeights until the next update or exchange, and after an update in Float32,
+// which has to be the script's last.
 //
 // Thread-safe, but only one pass may run at a time. Borrows the buffer, which must outlive it.
 class ScriptStore final : public store::ParameterStore {
@@ -46,8 +48,6 @@ class ScriptStore final : public store::ParameterStore {
   ~ScriptStore() override;
 
   bool prefers_whole_chunks() const override { return false; }  // smaller ones stay in the cache
-  void Read(std::span<float> out) const override;
-  void Snapshot(uint32_t chunk, std::span<float> out) const override;
   void Encode(const wire::Range& range, api::Encoding encoding,
               std::span<std::byte> out) const override;
   wire::MixResult Mix(const wire::Range& range, api::Encoding encoding,
@@ -68,6 +68,8 @@ class ScriptStore final : public store::ParameterStore {
   void AddUpdate(const Update& update);
   // `lookahead_steps`: for those that an exchange has changed; nullopt: no chunk gets a lookahead.
   void WriteChanges(const Chunks& chunks, std::optional<float> lookahead_steps);
+  // No more is extrapolated until the next update. Frees that memory.
+  void ForgetUpdates();
   // buffer = base = x, in Float32.
   void WriteWeights();
 
@@ -79,11 +81,12 @@ class ScriptStore final : public store::ParameterStore {
   struct Chunk;
   struct Arrays;
 
-  // Calls body(chunk, number) under the lock of each, which then has this form if it can.
-  void ForEach(const Chunks& chunks, bool rounded,
-               const std::function<void(Chunk&, uint32_t)>& body);
+  // Calls body(chunk, number) under the lock of each.
+  void ForEach(const Chunks& chunks, const std::function<void(Chunk&, uint32_t)>& body);
+  bool IsCoded(size_t element) const { return element < coded_; }
   void SetForm(uint32_t chunk, bool rounded);
   ExactWeights Exact(const wire::Range& range) const;
+  ExactWeights WithBase(uint32_t chunk) const;
   RoundedWeights Rounded(const wire::Range& range) const;
   Codes CodesInBuffer(uint32_t chunk) const;
   std::span<float> FloatsInBuffer(uint32_t chunk) const;

@@ -72,7 +72,7 @@ class Replica:
         self._loss: Any = None  # a number or a tensor
         self._loss_reported_at = -math.inf
         connection.on("next", self._follow_plan)
-        connection.on("request_weights", lambda _: self.sync.return_buffer(float32=True))
+        connection.on("request_weights", lambda asked: self.sync.return_buffer(float32=asked["exact"]))
         connection.on("finalize", lambda _: self.before_evaluation())
 
     @property

@@ -157,19 +157,22 @@ class PartsScriptExchangeTest : public ScriptTrainerTest {
   }
   // Adds `update` to all weights, hands over what is wanted, and takes the answer.
   // `estimate`: the script's, of the step's length; 0: none.
-  void Step(float update, double estimate = 0, bool exactly = false) {
+  void Step(float update, double estimate = 0) {
     const std::span<float> buffer = model_->weights();
     std::ranges::fill(buffer, NAN);
     for (float& weight : weights_) weight += update;
     double copied = 0;
+    for (const auto& [first, end] : Ranges(answer_, "changes")) {
+      copied += static_cast<double>(end - first) / kElements / 2;
+    }
     for (const auto& [first, end] : Ranges(answer_, "next_part")) {
-      exactly ? script_weights_.PutExactly() : script_weights_.Put({first, end - first});
-      copied += static_cast<double>(end - first) / kElements;
+      script_weights_.Put({first, end - first});
+      copied += static_cast<double>(end - first) / kElements / 2;
     }
     json message{{"kind", "weights"},
                  {"due", true},
                  {"part", answer_.contains("next_part")},
-                 {"rounded", !exactly},
+                 {"rounded", true},
                  {"steps", 1},
                  {"rate_sum", 1},
                  {"step_seconds", 100},
@@ -199,9 +202,18 @@ TEST_F(PartsScriptExchangeTest, CountsEachStepAndEachChangeOnce) {
   trainer_->Finish();
   EXPECT_EQ(script_.Receive()["kind"], "request_weights");
   Step(1);  // a part that has crossed the request
-  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
-  Step(0, 0, /*exactly=*/true);
+  EXPECT_EQ(script_.Receive()["exact"], false);
+  Step(0);
   EXPECT_EQ(std::ranges::count(Store(), 110), kElements);
+
+  EXPECT_EQ(Ask({{"kind", "finish"}})["exact"], true);
+  Mix(1, 2);
+  for (float& weight : weights_) weight += 0x1p-16f;  // far less than a code
+  script_weights_.PutExactly();
+  script_.Send({{"kind", "weights"}});
+  Ask({{"kind", "status"}});
+  EXPECT_EQ(std::ranges::count(Store(), 112 + 0x1p-16f), wire::kChunkElements);
+  EXPECT_EQ(std::ranges::count(Store(), 110 + 0x1p-16f), kElements - wire::kChunkElements);
 }
 
 TEST_F(PartsScriptExchangeTest, TellsTheScriptThatAWeightIsAveragedOnceInACycle) {

@@ -113,6 +113,23 @@ TEST_P(ScriptStoreTest, KeepsTheSumOfTheModelsWhateverTheOrder) {
   EXPECT_LT(std::sqrt(distance_sq / kStoreElements), 1.5e-3);
 }
 
+TEST_P(ScriptStoreTest, ExchangesBeforeTheFirstUpdateAndAfterTheLastOneCount) {
+  const wire::Range chunk = first_.store.grid().RangeOf(1);
+  const auto add = [&](float change) {
+    first_.Mix(chunk, std::vector<float>(kStoreChunk), std::vector(kStoreChunk, 2 * change));
+  };
+  std::vector<float> expected = first_.script.values;
+  add(0x1p-6f);
+  first_.store.ForgetUpdates();
+  first_.FinalWeights();
+  add(0x1p-22f);  // less than a code
+  for (float& weight : std::span(expected).subspan(chunk.offset, chunk.elements)) {
+    weight = weight + 0x1p-6f + 0x1p-22f;
+  }
+  first_.store.WriteWeights();
+  for (size_t i = 0; i < kStoreElements; ++i) ASSERT_NEAR(first_.buffer[i], expected[i], 3e-8) << i;
+}
+
 TEST_P(ScriptStoreTest, PredictsOnlyTrainedWeightsAndOnlyForExchangesThatAsk) {
   constexpr float kUpdate = 0x1p-8f;
   const auto ahead = [this](size_t at, bool predicted) {
