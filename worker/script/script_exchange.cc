@@ -1,6 +1,7 @@
 #include "worker/script/script_exchange.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "api/health_rules.h"
@@ -171,7 +172,7 @@ void ScriptExchange::Merge() {
         updates_.Add(steps);
         accepted_ = Accepts(store_.MeasureUpdate(update));
         update.goes_on &= !edited_;  // the next steps do not repeat an edit
-        if (accepted_ && stands_out_) session_.on_edit(job_step);
+        if (accepted_ && edited_) session_.on_edit(job_step);
         if (!accepted_) update.chunks.clear();
         store_.AddUpdate(update);
       },
@@ -186,12 +187,13 @@ bool ScriptExchange::Accepts(const UpdateNorms& norms) {
   const train::Update alone = updates_.MeasureAlone(merged_, norms);
   MutexLock lock(mutex_);
   if (merged_ && !(guard_.IsHealthy(update) && guard_.IsHealthy(alone))) return false;
-  const double usual = guard_.Scale().length;  // 0 in the first steps, and after a restart
-  edited_ = train::UpdateGuard::IsEdit(alone) && alone.length > api::kOverMedianLength * usual;
-  if (usual > 0) usual_length_ = usual;
-  stands_out_ =
-      edited_ && usual_length_ > 0 && alone.length > api::kOverMedianLength * usual_length_;
-  if (merged_ && stands_out_) return false;  // peers must get all of it at once
+  // The guard has no scale in the first steps, nor after a restart.
+  const double usual = guard_.Scale().length > 0 ? guard_.Scale().length : last_length_;
+  edited_ = members_ > 1 && train::UpdateGuard::IsEdit(alone) &&
+            alone.length > api::kOverMedianLength * usual;
+  if (alone.rate > 0 && std::isfinite(alone.length) && (!edited_ || usual == 0))
+    last_length_ = alone.length;
+  if (merged_ && edited_) return false;  // peers must get all of it at once
   if (update.length <= 2 * guard_.Scale().length) updates_.AcceptLargeSteps();
   if (!updates_.Take(merged_, norms)) return true;
   const Verdict verdict = guard_.Judge(update);

@@ -104,10 +104,9 @@ class ScriptExchange {
 
   // A running pass uses these.
   UpdateMeter updates_{store_.chunks()};
-  bool accepted_ = true;     // the last update
-  bool edited_ = false;      // it was the script's own edit
-  bool stands_out_ = false;  // that too, and the updates before it were far shorter
-  double usual_length_ = 0;  // of an update, when the guard knew it last
+  bool accepted_ = true;    // the last update
+  bool edited_ = false;     // it was the script's own edit, and far longer than those before
+  double last_length_ = 0;  // of an update that was no edit
   double pass_seconds_ = 0, pass_cpu_seconds_ = 0;  // since the last hand-over
 
   mutable Mutex mutex_;

@@ -352,7 +352,23 @@ TEST_F(ScriptExchangeTest, RejectsALargeUpdateUnlessTheScriptExplainsIt) {
   EXPECT_THAT(Store(), ElementsAre(2001, 2, 3));
 }
 
+TEST_F(ScriptExchangeTest, TellsOfAnEditInTheFirstStepButNotOfChangesThatFollowEachStep) {
+  trainer_->SetProgress(2, 0);
+  Begin();
+  for (const int step : {1, 2, 3}) {
+    SetBuffer({1.0f - static_cast<float>(step), 2, 3});
+    Ask({{"kind", "weights"},
+         {"due", true},
+         {"steps", 1},
+         {"rate_sum", 1},
+         {"step_length", 0.01},
+         {"job_step", step}});
+  }
+  EXPECT_THAT(edits_, ElementsAre(testing::Pair(1, ElementsAre(1, 2, 3))));
+}
+
 TEST_F(ScriptExchangeTest, TellsOfAnEditBeforeItIsInTheStoreAlsoAfterANewRate) {
+  trainer_->SetProgress(2, 0);
   trainer_->SetGuard({.rejects = true, .peers = {.length = 0.01, .size = 0.01}});
   Begin();
   json step{
