@@ -105,7 +105,8 @@ class SimulatedScript {
 
   void HandBack() {
     written_ = merged_ ? store_->MixedChunks() : store_->AllChunks();
-    store_->WriteChanges(written_, LookaheadSteps(kWorkers));
+    store_->WriteChanges(written_,
+                         merged_ ? std::nullopt : std::optional(LookaheadSteps(kWorkers)));
     holds_ = false;
     if (!std::exchange(waits_, false)) return;
     AddChanges();

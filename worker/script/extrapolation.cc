@@ -53,7 +53,7 @@ void Extrapolation::Predict(std::span<const float> before, std::span<const float
 }
 
 float Extrapolation::Lookahead(float steps) const {
-  return steps_ < 1 || is_part_ ? 0 : lookahead_.value_or(steps / static_cast<float>(steps_));
+  return steps_ < 1 ? 0 : lookahead_.value_or(steps / static_cast<float>(steps_));
 }
 
 }  // namespace grapevine::script

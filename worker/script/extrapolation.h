@@ -22,8 +22,8 @@ float LookaheadSteps(uint32_t members);
 // have already seen. So such exchanges average the weights plus a few steps. That harms without
 // momentum, so both factors then follow the correlation of consecutive updates.
 //
-// A part of the model gets no lookahead, and a shorter prediction. Its update is that of many
-// steps, and both would then make the weights oscillate.
+// A part of the model gets a shorter prediction, and must get no lookahead. Its update is that of
+// many steps, and both would then make the weights oscillate.
 //
 // Pure. Thread-compatible.
 class Extrapolation {

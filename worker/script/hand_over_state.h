@@ -24,7 +24,8 @@ struct HandOver {
 // clang-format off
 //   the buffer is    what happens or holds                     next             action
 //   ---------------  ----------------------------------------  ---------------  ---------------
-//   WithScript       the job or the script has finished        Requested        RequestWeights
+//   WithScript       the job or the script has finished, or    Requested        RequestWeights
+//                    WantWeights
 //   WithScript     * it asks for a batch, weights are new      Requested        RequestWeights
 //   these two        message "weights"; only a whole one       Received
 //                    answers a request; after the script has
@@ -74,6 +75,7 @@ class HandOverState {
   void OnPause() { paused_ = true; }
   void OnResume() { paused_ = job_finished_ = false; }
   void OnNewWeights() { new_weights_ = true; }
+  void WantWeights() { wants_weights_ = true; }
   // `has_all_steps`: as when the script waits for a batch. Otherwise it is asked for them, since
   // its finish() may come much later.
   void OnJobFinished(bool has_all_steps);

@@ -50,7 +50,7 @@ void ScriptExchange::AddPlan(nlohmann::json& message) const {
   MutexLock lock(mutex_);
   const ExchangePlan plan = planner_.Plan(members_);
   message["members"] = members_;
-  message["plan"] = {{"every", plan.every},
+  message["plan"] = {{"every", session_.awaits_state() ? 1 : plan.every},
                      {"wait", plan.wait},
                      {"exchange_steps", std::max(planner_.ExchangeSteps(plan),
                                                  static_cast<double>(plan.exchange_after))},
@@ -72,7 +72,8 @@ std::string ScriptExchange::warning() const {
 
 void ScriptExchange::NoteReport(const ScriptReport& report) {
   unmerged_.Add(report.steps);
-  unexchanged_ += report.steps.count;
+  steps_since_exchange_ += report.steps.count;
+  steps_since_whole_ += report.steps.count;
   MutexLock lock(mutex_);
   if (report.training_changed) guard_.Restart();
   if (report.step_seconds) planner_.NoteSteps(report.steps.count, *report.step_seconds);
@@ -98,10 +99,17 @@ void ScriptExchange::OnWeights(HandOver hand_over) {
     }
     // A part has to reach the engine, which names the next one.
     const ExchangePlan plan = planner_.Plan(members_);
-    hand_over.due &= hand_over.part || unexchanged_ + plan.every > plan.exchange_after;
+    hand_over.due &= hand_over.part || steps_since_exchange_ + plan.every > plan.exchange_after;
   }
+  added_ahead_ = written_ahead_;
+  if (!hand_over.part) steps_since_whole_ = 0;
   state_.OnWeights(hand_over);
   if (state_.script_finished()) FinishPasses();
+}
+
+void ScriptExchange::RequestWeights() {
+  state_.WantWeights();
+  Advance();
 }
 
 void ScriptExchange::Advance() {
@@ -154,7 +162,7 @@ void ScriptExchange::Merge() {
   const Steps steps = std::exchange(unmerged_, {});
   merged_ = state_.last().part ? next_ : ModelPart();
   if (merged_) steps_per_part_ += (static_cast<double>(steps.count) - steps_per_part_) / 4;
-  ScriptStore::Update update{.chunks = merged_.value_or(store_.AllChunks()),
+  ScriptStore::Update update{.chunks = merged_ ? *merged_ : store_.AllChunks(),
                              .rounded = state_.last().rounded,
                              .steps = steps.count};
   {
@@ -222,7 +230,7 @@ void ScriptExchange::NoteMerged() {
 }
 
 void ScriptExchange::AwaitExchanges() {
-  unexchanged_ = 0;
+  steps_since_exchange_ = 0;
   ExchangePlan plan;
   {
     MutexLock lock(mutex_);
@@ -255,11 +263,17 @@ void ScriptExchange::AwaitExchanges() {
 
 void ScriptExchange::WriteChanges() {
   mixes_ = store_.mixes();
-  written_ = merged_ ? store_.MixedChunks() : ModelPart();
+  written_ = merged_ && !written_ahead_ ? store_.MixedChunks() : ModelPart();
   std::optional<float> lookahead;
-  if (MutexLock lock(mutex_); state_.trains_on()) lookahead = LookaheadSteps(members_);
+  if (MutexLock lock(mutex_);
+      state_.trains_on() && members_ > 1 && !merged_ && !session_.awaits_state()) {
+    lookahead = LookaheadSteps(members_);
+  }
+  written_ahead_ = lookahead.has_value();
   StartPass(
-      [this, lookahead] { store_.WriteChanges(written_.value_or(store_.AllChunks()), lookahead); },
+      [this, lookahead] {
+        store_.WriteChanges(written_ ? *written_ : store_.AllChunks(), lookahead);
+      },
       [this] {
         state_.OnWritten();
         MutexLock lock(mutex_);
@@ -271,6 +285,7 @@ void ScriptExchange::WriteChanges() {
 void ScriptExchange::SendWeights(bool discarded) {
   mixes_ = store_.mixes();
   written_.reset();
+  added_ahead_ = written_ahead_ = false;
   store_.WriteWeights();
   nlohmann::json message{{"add", false}};
   if (discarded) message["discarded"] = true;
@@ -280,6 +295,7 @@ void ScriptExchange::SendWeights(bool discarded) {
 void ScriptExchange::SendBuffer(nlohmann::json message) {
   message["kind"] = "buffer";
   AddPlan(message);
+  if (session_.awaits_state()) next_.reset();
   if (written_) message["changes"] = RangesOf(*written_, store_.grid());
   if (next_) message["next_part"] = RangesOf(*next_, store_.grid());
   session_.send_buffer(std::move(message));

@@ -42,7 +42,9 @@ class ScriptExchange {
     OnHandOver on_hand_over;
     std::function<void(uint32_t job_step)> on_edit;  // see gossip::Driver::BeginEdit
     std::function<bool()> asks_for_batch;            // see HandOverState::Next
-    std::function<void()> on_change;                 // of state(); it has to call Advance
+    // While it holds, each step is handed over whole, and gets no lookahead.
+    std::function<bool()> awaits_state;
+    std::function<void()> on_change;  // of state(); it has to call Advance
     std::function<void(nlohmann::json message)> send_buffer;
     std::function<void()> on_last_step;            // all of the script's work is in the store
     std::function<void()> on_discarded;            // an update
@@ -61,6 +63,12 @@ class ScriptExchange {
   void FinishPasses();
   void OnWeights(HandOver hand_over);
   void NoteReport(const ScriptReport& report);
+  void RequestWeights();
+  void AddPlan(nlohmann::json& message) const;
+  // Whether the store lacks more than the script's latest step.
+  bool lacks_steps() const { return steps_since_whole_ > 1; }
+  // Whether the script's weights may have a lookahead, now or once it has added its changes.
+  bool looks_ahead() const { return added_ahead_ || written_ahead_; }
 
   // An exchange has changed `share` of the store. On the thread that has made it.
   void NoteExchange(Duration took, double share, Duration chunk_delay = {});
@@ -69,7 +77,6 @@ class ScriptExchange {
   void SetMembers(uint32_t members);
   void SetGuard(const train::GuardSettings& settings);
   void SetOverrides(const ScriptOverrides& overrides);
-  void AddPlan(nlohmann::json& message) const;
   train::TrainerCounts AddCounts(train::TrainerCounts counts) const;
   std::string warning() const;  // see ExchangePlanner
 
@@ -95,11 +102,13 @@ class ScriptExchange {
   HandOverState state_;
   IdleCores cores_;
   Steps unmerged_;
-  int64_t unexchanged_ = 0;  // steps
+  int64_t steps_since_exchange_ = 0, steps_since_whole_ = 0;  // hand-overs of these kinds
   uint64_t hand_overs_ = 0;
   uint64_t mixes_ = 0;  // of the store, at the last hand back
   // That of the last hand-over, of the last hand back, and of the next planned hand-over.
   ModelPart merged_, written_, next_;
+  // A lookahead was in the last changes that the script is known to have added, and in the latest.
+  bool added_ahead_ = false, written_ahead_ = false;
   double steps_per_part_ = 0;  // a moving average
 
   // A running pass uses these.

@@ -48,8 +48,9 @@ gossip::Digests Common(const gossip::Digests& sorted, gossip::Digests others) {
 
 }  // namespace
 
-ScriptStates::ScriptStates(ScriptLink& link, const Clock& clock, gossip::Digests frozen)
-    : link_(link), clock_(clock), frozen_(std::move(frozen)) {
+ScriptStates::ScriptStates(ScriptLink& link, const Clock& clock, gossip::Digests frozen,
+                           std::function<bool(bool)> is_ready)
+    : link_(link), clock_(clock), is_ready_(std::move(is_ready)), frozen_(std::move(frozen)) {
   std::ranges::sort(frozen_);
 }
 
@@ -71,7 +72,14 @@ std::optional<gossip::SharedBytes> ScriptStates::ForJoiner(const gossip::Digests
     if (asked_) return std::nullopt;
     asked_.emplace(common, untrained);
   }
-  link_.Send({{"kind", "state"}, {"whole", false}, {"untrained", untrained}}, FileOf(common));
+  const Request request{.body = {{"kind", "state"}, {"whole", false}, {"untrained", untrained}},
+                        .digests = FileOf(common),
+                        .since = clock_.Now()};
+  link_.Post([this, request] {
+    if (stopped_) return;
+    unasked_.push_back(request);
+    Ask();
+  });
   return std::nullopt;
 }
 
@@ -121,8 +129,17 @@ void ScriptStates::Save(std::optional<std::vector<std::string>> stored, Saved do
     if (stopped_) return done(absl::CancelledError(kStopped));
     saves_.push_back(std::move(done));
     ++unanswered_;
-    link_.Send(request);
+    unasked_.push_back({.body = request, .since = clock_.Now()});
+    Ask();
   });
+}
+
+void ScriptStates::Ask() {
+  for (; !unasked_.empty(); unasked_.pop_front()) {
+    const Request& next = unasked_.front();
+    if (clock_.Now() < next.since + kReadyTimeout && !is_ready_(next.body["whole"])) return;
+    link_.Send(next.body, next.digests);
+  }
 }
 
 void ScriptStates::OnState(const Message& message) {
@@ -174,6 +191,7 @@ void ScriptStates::OnSteps(int64_t steps) {
 void ScriptStates::Stop() {
   stopped_ = true;
   unanswered_ = 0;
+  unasked_.clear();
   for (const Saved& done : std::exchange(saves_, {})) done(absl::CancelledError(kStopped));
 }
 

@@ -34,7 +34,14 @@ class ScriptStates {
   // How long a state is reused for joiners: averaging evens out later changes.
   static constexpr Duration kLasts = 10s;
 
-  ScriptStates(ScriptLink& link, const Clock& clock, gossip::Digests frozen);
+  // The most that a request waits for `is_ready`.
+  static constexpr Duration kReadyTimeout = 5s;
+
+  // `is_ready`: whether the script may be asked now, for a checkpoint or else for a joiner. It is
+  // called on the link's thread.
+  ScriptStates(
+      ScriptLink& link, const Clock& clock, gossip::Digests frozen,
+      std::function<bool(bool checkpoint)> is_ready = [](bool) { return true; });
 
   // Of the script's frozen tensors, as it has reported them last.
   gossip::Digests frozen() const;
@@ -62,7 +69,10 @@ class ScriptStates {
   // Whether a Save waits for the script.
   bool saves() const { return unanswered_ > 0; }
 
-  // These five only on the link's thread.
+  // The others only on the link's thread.
+  // Sends the requests that need not wait any longer.
+  void Ask();
+  bool waits_to_ask() const { return !unasked_.empty(); }
   void OnState(const Message& message);
   void OnCarry(const Message& message);
   void OnFrozen(const Message& message);
@@ -80,12 +90,20 @@ class ScriptStates {
     uint64_t publication = 0;  // of `carry`
   };
 
+  struct Request {
+    nlohmann::json body;
+    std::shared_ptr<MappedFile> digests;
+    Time since;
+  };
+
   void OnSaved(const Message& message);
 
   ScriptLink& link_;
   const Clock& clock_;
+  const std::function<bool(bool)> is_ready_;
 
   // Used only on the link's thread.
+  std::deque<Request> unasked_;
   std::deque<Saved> saves_;  // answered in turn
   bool stepped_ = false;
   bool stopped_ = false;

@@ -25,6 +25,7 @@ ScriptExchange::Session ScriptTrainer::SessionForExchange() {
   return {.on_hand_over = options_.on_hand_over,
           .on_edit = options_.on_edit,
           .asks_for_batch = [this] { return request_.has_value(); },
+          .awaits_state = [this] { return states_.waits_to_ask(); },
           .on_change = [this] { Serve(); },
           .send_buffer =
               [this](json message) {
@@ -138,7 +139,9 @@ void ScriptTrainer::SetChief(Chief chief) {
 
 void ScriptTrainer::SetStalled(bool stalled) {
   link_.Post([this, stalled] {
-    NoteWaiting();  // the coordinator calls each second, so the end of a wait is noted here
+    // The coordinator calls each second, so the ends of waits are noted here.
+    NoteWaiting();
+    states_.Ask();
     if (!std::exchange(stalled_, stalled) && stalled) activity_.PrintStacks();
     if (stalled && state_.job_finished() && !state_.script_finished()) options_.on_last_step();
   });
@@ -192,6 +195,15 @@ std::span<std::byte> ScriptTrainer::AllocateState(size_t bytes) {
 
 void ScriptTrainer::TakeState() {
   link_.Post([this, state = std::move(donor_buffer_)]() mutable { donated_ = std::move(state); });
+}
+
+// Whether that is done. A checkpoint has the script's weights, which must have no lookahead. A
+// joiner gets the store's, which must have the same steps as the rest of the state.
+bool ScriptTrainer::PrepareForState(bool checkpoint) {
+  if (!state_.may_train() || state_.script_finished() || left_) return true;
+  if (checkpoint ? !exchange_.looks_ahead() : !exchange_.lacks_steps()) return true;
+  if (request_ && request_->waits) exchange_.RequestWeights();
+  return false;
 }
 
 void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state,
@@ -265,7 +277,10 @@ void ScriptTrainer::On(const Message& message) {
     OnFinalized(ResultIn(body));
   } else if (kind == "closed") {
     states_.Stop();
-  } else if (kind != "leave" && kind != "ending") {
+  } else if (kind == "leave" || kind == "ending") {
+    left_ = true;
+    states_.Ask();
+  } else {
     LogError("the script sent an unexpected message of kind {}", kind.dump());
   }
 }
@@ -333,6 +348,7 @@ void ScriptTrainer::NoteBatches(int64_t skipped, int64_t done) {
 // Does everything that is possible now. Called after every change.
 void ScriptTrainer::Serve() {
   exchange_.Advance();
+  states_.Ask();
   if (request_ && state_.may_train()) AnswerNext();
 }
 

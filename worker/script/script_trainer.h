@@ -125,6 +125,7 @@ class ScriptTrainer final : public train::Trainer {
   void NoteWaiting();
   void Serve();
   ScriptExchange::Session SessionForExchange();
+  bool PrepareForState(bool checkpoint);
   void AnswerNext();
   void AskToFinalize();
   void CopyCarry(uint64_t publication);
@@ -142,7 +143,8 @@ class ScriptTrainer final : public train::Trainer {
   ScriptActivity activity_;
   ScriptNotices notices_;
   ChiefNews chief_;
-  ScriptStates states_{link_, clock_, model_->frozen};
+  ScriptStates states_{link_, clock_, model_->frozen,
+                       std::bind_front(&ScriptTrainer::PrepareForState, this)};
   InitialWeights initial_{model_->weights(), store_.grid(), model_->frozen, clock_};
 
   std::shared_ptr<MappedFile> donor_buffer_;  // used only on the thread that copies a donor's state
@@ -152,6 +154,7 @@ class ScriptTrainer final : public train::Trainer {
   HandOverState& state_ = exchange_.state();
   bool saves_ = false;    // a checkpoint of its final weights follows
   bool stalled_ = false;  // as the coordinator has judged
+  bool left_ = false;     // the script, which only supplies its state now
   ScriptBatches batches_;
   std::optional<ScriptBatches::Request> request_;  // the script waits for the answer
   std::optional<Time> working_since_;

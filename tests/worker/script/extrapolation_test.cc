@@ -40,11 +40,10 @@ TEST(ExtrapolationTest, CountsStepsAndLooksNoFurtherThanAnExchangeTakes) {
   EXPECT_NEAR(AfterTraining(0.95f, 2).prediction(), 2, 0.01);
 }
 
-TEST(ExtrapolationTest, APartGetsNoLookaheadAndLessThanHalfOfItsUpdate) {
+TEST(ExtrapolationTest, APartIsPredictedByLessThanHalfOfItsUpdate) {
   for (const int64_t steps : {1, 2, 4, 8}) {
     const Extrapolation part = AfterTraining(0.95f, 16, steps, /*is_part=*/true);
     EXPECT_FLOAT_EQ(part.prediction(), 0.4f);
-    EXPECT_EQ(part.Lookahead(1), 0);
   }
 }
 

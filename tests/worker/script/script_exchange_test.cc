@@ -66,6 +66,58 @@ TEST_F(ScriptExchangeTest, LooksAheadOnlyAfterAnExchange) {
   EXPECT_THAT(Store(), ElementsAre(5, 2, 3));
 }
 
+// Its first weight is ahead of the store's, which is 5.
+class ScriptThatLooksAheadTest : public ScriptTrainerTest {
+ protected:
+  ScriptThatLooksAheadTest() {
+    trainer_->SetProgress(4, 0);
+    Begin();
+    Mix(0, 0);
+    HandOver({{"kind", "weights"}, {"due", true}, {"steps", 1}});
+    EXPECT_GT(weight_, 7);
+  }
+
+  // Adds the changes that come back.
+  void HandOver(const json& message) {
+    SetBuffer({weight_, 2, 3});
+    EXPECT_EQ(Ask(message)["kind"], "buffer");
+    weight_ += Buffer()[0];
+  }
+  void Save() {
+    trainer_->states().Save(std::nullopt, [](const auto&) {});
+    script_.link->Do([] {});
+  }
+
+  float weight_ = 5;
+};
+
+TEST_F(ScriptThatLooksAheadTest, ACheckpointWaitsUntilTheScriptHasTakenTheLookaheadBack) {
+  Save();
+  Mix(0, 0);
+  ++weight_;
+  HandOver({{"kind", "weights"}, {"due", true}, {"steps", 1}});
+  EXPECT_FLOAT_EQ(weight_, 6);
+  EXPECT_EQ(Ask({{"kind", "status"}})["kind"], "status") << "it may not have added that yet";
+  EXPECT_EQ(Ask({{"kind", "weights"}, {"due", true}})["kind"], "state");
+}
+
+TEST_F(ScriptThatLooksAheadTest, SoDoesThatOfAScriptWhichWaitsForABatch) {
+  script_.Send({{"kind", "next"}, {"want", 1}, {"wait", true}});
+  Ask({{"kind", "status"}});
+  Save();
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(script_.Receive()["kind"], "request_weights");
+    HandOver({{"kind", "weights"}});
+  }
+  EXPECT_FLOAT_EQ(weight_, 5);
+  EXPECT_EQ(script_.Receive()["kind"], "state");
+}
+
+TEST_F(ScriptThatLooksAheadTest, AScriptThatHasFailedIsAskedAtOnce) {
+  Save();
+  EXPECT_EQ(Ask({{"kind", "ending"}})["kind"], "state");
+}
+
 TEST_F(ScriptExchangeTest, HandsBackAtOnceToAScriptThatAsks) {
   Begin();
   HandOverAndHold({3, 2, 3});
@@ -214,6 +266,20 @@ TEST_F(PartsScriptExchangeTest, CountsEachStepAndEachChangeOnce) {
   Ask({{"kind", "status"}});
   EXPECT_EQ(std::ranges::count(Store(), 112 + 0x1p-16f), wire::kChunkElements);
   EXPECT_EQ(std::ranges::count(Store(), 110 + 0x1p-16f), kElements - wire::kChunkElements);
+}
+
+TEST_F(PartsScriptExchangeTest, AJoinerGetsWeightsWithAllStepsOfTheState) {
+  for (int i = 0; i < 3; ++i) Step(1);
+  ASSERT_TRUE(Store() != weights_);
+  trainer_->states().ForJoiner({});
+  script_.link->Do([] {});
+  Step(1);
+  EXPECT_EQ(answer_["plan"]["every"], 1);
+  ASSERT_FALSE(answer_.contains("next_part"));
+  script_weights_.Put({0, kElements});
+  EXPECT_EQ(Ask({{"kind", "weights"}, {"due", true}, {"rounded", true}})["kind"], "state");
+  EXPECT_TRUE(script_.Receive().contains("next_part"));
+  EXPECT_TRUE(Store() == weights_);
 }
 
 TEST_F(PartsScriptExchangeTest, TellsTheScriptThatAWeightIsAveragedOnceInACycle) {
