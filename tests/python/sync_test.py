@@ -21,7 +21,7 @@ class Surroundings:
 
     def _hand_over(self, message):
         self._away, self.message = True, message
-        self.calls.append("hand over" if message["due"] else "fetch")
+        self.calls.append("hand over" if message["due"] else "return")
 
     def _answer(self):
         if self._away:
@@ -104,11 +104,11 @@ class WeightSyncTest(unittest.TestCase):
         self.worker.next_part = [[0, 5]]
         self.worker.step()
         self.assertEqual(self.worker.step(), ["add", "put [[0, 5]]", "hand over"])
-        self.assertEqual(self.worker.after(self.weights.flush), ["ask for buffer", "add", "put", "fetch"])
+        self.assertEqual(self.worker.after(self.weights.flush), ["ask for buffer", "add", "put", "return"])
         self.assertEqual(self.worker.after(self.weights.flush), [])
         self.worker.written = False
         self.assertEqual(self.worker.step(), ["add", "put [[0, 5]]"])
-        self.assertEqual(self.worker.after(self.weights.return_buffer), ["put", "fetch"])
+        self.assertEqual(self.worker.after(self.weights.return_buffer), ["put", "return"])
 
     def test_hand_overs_of_a_large_model_are_rounded_but_not_what_it_writes(self):
         self.worker.coded = 32
@@ -116,12 +116,12 @@ class WeightSyncTest(unittest.TestCase):
         self.assertEqual([self.worker.step() for _ in range(2)], [[], ["round", "hand over"]])
         self.assertIs(self.worker.message["rounded"], True)
         self.assertEqual(self.worker.step(), ["add"])
-        self.assertEqual(self.worker.after(self.weights.flush), ["round", "fetch"])
+        self.assertEqual(self.worker.after(self.weights.flush), ["round", "return"])
         self.assertEqual(self.worker.after(self.weights.write), ["put"])
 
     def test_a_request_for_the_weights_gets_floats_even_if_codes_are_leaving(self):
         self.worker.written = False
-        for self.worker.coded, step, answer in ((0, ["put"], ["hand over"]), (32, ["add", "round"], ["put", "fetch"])):
+        for self.worker.coded, step, answer in ((0, ["put"], ["hand over"]), (32, ["add", "round"], ["put", "return"])):
             self.assertEqual(self.worker.step(), step)
             self.assertEqual(self.worker.after(lambda: self.weights.return_buffer(float32=True)), answer)
             self.assertIs(self.worker.message["rounded"], False)
@@ -133,7 +133,7 @@ class WeightSyncTest(unittest.TestCase):
         self.worker.answers = False
         self.worker.step()
         self.worker.step()
-        self.assertEqual(self.worker.after(self.weights.flush), ["ask for buffer", "add", "put", "fetch"])
+        self.assertEqual(self.worker.after(self.weights.flush), ["ask for buffer", "add", "put", "return"])
 
 
 if __name__ == "__main__":

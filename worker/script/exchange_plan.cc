@@ -54,11 +54,8 @@ int64_t AffordablePeriod(const ExchangeCosts& costs) {
 // The steps between hand-overs if exchanges are set to be `every` steps apart. Peers begin theirs
 // at other times, and a change is worth less the later it arrives.
 int64_t PeriodWithin(int64_t every, const ExchangeCosts& costs) {
-  const int64_t least = StepsFor(HandOverCost(costs), kRareShare, costs.step);
-  for (int64_t steps = least; steps <= std::min(every / 2, 2 * least); ++steps) {
-    if (every % steps == 0) return steps;
-  }
-  return every;
+  const int64_t least = StepsFor(costs.copy + costs.merge, kRareShare, costs.step);
+  return every / std::max<int64_t>(1, every / least);
 }
 
 // How many exchanges each member may begin or ask for in each step; perhaps none. For each of them,

@@ -46,11 +46,17 @@ void ScriptExchange::SetOverrides(const ScriptOverrides& overrides) {
   lr_scale_ = overrides.lr_scale;
 }
 
+ExchangePlan ScriptExchange::PlanForScript() const {
+  ExchangePlan plan = planner_.Plan(members_);
+  if (session_.awaits_state()) plan.every = 1;
+  return plan;
+}
+
 void ScriptExchange::AddPlan(nlohmann::json& message) const {
   MutexLock lock(mutex_);
-  const ExchangePlan plan = planner_.Plan(members_);
+  const ExchangePlan plan = PlanForScript();
   message["members"] = members_;
-  message["plan"] = {{"every", session_.awaits_state() ? 1 : plan.every},
+  message["plan"] = {{"every", plan.every},
                      {"wait", plan.wait},
                      {"exchange_steps", std::max(planner_.ExchangeSteps(plan),
                                                  static_cast<double>(plan.exchange_after))},
@@ -98,7 +104,7 @@ void ScriptExchange::OnWeights(HandOver hand_over) {
                         (ShareOf(written_) + (hand_over.part ? ShareOf(next_) : 1)) / 2);
     }
     // A part has to reach the engine, which names the next one.
-    const ExchangePlan plan = planner_.Plan(members_);
+    const ExchangePlan plan = PlanForScript();
     hand_over.due &= hand_over.part || steps_since_exchange_ + plan.every > plan.exchange_after;
   }
   added_ahead_ = written_ahead_;
@@ -141,6 +147,7 @@ void ScriptExchange::Do(HandOverState::Action action) {
     case kSendLastWeights:
       return SendWeights(/*discarded=*/action == kSendLastWeights);
     case kReportLastStep:
+      store_.End();
       return session_.on_last_step();
   }
 }
@@ -197,7 +204,7 @@ bool ScriptExchange::Accepts(const UpdateNorms& norms) {
   if (merged_ && !(guard_.IsHealthy(update) && guard_.IsHealthy(alone))) return false;
   // The guard has no scale in the first steps, nor after a restart.
   const double usual = guard_.Scale().length > 0 ? guard_.Scale().length : last_length_;
-  edited_ = members_ > 1 && train::UpdateGuard::IsEdit(alone) &&
+  edited_ = samples_steps_ && train::UpdateGuard::IsEdit(alone) &&
             alone.length > api::kOverMedianLength * usual;
   if (alone.rate > 0 && std::isfinite(alone.length) && (!edited_ || usual == 0))
     last_length_ = alone.length;
@@ -230,7 +237,6 @@ void ScriptExchange::NoteMerged() {
 }
 
 void ScriptExchange::AwaitExchanges() {
-  steps_since_exchange_ = 0;
   ExchangePlan plan;
   {
     MutexLock lock(mutex_);
@@ -238,6 +244,8 @@ void ScriptExchange::AwaitExchanges() {
     planner_.NoteHandOver(clock_.Now(), members_);
     plan = planner_.Plan(members_);
   }
+  // An exchange that comes early does not move the next one.
+  steps_since_exchange_ = std::min<int64_t>(0, steps_since_exchange_ - plan.exchange_after);
   // The script follows the plan that it got last. If it waits by that one only, it must not be kept
   // for as long as exchanges in the background may take.
   const bool outdated = state_.last().waits && plan.wait == 0;
@@ -295,6 +303,7 @@ void ScriptExchange::SendWeights(bool discarded) {
 void ScriptExchange::SendBuffer(nlohmann::json message) {
   message["kind"] = "buffer";
   AddPlan(message);
+  samples_steps_ = message["members"] > 1;
   if (session_.awaits_state()) next_.reset();
   if (written_) message["changes"] = RangesOf(*written_, store_.grid());
   if (next_) message["next_part"] = RangesOf(*next_, store_.grid());

@@ -81,6 +81,7 @@ class ScriptExchange {
   std::string warning() const;  // see ExchangePlanner
 
  private:
+  ExchangePlan PlanForScript() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Do(HandOverState::Action action);
   void Merge();
   bool Accepts(const UpdateNorms& norms);
@@ -113,9 +114,10 @@ class ScriptExchange {
 
   // A running pass uses these.
   UpdateMeter updates_{store_.chunks()};
-  bool accepted_ = true;    // the last update
-  bool edited_ = false;     // it was the script's own edit, and far longer than those before
-  double last_length_ = 0;  // of an update that was no edit
+  bool samples_steps_ = false;  // a script that is alone does not estimate their length
+  bool accepted_ = true;        // the last update
+  bool edited_ = false;         // it was the script's own edit, and far longer than those before
+  double last_length_ = 0;      // of an update that was no edit
   double pass_seconds_ = 0, pass_cpu_seconds_ = 0;  // since the last hand-over
 
   mutable Mutex mutex_;

@@ -28,7 +28,8 @@ struct SavedState {
 
 // Asks a script for its state, for joiners and for checkpoints.
 //
-// Thread-safe. Borrows link and clock, which must outlive it.
+// Thread-safe. Borrows link and clock, which must outlive it. It must outlive the tasks that
+// ForJoiner and Save post to the link.
 class ScriptStates {
  public:
   // How long a state is reused for joiners: averaging evens out later changes.

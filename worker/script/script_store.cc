@@ -69,7 +69,7 @@ wire::Range WholeBlocks(const wire::Range& range) {
 struct ScriptStore::Chunk {
   Mutex mutex;
   bool rounded = false;
-  bool ended = false;  // its last update was in Float32
+  bool ended = false;  // see End
   std::atomic<bool> mixed = false;
   int64_t added_at = 0;  // the script's steps at its last update
   Extrapolation extrapolation;
@@ -281,6 +281,10 @@ void ScriptStore::ForgetUpdates() {
     chunk.extrapolation.Reset(0);
     Free(Exact(grid().RangeOf(c)).updates);
   });
+}
+
+void ScriptStore::End() {
+  ForEach(AllChunks(), [](Chunk& chunk, uint32_t) { chunk.ended = true; });
 }
 
 void ScriptStore::WriteWeights() {

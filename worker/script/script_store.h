@@ -70,6 +70,8 @@ class ScriptStore final : public store::ParameterStore {
   void WriteChanges(const Chunks& chunks, std::optional<float> lookahead_steps);
   // No more is extrapolated until the next update. Frees that memory.
   void ForgetUpdates();
+  // No update follows, so exchanges change the weights in Float32.
+  void End();
   // buffer = base = x, in Float32.
   void WriteWeights();
 

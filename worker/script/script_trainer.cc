@@ -202,7 +202,9 @@ void ScriptTrainer::TakeState() {
 bool ScriptTrainer::PrepareForState(bool checkpoint) {
   if (!state_.may_train() || state_.script_finished() || left_) return true;
   if (checkpoint ? !exchange_.looks_ahead() : !exchange_.lacks_steps()) return true;
-  if (request_ && request_->waits) exchange_.RequestWeights();
+  // Such a script is between two batches, and makes no step for now.
+  if (request_ && !request_->skips && (request_->waits || request_->start == 0))
+    exchange_.RequestWeights();
   return false;
 }
 

@@ -97,10 +97,10 @@ TEST(ExchangePlanTest, ALargeModelIsHandedOverInPartsThatCostATenthToAFifthOfASt
 }
 
 TEST(ExchangePlanTest, WhatIsSetKeepsItsMeaning) {
-  for (const int64_t every : {1, 3, 50}) {
+  for (const int64_t every : {1, 3, 53}) {
     const ExchangePlan plan = PlanExchanges(kLargeModel, {.every = every}, 4);
     EXPECT_EQ(plan.exchange_after, every);
-    EXPECT_EQ(plan.every, every == 50 ? 25 : every);
+    EXPECT_EQ(plan.every, every == 53 ? 13 : every);
     EXPECT_EQ(PlanExchanges(kSmallModel, {.every = every}, 4).every, 1);
     EXPECT_EQ(plan.exchanges, std::nullopt);
     EXPECT_DOUBLE_EQ(plan.step, 0.1 * static_cast<double>(every));

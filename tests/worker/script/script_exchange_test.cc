@@ -355,6 +355,24 @@ TEST_F(ScriptExchangeTest, BetweenRareExchangesAHandOverOnlyBringsThePeersChange
   }
 }
 
+TEST_F(ScriptExchangeTest, RareExchangesKeepTheirRateWhateverTheHandOversAre) {
+  trainer_->SetProgress(2, 0);
+  trainer_->exchange().SetOverrides({.exchanges = {.every = 7}});
+  Begin();
+  json step{
+      {"kind", "weights"}, {"due", true}, {"steps", 2}, {"step_seconds", 100}, {"copy_seconds", 8}};
+  for (int i = 0; i < 35; ++i) EXPECT_EQ(Ask(step)["plan"]["every"], 2);
+  EXPECT_EQ(steps_, 10);
+}
+
+TEST_F(ScriptExchangeTest, TheStepsOfAWorkerThatWasAloneAreNoEdit) {
+  Begin();
+  trainer_->SetProgress(2, 0);
+  SetBuffer({0, 2, 3});
+  Ask({{"kind", "weights"}, {"due", true}, {"steps", 1}, {"rate_sum", 1}, {"step_length", 0}});
+  EXPECT_THAT(edits_, IsEmpty());
+}
+
 TEST_F(ScriptExchangeTest, KeepsSoundWeightsFromAScriptThatHasLostIts) {
   Begin();
   SetBuffer({1, std::numeric_limits<float>::quiet_NaN(), 3});

@@ -28,6 +28,8 @@ class ScriptStatesTest : public testing::Test {
     states_.OnFrozen({.body = {}, .files = {FileOf(bytes)}});
   }
 
+  void TearDown() override { script_.link->Do([] {}); }
+
   ImitatedScript script_;
   ManualClock clock_;
   ScriptStates states_{*script_.link, clock_, {3, 1, 2}};
