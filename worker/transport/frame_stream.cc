@@ -4,10 +4,23 @@
 #include <span>
 
 namespace grapevine::transport {
+namespace {
+
+// A payload of up to so many bytes shares its header's TLS record. Each record adds 22 bytes, and
+// the chunks of a thin link have under 1,000.
+constexpr size_t kMostCopied = 4096;
+
+}  // namespace
 
 void FrameStream::Send(Frame frame) {
   frame.header.payload_bytes = static_cast<uint32_t>(frame.payload.size());
-  queue_.push_back({wire::EncodeHeader(frame.header), std::move(frame.payload)});
+  Outgoing& next = queue_.emplace_back(wire::EncodeHeader(frame.header), std::move(frame.payload));
+  if (next.payload.size() <= kMostCopied) {
+    for (const auto& piece : next.payload.pieces) {
+      next.beginning.insert(next.beginning.end(), piece.begin(), piece.end());
+    }
+    next.payload = {};
+  }
   if (queue_.size() == 1) Flush();
 }
 
@@ -22,8 +35,8 @@ void FrameStream::Flush() {
   };
   while (!queue_.empty()) {
     const Outgoing& first = queue_.front();
-    if (!send(first.header, 0, first.payload.size() > 0)) return;
-    size_t begin = first.header.size();
+    if (!send(first.beginning, 0, first.payload.size() > 0)) return;
+    size_t begin = first.beginning.size();
     for (const auto& piece : first.payload.pieces) {
       if (!send(piece, begin, false)) return;
       begin += piece.size();

@@ -51,7 +51,8 @@ class FrameStream {
   size_t HeaderBytes() const;
 
   struct Outgoing {
-    absl::InlinedVector<std::byte, wire::kMostHeaderBytes> header;
+    absl::InlinedVector<std::byte, wire::kMostHeaderBytes>
+        beginning;  // the header, and a short payload
     Payload payload;
   };
 
