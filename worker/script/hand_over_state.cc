@@ -53,11 +53,11 @@ HandOverState::Action HandOverState::Enter(Buffer next, Action action) {
   return action;
 }
 
-void HandOverState::OnJobFinished(bool has_all_steps) {
+void HandOverState::OnJobFinished() {
   paused_ = false;
   job_finished_ = true;
   owes_last_step_ = is_final();
-  wants_weights_ |= !has_all_steps;
+  wants_weights_ = true;
 }
 
 void HandOverState::OnWeights(const HandOver& hand_over) {

@@ -76,9 +76,8 @@ class HandOverState {
   void OnResume() { paused_ = job_finished_ = false; }
   void OnNewWeights() { new_weights_ = true; }
   void WantWeights() { wants_weights_ = true; }
-  // `has_all_steps`: as when the script waits for a batch. Otherwise it is asked for them, since
-  // its finish() may come much later.
-  void OnJobFinished(bool has_all_steps);
+  // The script is asked for its steps now, since its finish() may come much later.
+  void OnJobFinished();
 
   // Of the script. Weights are ignored if they were sent before it was told to load others.
   void OnWeights(const HandOver& hand_over);

@@ -91,7 +91,7 @@ void ScriptTrainer::TakeWeights() {
 
 void ScriptTrainer::Finish() {
   link_.Post([this] {
-    state_.OnJobFinished(/*has_all_steps=*/request_ && request_->waits);
+    state_.OnJobFinished();
     exchange_.FinishPasses();
     Serve();
   });

@@ -100,6 +100,10 @@ class WeightSync:
     def wait_for_previous_step(self) -> None:
         """Call it when a GPU has the next step to compute. Weights that were put before that step leave now."""
         self._timer.wait_for_previous_step()
+        self.finish_hand_over()
+
+    def finish_hand_over(self) -> None:
+        """Waits until a GPU has written the weights that are leaving, if any, and hands them over."""
         if self._at is _At.LEAVING:
             self.buffer.wait()
             self._release()
@@ -131,9 +135,7 @@ class WeightSync:
         puts_again = self._put_part or float32 and self._put_rounded
         if self._at in (_At.HERE, _At.ADDED) or self._at is _At.LEAVING and puts_again:
             self._hand_over(due=False, float32=float32)
-        if self._at is _At.LEAVING:
-            self.buffer.wait()
-            self._release()
+        self.finish_hand_over()
 
     def flush(self) -> None:
         """Hands over the steps made since the last time. Waits for the buffer if necessary."""

@@ -26,7 +26,7 @@ class HandOverWorld {
     for (int i = 0; i < 20; ++i) At(Draw(600), [this] { Mix(); });
     At(pause, [this] { state_.OnPause(); });
     At(resume, [this] { state_.OnResume(); });
-    At(resume + Draw(200), [this] { state_.OnJobFinished(false); });
+    At(resume + Draw(200), [this] { state_.OnJobFinished(); });
     At(std::max(10 * steps, resume) + Draw(50), [this] { FinishScript(); });
   }
 

@@ -72,6 +72,7 @@ TEST_F(ScriptTrainerTest, WaitsForABatchAndForTheEnd) {
   script_.Send({{"kind", "next"}, {"done", 1}, {"want", 1}, {"start", 1}, {"wait", true}});
   Ask({{"kind", "status"}});  // the first message has arrived, too
   trainer_->Finish();
+  EXPECT_EQ(script_.Receive()["kind"], "request_weights");
   EXPECT_EQ(script_.Receive()["over"], true);
 }
 
