@@ -186,7 +186,7 @@ class LeadTest(GpuTest):
               mock.patch.object(sidecar, "send", wraps=sidecar.send) as send,
               # Both wait for the GPU: a look for constraints, and a worker whose sidecar has drawn no batch ahead.
               mock.patch.object(changes._Looks, "is_due", lambda _: len(ends) < 10),
-              mock.patch.object(WeightSync, "flush")):
+              mock.patch.object(WeightSync, "note_wait")):
             grapevine.join(self.model, optimizers or self.optimizer)
             for _ in grapevine.steps(41):
                 if len(ends) == 40:

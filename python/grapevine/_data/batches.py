@@ -362,7 +362,7 @@ class Batches:
         if wait and not self._drawn:
             self._count_delivered()  # even if the script still accumulates their gradients: others may wait for them
             with self._connection.uninterrupted:
-                self._replica.sync.finish_hand_over()
+                self._replica.sync.note_wait()
             while not self._drawn and not self.over:
                 self._ask(want, wait=True)
         return self._drawn[0] if self._drawn and not self.over else None

@@ -100,13 +100,11 @@ class WeightSync:
     def wait_for_previous_step(self) -> None:
         """Call it when a GPU has the next step to compute. Weights that were put before that step leave now."""
         self._timer.wait_for_previous_step()
-        self.finish_hand_over()
+        self._finish_hand_over()
 
-    def finish_hand_over(self) -> None:
-        """Waits until a GPU has written the weights that are leaving, if any, and hands them over."""
-        if self._at is _At.LEAVING:
-            self.buffer.wait()
-            self._release()
+    def note_wait(self) -> None:
+        """The script is about to wait for a batch, so no step is delayed if weights leave now."""
+        self._finish_hand_over()
 
     def add_arrived(self) -> None:
         """Adds the other workers' changes to the model, if the sidecar has sent them."""
@@ -135,7 +133,7 @@ class WeightSync:
         puts_again = self._put_part or float32 and self._put_rounded
         if self._at in (_At.HERE, _At.ADDED) or self._at is _At.LEAVING and puts_again:
             self._hand_over(due=False, float32=float32)
-        self.finish_hand_over()
+        self._finish_hand_over()
 
     def flush(self) -> None:
         """Hands over the steps made since the last time. Waits for the buffer if necessary."""
@@ -177,6 +175,11 @@ class WeightSync:
         self.buffer.put(ranges=self._next_part if due else None, rounded=self._put_rounded)
         self._at = _At.LEAVING
         self._due = due
+
+    def _finish_hand_over(self) -> None:
+        if self._at is _At.LEAVING:
+            self.buffer.wait()
+            self._release()
 
     def _release(self, waits: bool = False) -> None:
         self._at = _At.SIDECAR
