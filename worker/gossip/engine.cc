@@ -207,6 +207,7 @@ void Engine::On(Time now, const HandedOver& event, Effects& effects) {
   sampler_.SetStep(event.step);
   parts_.OnHandOver(now, event.part, Patience());
   next_share_ = event.next_share;
+  rare_ = event.rare;
   edits_.OnHandOver(event.job_step);
   const bool active = view_.side == Side::kActive;
   const int useful = HandOverExchanges::MostUseful(view_.neighbours.size());
@@ -542,8 +543,8 @@ bool Engine::IsUrgent() const {
 
 bool Engine::WantsExchange() const {
   if (round_ && !finishing_) return round_->WantsExchange();
-  return starved_ || finishing_ || debt_ >= 1 || hand_over_.wanted() || fitter_.in_the_middle() ||
-         !askers_.empty() || (leaves_since_ && !counts_.parted);
+  return (starved_ && !rare_) || finishing_ || debt_ >= 1 || hand_over_.wanted() ||
+         fitter_.in_the_middle() || !askers_.empty() || (leaves_since_ && !counts_.parted);
 }
 
 bool Engine::MayOffer() const {

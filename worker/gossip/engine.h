@@ -157,6 +157,7 @@ class Engine {
   const std::function<void(const Exchange&, Time ended)> on_exchange_;
   MemberId member_ = 0;
   bool starved_ = false;
+  bool rare_ = false;  // see HandedOver
   bool held_ = false;
   bool finishing_ = false;
   bool idle_ = false;

@@ -19,6 +19,7 @@ struct HandedOver {
   bool script_waits = false;  // training stands still meanwhile
   Duration step{};            // of the script; all of them, if it exchanges once in several
   uint32_t job_step = 0;      // as the script counts them
+  bool rare = false;  // a setting makes exchanges rare, also while the script waits for batches
   ModelPart part;
   double next_share = 1;  // of the model, that its next hand-over can afford
 };

@@ -257,6 +257,7 @@ void ScriptExchange::AwaitExchanges() {
                                      .script_waits = state_.last().waits,
                                      .step = FromSeconds(plan.step),
                                      .job_step = state_.last().job_step,
+                                     .rare = plan.exchange_after > 1,
                                      .part = merged_,
                                      .next_share = plan.part * rarer};
   session_.on_hand_over(hand_over, [this, number = ++hand_overs_](ModelPart next) {

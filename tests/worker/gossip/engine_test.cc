@@ -638,6 +638,15 @@ TEST(Engine, WhenIdleWhatRunsEndsAndNothingNewBeginsUntilItIsAnotherMember) {
   EXPECT_THAT(active.Sent(), ElementsAre(Kind::kOffer));
 }
 
+TEST(Engine, AScriptThatIsSetToExchangeRarelyDoesSoWhileItWaitsForBatches) {
+  for (const bool rare : {false, true}) {
+    Bench b(Side::kActive);
+    b.Tell(HandedOver{.exchanges = 0, .rare = rare});
+    b.Tell(Starved{true});
+    EXPECT_EQ(b.Sent().empty(), rare);
+  }
+}
+
 TEST(Engine, AloneItIsSettledOnceFinished) {
   Bench b(Side::kActive);
   b.Tell(ViewChanged{{.epoch = 2, .side = Side::kActive, .neighbours = {}}});
