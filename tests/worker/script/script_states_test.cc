@@ -28,7 +28,9 @@ class ScriptStatesTest : public testing::Test {
     states_.OnFrozen({.body = {}, .files = {FileOf(bytes)}});
   }
 
-  void TearDown() override { script_.link->Do([] {}); }
+  void TearDown() override {
+    script_.link->Do([] {});
+  }
 
   ImitatedScript script_;
   ManualClock clock_;
