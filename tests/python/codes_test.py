@@ -237,16 +237,6 @@ class CodedTest(unittest.TestCase):
 
 
 class MessagesTest(SidecarTest):
-    def test_a_wait_for_a_batch_causes_no_hand_over(self):
-        with self.job(batches(0, 1, 2), end(3)):
-            grapevine.join(model := plain_model(), optimizer := torch.optim.SGD(model.parameters()))
-            uses = []
-            for _ in grapevine.steps(3):
-                uses.append(worker().replica.sync.buffer.uses)
-                optimizer.step()
-            grapevine.finish()
-        self.assertEqual(uses, 3 * uses[:1])
-
     @small_chunks()
     def test_the_sidecar_learns_the_form_and_gets_floats_when_it_asks(self):
         for settings, coded in (({}, 704), ({"float32": True}, 0)):

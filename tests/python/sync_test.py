@@ -110,6 +110,14 @@ class WeightSyncTest(unittest.TestCase):
         self.assertEqual(self.worker.step(), ["add", "put [[0, 5]]"])
         self.assertEqual(self.worker.after(self.weights.return_buffer), ["put", "return"])
 
+    def test_a_wait_for_a_batch_hands_over_the_last_steps_but_not_the_rest_of_a_model_in_parts(self):
+        self.weights.follow(ExchangePlan(every=2))
+        self.worker.next_part = [[0, 5]]
+        self.worker.step()
+        self.assertEqual(self.worker.after(self.weights.note_wait), ["put", "return"])
+        self.assertEqual([self.worker.step() for _ in range(2)], [["add"], ["put [[0, 5]]", "hand over"]])
+        self.assertEqual(self.worker.after(self.weights.note_wait), [])
+
     def test_hand_overs_of_a_large_model_are_rounded_but_not_what_it_writes(self):
         self.worker.coded = 32
         self.weights.follow(ExchangePlan(every=2))

@@ -103,8 +103,11 @@ class WeightSync:
         self._finish_hand_over()
 
     def note_wait(self) -> None:
-        """The script is about to wait for a batch, so no step is delayed if weights leave now."""
-        self._finish_hand_over()
+        """The script is about to wait for a batch. A model in parts takes longer to hand over than most waits."""
+        if self._put_part:
+            self._finish_hand_over()
+        else:
+            self.flush()
 
     def add_arrived(self) -> None:
         """Adds the other workers' changes to the model, if the sidecar has sent them."""
