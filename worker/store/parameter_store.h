@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <span>
 
+#include "base/check.h"
 #include "base/thread_pool.h"
 #include "worker/wire/average.h"
 #include "worker/wire/chunk_grid.h"
@@ -39,6 +40,7 @@ class ParameterStore {
 
   // Copies all weights, chunk by chunk.
   virtual void Read(std::span<float> out) const {
+    GRAPEVINE_CHECK(out.size() == elements());
     for (uint32_t chunk = 0; chunk < chunks(); ++chunk) {
       Snapshot(chunk, out.subspan(ChunkOffset(chunk), ChunkElements(chunk)));
     }
