@@ -6,10 +6,7 @@ namespace grapevine::gossip {
 namespace {
 
 void Answer(MemberId joiner, Kind kind, const Header& asked, Effects& effects) {
-  effects.list.push_back({.kind = Effect::Kind::kSend,
-                          .peer = joiner,
-                          .header = {.kind = kind, .exchange = asked.exchange},
-                          .address = {}});
+  effects.Add(Effect::Kind::kSend, joiner, {.kind = kind, .exchange = asked.exchange});
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <utility>
 
 #include "absl/container/inlined_vector.h"
 #include "base/clock.h"
@@ -68,6 +69,10 @@ struct Effect {
 };
 
 struct Effects {
+  void Add(Effect::Kind kind, MemberId peer, const Header& header = {}, std::string address = {}) {
+    list.push_back({.kind = kind, .peer = peer, .header = header, .address = std::move(address)});
+  }
+
   absl::InlinedVector<Effect, 4> list;
   // When to step again if nothing happens before; `now` itself when there is more to send.
   Time wake_at = Time::max();

@@ -17,15 +17,8 @@ constexpr size_t kSmallChunk = Exchange::kSmallChunk;
 constexpr size_t kMostElementsAhead = 1 << 21;
 
 void Send(MemberId peer, Kind kind, const Header& answered, Effects& effects) {
-  effects.list.push_back(
-      {.kind = Effect::Kind::kSend,
-       .peer = peer,
-       .header = {.kind = kind, .encoding = answered.encoding, .exchange = answered.exchange},
-       .address = {}});
-}
-
-void Do(Effect::Kind kind, MemberId peer, Effects& effects) {
-  effects.list.push_back({.kind = kind, .peer = peer, .header = {}, .address = {}});
+  effects.Add(Effect::Kind::kSend, peer,
+              {.kind = kind, .encoding = answered.encoding, .exchange = answered.exchange});
 }
 
 }  // namespace
@@ -414,10 +407,7 @@ void Engine::ApplyView(Time now, const View& view, Effects& effects) {
     leaving_.erase(neighbour.member);
     // Only the active side opens streams.
     if (view.side != Side::kActive) continue;
-    effects.list.push_back({.kind = Effect::Kind::kSetAddress,
-                            .peer = neighbour.member,
-                            .header = {},
-                            .address = neighbour.address});
+    effects.Add(Effect::Kind::kSetAddress, neighbour.member, {}, neighbour.address);
   }
   sampler_.SetNeighbours(view.neighbours);
   pairing_.SetView(view);
@@ -431,7 +421,7 @@ void Engine::ForgetRemoved(Time now, Effects& effects) {
       ++it;
       continue;
     }
-    Do(Effect::Kind::kForget, it->first, effects);
+    effects.Add(Effect::Kind::kForget, it->first);
     if (round_) round_->OnLost(now, it->first, effects);
     ways_.erase(it->first);
     takes_small_chunks_.erase(it->first);
@@ -450,13 +440,13 @@ void Engine::Close(Time now, Cause cause, Effects& effects) {
   if (exchange_->terms().begun_here && !finishing_) fitter_.OnEnded(*exchange_);
   if (policy_.adapts() && !finishing_) NotePairing(now, *exchange_, effects);
   if (round_) NoteRound(now, *exchange_, effects);
-  Do(Effect::Kind::kLetGo, exchange_->terms().peer, effects);
+  effects.Add(Effect::Kind::kLetGo, exchange_->terms().peer);
   using Outcome = Exchange::Outcome;
   const bool cut_off =
       exchange_->outcome() == Outcome::kTimedOut || exchange_->outcome() == Outcome::kTorn;
   if (exchange_->terms().way == Exchange::Way::kTogether && cut_off) {
     // The other end may still be averaging: closing the link keeps it from waiting for us.
-    Do(Effect::Kind::kCloseLink, exchange_->terms().peer, effects);
+    effects.Add(Effect::Kind::kCloseLink, exchange_->terms().peer);
     ways_.erase(exchange_->terms().peer);
   }
   exchange_.reset();

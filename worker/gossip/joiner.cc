@@ -47,8 +47,7 @@ bool Joiner::OnFrame(Time now, MemberId donor, const Header& header, Effects& ef
           header.payload_bytes != grid_.ElementsOf(header.chunk) * sizeof(float)) {
         break;
       }
-      effects.list.push_back(
-          {.kind = Effect::Kind::kLoad, .peer = donor, .header = header, .address = {}});
+      effects.Add(Effect::Kind::kLoad, donor, header);
       return true;
     }
     default:
@@ -96,8 +95,7 @@ void Joiner::EndTrial(Time now, Effects& effects) {
   if (loaded_ * kSlowCopy >= chunks_ * kTrial) return;
   is_slow_ = true;
   silence_ = kLongestSilence;
-  effects.list.push_back(
-      {.kind = Effect::Kind::kForget, .peer = donor(), .header = {}, .address = {}});
+  effects.Add(Effect::Kind::kForget, donor());
   --next_donor_;
   AskNext(now, effects);
 }
@@ -118,10 +116,7 @@ void Joiner::AskNext(Time now, Effects& effects) {
   deadline_ = now + silence_;
   requested_ = loaded_ = opening_ == Kind::kCarryOpen ? grid_.chunks() : 0;
   ++id_.counter;
-  effects.list.push_back({.kind = Effect::Kind::kSetAddress,
-                          .peer = next.member,
-                          .header = {},
-                          .address = next.address});
+  effects.Add(Effect::Kind::kSetAddress, next.member, {}, next.address);
   Send(opening_, 0, effects);
   if (is_slow_) effects.list.back().header.initial_digest = initial_;
 }
@@ -139,10 +134,9 @@ void Joiner::End(Effect::Kind outcome, Effects& effects) {
   state_ = State::kIdle;
   silence_ = outcome == Effect::Kind::kCopied ? kSilence : std::min(2 * silence_, kLongestSilence);
   for (const Neighbour& donor : donors_) {
-    effects.list.push_back(
-        {.kind = Effect::Kind::kForget, .peer = donor.member, .header = {}, .address = {}});
+    effects.Add(Effect::Kind::kForget, donor.member);
   }
-  effects.list.push_back({.kind = outcome, .peer = 0, .header = {}, .address = {}});
+  effects.Add(outcome, 0);
 }
 
 void Joiner::GiveUpDonor(Time now, Effects& effects) {
