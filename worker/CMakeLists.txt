@@ -18,7 +18,7 @@ if(GRAPEVINE_GRPC)
 
   add_executable(grapevine-worker main.cc)
   add_dependencies(grapevine-worker grapevine-codes)
-  target_link_libraries(grapevine-worker PRIVATE worker_assembly base base_tls CLI11::CLI11)
+  target_link_libraries(grapevine-worker PRIVATE worker_assembly worker_checkpoint base base_tls CLI11::CLI11)
   target_compile_definitions(grapevine-worker PRIVATE GRAPEVINE_VERSION="${PROJECT_VERSION}")
   set_target_properties(grapevine-worker PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
   install(TARGETS grapevine-worker RUNTIME COMPONENT grapevine-worker)
