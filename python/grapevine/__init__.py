@@ -253,7 +253,7 @@ def load_checkpoint(model: torch.nn.Module | Sequence[torch.nn.Module], path: st
 
     Args:
         model: The model, or the list of models, as in `join`. It may be compiled or wrapped in DistributedDataParallel.
-        path: A file `UID/SAMPLES.safetensors` that a script's job has written.
+        path: A file `UID/SAMPLES.safetensors` that a script's job has written, or the folder `UID` for its newest one.
     """
     from ._compat.wrappers import unwrap
     from ._weights.checkpoint import load

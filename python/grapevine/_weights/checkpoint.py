@@ -54,7 +54,15 @@ def _read_frozen(checkpoint: pathlib.Path, name: str) -> dict[str, torch.Tensor]
                 "the job write whole files with --set checkpoint.selfContained=true")
 
 
+def _newest_in(folder: pathlib.Path) -> pathlib.Path:
+    if not (files := [each for each in folder.glob("*.safetensors") if each.stem.isdecimal()]):
+        raise Error(f"{folder} has no checkpoint; give a run's folder, checkpoints/UID, or a file in it")
+    return max(files)
+
+
 def load(models: list[torch.nn.Module], path: pathlib.Path) -> None:
+    if path.is_dir():
+        path = _newest_in(path)
     metadata, tensors = _read(path)
     if (found := metadata.get("format")) not in _FORMATS:
         raise Error(f"{path} must be a script's checkpoint of this or an earlier release, got the format {found!r}")
