@@ -2,6 +2,7 @@ grapevine_compile_quickly()
 add_subdirectory(output)
 add_subdirectory(files)
 add_subdirectory(faults)
+add_subdirectory(commands)
 add_subdirectory(console)
 add_subdirectory(local)
 add_subdirectory(slurm)
@@ -10,8 +11,8 @@ if(GRAPEVINE_GRPC)
   add_subdirectory(run)
 
   add_executable(grapevine main.cc wait.cc)
-  target_link_libraries(grapevine PRIVATE base base_tls cli_local cli_output cli_run cli_slurm operator_assembly
-    absl::strings fmt::fmt CLI11::CLI11)
+  target_link_libraries(grapevine PRIVATE api base base_tls cli_commands cli_files cli_local cli_output cli_run
+    cli_slurm operator_assembly absl::strings fmt::fmt CLI11::CLI11)
   target_compile_definitions(grapevine PRIVATE GRAPEVINE_VERSION="${PROJECT_VERSION}")
   set_target_properties(grapevine PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
   install(TARGETS grapevine RUNTIME COMPONENT grapevine)

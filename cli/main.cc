@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <functional>
+#include <map>
 #include <memory>
 #include <sstream>
 #include <string>
@@ -14,19 +16,25 @@
 #include <vector>
 
 #include "CLI/CLI.hpp"
+#include "api/field_reader.h"
 #include "base/log.h"
 #include "base/open_files.h"
 #include "base/openssl_cleanup.h"
+#include "base/printable.h"
 #include "base/program_exit.h"
 #include "base/resource_limits.h"
 #include "base/standard_error.h"
+#include "cli/commands/run_commands.h"
 #include "cli/local/stop_signals.h"
 #include "cli/nodes/join.h"
+#include "cli/nodes/pod_setup.h"
 #include "cli/output/output_queue.h"
 #include "cli/run/demo.h"
+#include "cli/run/resume.h"
 #include "cli/run/run.h"
 #include "cli/slurm/task.h"
 #include "cli/wait.h"
+#include "fmt/format.h"
 #include "operator/assembly/operate.h"
 
 namespace grapevine {
@@ -39,6 +47,11 @@ constexpr char kKubeconfigHelp[] =
     "The kubeconfig file. Default: $KUBECONFIG, then the pod's service account, then "
     "~/.kube/config.";
 constexpr char kContextHelp[] = "The kubeconfig context. Default: the current context.";
+
+constexpr char kRunHelp[] =
+    "A run's name, at least four characters of its UID, or the path of its folder or checkpoint. "
+    "FOLDER/NAME is a run that is not in ./checkpoints.";
+constexpr char kLatestHelp[] = " Default: the run that was started last.";
 
 constexpr char kRunFooter[] =
     R"(To train a script, put its command after --. Each worker runs that command:
@@ -78,15 +91,10 @@ class WrappingFormatter : public CLI::Formatter {
   }
 };
 
-void AddOutput(CLI::App& command, output::OutputMode& mode) {
+void AddOutput(CLI::App& command, std::string& mode) {
   command
-      .add_option_function<std::string>(
-          "--output",
-          [&mode](const std::string& name) {
-            mode = name == "all"    ? output::OutputMode::kAll
-                   : name == "none" ? output::OutputMode::kNone
-                                    : output::OutputMode::kChief;
-          },
+      .add_option(
+          "--output", mode,
           "Which of this node's scripts have their output shown. chief: the chief, and the error "
           "of any worker that fails. all: every worker, with its name before each line. Without a "
           "terminal, the output goes to standard error. The log files have it in any case. "
@@ -97,14 +105,18 @@ void AddOutput(CLI::App& command, output::OutputMode& mode) {
 // An unset shell variable must not select the option's default.
 std::string NotEmpty(const std::string& value) { return value.empty() ? "must not be empty" : ""; }
 
-CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
-  CLI::App* run =
-      app.add_subcommand("run",
-                         "Train a job without Kubernetes, with a process for each worker.\n"
-                         "With --listen, other nodes can add their workers.");
-  run->footer(kRunFooter);
-  run->add_option("job", options.job.file,
-                  "A YAML file with one TrainingJob. Optional if a command follows --.");
+// For a message that may quote a run's record.
+int FailPrintably(const absl::Status& status) {
+  return Fail(absl::Status(status.code(), Printable(std::string(status.message()))));
+}
+
+// Those that `run` and `resume` have in common.
+void AddRunOptions(CLI::App* run, cli::RunOptions& options) {
+  run->add_option(
+         "--name", options.name,
+         "The run's name, by which other commands find it. Default: the name of the script "
+         "or the job with a number, such as train-1.")
+      ->check(NotEmpty);
   run->add_option("--dataset-path", options.job.dataset_path,
                   "The folder with the data set of a built-in model. Default: "
                   "spec.training.dataset.path.");
@@ -126,20 +138,13 @@ CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
       ->allow_extra_args(false);
   run->add_option("--events", options.events,
                   "WHEN:ACTION,...: scale the job or inject faults while it trains. WHEN is a time "
-                  "since the start (20s) or the job's progress (50%). The actions are listed below "
-                  "and affect only this node's workers. Example: 30%:scale=6,50%:kill=1. Default: "
+                  "since the start (20s) or the job's progress (50%). grapevine run --help lists "
+                  "the actions, which "
+                  "affect only this node's workers. Example: 30%:scale=6,50%:kill=1. Default: "
                   "none.");
   AddOutput(*run, options.output);
   run->add_option("--report", options.report,
                   "A file to which the job's result is written as JSON. Default: no report.");
-  run->add_option("--resume", options.resume,
-                  "The UID of an earlier job, to continue from its checkpoint. It is the name of "
-                  "the job's folder in ./checkpoints or spec.checkpoint.path. Repeat that job's "
-                  "other options. Default: start a new job.");
-  run->add_option("--requeue-name", options.requeue_name,
-                  "Any text that tells this run from others with the same command in one Slurm "
-                  "job, so that each is resumed if the job is requeued. Default: none.")
-      ->check(NotEmpty);
   run->add_option("--metrics", options.metrics,
                   "HOST:PORT on which to serve the web UI and the Prometheus metrics. Default: a "
                   "free port on 127.0.0.1.");
@@ -154,7 +159,126 @@ CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
              "Default: no other node can join.")
           ->expected(0, 1);
   run->add_option("--ports", options.ports, kPortsHelp)->needs(listen);
+}
+
+CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
+  CLI::App* run =
+      app.add_subcommand("run",
+                         "Train a job without Kubernetes, with a process for each worker.\n"
+                         "With --listen, other nodes can add their workers.");
+  run->footer(kRunFooter);
+  run->add_option("job", options.job.file,
+                  "A YAML file with one TrainingJob. Optional if a command follows --.");
+  AddRunOptions(run, options);
+  run->add_option("--resume", options.resume,
+                  "The name or UID of a run in ./checkpoints or spec.checkpoint.path, to continue "
+                  "from its checkpoint with only the options that are given here. grapevine resume "
+                  "repeats the earlier ones. Default: start a new job.");
+  run->add_option("--requeue-name", options.requeue_name,
+                  "Any text that tells this run from others with the same command in one Slurm "
+                  "job, so that each is resumed if the job is requeued. Default: --name.")
+      ->check(NotEmpty);
   return run;
+}
+
+// The arguments of the commands for stored runs.
+struct StoredRunOptions {
+  std::string run;
+  std::vector<std::string> runs;
+  std::string folder = files::kDefaultCheckpointPath;
+  std::string file;
+  int workers = 0;
+  bool json = false;
+  bool follow = false;
+  bool yes = false;
+};
+
+CLI::App* AddResume(CLI::App& app, std::string& run, cli::RunOptions& options) {
+  CLI::App* resume = app.add_subcommand("resume", "Continue a run from its newest checkpoint.");
+  resume->footer(
+      "Repeats the run's command, job and options, except --events, in the run's working folder.\n"
+      "Options that are given here, and a command after --, replace the earlier ones.\n"
+      "The keys and the exit status are those of grapevine run.");
+  resume->add_option("run", run, std::string(kRunHelp) + kLatestHelp)->check(NotEmpty);
+  AddRunOptions(resume, options);
+  for (CLI::Option* option : resume->get_options()) {
+    const std::string help = option->get_description();
+    if (option->nonpositional()) option->description(help.substr(0, help.find(" Default:")));
+  }
+  return resume;
+}
+
+using Actions = std::map<CLI::App*, std::function<absl::Status()>>;
+
+Actions AddRunCommands(CLI::App& app, StoredRunOptions& options) {
+  constexpr char kJsonHelp[] = "Print JSON. Default: text.";
+  Actions actions;
+  const auto add = [&](const char* name, const char* help, std::function<absl::Status()> action) {
+    return actions.emplace(app.add_subcommand(name, help), std::move(action)).first->first;
+  };
+  const auto add_run = [&](CLI::App* command, bool required) {
+    command->add_option("run", options.run, std::string(kRunHelp) + (required ? "" : kLatestHelp))
+        ->check(NotEmpty)
+        ->required(required);
+    return command;
+  };
+  CLI::App* list = add("list", "List runs with their state, progress and result.",
+                       [&] { return commands::List(options.folder, options.json); });
+  list->add_option("folder", options.folder, "The folder that has the runs' folders.")
+      ->capture_default_str()
+      ->check(NotEmpty);
+  list->add_flag("--json", options.json, kJsonHelp);
+  add_run(add("show", "Show a run's record and its checkpoints.",
+              [&] { return commands::Show(options.run, options.json); }),
+          false)
+      ->add_flag("--json", options.json, kJsonHelp);
+  add_run(add("logs", "Print the output of a run.",
+              [&] { return commands::Logs(options.run, options.follow); }),
+          false)
+      ->add_flag("-f,--follow", options.follow,
+                 "Keep printing until the run ends. Default: print what is there.");
+  add_run(add("scale", "Change the number of workers of a running job.",
+              [&] { return commands::Scale(options.run, options.workers); }),
+          true)
+      ->add_option("workers", options.workers, "The number of workers on the run's own node.")
+      ->required()
+      ->check(CLI::Range(1, 1000));
+  add_run(add("stop", "Stop a running job with a checkpoint, and wait for that.",
+              [&] { return commands::Stop(options.run); }),
+          true);
+  add_run(add("export", "Write only the model of a run's newest checkpoint to a file.",
+              [&] {
+                const absl::StatusOr<std::string> worker = nodes::FindWorker();
+                return worker.ok() ? commands::Export(options.run, options.file, *worker)
+                                   : worker.status();
+              }),
+          true)
+      ->add_option("file", options.file, "The safetensors file to write or replace.")
+      ->required()
+      ->check(NotEmpty);
+  CLI::App* remove = add("delete", "Delete runs with their checkpoints and logs.",
+                         [&] { return commands::Delete(options.runs, options.yes); });
+  remove->add_option("runs", options.runs, kRunHelp)->required()->check(NotEmpty);
+  remove->add_flag("-y,--yes", options.yes, "Do not ask. Default: ask on the terminal.");
+  return actions;
+}
+
+// These commands have nothing to finish, so a signal ends them at once.
+int DoAction(const std::function<absl::Status()>& action, const sigset_t& signals) {
+  sigprocmask(SIG_UNBLOCK, &signals, nullptr);
+  const absl::Status status = action();
+  return status.ok() ? 0 : FailPrintably(status);
+}
+
+// Empty unless `name` is given in the place of a subcommand, and is none.
+std::string WrongSubcommand(CLI::App& app, const std::string& name) {
+  std::vector<std::string> names;
+  for (const CLI::App* command : app.get_subcommands({})) names.push_back(command->get_name());
+  if (name.starts_with('-') || std::ranges::contains(names, name)) return "";
+  const std::string nearest = api::Nearest(name, names);
+  return fmt::format("{} is not a command{}\nThe commands are {}.", Printable(name),
+                     nearest.empty() ? "" : fmt::format("; did you mean {}?", nearest),
+                     fmt::join(names, ", "));
 }
 
 bool IsJobFile(const std::string& name) {
@@ -169,7 +293,7 @@ void TakeJobFromListen(cli::RunOptions& options) {
   options.listen = "";
 }
 
-CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
+CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options, std::string& output) {
   CLI::App* join = app.add_subcommand(
       "join", "Add this node's workers to a job started with grapevine run --listen.");
   join->footer(
@@ -209,7 +333,7 @@ CLI::App* AddJoin(CLI::App& app, nodes::JoinOptions& options) {
                  "Wait without a time limit for a head that has not started yet. Default: fail at "
                  "once, or after a minute under Slurm.");
   join->add_option("--ports", options.ports, kPortsHelp);
-  AddOutput(*join, options.output);
+  AddOutput(*join, output);
   return join;
 }
 
@@ -221,11 +345,11 @@ std::string TakeJoinToken() {
   return token;
 }
 
-// Removes "--" and what follows from the command line of `run` or `submit`, and returns it: a
-// script's command, whose options are its own.
+// Removes "--" and what follows from the command line of `run`, `resume` or `submit`, and returns
+// it: a script's command, whose options are its own.
 std::vector<std::string> TakeCommand(int& argc, char** argv) {
   const std::vector<std::string> all(argv, argv + argc);
-  if (argc < 2 || (all[1] != "run" && all[1] != "submit")) return {};
+  if (argc < 2 || (all[1] != "run" && all[1] != "resume" && all[1] != "submit")) return {};
   const auto dashes = std::ranges::find(all, "--");
   if (dashes == all.end()) return {};
   argc = static_cast<int>(dashes - all.begin());
@@ -377,8 +501,11 @@ int main(int argc, char** argv) {
   cli::RunOptions run_options;
   assembly::OperateOptions operate_options;
   CLI::App* run = AddRun(app, run_options);
+  StoredRunOptions stored_options;
+  CLI::App* resume = AddResume(app, stored_options.run, run_options);
+  const Actions actions = AddRunCommands(app, stored_options);
   nodes::JoinOptions join_options{.token_variable = TakeJoinToken()};
-  CLI::App* join = AddJoin(app, join_options);
+  CLI::App* join = AddJoin(app, join_options, run_options.output);
   CLI::App* demo = AddDemo(app);
   CLI::App* submit = AddSubmit(app);
   CLI::App* operate = AddOperator(app, operate_options);
@@ -386,10 +513,13 @@ int main(int argc, char** argv) {
   CLI::App* wait = AddWait(app, wait_options);
   run_options.job.command = TakeCommand(argc, argv);
   std::string format = "text";
-  for (CLI::App* each : {run, join, operate}) {
+  for (CLI::App* each : {run, resume, join, operate}) {
     each->add_option("--log-format", format,
                      "The format of this process's log on standard error. Default: text.")
         ->check(CLI::IsMember({"text", "json"}));
+  }
+  if (const std::string wrong = argc > 1 ? WrongSubcommand(app, argv[1]) : ""; !wrong.empty()) {
+    return Fail(wrong, kBadInput);
   }
   try {
     app.parse(argc, argv);
@@ -405,6 +535,9 @@ int main(int argc, char** argv) {
     return kBadInput;
   }
   if (submit->parsed()) return ExplainSubmit();
+  for (const auto& [command, action] : actions) {
+    if (command->parsed()) return DoAction(action, signals);
+  }
   RaiseOpenFilesLimit();
   StartLog({.format = format == "json" ? LogFormat::kJson : LogFormat::kText,
             .level = operate->parsed() ? "info" : "warn"})
@@ -417,9 +550,13 @@ int main(int argc, char** argv) {
   sigprocmask(SIG_BLOCK, &signals, nullptr);
   SetStandardErrorWriter([](std::string lines) { output::Print(STDERR_FILENO, std::move(lines)); });
   run_options.task = join_options.task = slurm::OwnTask();
-  TakeJobFromListen(run_options);
-  const int status =
-      join->parsed() ? nodes::Join(join_options, signals) : cli::Run(run_options, signals);
+  join_options.output = output::OutputModeNamed(run_options.output);
+  if (run->parsed()) TakeJobFromListen(run_options);
+  const absl::Status prepared =
+      resume->parsed() ? cli::PrepareResume(stored_options.run, run_options) : absl::OkStatus();
+  const int status = !prepared.ok()   ? FailPrintably(prepared)
+                     : join->parsed() ? nodes::Join(join_options, signals)
+                                      : cli::Run(run_options, signals);
   AwaitOutput(/*stopped=*/status == kStopped, signals);
   return status;
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cli/console/run_view.h"
+#include "cli/output/line_buffer.h"
 #include "cli/output/output_queue.h"
 
 namespace grapevine::console {
@@ -17,10 +18,11 @@ constexpr Duration kProgressEvery = 5s;  // the line without a terminal
 }  // namespace
 
 Display::Display(const std::string& log_folder, std::string web_ui, std::string join_command,
-                 output::ScriptOutput* scripts)
+                 output::ScriptOutput* scripts, output::LogFile* copy)
     : web_ui_(std::move(web_ui)),
       join_command_(std::move(join_command)),
       scripts_(scripts),
+      copy_(copy),
       printer_(scripts != nullptr && output::TerminalColumns() > 0),
       terminal_(scripts == nullptr ? Terminal::Open() : nullptr) {
   if (terminal_ == nullptr && !printer_.has_status()) return;
@@ -51,7 +53,7 @@ void Display::Show(RunSession& session, Time now) {
   while (const auto key = printer_.ReadKey()) session.OnKey(*key, now);
   if (output::IsBusy()) return;
   // First, so that a traceback comes before the message about its worker's failure.
-  if (scripts_ != nullptr) printer_.PrintScriptLines(scripts_->Poll(session.chief(), now));
+  if (scripts_ != nullptr) PrintScriptLines(scripts_->Poll(session.chief(), now));
   PrintMessages(session);
   if (scripts_ != nullptr) {
     printer_.Draw(scripts_->Unfinished(), StatusLines(ViewOf(session, now)), now);
@@ -63,7 +65,7 @@ void Display::Show(RunSession& session, Time now) {
 }
 
 void Display::Close(RunSession& session, Time now) {
-  if (scripts_ != nullptr) printer_.PrintScriptLines(scripts_->Finish(session.chief(), now));
+  if (scripts_ != nullptr) PrintScriptLines(scripts_->Finish(session.chief(), now));
   PrintMessages(session);
   printer_.Close();
   output::Post([terminal = std::move(terminal_), original = standard_error_]() mutable {
@@ -73,6 +75,13 @@ void Display::Close(RunSession& session, Time now) {
     close(original);
   });
   for (const std::string& line : last_lines_) printer_.PrintMessage(line);
+}
+
+void Display::PrintScriptLines(const std::vector<std::string>& lines) {
+  printer_.PrintScriptLines(lines);
+  std::string text;
+  for (const std::string& line : lines) text += output::WithoutEscapes(line) + "\n";
+  if (!text.empty()) copy_->Append(text);
 }
 
 void Display::PrintMessages(RunSession& session) {

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "cli/console/run_session.h"
 #include "cli/console/terminal.h"
+#include "cli/output/log_file.h"
 #include "cli/output/printer.h"
 #include "cli/output/script_output.h"
 
@@ -19,9 +20,9 @@ class Display {
  public:
   // During the live view, standard error goes to a file in `log_folder`. Only the live view shows
   // `web_ui` and `join_command`: they contain tokens, and printed lines end up in logs.
-  // `scripts` may be null, and must outlive the display.
+  // `scripts` may be null. `copy` gets the lines of the scripts. Both must outlive the display.
   Display(const std::string& log_folder, std::string web_ui, std::string join_command,
-          output::ScriptOutput* scripts);
+          output::ScriptOutput* scripts, output::LogFile* copy);
 
   // Call this about ten times a second: it handles keys, and draws when it is time to.
   void Show(RunSession& session, Time now);
@@ -29,6 +30,7 @@ class Display {
   void Close(RunSession& session, Time now);
 
  private:
+  void PrintScriptLines(const std::vector<std::string>& lines);
   void PrintMessages(RunSession& session);
   RunView ViewOf(const RunSession& session, Time now) const;
 
@@ -38,6 +40,7 @@ class Display {
   const std::string join_command_;
   const output::Style style_ = output::StyleOfStdout();
   output::ScriptOutput* const scripts_;
+  output::LogFile* const copy_;
   output::Printer printer_;
   std::shared_ptr<Terminal> terminal_;  // the whole screen; the output queue draws it
   int standard_error_ = -1;             // the original one, while it is redirected

@@ -282,6 +282,8 @@ std::string RunSession::Stamped(Time now, const std::string& text) const {
 }
 
 void RunSession::Add(Time now, const output::Message& message) {
+  if (controls_.record)
+    controls_.record(message, Stamped(now, message.Line(output::Style::kPlain)));
   if (unprinted_.size() < kMaxUnprinted) unprinted_.emplace_back(now, message);
   if (message.kind == output::Kind::kDetail || message.text.empty()) return;
   events_.push_back(Stamped(now, message.Line(output::Style::kTerminal)));

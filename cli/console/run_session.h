@@ -31,6 +31,8 @@ struct JobControls {
   // Faults and scaling do not affect workers on other nodes.
   std::function<bool(const std::string& pod)> is_remote = [](const std::string&) { return false; };
   std::function<int()> remote_workers = [] { return 0; };
+  // Gets each message at once, with its line in the plain style.
+  std::function<void(const output::Message& message, const std::string& line)> record;
 };
 
 // The user's side of one `grapevine run`: fires the entries of --events on time, does what
@@ -49,6 +51,8 @@ class RunSession {
   // + - k s q; others are ignored. k and s affect `pod`, or any worker if it is empty.
   void OnKey(char key, Time now, const std::string& pod = "");
   void RequestStop(Time now);
+  void Scale(int replicas, Time now);
+  int replicas() const { return desired_; }
 
   // Adds `message` to the output, and to the live view's events unless it is a detail.
   void Add(Time now, const output::Message& message);
@@ -80,7 +84,6 @@ class RunSession {
   // Returns false if it had no effect: there is no matching worker, or a scale is refused.
   bool Fire(const faults::Action& action, size_t record, Time now);
   bool Inject(const faults::Action& action, Fired& fired, Time now);
-  void Scale(int replicas, Time now);
   std::vector<std::string> PickTargets(const faults::Action& action);
   void MatchToFault(const coordinator::RosterChange& change);
   void ReportChanges(Time now);

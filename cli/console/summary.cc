@@ -6,6 +6,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "cli/files/stored_run.h"
 #include "fmt/format.h"
 #include "operator/training_job/status/health_reports.h"
 
@@ -106,7 +107,9 @@ std::string Summary(const files::Outcome& outcome, const files::RunFolder& folde
   const bool can_resume =
       outcome.reason != "InvalidCheckpoint" && folder.HasCheckpoint().value_or(true);
   if (outcome.result != files::JobResult::kSucceeded && can_resume) {
-    add(fmt::format("--resume {} continues from its checkpoint", outcome.uid));
+    add((terminal ? "grapevine resume " + files::ArgumentFor(folder, outcome.name)
+                  : "--resume " + outcome.uid) +
+        " continues from its checkpoint");
   }
   return text;
 }

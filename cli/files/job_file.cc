@@ -25,7 +25,6 @@ namespace {
 
 using nlohmann::json;
 
-constexpr char kDefaultCheckpointPath[] = "checkpoints";
 constexpr size_t kLongestName = 40;
 constexpr size_t kMostNamed = 10;  // in an error
 
@@ -164,7 +163,7 @@ void DropServerFields(json& object) {
 }
 
 absl::StatusOr<json> ReadJob(const JobFileOptions& options) {
-  if (options.file.empty() && options.command.empty()) {
+  if (options.file.empty() && options.command.empty() && !options.recorded.is_object()) {
     return absl::InvalidArgumentError(
         "nothing to run: pass a job file, or a command after --, as in: "
         "grapevine run -- python train.py");
@@ -174,6 +173,7 @@ absl::StatusOr<json> ReadJob(const JobFileOptions& options) {
         "--dataset-path applies only to built-in models; for a script, pass the path in its own "
         "arguments, after --");
   }
+  if (options.recorded.is_object()) return options.recorded;
   if (options.file.empty()) return JobOf(options.command);
   if (options.file.ends_with(".py")) {
     return absl::InvalidArgumentError(
@@ -241,10 +241,8 @@ absl::Status MakeAbsolute(json* section) {
   return absl::OkStatus();
 }
 
-void FillIn(const JobFileOptions& options, json& object) {
-  if (json* metadata = Section(object, "metadata")) {
-    if (Lacks(*metadata, "namespace")) (*metadata)["namespace"] = "default";
-  }
+// All but --set and the command.
+void ApplyOptions(const JobFileOptions& options, json& object) {
   json* spec = Section(object, "spec");
   if (spec == nullptr) return;
   if (options.workers) SetWorkers(*spec, *options.workers);
@@ -253,18 +251,26 @@ void FillIn(const JobFileOptions& options, json& object) {
     json* dataset = training != nullptr ? Section(*training, "dataset") : nullptr;
     if (dataset != nullptr) (*dataset)["path"] = options.dataset_path;
   }
-  json* checkpoint = Section(*spec, "checkpoint");
+  json* checkpoint = options.checkpoint_path.empty() ? nullptr : Section(*spec, "checkpoint");
+  if (checkpoint != nullptr) (*checkpoint)["path"] = options.checkpoint_path;
+}
+
+void FillInDefaults(json& object) {
+  if (json* metadata = Section(object, "metadata")) {
+    if (Lacks(*metadata, "namespace")) (*metadata)["namespace"] = "default";
+  }
+  json* spec = Section(object, "spec");
+  json* checkpoint = spec != nullptr ? Section(*spec, "checkpoint") : nullptr;
   if (checkpoint != nullptr && Lacks(*checkpoint, "path")) {
     (*checkpoint)["path"] = kDefaultCheckpointPath;
   }
 }
 
-// `object` is the job as it was read.
-bool SetsCheckpointPath(const JobFileOptions& options, json object) {
+json WithOverrides(const JobFileOptions& options, json object) {
   for (const std::string& assignment : options.set) {
     api::ApplyOverride(object, assignment).IgnoreError();  // LoadJobFile reports it
   }
-  return !Lacks(api::Child(api::Child(object, "spec"), "checkpoint"), "path");
+  return object;
 }
 
 void MarkDefaultCheckpointPath(JobFile& file) {
@@ -368,8 +374,11 @@ absl::StatusOr<JobFile> LoadJobFile(const JobFileOptions& options, const std::st
   if (!object.ok()) return object.status();
   std::vector<std::string> warnings;
   FindFractions(api::Child(api::Child(*object, "spec"), "training"), "spec.training", warnings);
-  const bool sets_checkpoint_path = SetsCheckpointPath(options, *object);
-  FillIn(options, *object);
+  ApplyOptions(options, *object);
+  json given = WithOverrides(options, *object);
+  const bool sets_checkpoint_path =
+      !Lacks(api::Child(api::Child(given, "spec"), "checkpoint"), "path");
+  FillInDefaults(*object);
   for (const std::string& assignment : options.set) {
     const absl::Status status = api::ApplyOverride(*object, assignment);
     if (!status.ok()) {
@@ -391,7 +400,7 @@ absl::StatusOr<JobFile> LoadJobFile(const JobFileOptions& options, const std::st
   api::ParsedTrainingJob parsed = api::ParseTrainingJob(*object);
   RejectDeferredStart(parsed.job.spec, parsed.violations);
   if (!parsed.violations.empty()) return refuse(parsed.violations);
-  JobFile file{*std::move(object), std::move(parsed.job), std::move(warnings)};
+  JobFile file{*std::move(object), std::move(parsed.job), std::move(warnings), std::move(given)};
   LeaveOutTimeToLive(file);
   if (file.job.spec.scripted && !sets_checkpoint_path) MarkDefaultCheckpointPath(file);
   return file;

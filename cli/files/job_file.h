@@ -10,6 +10,8 @@
 
 namespace grapevine::files {
 
+inline constexpr char kDefaultCheckpointPath[] = "checkpoints";
+
 // What the command line says about the job, besides its file.
 struct JobFileOptions {
   std::string file;                  // empty: the job is made for `command`
@@ -18,12 +20,16 @@ struct JobFileOptions {
   std::optional<int> workers;        // replicas; widens minReplicas and maxReplicas to include it
   std::string dataset_path;          // empty: as in the file
   std::vector<std::string> set;      // "training.epochs=3"; applied last
+  nlohmann::json recorded;           // JobFile::given of an earlier start, in place of the file
+  std::string checkpoint_path;       // empty: as in the file
 };
 
 struct JobFile {
   nlohmann::json object;              // to be created in the API server
   api::TrainingJob job;               // the same, parsed
   std::vector<std::string> warnings;  // what the file says that a cluster would refuse
+  // The file's job with the options applied, except the command, before it was adapted.
+  nlohmann::json given;
 };
 
 // Reads the TrainingJob of a YAML file, which must have exactly one but may have other objects, and

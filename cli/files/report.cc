@@ -124,6 +124,7 @@ json ReportJson(const Outcome& outcome) {
   const double rate =
       outcome.training_seconds > 0 ? static_cast<double>(trained) / outcome.training_seconds : 0;
   return {{"job", outcome.job},
+          {"name", outcome.name},
           {"uid", outcome.uid},
           {"algorithm", outcome.algorithm},
           {"state", ToString(outcome.result)},

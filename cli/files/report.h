@@ -25,6 +25,7 @@ const char* ToString(JobResult result);
 
 struct Outcome {
   std::string job;
+  std::string name;  // of the run
   std::string uid;
   std::string algorithm;  // ADPSGD, AllReduce, ...
   JobResult result = JobResult::kFailed;

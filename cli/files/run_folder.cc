@@ -56,8 +56,9 @@ absl::StatusOr<std::string> ChooseUid(const std::string& resume, const std::stri
   const absl::StatusOr<bool> can_resume = plain ? CanResume(folder) : false;
   if (!can_resume.ok()) return can_resume.status();
   if (!*can_resume) {
-    return absl::InvalidArgumentError(fmt::format(
-        "--resume must be the UID of a job with checkpoints in {}, got {}", checkpoints, resume));
+    return absl::InvalidArgumentError(
+        fmt::format("--resume must be the name or UID of a run with checkpoints in {}, got {}",
+                    checkpoints, resume));
   }
   return resume;
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <utility>
@@ -20,7 +21,12 @@ class RunFolder {
   explicit RunFolder(std::string path) : path_(std::move(path)) {}
 
   const std::string& path() const { return path_; }
+  std::string uid() const { return std::filesystem::path(path_).filename(); }
+  std::string parent() const { return std::filesystem::path(path_).parent_path(); }
   std::string logs() const { return path_ + "/logs"; }
+  std::string lock_file() const { return path_ + "/.lock"; }
+  std::string record_file() const { return path_ + "/grapevine-run.json"; }  // see run_record.h
+  std::string output_file() const { return path_ + "/output.log"; }  // what `grapevine run` printed
   // Written by `grapevine run --listen`; see nodes/head_state.h.
   std::string head_state_file() const { return path_ + "/machines.json"; }
   // Has the web UI's address with its token. `grapevine submit` leaves out files named *.key.

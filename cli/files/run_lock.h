@@ -1,8 +1,10 @@
 #pragma once
 
 #include <memory>
+#include <string>
 
 #include "absl/status/statusor.h"
+#include "base/clock.h"
 #include "cli/files/run_folder.h"
 
 namespace grapevine::files {
@@ -13,6 +15,12 @@ class RunLock {
  public:
   // InvalidArgument, with the other process's id and node, if the folder is locked.
   static absl::StatusOr<std::unique_ptr<RunLock>> Acquire(const RunFolder& folder);
+  // Keeps other runs from choosing a name in `checkpoints`. Waits some seconds for its turn.
+  static std::unique_ptr<RunLock> AcquireNames(const std::string& checkpoints);
+
+  // kUnknown: as on a file system without locks.
+  enum class State { kFree, kHeld, kUnknown };
+  static State StateOf(const RunFolder& folder);
 
   ~RunLock();
   RunLock(const RunLock&) = delete;
@@ -22,9 +30,10 @@ class RunLock {
   const absl::Status& status() const { return status_; }
 
  private:
-  RunLock() = default;
+  RunLock(const std::string& path, int flags, int kind, Duration patience);
 
-  int fd_ = -1;
+  int fd_;
+  int error_ = 0;
   absl::Status status_;
 };
 

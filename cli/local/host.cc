@@ -60,12 +60,6 @@ size_t Processors() {
   return std::max(1u, std::thread::hardware_concurrency());
 }
 
-std::string HostName() {
-  char name[HOST_NAME_MAX + 1] = "";
-  gethostname(name, HOST_NAME_MAX);
-  return name;
-}
-
 std::vector<std::string> RankAddresses(const std::vector<NetworkAddress>& addresses,
                                        const std::string& routes) {
   const std::string preferred = InterfaceOfDefaultRoute(routes);

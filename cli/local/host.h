@@ -9,8 +9,6 @@ namespace grapevine::local {
 // The processors that this process may run on.
 size_t Processors();
 
-std::string HostName();
-
 // One address of a network interface.
 struct NetworkAddress {
   std::string interface;

@@ -1,10 +1,6 @@
 #include "cli/nodes/join_credentials.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -98,25 +94,6 @@ absl::StatusOr<JoinCredentials> ReadTokenFile(const std::string& file) {
   absl::Status status = CheckToken(text, "--token-file: the content of " + file);
   if (!status.ok()) return status;
   return JoinCredentials{.token = text};
-}
-
-absl::Status WritePrivately(const std::string& file, std::string_view text) {
-  std::error_code ignored;  // the file then cannot be made
-  std::filesystem::create_directories(std::filesystem::path(file).parent_path(), ignored);
-  std::string draft = file + ".XXXXXX";
-  const int fd = mkostemp(draft.data(), O_CLOEXEC);
-  bool written = fd >= 0;
-  while (written && !text.empty()) {
-    const ssize_t bytes = write(fd, text.data(), text.size());
-    written = bytes > 0;
-    if (written) text.remove_prefix(static_cast<size_t>(bytes));
-  }
-  if (fd >= 0) written = close(fd) == 0 && written;
-  if (written && rename(draft.c_str(), file.c_str()) == 0) return absl::OkStatus();
-  const int error = errno;
-  if (fd >= 0) unlink(draft.c_str());
-  return absl::UnavailableError(
-      fmt::format("{} cannot be written: {}", file, std::strerror(error)));
 }
 
 }  // namespace grapevine::nodes

@@ -39,7 +39,4 @@ std::optional<JoinCredentials> ReadCredentials(const std::string& file);
 // content.
 absl::StatusOr<JoinCredentials> ReadTokenFile(const std::string& file);
 
-// Replaces `file` at once by one that only this user can read. Makes its folders.
-absl::Status WritePrivately(const std::string& file, std::string_view text);
-
 }  // namespace grapevine::nodes

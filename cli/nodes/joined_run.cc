@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "base/host_name.h"
 #include "base/printable.h"
 #include "base/tcp_address.h"
 #include "cli/files/run_folder.h"
 #include "cli/local/gpus.h"
-#include "cli/local/host.h"
 #include "cli/local/probe_port.h"
 #include "cli/nodes/fingerprints.h"
 #include "cli/nodes/listen_options.h"
@@ -151,7 +151,7 @@ absl::Status MakeOffer(const machine::v1::Description& run, const std::string& a
   }
   const std::string& node = joined.pods.task.node;
   machine::v1::Offer offer;
-  offer.set_name(node.empty() ? local::HostName() : node);
+  offer.set_name(node.empty() ? HostName() : node);
   offer.set_saves(joined.saves);
   offer.set_places(joined.pods.workers);
   offer.set_probe_port((*probe)->port());

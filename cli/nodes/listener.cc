@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "base/secret.h"
 #include "base/tcp_address.h"
+#include "cli/files/private_write.h"
 #include "cli/local/host.h"
 #include "cli/nodes/credentials_folder.h"
 #include "cli/nodes/fingerprints.h"
@@ -292,7 +293,7 @@ void Listener::SaveState(bool with_nodes) {
                         .graph = graph.ok() ? *std::move(graph) : json(),
                         .slurm_jobs = SlurmJobs()};
   const absl::Status status =
-      WritePrivately(options_.folder.head_state_file(), SerializeHeadState(state));
+      files::WritePrivately(options_.folder.head_state_file(), SerializeHeadState(state));
   if (!status.ok() && !save_failed_) messages_.Put(output::Warning(std::string(status.message())));
   save_failed_ = !status.ok();
   if (status.ok()) saved_versions_ = versions;

@@ -81,6 +81,14 @@ std::string TakeScriptText(std::string& text) {
 
 LogReader::LogReader(std::string path) : path_(std::move(path)), offset_(OpenLog(path_).end) {}
 
+std::string LogReader::ReadEarlier() const {
+  OpenLog log(path_);
+  const uintmax_t first = log.header.removed;
+  const std::string note =
+      first == 0 ? "" : fmt::format("grapevine: {} says where the earlier output is\n", path_);
+  return note + (first < offset_ ? log.Read(first, offset_ - first) : "");
+}
+
 std::string LogReader::Read() { return ReadAtMost(kMostRead); }
 
 std::string LogReader::ReadToEnd() {

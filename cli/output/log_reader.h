@@ -12,6 +12,8 @@ class LogReader {
   // Starts at the file's current end, because a resumed job appends to it. It need not exist yet.
   explicit LogReader(std::string path);
 
+  // What the file had before this reader began, as it is. Call it first.
+  std::string ReadEarlier() const;
   // The text that is new since the last call, or its first part if there is much. If the reader is
   // far behind, it skips text and inserts a line that says so.
   std::string Read();

@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/clock.h"
@@ -18,6 +19,9 @@ namespace grapevine::output {
 
 // The option --output.
 enum class OutputMode { kChief, kAll, kNone };
+inline OutputMode OutputModeNamed(std::string_view name) {
+  return name == "all" ? OutputMode::kAll : name == "none" ? OutputMode::kNone : OutputMode::kChief;
+}
 
 // Follows the logs of this node's scripts, and chooses the lines to show.
 //

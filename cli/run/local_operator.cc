@@ -11,8 +11,8 @@
 #include "api/validation.h"
 #include "base/secret.h"
 #include "base/text.h"
+#include "cli/files/private_write.h"
 #include "cli/nodes/head_authority.h"
-#include "cli/nodes/join_credentials.h"
 #include "cli/nodes/worker_files.h"
 #include "cli/output/messages.h"
 #include "cli/output/printer.h"
@@ -92,24 +92,11 @@ absl::Status LocalOperator::Start(const nlohmann::json& job) {
   absl::Status status = supervisor_->Start();
   if (!status.ok()) return status;
   if (options_.listener != nullptr) options_.listener->Announce();
-  const absl::Status written = WriteWebToken();
+  const absl::Status written = files::WriteSecret(options_.folder.web_token_file(), TokenText());
   MutexLock lock(mutex_);
   events_.push_back(written.ok() ? output::kWebToken(options_.folder.web_token_file())
                                  : output::kWebTokenNotSaved(std::string(written.message())));
   return absl::OkStatus();
-}
-
-absl::Status LocalOperator::WriteWebToken() const {
-  namespace fs = std::filesystem;
-  const std::string file = options_.folder.web_token_file();
-  // Some file systems, such as mounted buckets, ignore a file's mode. An empty file shows that.
-  if (absl::Status status = nodes::WritePrivately(file, ""); !status.ok()) return status;
-  std::error_code ignored;  // all permissions are then set
-  const fs::perms mode = fs::status(file, ignored).permissions();
-  if ((mode & (fs::perms::group_read | fs::perms::others_read)) != fs::perms::none) {
-    return absl::PermissionDeniedError(fmt::format("other users could read {}", file));
-  }
-  return nodes::WritePrivately(file, UrlWithToken() + "\n");
 }
 
 void LocalOperator::Stop(files::JobResult result) {

@@ -68,6 +68,7 @@ class LocalOperator {
   local::ProcessKubelet* kubelet() { return kubelet_.get(); }
   std::string Url() const;           // of the web UI; the metrics are below it
   std::string UrlWithToken() const;  // which must not get into a log
+  std::string TokenText() const { return UrlWithToken() + "\n"; }  // of the token's file
   // Buttons pressed on the web UI since the last call.
   std::deque<ButtonPress> TakeButtonPresses() { return button_presses_.TakeAll(); }
 
@@ -76,7 +77,6 @@ class LocalOperator {
   std::vector<Part> Parts();
   absl::Status Prepare(const nlohmann::json& pod, Command& command) const;
   absl::Status ServeMetrics();
-  absl::Status WriteWebToken() const;
   void WaitForPodsToEnd();
   absl::Status Change(const std::function<void(nlohmann::json&)>& change);
   web::WebUiOptions MakeWebUi();

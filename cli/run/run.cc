@@ -15,7 +15,9 @@
 #include "api/training_job.h"
 #include "api/validation.h"
 #include "base/clock.h"
+#include "base/host_name.h"
 #include "base/json_dump.h"
+#include "base/printable.h"
 #include "base/program_exit.h"
 #include "base/standard_error.h"
 #include "cli/console/display.h"
@@ -26,14 +28,19 @@
 #include "cli/files/report.h"
 #include "cli/files/run_folder.h"
 #include "cli/files/run_lock.h"
+#include "cli/files/run_recorder.h"
+#include "cli/files/run_request.h"
+#include "cli/files/stored_run.h"
 #include "cli/local/gpus.h"
 #include "cli/local/stop_signals.h"
 #include "cli/nodes/credentials_folder.h"
 #include "cli/nodes/join.h"
 #include "cli/nodes/worker_files.h"
+#include "cli/output/log_file.h"
 #include "cli/output/messages.h"
 #include "cli/output/output_queue.h"
 #include "cli/run/local_operator.h"
+#include "cli/run/resume.h"
 #include "cli/slurm/requeued_run.h"
 #include "cli/slurm/scontrol.h"
 #include "fmt/format.h"
@@ -43,6 +50,7 @@ namespace grapevine::cli {
 namespace {
 
 constexpr Duration kTickPeriod = 100ms;  // between checks of keys, events and the job
+constexpr Duration kRequestPeriod = 500ms;
 
 absl::Status CheckFaults(const std::vector<faults::Fault>& plan, const api::Workers& workers) {
   for (const faults::Fault& event : plan) {
@@ -62,6 +70,7 @@ struct Plan {
   files::JobFile file;
   std::vector<faults::Fault> fault_plan;
   files::RunFolder folder;
+  bool is_new = false;  // the folder
   std::unique_ptr<files::RunLock> lock;
   std::vector<output::Message> messages;  // shown when the job starts
   nodes::PodSetup pods;
@@ -105,7 +114,7 @@ std::optional<slurm::SlurmRun> OwnSlurmRun(const RunOptions& options, const file
   // The spec has the content of the job file and the number of workers.
   const std::string spec = DumpJson(api::Child(file.object, "spec"));
   slurm::SlurmRun run = slurm::DescribeSlurmRun(
-      options.task, options.job, options.requeue_name,
+      options.task, options.job, options.requeue_name.empty() ? options.name : options.requeue_name,
       {{"spec", spec}, {"--events", options.events}, {"--report", options.report}});
   run.job_start = slurm::StartTimeOf(options.task);
   if (run.name.empty()) {
@@ -113,6 +122,20 @@ std::optional<slurm::SlurmRun> OwnSlurmRun(const RunOptions& options, const file
     run.key = slurm::RequeueKey(home, checkpoints);
   }
   return run;
+}
+
+// As files::ChooseUid, but `resume` may also name the run as for the other commands.
+absl::StatusOr<std::string> UidFor(const std::string& resume, const std::string& checkpoints) {
+  absl::StatusOr<std::string> uid = files::ChooseUid(resume, checkpoints);
+  if (!absl::IsInvalidArgument(uid.status())) return uid;
+  const absl::StatusOr<files::StoredRun> run = files::FindRun(resume, checkpoints);
+  if (!run.ok()) {
+    return absl::InvalidArgumentError(Printable(fmt::format(
+        "{}: {}", std::string(uid.status().message()), std::string(run.status().message()))));
+  }
+  std::error_code ignored;
+  const bool is_ours = std::filesystem::equivalent(run->folder.parent(), checkpoints, ignored);
+  return is_ours && run->MeansNewest() ? files::ChooseUid(run->folder.uid(), checkpoints) : uid;
 }
 
 // Chooses the job's UID, and creates and locks its folder.
@@ -123,7 +146,7 @@ absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
   if (!earlier.ok()) return earlier.status();
   if (earlier->message) plan.messages.push_back(*earlier->message);
   const bool requeued = !earlier->uid.empty();
-  const auto uid = requeued ? earlier->uid : files::ChooseUid(options.resume, checkpoints);
+  const auto uid = requeued ? earlier->uid : UidFor(options.resume, checkpoints);
   if (!uid.ok()) return uid.status();
   plan.file.object["metadata"]["uid"] = *uid;
   plan.file.job.metadata.uid = *uid;
@@ -131,9 +154,12 @@ absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
   if (!folder.ok()) return folder.status();
   plan.folder = *std::move(folder);
   auto lock = files::RunLock::Acquire(plan.folder);
-  if (!lock.ok()) return lock.status();
+  if (!lock.ok()) {
+    return absl::InvalidArgumentError("--resume: " + std::string(lock.status().message()));
+  }
+  plan.is_new = !requeued && options.resume.empty();
   plan.lock = *std::move(lock);
-  if (!plan.lock->status().ok() && (requeued || !options.resume.empty())) {
+  if (!plan.lock->status().ok() && !plan.is_new) {
     plan.messages.push_back(
         output::Warning(fmt::format("{}; make sure that the job is not running twice",
                                     std::string(plan.lock->status().message()))));
@@ -163,9 +189,14 @@ absl::Status FixWorldSize(const RunOptions& options, Plan& plan) {
 }
 
 absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
-  Plan plan{.pods = {.task = options.task}, .own_workers = options.job.workers != 0};
+  Plan plan{.messages = options.messages,
+            .pods = {.task = options.task},
+            .own_workers = options.job.workers != 0};
   if (!plan.own_workers && !options.listen) {
     return absl::InvalidArgumentError("--workers must be at least 1 without --listen, got 0");
+  }
+  if (!options.name.empty()) {
+    if (absl::Status status = files::CheckRunName(options.name); !status.ok()) return status;
   }
   auto fault_plan = faults::ParseFaults(options.events);
   if (!fault_plan.ok()) return fault_plan.status();
@@ -215,6 +246,22 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   return plan;
 }
 
+files::RunRecord FirstRecord(const RunOptions& options, const Plan& plan) {
+  const api::Workers& workers = plan.file.job.spec.workers;
+  std::error_code ignored;  // the run is then resumed in the current folder
+  return {.name = options.name,
+          .command = options.job.command,
+          .job_file = options.job.file,
+          .folder = std::filesystem::current_path(ignored),
+          .commit = files::CommitOfWorkingFolder(),
+          .settings = plan.file.given,
+          .options = RepeatedOptions(options, workers.replicas),
+          .host = HostName(),
+          .workers = plan.own_workers ? workers.replicas : 0,
+          .min_workers = workers.min_replicas,
+          .max_workers = workers.max_replicas};
+}
+
 // A job that is gone or cannot be read counts as failed, so that nobody waits for it.
 api::TrainingJobStatus StatusOf(const absl::StatusOr<api::TrainingJob>& job) {
   if (job.ok()) return job->status;
@@ -250,9 +297,41 @@ void SetStopping(const local::PrivateFile& stop_file, bool stopping) {
   std::filesystem::resize_file(stop_file.path(), stopping ? 1 : 0, ignored);
 }
 
+// Does what `grapevine stop` and `grapevine scale` ask for, and updates the run's record.
+class FolderDuties {
+ public:
+  FolderDuties(files::RunFolder folder, std::string token, files::RunRecorder& recorder)
+      : folder_(std::move(folder)), token_(std::move(token)), recorder_(recorder) {}
+
+  void Tick(console::RunSession& session, Time now) {
+    if (now < next_look_) return;
+    next_look_ = now + kRequestPeriod;
+    if (files::TakeRequest(folder_, files::RequestKind::kStop, token_)) session.RequestStop(now);
+    if (const auto workers = files::TakeRequest(folder_, files::RequestKind::kScale, token_)) {
+      session.Scale(*workers, now);
+    }
+    if (now < next_update_ && session.replicas() == recorder_.record().workers) return;
+    next_update_ = now + files::RunRecorder::kPeriod;
+    Report(recorder_.Update(session.MakeOutcome(now), session.replicas()), session, now);
+  }
+
+  static void Report(const absl::Status& written, console::RunSession& session, Time now) {
+    if (written.ok()) return;
+    session.Add(now, output::Warning("the run's record: " + std::string(written.message())));
+  }
+
+ private:
+  const files::RunFolder folder_;
+  const std::string token_;
+  files::RunRecorder& recorder_;
+  Time next_look_{};
+  Time next_update_{};
+};
+
 // Shows the job until it is over or a second Ctrl-C comes.
 void Watch(LocalOperator& local, console::RunSession& session, console::Display& display,
-           bool listens, local::StopSignals& signals, const local::PrivateFile& stop_file) {
+           FolderDuties duties, bool listens, local::StopSignals& signals,
+           const local::PrivateFile& stop_file) {
   using Request = local::StopSignals::Request;
   const RealClock clock;
   console::StopNotice notice;
@@ -271,6 +350,7 @@ void Watch(LocalOperator& local, console::RunSession& session, console::Display&
     const coordinator::JobStats stats = local.Stats();  // if the job is over, these have its result
     if (HasFailedAtStart(status)) local.EndAtOnce();
     session.Tick(now, stats, status);
+    duties.Tick(session, now);
     const console::RunView view = session.View(now);
     if (view.state == "Stopping") {
       signals.NoteStop(now);
@@ -314,19 +394,28 @@ int Run(const RunOptions& options, const sigset_t& signals) {
                         .gpus_per_worker = options.gpus_per_worker,
                         .dataset_path = options.job.dataset_path,
                         .ports = options.ports,
-                        .output = options.output,
+                        .output = output::OutputModeNamed(options.output),
                         .task = options.task},
                        signals);
   }
   auto plan = MakePlan(options);
   if (!plan.ok()) return Fail(plan.status());
+  files::RunRecorder recorder(plan->folder, plan->is_new);
+  const auto abandon = [&recorder](const absl::Status& why) {
+    recorder.Abandon();
+    return Fail(why);
+  };
+  const absl::Status begun =
+      recorder.Begin(FirstRecord(options, *plan), plan->file.job.metadata.name);
+  if (!begun.ok()) return abandon(begun);
   const auto listener = OpenListener(options, *plan);
-  if (!listener.ok()) return Fail(listener.status());
+  if (!listener.ok()) return abandon(listener.status());
   const auto stop_file = nodes::MakeStopFile(plan->folder);
   plan->pods.variables["GRAPEVINE_STOP_FILE"] = stop_file->path();
   plan->pods.variables["GRAPEVINE_JOB_FOLDER"] = plan->folder.path();
-  const auto scripts = output::MakeScriptOutput(plan->pods.scripted, options.output);
-  LocalOperator local({.metrics_address = options.metrics,
+  const auto scripts =
+      output::MakeScriptOutput(plan->pods.scripted, output::OutputModeNamed(options.output));
+  LocalOperator local({.metrics_address = options.metrics.empty() ? "127.0.0.1:0" : options.metrics,
                        .folder = plan->folder,
                        .pods = plan->pods,
                        .listener = listener->get(),
@@ -334,22 +423,33 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   const RealClock clock;
   const Time started = clock.Now();
   if (const absl::Status status = local.Start(JobObject(*plan)); !status.ok()) {
-    return Fail(status);
+    return abandon(status);
   }
   if (!plan->own_workers) plan->file.job.spec.workers.replicas = 0;
-  console::RunSession session(plan->file.job, plan->fault_plan, local.Controls(), started);
+  output::LogFile printed(plan->folder.output_file());
+  console::JobControls controls = local.Controls();
+  controls.record = [&](const output::Message& message, const std::string& line) {
+    printed.Append(line + "\n");
+    if (message.kind == output::Kind::kWarning) recorder.NoteWarning(message.text);
+  };
+  console::RunSession session(plan->file.job, plan->fault_plan, std::move(controls), started);
   session.Add(started, output::kWebUi(local.Url(), local.UrlWithToken()));
+  session.Add(started, output::Info("the run's name is " + recorder.record().name));
   if (plan->file.job.spec.scripted) session.Add(started, output::kScriptLogs(plan->folder.logs()));
   for (const output::Message& message : plan->messages) session.Add(started, message);
   console::Display display(plan->folder.logs(), local.UrlWithToken(),
-                           *listener ? (*listener)->JoinCommand() : "", scripts.get());
+                           *listener ? (*listener)->JoinCommand() : "", scripts.get(), &printed);
   local::StopSignals stop_signals(signals);
-  Watch(local, session, display, options.listen.has_value(), stop_signals, *stop_file);
-  const files::Outcome outcome = session.MakeOutcome(clock.Now());
+  Watch(local, session, display, {plan->folder, local.TokenText(), recorder},
+        options.listen.has_value(), stop_signals, *stop_file);
+  files::Outcome outcome = session.MakeOutcome(clock.Now());
+  outcome.name = recorder.record().name;
+  FolderDuties::Report(recorder.End(outcome), session, clock.Now());
   display.Close(session, clock.Now());
   SetStopping(*stop_file, false);  // the workers that are left must obey SIGTERM again
   local.Stop(outcome.result);
   output::Print(STDOUT_FILENO, console::Summary(outcome, plan->folder, output::StyleOfStdout()));
+  printed.Append(console::Summary(outcome, plan->folder, output::Style::kPlain));
   if (*listener && plan->pods.scripted) PrintScriptFilesNode(outcome.stats);
   if (!options.report.empty()) {
     const absl::Status status = files::WriteReport(options.report, files::ReportJson(outcome));

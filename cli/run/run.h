@@ -4,9 +4,10 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "cli/files/job_file.h"
-#include "cli/output/script_output.h"
+#include "cli/output/message_format.h"
 #include "cli/slurm/task.h"
 
 namespace grapevine::cli {
@@ -14,17 +15,19 @@ namespace grapevine::cli {
 // The command line of `grapevine run`; its --help explains each option.
 struct RunOptions {
   files::JobFileOptions job;
+  std::string name;  // empty: the run's earlier one, or a new one
   std::optional<int> gpus_per_worker;
   std::string events;
   std::string report;  // empty: none
-  std::string resume;  // uid; empty: a new job
+  std::string resume;  // as for files::FindRun; empty: a new job
   std::string requeue_name;
-  std::string metrics = "127.0.0.1:0";
+  std::string metrics;  // empty: a free port on loopback
   std::string profile;  // folder; empty: none
   std::optional<std::string> listen;
   std::string ports;
-  output::OutputMode output = output::OutputMode::kChief;
-  slurm::Task task;  // from the environment
+  std::string output;                     // see output::OutputModeNamed
+  slurm::Task task;                       // from the environment
+  std::vector<output::Message> messages;  // shown when the job starts
 };
 
 // Trains the job with processes as workers, and shows it until it is over. Returns the exit status.

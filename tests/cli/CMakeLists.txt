@@ -1,3 +1,4 @@
+add_subdirectory(commands)
 add_subdirectory(console)
 add_subdirectory(faults)
 add_subdirectory(files)

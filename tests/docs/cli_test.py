@@ -20,7 +20,8 @@ class CliTest(unittest.TestCase):
 
     def test_the_reference_has_each_command(self):
         commands = re.findall(r"^## grapevine (\w+)", cli_reference.reference(PROGRAMS), re.M)
-        self.assertCountEqual(commands, ["demo", "join", "operator", "run", "submit", "wait"])
+        self.assertCountEqual(commands, ["delete", "demo", "export", "join", "list", "logs", "operator", "resume",
+                                         "run", "scale", "show", "stop", "submit", "wait"])
 
 
 if __name__ == "__main__":

@@ -18,6 +18,10 @@ target_compile_definitions(programs_run_test PRIVATE GRAPEVINE_SOURCE_DIR="${PRO
   GRAPEVINE_PRELOADED_VOLUME="$<TARGET_FILE:preloaded-volume>" GRAPEVINE_VERSION="${PROJECT_VERSION}")
 add_dependencies(programs_run_test grapevine grapevine-worker imitated-script preloaded-volume)
 
+add_test(NAME programs_stored_runs_test
+  COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/stored_runs_test.py $<TARGET_FILE:grapevine>)
+set_tests_properties(programs_stored_runs_test PROPERTIES LABELS processes TIMEOUT 600)
+
 grapevine_test(programs_worker_test SOURCES worker_exit_test.cc
   DEPS operator_grpc fmt::fmt nlohmann_json::nlohmann_json LABELS processes)
 target_compile_definitions(programs_worker_test PRIVATE

@@ -37,6 +37,7 @@ const std::vector<Component>& Components() {
       {"cli/output", 2, {}},
       {"cli/files", 2, {}},
       {"cli/faults", 2, {}},
+      {"cli/commands", 3, {}},
       {"cli/console", 3, {}},
       {"cli/local", 3, {}},
       {"cli/slurm", 3, {"cli/local"}},

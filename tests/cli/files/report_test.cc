@@ -49,7 +49,7 @@ TEST(Report, HasTheReleasedKeys) {
   const nlohmann::json report = ReportJson(outcome);
   EXPECT_EQ(KeysOf(report),
             "accuracy algorithm consensus_distance data_epochs diverged events exchange exchanges "
-            "final_checkpoint graph job loss members message metrics per_member samples "
+            "final_checkpoint graph job loss members message metrics name per_member samples "
             "samples_per_second seconds settled settled_by settling_seconds state summary "
             "test_samples total_data_epochs training_seconds uid unhealthy_workers warning "
             "warnings");

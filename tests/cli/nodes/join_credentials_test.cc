@@ -2,6 +2,7 @@
 
 #include <random>
 
+#include "cli/files/private_write.h"
 #include "cli/nodes/head_state.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -37,11 +38,11 @@ TEST(JoinCredentials, OnlyItsUserCanReadTheFile) {
   const JoinCredentials credentials{"lab:7070", MakeToken("ours")};
   const std::string file = home.path() + "/folder/file";
   EXPECT_EQ(ReadCredentials(file), std::nullopt);
-  ASSERT_TRUE(WritePrivately(file, ToArguments(credentials)).ok());
+  ASSERT_TRUE(files::WritePrivately(file, ToArguments(credentials)).ok());
   EXPECT_EQ(ReadCredentials(file), credentials);
   using std::filesystem::perms;
   EXPECT_EQ(std::filesystem::status(file).permissions(), perms::owner_read | perms::owner_write);
-  EXPECT_FALSE(WritePrivately(file + "/below", "").ok());
+  EXPECT_FALSE(files::WritePrivately(file + "/below", "").ok());
 }
 
 TEST(JoinCredentials, ATokenFileHasATokenOrIsOneThatTheHeadWrites) {

@@ -1,0 +1,225 @@
+#include "cli/commands/run_commands.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <iostream>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "base/json_dump.h"
+#include "base/printable.h"
+#include "base/text.h"
+#include "cli/commands/run_text.h"
+#include "cli/files/job_file.h"
+#include "cli/files/run_lock.h"
+#include "cli/files/run_request.h"
+#include "cli/files/stored_run.h"
+#include "cli/output/log_reader.h"
+#include "fmt/format.h"
+
+namespace grapevine::commands {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr Duration kWatchTurn = 200ms;
+constexpr Duration kAnswerLimit = 60s;  // NFS may show a new file that late
+constexpr DumpOptions kJsonStyle{.indent = 2, .ascii = true};
+
+void Print(std::string_view text) { std::cout << text << std::flush; }
+void Remark(const std::string& line) { std::cerr << Printable(line) << '\n'; }
+
+void PrintLog(std::string_view text) {
+  std::string printed;
+  for (size_t end; (end = text.find_first_of("\n\t")) != text.npos; text.remove_prefix(end + 1)) {
+    printed += Printable(text.substr(0, end)) + text[end];
+  }
+  Print(printed + Printable(text));
+}
+
+absl::StatusOr<files::StoredRun> Find(const std::string& run) {
+  return files::FindRun(run, files::kDefaultCheckpointPath);
+}
+
+absl::StatusOr<files::StoredRun> FindRunning(const std::string& name) {
+  absl::StatusOr<files::StoredRun> run = Find(name);
+  if (!run.ok() || run->record.state == files::kRunningState) return run;
+  return absl::FailedPreconditionError(
+      fmt::format("{} is not running; its state is {}", run->Title(), run->record.state));
+}
+
+absl::Status CheckDeletable(const files::StoredRun& run) {
+  if (!run.named_file.empty() || !run.is_own_folder) {
+    return absl::InvalidArgumentError(fmt::format(
+        "{} is not a run's folder", run.named_file.empty() ? run.folder.path() : run.named_file));
+  }
+  return run.running ? absl::FailedPreconditionError(run.StillRunning()) : absl::OkStatus();
+}
+
+absl::Status Confirm(const std::vector<files::StoredRun>& runs) {
+  if (isatty(STDIN_FILENO) == 0) {
+    return absl::InvalidArgumentError("delete asks first; without a terminal, pass --yes");
+  }
+  for (const files::StoredRun& run : runs) {
+    Remark(fmt::format("{}: {}, with {}", run.Title(), run.folder.path(),
+                       Counted(std::ssize(run.checkpoints), "checkpoint")));
+    if (run.record.state == files::kUnknownState) {
+      Remark("warning: it has no record, so it may be that of a job that runs on Kubernetes");
+    }
+  }
+  std::cerr << fmt::format("Delete {} with all files? [y/N] ", Counted(std::ssize(runs), "run"));
+  std::string answer;
+  std::getline(std::cin, answer);
+  absl::AsciiStrToLower(&answer);
+  if (answer == "y" || answer == "yes") return absl::OkStatus();
+  return absl::CancelledError("nothing was deleted");
+}
+
+absl::Status Remove(const files::RunFolder& folder) {
+  const files::StoredRun run = files::ReadRun(folder);  // it may have been resumed meanwhile
+  if (absl::Status status = CheckDeletable(run); !status.ok()) return status;
+  // The lock keeps it from being resumed while its checkpoints go. It is released before the folder
+  // goes, since NFS cannot remove one with an open file.
+  std::error_code error;
+  if (const auto lock = files::RunLock::Acquire(folder); lock.ok()) {
+    for (const std::string& checkpoint : run.checkpoints) fs::remove(checkpoint, error);
+  } else {
+    return lock.status();
+  }
+  fs::remove_all(folder.path(), error);
+  if (!error) return absl::OkStatus();
+  return absl::UnavailableError(
+      fmt::format("cannot delete {}: {}", folder.path(), error.message()));
+}
+
+}  // namespace
+
+absl::Status List(const std::string& checkpoints, bool as_json) {
+  auto runs = files::ListRuns(checkpoints);
+  if (absl::IsNotFound(runs.status()) && checkpoints == files::kDefaultCheckpointPath) {
+    runs.emplace();
+  }
+  if (!runs.ok()) return runs.status();
+  if (as_json) {
+    nlohmann::json list = nlohmann::json::array();
+    for (const files::StoredRun& run : *runs) list.push_back(RunJson(run));
+    Print(DumpJson(list, kJsonStyle) + "\n");
+  } else if (runs->empty()) {
+    Remark("there are no runs in " + checkpoints);
+  } else {
+    Print(RunTable(*runs));
+  }
+  for (const files::StoredRun& run : *runs) {
+    if (!run.problem.ok()) Remark("warning: " + std::string(run.problem.message()));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Show(const std::string& run, bool as_json) {
+  const auto found = Find(run);
+  if (found.ok())
+    Print(as_json ? DumpJson(RunJson(*found), kJsonStyle) + "\n" : RunDetails(*found));
+  return found.status();
+}
+
+absl::Status Logs(const std::string& run, bool follow) {
+  const auto found = Find(run);
+  if (!found.ok()) return found.status();
+  const files::RunFolder& folder = found->folder;
+  if (access(folder.output_file().c_str(), R_OK) != 0) {
+    return absl::NotFoundError(fmt::format("cannot read {}: {}; the workers' logs are in {}",
+                                           folder.output_file(), std::strerror(errno),
+                                           folder.logs()));
+  }
+  output::LogReader log(folder.output_file());
+  PrintLog(log.ReadEarlier());
+  while (follow && files::ReadRun(folder).running) {
+    PrintLog(log.Read());
+    std::this_thread::sleep_for(kWatchTurn);
+  }
+  PrintLog(log.ReadToEnd());
+  return absl::OkStatus();
+}
+
+absl::Status Scale(const std::string& run, int workers) {
+  const auto found = FindRunning(run);
+  if (!found.ok()) return found.status();
+  const files::RunRecord& record = found->record;
+  if (workers < record.min_workers || workers > record.max_workers) {
+    return absl::InvalidArgumentError(fmt::format(
+        "the number of workers must be from {} to {} (minReplicas and maxReplicas), got {}",
+        record.min_workers, record.max_workers, workers));
+  }
+  absl::Status status =
+      files::SendRequest(found->folder, files::RequestKind::kScale, workers, kAnswerLimit);
+  if (!status.ok()) return status;
+  Print(Printable(fmt::format("{}: scaling to {}", found->Title(), Counted(workers, "worker"))) +
+        "\n");
+  return absl::OkStatus();
+}
+
+absl::Status Stop(const std::string& run) {
+  auto found = FindRunning(run);
+  if (!found.ok()) return found.status();
+  absl::Status status =
+      files::SendRequest(found->folder, files::RequestKind::kStop, 0, kAnswerLimit);
+  if (!status.ok()) return status;
+  Remark(found->Title() + " is stopping: the models are averaged, then a checkpoint is written");
+  while ((found = files::ReadRun(found->folder))->running) std::this_thread::sleep_for(kWatchTurn);
+  Print(RunTable({*found}));
+  return absl::OkStatus();
+}
+
+absl::Status Export(const std::string& run, const std::string& file, const std::string& worker) {
+  const auto found = Find(run);
+  if (!found.ok()) return found.status();
+  if (found->named_file.empty() && found->checkpoints.empty()) {
+    return absl::NotFoundError(fmt::format("{} has no checkpoint", found->Title()));
+  }
+  std::string checkpoint =
+      found->named_file.empty() ? found->checkpoints.back() : found->named_file;
+  // A job takes each such file in its folder for a checkpoint.
+  std::error_code error;
+  const fs::path target = fs::absolute(file, error);
+  if (fs::equivalent(target, checkpoint, error) ||
+      (found->is_own_folder && fs::equivalent(target.parent_path(), found->folder.path(), error))) {
+    return absl::InvalidArgumentError(
+        fmt::format("the file must be outside of the run's folder, got {}", file));
+  }
+  if (!target.has_filename() ||
+      (fs::exists(target, error) && !fs::is_regular_file(target, error))) {
+    return absl::InvalidArgumentError(fmt::format("{} must be a regular file", file));
+  }
+  execl(worker.c_str(), worker.c_str(), ("--checkpoint=" + checkpoint).c_str(),
+        ("--export=" + file).c_str(), nullptr);
+  return absl::UnavailableError(fmt::format("cannot run {}: {}", worker, std::strerror(errno)));
+}
+
+absl::Status Delete(const std::vector<std::string>& runs, bool confirmed) {
+  std::vector<files::StoredRun> all;
+  for (const std::string& run : runs) {
+    absl::StatusOr<files::StoredRun> found = Find(run);
+    if (!found.ok()) return found.status();
+    if (absl::Status status = CheckDeletable(*found); !status.ok()) return status;
+    const auto is_same = [&found](const files::StoredRun& other) {
+      std::error_code ignored;
+      return fs::equivalent(other.folder.path(), found->folder.path(), ignored);
+    };
+    if (std::ranges::none_of(all, is_same)) all.push_back(*std::move(found));
+  }
+  if (absl::Status status = confirmed ? absl::OkStatus() : Confirm(all); !status.ok())
+    return status;
+  for (const files::StoredRun& run : all) {
+    if (absl::Status status = Remove(run.folder); !status.ok()) return status;
+    Print(Printable("deleted " + run.Title()) + "\n");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace grapevine::commands

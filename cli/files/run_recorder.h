@@ -1,0 +1,53 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "base/clock.h"
+#include "cli/files/report.h"
+#include "cli/files/run_folder.h"
+#include "cli/files/run_record.h"
+
+namespace grapevine::files {
+
+// Keeps the record of a run up to date, for the process that has its RunLock. Thread-compatible.
+class RunRecorder {
+ public:
+  static constexpr Duration kPeriod = 5s;  // between two calls of Update, at most
+
+  // `is_new`: this process has created the folder.
+  RunRecorder(RunFolder folder, bool is_new);
+
+  // Names the run, and writes its first record. Without a name in `start`, a resumed run keeps its
+  // own, and another one gets `job` and a number. InvalidArgument if the name is taken, or if the
+  // folder's record is of a later release. A record that cannot be read or written is reported by
+  // Update.
+  absl::Status Begin(RunRecord start, const std::string& job);
+  // Undoes the start of a run that could not begin: removes a new folder, or restores the record.
+  void Abandon();
+
+  const RunRecord& record() const { return record_; }
+  void NoteWarning(const std::string& warning) { files::NoteWarning(warning, record_); }
+  // These return a failure only the first time.
+  absl::Status Update(const Outcome& outcome, int workers);
+  absl::Status End(const Outcome& outcome);
+
+ private:
+  absl::Status Write(RunRecord record) const;
+  absl::Status WriteNow();
+  absl::Status FirstFailure(const absl::Status& status);
+
+  const RunFolder folder_;
+  const bool is_new_;
+  RunRecord record_;
+  std::optional<RunRecord> earlier_;
+  absl::Status unreadable_;  // why the folder's record must not be replaced
+  bool has_failed_ = false;
+};
+
+// The commit of the working folder's git repository, with "-dirty" if tracked files differ from it,
+// or may do so. Empty if there is none.
+std::string CommitOfWorkingFolder();
+
+}  // namespace grapevine::files

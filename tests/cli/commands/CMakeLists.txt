@@ -1,0 +1,1 @@
+grapevine_test(cli_commands_test SINGLE_THREADED SOURCES run_text_test.cc DEPS cli_commands)

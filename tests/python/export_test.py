@@ -1,0 +1,44 @@
+# labels: slow each_change
+"""Takes the model out of a script's run, with `grapevine export` and with `load_checkpoint`."""
+
+import json
+import runpy
+import shutil
+import subprocess
+import sys
+
+import torch
+from safetensors.torch import load_file
+
+import grapevine
+from runs import GRAPEVINE, SCRIPTS, RunTest
+
+STORED = SCRIPTS.parents[1] / "promises/stored"
+
+
+class Test(RunTest):
+    def call(self, *arguments):
+        return subprocess.run([GRAPEVINE, *arguments], cwd=self.folder, check=True, text=True, timeout=600,
+                              stdout=subprocess.PIPE).stdout
+
+    def test_a_strict_load_takes_a_model_with_tied_weights(self):
+        report = self.run_script("tied_head.py", "--name", "tied")
+        trained = torch.load(self.folder / "saved")
+        make_model = runpy.run_path(SCRIPTS / "tied_head.py")["make_model"]
+        self.call("export", "tied", "model.safetensors")
+        exported, loaded = make_model(), make_model()
+        exported.load_state_dict(load_file(self.folder / "model.safetensors"), strict=True)
+        grapevine.load_checkpoint(loaded, self.folder / "checkpoints" / report["uid"])
+        for model in exported, loaded:
+            torch.testing.assert_close(model.state_dict(), trained, rtol=0, atol=0)
+        with self.assertRaisesRegex(grapevine.Error, "has no checkpoint"):
+            grapevine.load_checkpoint(loaded, self.folder / "checkpoints")
+
+    def test_a_run_of_the_last_release_resumes_with_its_command_and_then_without(self):
+        before = json.loads((STORED / "0.5.0/script.json").read_text())
+        shutil.copytree(STORED / "0.5.0/checkpoints", self.folder / "checkpoints")
+        self.call("resume", before["uid"][:8], "--", sys.executable, STORED / "train.py", "5")
+        self.call("resume")
+        run = json.loads(self.call("show", "--json"))
+        self.assertEqual([run["uid"], run["name"], run["state"]], [before["uid"], "train-1", "Succeeded"])
+        self.assertEqual(run["result"]["steps"], before["metrics"]["steps"] * 5 / 4)
