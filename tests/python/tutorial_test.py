@@ -20,17 +20,17 @@ from runs import GRAPEVINE, RunTest
 
 ROOT = pathlib.Path(__file__).parents[2]
 SECTIONS = dict(each.split("\n", 1) for each in (ROOT / "docs/tutorial.md").read_text().split("\n## "))
-UID = r"[0-9a-f]{8}-[0-9a-f-]{27}"
+ID = r"\b[0-9a-f]{8}\b"
 
 
-def block(section, language):
-    return re.search(rf"```{language}\n(.*?)```", SECTIONS[section], re.S)[1]
+def block(section, language, number=0):
+    return re.findall(rf"```{language}\n(.*?)```", SECTIONS[section], re.S)[number]
 
 
 def pattern(line):
     """For a line of output with any numbers, ids, token and spaces."""
     line, tokens = re.subn(r"(?<=#token=)\w+$", "", line.strip())
-    parts = re.split(rf"{UID}|\d[\d.]*", line)
+    parts = re.split(rf"{ID}|\d[\d.]*", line)
     text = r"[\da-f.-]+".join(" +".join(map(re.escape, re.split(" +", part))) for part in parts)
     return text + r"\w+" * tokens
 
@@ -66,8 +66,8 @@ class Command:
             while not re.search(each, self.output()):
                 assert self.read(), f"no line matches {each}:\n{self.output()}"
 
-    def expect_section(self, section):
-        self.expect(*map(pattern, block(section, "text").splitlines()))
+    def expect_section(self, section, number=0):
+        self.expect(*map(pattern, block(section, "text", number).splitlines()))
 
     def press(self, key):
         self.received = b""
@@ -96,18 +96,21 @@ class Test(RunTest):
         job.expect_section("Stop")
         self.assertEqual(job.wait(), 130)
 
-        uid = re.search(rf"--resume ({UID})", job.output())[1]
-        job = Command(self, block("Resume", "sh").replace("UID", uid))
-        job.expect_section("Resume")
+        listing = Command(self, block("Resume", "sh"))
+        listing.expect_section("Resume")
+        self.assertEqual(listing.wait(), 0)
+        job = Command(self, block("Resume", "sh", 1))
+        job.expect_section("Resume", 1)
         self.assertEqual(job.wait(), 0)
         self.assertNotIn("epoch 0:", job.output())
         self.assertNotIn("warning", job.output())
 
         (self.folder / "load.py").write_text(block("Load the model", "python"))
-        line = block("Load the model", "sh").replace("UID", uid)
+        export, line = block("Load the model", "sh").splitlines()
+        self.assertEqual(Command(self, export).wait(), 0)
         load = Command(self, line)
         load.expect_section("Load the model")
         self.assertEqual(load.wait(), 0)
         self.assertGreater(float(load.output().split()[-1]), 0.95)  # of 0.5 by guessing
-        saved, checkpoint = torch.load(self.folder / "model.pt"), load_file(self.folder / line.split()[-1])
-        self.assertEqual([name for name, tensor in saved.items() if not tensor.equal(checkpoint[name])], [])
+        saved, exported = torch.load(self.folder / "model.pt"), load_file(self.folder / "model.safetensors")
+        self.assertEqual([name for name, tensor in saved.items() if not tensor.equal(exported[name])], [])
