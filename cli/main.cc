@@ -49,8 +49,8 @@ constexpr char kKubeconfigHelp[] =
 constexpr char kContextHelp[] = "The kubeconfig context. Default: the current context.";
 
 constexpr char kRunHelp[] =
-    "A run's name, at least four characters of its UID, or the path of its folder or checkpoint. "
-    "FOLDER/NAME is a run that is not in ./checkpoints.";
+    "A run's name, at least four characters of its UID, or the path of its folder. FOLDER/NAME is "
+    "a run that is not in ./checkpoints.";
 constexpr char kLatestHelp[] = " Default: the run that was started last.";
 
 constexpr char kRunFooter[] =
@@ -253,7 +253,8 @@ Actions AddRunCommands(CLI::App& app, StoredRunOptions& options) {
                                    : worker.status();
               }),
           true)
-      ->add_option("file", options.file, "The safetensors file to write or replace.")
+      ->add_option("file", options.file,
+                   "The file to write or replace. Its name ends in .safetensors.")
       ->required()
       ->check(NotEmpty);
   CLI::App* remove = add("delete", "Delete runs with their checkpoints and logs.",
@@ -357,7 +358,10 @@ std::vector<std::string> TakeCommand(int& argc, char** argv) {
 }
 
 // In `grapevine run python train.py`, python is taken for the job file.
-void HintAtDashes(const files::JobFileOptions& job) {
+void HintAtDashes(const CLI::App& resume, const files::JobFileOptions& job) {
+  if (resume.parsed()) {
+    std::fputs("To change a script's arguments, put its whole command after --\n", stderr);
+  }
   if (job.file.empty() || !job.command.empty() || IsJobFile(job.file)) return;
   std::fputs("To run a script, put -- before its command: grapevine run -- python train.py\n",
              stderr);
@@ -531,7 +535,8 @@ int main(int argc, char** argv) {
     }
   } catch (const CLI::ParseError& error) {
     if (app.exit(error) == 0) return 0;
-    if (dynamic_cast<const CLI::ExtrasError*>(&error) != nullptr) HintAtDashes(run_options.job);
+    if (dynamic_cast<const CLI::ExtrasError*>(&error) != nullptr)
+      HintAtDashes(*resume, run_options.job);
     return kBadInput;
   }
   if (submit->parsed()) return ExplainSubmit();

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "api/checkpoint_file.h"
 #include "base/json_dump.h"
 #include "base/printable.h"
 #include "base/text.h"
@@ -144,6 +145,10 @@ absl::Status Logs(const std::string& run, bool follow) {
     std::this_thread::sleep_for(kWatchTurn);
   }
   PrintLog(log.ReadToEnd());
+  if (const files::StoredRun now = files::ReadRun(folder);
+      now.record.state == files::kCrashedState) {
+    Remark(fmt::format("{} has crashed: {}", now.Title(), now.record.message));
+  }
   return absl::OkStatus();
 }
 
@@ -177,6 +182,11 @@ absl::Status Stop(const std::string& run) {
 }
 
 absl::Status Export(const std::string& run, const std::string& file, const std::string& worker) {
+  // So a slip does not replace a script's own model.pt by a file of another format.
+  if (!file.ends_with(api::kCheckpointExtension)) {
+    return absl::InvalidArgumentError(
+        fmt::format("the file's name must end in {}, got {}", api::kCheckpointExtension, file));
+  }
   const auto found = Find(run);
   if (!found.ok()) return found.status();
   if (found->named_file.empty() && found->checkpoints.empty()) {
@@ -192,8 +202,7 @@ absl::Status Export(const std::string& run, const std::string& file, const std::
     return absl::InvalidArgumentError(
         fmt::format("the file must be outside of the run's folder, got {}", file));
   }
-  if (!target.has_filename() ||
-      (fs::exists(target, error) && !fs::is_regular_file(target, error))) {
+  if (fs::exists(target, error) && !fs::is_regular_file(target, error)) {
     return absl::InvalidArgumentError(fmt::format("{} must be a regular file", file));
   }
   execl(worker.c_str(), worker.c_str(), ("--checkpoint=" + checkpoint).c_str(),

@@ -43,6 +43,7 @@ absl::Status CheckRunName(const std::string& name) {
   if (Printable(name) != name) return refuse("be UTF-8 without control characters");
   if (name.contains('/')) return refuse("not contain a slash");
   if (name.starts_with('.') || name.starts_with('-')) return refuse("not begin with . or -");
+  if (name.starts_with(' ') || name.ends_with(' ')) return refuse("not begin or end with a space");
   return absl::OkStatus();
 }
 
@@ -51,7 +52,6 @@ RunRecord Restarted(RunRecord earlier, RunRecord start) {
   start.progress = earlier.progress;
   start.training_loss = earlier.training_loss;
   start.result = std::move(earlier.result);
-  start.warnings = std::move(earlier.warnings);
   std::vector<EarlierStart>& starts = start.earlier_starts = std::move(earlier.earlier_starts);
   starts.push_back({earlier.started, earlier.commit, earlier.command,
                     earlier.settings == start.settings ? nlohmann::json() : earlier.settings});
@@ -65,6 +65,11 @@ void TakeBackChanges(const RunRecord& earlier, RunRecord& record) {
   record.folder = earlier.folder;
   record.settings = earlier.settings;
   record.options = earlier.options;
+  if (earlier.state != ToString(JobResult::kSucceeded)) return;
+  record.warnings = earlier.warnings;
+  NoteWarning("a later start has failed: " + record.message, record);
+  record.state = earlier.state;
+  record.message = earlier.message;
 }
 
 void NoteProgress(const Outcome& outcome, RunRecord& record) {

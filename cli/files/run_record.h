@@ -59,7 +59,8 @@ absl::Status CheckRunName(const std::string& name);
 
 // The record of a run that is started again as `start` describes.
 RunRecord Restarted(RunRecord earlier, RunRecord start);
-// For a start that has failed before it trained: the next one repeats `earlier` instead.
+// For a start that has failed before it trained: the next one repeats `earlier` instead, and
+// a success of that still counts.
 void TakeBackChanges(const RunRecord& earlier, RunRecord& record);
 // Takes the job's progress and result. Those of an earlier start stay until there are new ones.
 void NoteProgress(const Outcome& outcome, RunRecord& record);

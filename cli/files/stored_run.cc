@@ -91,9 +91,10 @@ absl::StatusOr<StoredRun> RunInFolder(const std::string& name, const std::string
   absl::StatusOr<std::vector<StoredRun>> runs = ListRuns(checkpoints);
   if (!runs.ok() && !absl::IsNotFound(runs.status())) return runs.status();
   if (!runs.ok() || runs->empty()) {
-    return absl::NotFoundError(fmt::format(
-        "there are no runs in {}; go to the folder in which the run was started, or give its path",
-        checkpoints));
+    return absl::NotFoundError(
+        fmt::format("there are no runs in {}; go to the folder in which the run was started, or "
+                    "give its path, as in PROJECT/checkpoints/NAME",
+                    checkpoints));
   }
   if (name.empty()) {
     // Without a record, the time may be that of a copy.
@@ -156,7 +157,10 @@ StoredRun ReadRun(const RunFolder& folder) {
   } else if (run.record.state == kRunningState && !run.running) {
     // It may have ended since its record was read.
     if (const auto last = ReadRunRecord(folder); last.ok()) run.record = *last;
-    if (run.record.state == kRunningState) run.record.state = "Crashed";
+    if (run.record.state == kRunningState) {
+      run.record.state = kCrashedState;
+      run.record.message = "its process has ended without a result, as by SIGKILL or a reboot";
+    }
   }
   return run;
 }

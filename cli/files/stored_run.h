@@ -10,6 +10,7 @@
 
 namespace grapevine::files {
 
+inline constexpr char kCrashedState[] = "Crashed";
 inline constexpr char kUnknownState[] = "Unknown";
 
 // All that a run's folder has now.

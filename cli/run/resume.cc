@@ -6,6 +6,7 @@
 
 #include "api/object_fields.h"
 #include "cli/files/stored_run.h"
+#include "cli/output/messages.h"
 #include "fmt/format.h"
 
 namespace grapevine::cli {
@@ -82,8 +83,9 @@ absl::Status CheckResumable(const files::StoredRun& run, const RunOptions& optio
   const auto refuse = [](const std::string& why) { return absl::InvalidArgumentError(why); };
   if (run.running) return refuse(run.StillRunning());
   if (!run.problem.ok() && !absl::IsDataLoss(run.problem)) return run.problem;
-  if (run.checkpoints.empty() && !options.listen) {
-    return refuse(fmt::format("{} has no checkpoint to resume from", title));
+  if (run.checkpoints.empty() &&
+      run.record.state == files::ToString(files::JobResult::kSucceeded)) {
+    return refuse(fmt::format("{} has succeeded, and has no checkpoint to resume from", title));
   }
   if (!run.MeansNewest()) {
     return refuse(
@@ -129,6 +131,8 @@ absl::Status PrepareResume(const std::string& run, RunOptions& options) {
     if (absl::Status status = CheckResumable(*found, options); !status.ok()) return status;
   }
   options.resume = found->folder.uid();
+  options.restarts = found->checkpoints.empty();
+  if (options.restarts && !options.listen) options.messages.push_back(output::kNoCheckpoint());
   if (!record.settings.is_object()) {
     if (!LeadsTo(".", nullptr, checkpoints)) options.job.checkpoint_path = checkpoints;
     options.messages.push_back(output::Warning(

@@ -146,7 +146,9 @@ absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
   if (!earlier.ok()) return earlier.status();
   if (earlier->message) plan.messages.push_back(*earlier->message);
   const bool requeued = !earlier->uid.empty();
-  const auto uid = requeued ? earlier->uid : UidFor(options.resume, checkpoints);
+  const auto uid = requeued           ? earlier->uid
+                   : options.restarts ? options.resume
+                                      : UidFor(options.resume, checkpoints);
   if (!uid.ok()) return uid.status();
   plan.file.object["metadata"]["uid"] = *uid;
   plan.file.job.metadata.uid = *uid;
@@ -427,6 +429,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   }
   if (!plan->own_workers) plan->file.job.spec.workers.replicas = 0;
   output::LogFile printed(plan->folder.output_file());
+  printed.Append(fmt::format("--- started at {}\n", recorder.record().started));
   console::JobControls controls = local.Controls();
   controls.record = [&](const output::Message& message, const std::string& line) {
     printed.Append(line + "\n");

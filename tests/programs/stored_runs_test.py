@@ -108,8 +108,17 @@ class StoredRunsTest(unittest.TestCase):
     def test_the_changes_of_a_start_that_fails_at_once_are_not_repeated(self):
         self.call("run", "job.yaml")
         self.call("resume", "--set", "training.batchSize=8", "--set", "training.epochs=1", status=2)
-        self.assertEqual([self.show()["state"], self.show()["progress"]], ["Failed", 1])
+        self.assertEqual([self.show()["state"], self.show()["progress"]], ["Succeeded", 1])
+        self.assertIn("a later start has failed", self.show()["warnings"][-1])
         self.call("resume")
+
+    def test_a_run_that_has_failed_before_its_first_checkpoint_starts_again(self):
+        self.call("run", "job.yaml", "--name", "first", "--set", "training.dataset={name: mnist, path: none}", status=2)
+        self.assertIn("no checkpoint", self.call("resume", "--set", "training.dataset={name: digits}"))
+        self.assertEqual([(each["name"], each["state"]) for each in self.runs()], [("first", "Succeeded")])
+        for checkpoint in self.show()["checkpoints"]:
+            (self.folder / checkpoint).unlink()
+        self.assertIn("has succeeded", self.call("resume", status=2))
 
     def test_logs_cannot_control_the_terminal(self):
         self.call("run", "job.yaml")
@@ -173,6 +182,7 @@ class StoredRunsTest(unittest.TestCase):
         self.call("export", "digits-1", "model.safetensors")
         self.assertEqual(names("model.safetensors"),
                          {each for each in names(checkpoint) if not each.startswith(("momentum.", "__checksums__"))})
+        self.assertIn("must end in .safetensors", self.call("export", "digits-1", "model.pt", status=2))
         self.assertIn("outside of the run's folder", self.call("export", "digits-1", checkpoint, status=2))
 
     def test_delete_asks_and_takes_only_the_folder_of_a_run(self):

@@ -98,8 +98,9 @@ TEST(RunRecord, ANameMayHaveQuotesAndMarkupButCannotBeAPathOrAnOption) {
   for (const char* name : {"first", "lr=1e-3, \"best\"", "<b>it's</b", "größe"}) {
     EXPECT_EQ(CheckRunName(name).ok(), !std::string_view(name).contains('/')) << name;
   }
-  for (const std::string& name : std::vector<std::string>{
-           "", "..", ".hidden", "-f", "a/b", "a\nb", "\x1b[2J", "\xff", std::string(101, 'x')}) {
+  for (const std::string& name :
+       std::vector<std::string>{"", "..", ".hidden", "-f", "a ", "a/b", "a\nb", "\x1b[2J", "\xff",
+                                std::string(101, 'x')}) {
     const absl::Status status = CheckRunName(name);
     EXPECT_TRUE(absl::IsInvalidArgument(status)) << name;
     EXPECT_EQ(status.message().find_first_of("\n\x1b\xff"), std::string::npos);
@@ -130,9 +131,9 @@ TEST(RunRecord, TheResultOfAnEarlierStartStaysUntilTheJobTrainsOn) {
 TEST(RunRecord, WarningsAndStartsAreBounded) {
   RunRecord record{.started = "first"};
   for (int i = 0; i < 500; ++i) {
-    NoteWarning(std::to_string(i / 2), record);
     record = Restarted(record, {.started = std::to_string(i)});
   }
+  for (int i = 0; i < 500; ++i) NoteWarning(std::to_string(i / 2), record);
   EXPECT_EQ(record.warnings.size(), 32u);
   EXPECT_EQ(record.warnings.front(), "218");
   EXPECT_EQ(record.earlier_starts.size(), 100u);
