@@ -60,7 +60,7 @@ class JoinTest(LabTest):
         self.assertEqual(len(list(self.first.folder.glob("checkpoints/*/*.safetensors"))), 1)
         self.assertEqual(list(self.first.folder.glob(".grapevine/*")), [])
         logs = [log.read_text() for machine in (self.first, second) for log in machine.folder.rglob("*.log")]
-        self.assertEqual(len(logs), 2)
+        self.assertEqual(len(logs), 3)  # of the two workers, and the head's output
         for text in (run.said(), joined.said(), *logs):
             self.assertNotIn(token, text)
             self.assertNotIn("falling back to gRPC", text)
