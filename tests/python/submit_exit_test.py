@@ -16,7 +16,7 @@ CRASHING_HANDLER = "import ctypes; c = ctypes.CDLL(None); c.__cxa_atexit(c.abort
 INTERRUPTED_LOGIN = """
 import os, sys, tempfile, threading, time
 from grapevine._cli.submit.cluster import Cluster
-from grapevine._cli.submit.process_exit import run_and_exit
+from grapevine._cli.submit.terminal import run_and_exit
 
 made, make = threading.Event(), tempfile.mkdtemp
 
@@ -57,7 +57,7 @@ class ExitTest(LoginTest):
         self.assertIn("Succeeded", self.run_python(CRASHING_HANDLER + COMMAND, {"token": "ann"}, 0).stderr)
 
     def test_the_exit_handlers_of_packages_run_and_an_exception_is_a_failure(self):
-        code = ("import atexit; from grapevine._cli.submit.process_exit import run_and_exit\n"
+        code = ("import atexit; from grapevine._cli.submit.terminal import run_and_exit\n"
                 "run_and_exit(lambda: atexit.register(print, 'removed', flush=True) and 1 / 0)")
         ended = self.run_python(CRASHING_HANDLER + code, {}, 1)
         self.assertEqual(ended.stdout, "removed\n")
@@ -73,7 +73,7 @@ class ExitTest(LoginTest):
                 os.write(writer, b"x")
         os.set_blocking(writer, True)
         script = self.home / "grapevine"  # a file, like the wheel's command: after -c, Python flushes later
-        script.write_text("from grapevine._cli.submit.process_exit import run_and_exit\n"
+        script.write_text("from grapevine._cli.submit.terminal import run_and_exit\n"
                           "run_and_exit(lambda: print('interrupted') or 130)\n")
         ended = subprocess.run([sys.executable, "-B", script], env={"PYTHONPATH": os.environ["PYTHONPATH"]},
                                stdout=writer, timeout=PATIENCE)

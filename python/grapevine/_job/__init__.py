@@ -8,10 +8,9 @@ lazy from torch.utils.data import get_worker_info
 
 lazy from .._standalone import Standalone
 lazy from .._types import Unsupported
-lazy from .fork_server import outlive_sigterm
 lazy from .late_start import LateStart
 lazy from .outputs import add_mark
-lazy from .seeds import seed_alike
+lazy from .process_start import outlive_sigterm, seed_alike
 lazy from .worker import Worker
 
 automatic = False  # `python -m grapevine` has started this process or an ancestor, so every Trainer gets a callback
@@ -44,7 +43,7 @@ def keeps_files() -> bool:
 
 
 def prepare_script() -> None:
-    """Before it runs. See fork_server.py, seeds.py and late_start.py."""
+    """Before it runs. See process_start.py and late_start.py."""
     global _late_start
     if in_fork_server := "GRAPEVINE_HUB" in os.environ and _is_fork_server():
         outlive_sigterm()

@@ -29,10 +29,9 @@ from .chief_carry import ChiefCarry, Publications
 from .clock import Clock, Steps
 from .ending import Ending
 from .epoch_loop import EpochLoop
-from .first_inputs import FirstInputs
 from .initial_weights import InitialWeights
 from .leaving import Leaving
-from .loop_checks import AccumulationCheck, OtherOptimizers
+from .loop_checks import AccumulationCheck, FirstInputs, OtherOptimizers
 from .new_schedulers import NewSchedulers
 from .recovery import Recovery
 from .saves import Saves

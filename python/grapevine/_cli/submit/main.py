@@ -9,8 +9,7 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 from .arguments import parse
-from .process_exit import run_and_exit
-from .terminal import STOPPED, Problem, say
+from .terminal import STOPPED, Problem, run_and_exit, say
 
 _OLDEST_CLIENT = 37  # as in pyproject.toml
 

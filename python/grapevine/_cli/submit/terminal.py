@@ -1,10 +1,16 @@
-"""Messages and exit statuses of `grapevine submit`. The statuses are the same as those of `grapevine run`."""
+"""The messages and the exit of `grapevine submit`. The statuses are the same as those of `grapevine run`."""
 
+import atexit
+import os
 import sys
-from collections.abc import Sequence
+import threading
+from collections.abc import Callable, Sequence
+from typing import NoReturn
 
 SUCCEEDED, FAILED, BAD_INPUT, STOPPED = 0, 1, 2, 130
 _MAX_LISTED = 10
+# Held while a thread has files that it must remove, such as a private key or the lock of a kubeconfig.
+TEMPORARY_FILES = threading.Lock()
 
 
 class Problem(Exception):
@@ -31,3 +37,22 @@ def counted(count: int, noun: str) -> str:
 
 def size(count: int) -> str:
     return f"{count / 2**20:.1f} MiB" if count >= 2**20 else f"{-(-count // 2**10)} KiB"
+
+
+def run_and_exit(command: Callable[[], int]) -> NoReturn:
+    """Exits with the status that `command` returns. The command must flush its output.
+
+    The threads that read from the cluster still run. They cannot be joined, since they may wait for a name server, a
+    connection or a credential plugin. The exit handlers of the C library would free OpenSSL's global state while they
+    use it, and the crash would replace the exit status.
+    """
+    status = FAILED
+    # This runs after the handlers that packages register during the command, so these still remove their files.
+    atexit.register(lambda: os._exit(status))
+    try:
+        status = command()
+    finally:
+        TEMPORARY_FILES.acquire()
+    # After an interrupted print, Python would flush the rest: that blocks on a full pipe, and fails on a broken one.
+    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+    sys.exit(status)

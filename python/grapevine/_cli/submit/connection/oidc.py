@@ -18,8 +18,7 @@ import urllib3
 
 from .. import yaml_text
 from ..job import Object, at
-from ..process_exit import TEMPORARY_FILES
-from ..terminal import Problem, say
+from ..terminal import TEMPORARY_FILES, Problem, say
 from .kubeconfig import Entry, read_file
 from .transport import NETWORK_ERRORS, LoginError, Transport
 

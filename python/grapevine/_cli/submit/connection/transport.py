@@ -21,8 +21,7 @@ from kubernetes import client, config
 from kubernetes.client.rest import should_bypass_proxies
 
 from ..job import Object
-from ..process_exit import TEMPORARY_FILES
-from ..terminal import Problem, say
+from ..terminal import TEMPORARY_FILES, Problem, say
 from .kubeconfig import Entry
 
 NETWORK_ERRORS = (urllib3.exceptions.HTTPError, OSError)
