@@ -58,11 +58,6 @@ int CreateFolders(const std::filesystem::path& folder) {
   return mkdir(folder.c_str(), 0777) == 0 || errno == EEXIST ? 0 : errno;
 }
 
-absl::Status CreateFolderOf(const std::string& path) {
-  const int error = CreateFolders(FolderOf(path));
-  return error != 0 ? StatusOf(error, "cannot create its directory") : absl::OkStatus();
-}
-
 // Makes the names in it permanent. Some file systems, such as VirtualBox's shared folders, can only
 // flush files and return EINVAL for a folder: there is nothing to wait for. A folder that may only
 // be written cannot be flushed.
@@ -223,6 +218,8 @@ absl::Status File::Read(uint64_t offset, std::span<char> bytes) const {
   return absl::OkStatus();
 }
 
+void File::BeginFlush() const { sync_file_range(fd_, 0, 0, SYNC_FILE_RANGE_WRITE); }
+
 absl::Status File::Flush() const {
   return fsync(fd_) == 0 ? absl::OkStatus() : StatusOf(errno, "flushing");
 }
@@ -285,6 +282,11 @@ absl::StatusOr<Contents> ContentsOf(std::span<const std::byte> state) {
 
 std::string FolderOf(const std::string& path) {
   return std::filesystem::absolute(path).parent_path().string();
+}
+
+absl::Status CreateFolderOf(const std::string& path) {
+  const int error = CreateFolders(FolderOf(path));
+  return error != 0 ? StatusOf(error, "cannot create its directory") : absl::OkStatus();
 }
 
 std::string TemporaryName(const std::string& path) {

@@ -29,6 +29,8 @@ class File {
   absl::Status Write(std::span<const char> bytes) const;
   // The bytes must be within the size that the file has reported. Every error is Unavailable.
   absl::Status Read(uint64_t offset, std::span<char> bytes) const;
+  // Lets the disk work while more is written, so that Flush has less to wait for.
+  void BeginFlush() const;
   absl::Status Flush() const;
   // Network file systems and buckets may report a failed write only here.
   absl::Status Close();
@@ -51,6 +53,7 @@ absl::StatusOr<Contents> ReadContents(const std::string& path, const File& file)
 absl::StatusOr<Contents> ContentsOf(std::span<const std::byte> state);
 
 std::string FolderOf(const std::string& path);
+absl::Status CreateFolderOf(const std::string& path);
 // A name beside `path` that no other writer uses.
 std::string TemporaryName(const std::string& path);
 

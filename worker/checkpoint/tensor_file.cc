@@ -18,6 +18,8 @@ constexpr uint64_t kPieceBytes = 1 << 20;
 // table. It covers everything after the header.
 constexpr char kWholeChecksum[] = "crc32c";
 
+constexpr uint64_t kWriteBackBytes = 32 << 20;
+
 uint64_t TensorBytes(const FileHeader& header) {
   return header.tensors.empty() ? 0 : header.tensors.back().offset + header.tensors.back().bytes;
 }
@@ -47,6 +49,7 @@ absl::Status WriteContents(const File& file, const FileHeader& header, const Ten
         done += own;
       }
       DropPages(std::as_bytes(piece));
+      if (done % kWriteBackBytes < piece.size()) file.BeginFlush();
       if (progress) progress(done, TensorBytes(header));
     }
     return absl::OkStatus();
