@@ -147,6 +147,8 @@ struct TrainingJobSpec {
   BaseTemplates base_templates;  // not in the resource: the operator reads them for GroupsOf
   bool resumes = false;          // not in the resource: a checkpoint is known to exist
   bool path_is_chosen = false;   // the same: checkpoint.path is the operator's choice
+  std::string run_name;          // the same: of `grapevine run`
+  std::string first_weights;     // the same: a checkpoint of another job, in place of the seed
   CheckpointSpec checkpoint;
   FailurePolicy failure_policy;
   bool suspend = false;

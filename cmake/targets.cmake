@@ -140,9 +140,11 @@ if(GRAPEVINE_SANITIZE MATCHES "thread")
 ]])
 endif()
 
-# Makes the library `messages` of a .proto file, and the library `service` where there is gRPC.
+# Makes the library `messages` of a .proto file, and, where there is gRPC, that of its service
+# if a third argument names one.
 # It calls protoc itself, because the folder in which protobuf_generate expects the output depends on CMake's version.
-function(grapevine_protocol file messages service)
+function(grapevine_protocol file messages)
+  set(service ${ARGN})
   cmake_path(GET file STEM name)
   set(stem ${CMAKE_CURRENT_BINARY_DIR}/${name})
   set(protoc protobuf::protoc -I ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${file})
@@ -151,7 +153,7 @@ function(grapevine_protocol file messages service)
   add_library(${messages} STATIC ${stem}.pb.cc)
   target_link_libraries(${messages} PUBLIC protobuf::libprotobuf)
   target_include_directories(${messages} SYSTEM PUBLIC ${PROJECT_BINARY_DIR} ${protobuf_headers})
-  if(GRAPEVINE_GRPC)
+  if(GRAPEVINE_GRPC AND service)
     add_custom_command(OUTPUT ${stem}.grpc.pb.h ${stem}.grpc.pb.cc DEPENDS ${file} protobuf::protoc VERBATIM
       COMMAND ${protoc} --grpc_out=${PROJECT_BINARY_DIR} --plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin>)
     add_library(${service} STATIC ${stem}.grpc.pb.cc)

@@ -21,18 +21,6 @@ constexpr size_t kLongestDevice = 200;
 constexpr size_t kLongestUnfrozen = 32 << 10;
 constexpr char kJobIsOver[] = "the job is over";
 
-HubMessage RefusedMessage(std::string reason) {
-  HubMessage message;
-  message.mutable_refused()->set_reason(std::move(reason));
-  return message;
-}
-
-HubMessage StopMessage(const std::string& reason) {
-  HubMessage message;
-  message.mutable_stop()->set_reason(reason);
-  return message;
-}
-
 }  // namespace
 
 Job::Job(const JobConfig& config, const JobRecord& before, uint64_t first_request, Time now)
@@ -179,7 +167,9 @@ absl::StatusOr<bool> Job::OnMessage(MemberId id, const WorkerMessage& message, T
     case WorkerMessage::kLeaseReturn:
       return leasing_.OnReturn(id, message.lease_return(), now);
     case WorkerMessage::kEvaluated:
-      return evaluations_.OnEvaluated(id, message.evaluated(), now);
+      if (!evaluations_.OnEvaluated(id, message.evaluated(), now)) return false;
+      if (message.evaluated().error().empty()) curves_.OnEvaluation(evaluations_.results().back());
+      return true;
     case WorkerMessage::kCheckpointWritten: {
       const auto path = saving_.OnWritten(id, message.checkpoint_written(), now);
       if (path)
@@ -207,6 +197,7 @@ void Job::OnLeave(Registrant& registrant, const topology::v1::Leave& leave, Time
   registrant.rules.leaving = std::string(Beginning(leave.reason(), kLongestMessage));
   registrant.saves_when_leaving = leave.can_save();
   ending_.OnLeave(registrant, leave.script_left());
+  SendCurves();
   if (!leave.can_save()) return;
   registrant.stalled = false;  // its script waits for a request
   saving_.AwaitScript(registrant.id, now);
@@ -277,6 +268,9 @@ bool Job::OnReport(Registrant& registrant, const topology::v1::Report& report, T
     saving_.AwaitScript(registrant.id, now);
   }
   aggregator_.Report(registrant.id, report);
+  curves_.OnReport(registrant, report);
+  if (report.has_later_result())
+    changed |= ending_.OnLaterResult(registrant, report.later_result());
   changed |= leasing_.OnReport(registrant, report, now);
   if (registrant.standing == Standing::kDeparted || registrant.saves_when_leaving) return changed;
   changed |= health_.JudgeUpdates(registrant, report, now);
@@ -299,8 +293,14 @@ bool Job::NoteActivity(Registrant& member, const topology::v1::Report& report, T
   return true;
 }
 
+void Job::SendCurves() {
+  curves_.OnResult(ending_.result());
+  curves_.Send(/*training=*/stage_ != Stage::kDone && !ending_.result());
+}
+
 void Job::StopEveryone(const std::string& reason) {
   stage_ = Stage::kDone;
+  SendCurves();
   for (auto& [id, registrant] : registrants_.by_id) Send(registrant, StopMessage(reason));
 }
 
@@ -384,25 +384,14 @@ void Job::Begin(const Directives& directives, Time now) {
   const bool first = !training_since_;
   if (first) training_since_ = now;
   if (leasing_.ledger() == nullptr || directives.start == membership::Start::kSurvivor) return;
-  WarnOfLoss(directives);
+  if (const Registrant* starter = registrants_.Find(directives.FirstMember().value_or(0))) {
+    health_.WarnOfLostProgress(*starter, directives.start, saving_.skipped(),
+                               leasing_.ledger()->samples_done());
+  }
   leasing_.SetBack(directives, saving_.checkpoints(), first);
   rates_.OnSetBack();
+  curves_.OnStart();
   evaluations_.CountFromNow();
-}
-
-void Job::WarnOfLoss(const Directives& directives) {
-  const Registrant* first = registrants_.Find(directives.FirstMember().value_or(0));
-  if (first == nullptr) return;
-  if (directives.start == membership::Start::kCheckpoint) {
-    if (saving_.skipped().empty()) return;
-    health_.Warn(first->id, "CheckpointUnreadable",
-                 "a checkpoint cannot be loaded, so the job continues from an older one: " +
-                     saving_.skipped());
-  } else if (leasing_.ledger()->samples_done() > 0 && first->batches_before == 0) {
-    health_.Warn(first->id, "StartedAnew",
-                 "training started again from the beginning, because no worker had the model and "
-                 "there was no checkpoint");
-  }
 }
 
 void Job::Publish(const Publication& publication, const Clock& clock) {
@@ -496,6 +485,7 @@ void Job::Assign(const membership::Assignment& assignment) {
   if (const progress::Ledger* ledger = leasing_.ledger(); ledger != nullptr && config_.scripted) {
     *start.mutable_batching() = ToProto(ledger->options().batching());
   }
+  if (assignment.role == membership::Role::kSeed) start.set_checkpoint_path(config_.first_weights);
   SendStart(assignment, std::move(start), health_.log(), registrants_);
 }
 
@@ -537,6 +527,7 @@ void Job::Tick(Time now) {
   if (registrants_.members > 0) had_members_at_ = now;
   leasing_.Tick(now);
   rates_.Tick(takeover_.IsRecent(now), now);
+  SendCurves();
   if (UpdateChief() || broadcast_.IsDue(now)) broadcast_.SendToAll(now);
 }
 
@@ -571,6 +562,7 @@ JobStats Job::Stats() const {
   leasing_.Fill(stats);
   rates_.Fill(stats);
   health_.Fill(stats);
+  curves_.Fill(stats);
   stats.summary = broadcast_.summary();
   stats.evaluations.assign(evaluations_.results().begin(), evaluations_.results().end());
   const EndState& end = ending_.state();

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "operator/coordinator/chief_role.h"
 #include "operator/coordinator/job_broadcast.h"
+#include "operator/coordinator/job_curves.h"
 #include "operator/coordinator/job_ending.h"
 #include "operator/coordinator/job_evaluations.h"
 #include "operator/coordinator/job_health.h"
@@ -85,11 +86,10 @@ class Job {
   absl::StatusOr<bool> OnUnfit(Registrant& registrant, const topology::v1::Unfit& unfit);
   bool OnReport(Registrant& registrant, const topology::v1::Report& report, Time now);
   bool NoteActivity(Registrant& member, const topology::v1::Report& report, Time now);
+  void SendCurves();
   bool UpdateChief() { return config_.scripted && chief_.Update(); }
 
   void Begin(const Directives& directives, Time now);
-  // If that start loses progress.
-  void WarnOfLoss(const Directives& directives);
   void Publish(const Publication& publication, const Clock& clock);
   RosterChange Depart(const membership::Removal& removal, bool lost, Time now);
   std::optional<RosterChange> Admit(MemberId id);
@@ -118,6 +118,7 @@ class Job {
   Views views_;
   Leasing leasing_;
   Rates rates_{config_, leasing_, aggregator_};
+  JobCurves curves_{config_, registrants_, leasing_, aggregator_};
   Health health_{config_};
   ChiefRole chief_{registrants_, health_.log()};
   Evaluations evaluations_{registrants_, leasing_};

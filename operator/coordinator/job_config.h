@@ -28,6 +28,8 @@ struct JobConfig {
   double guessing_loss = 0;  // from this loss up, members learned nothing; 0 or infinity: unknown
   api::FailurePolicy failure_policy;
   std::string checkpoint_folder;  // of this job, with a final slash; empty if it keeps none
+  std::string curves_folder;      // empty if it keeps no checkpoints
+  std::string first_weights;      // see api::TrainingJobSpec
   bool self_contained = false;    // each checkpoint has a script's frozen tensors itself
   int32_t world_size = 1;         // see api::WorldSizeOf
   bool even_shares = false;       // however long members wait for each other

@@ -150,6 +150,7 @@ void Ending::OnCheckpoint(const Registrant& writer, const std::string& path,
     if (offer_) AskForCopy(now);
     return;
   }
+  if (final_evaluation_) path_ = path;
   if (final_evaluation_ && final_evaluation_->finished()) EndFinalize(now);
   if (has_result || (offer_ && offer_->asked.back() == writer.id))
     state_.final_result->checkpoint = path;
@@ -244,18 +245,27 @@ bool Ending::TakeScriptResult(const Registrant& registrant,
   const std::string& pod = registrant.rules.pod;
   LogInfo("the script of pod {} has the final result", pod);
   ForgetFinalize();
-  EndState::Final known{.pod = pod, .metrics = MetricsOf(result)};
-  if (result.has_loss()) known.loss = result.loss();
-  if (result.has_accuracy()) known.accuracy = result.accuracy();
-  result_ = Evaluation{.member = registrant.id,
-                       .data_epochs = data_epochs_(),
-                       .loss = ValueOr(result.has_loss(), result.loss()),
-                       .accuracy = ValueOr(result.has_accuracy(), result.accuracy()),
-                       .at = now,
-                       .metrics = known.metrics};
-  state_.final_result = std::move(known);
+  state_.final_result = EndState::Final{.pod = pod};
+  result_ = Evaluation{.member = registrant.id, .data_epochs = data_epochs_(), .at = now};
+  SetNumbers(result);
   if (!path_.empty()) saving_.Ask({registrant.id, path_}, /*is_final=*/true, now);
   return true;
+}
+
+bool Ending::OnLaterResult(const Registrant& registrant, const topology::v1::ScriptResult& result) {
+  const std::optional<EndState::Final>& known = state_.final_result;
+  if (!result_ || !known || known->pod != registrant.rules.pod) return false;
+  if (known->loss || known->accuracy || !known->metrics.empty()) return false;
+  SetNumbers(result);
+  return true;
+}
+
+void Ending::SetNumbers(const topology::v1::ScriptResult& result) {
+  if (result.has_loss()) state_.final_result->loss = result.loss();
+  if (result.has_accuracy()) state_.final_result->accuracy = result.accuracy();
+  result_->loss = ValueOr(result.has_loss(), result.loss());
+  result_->accuracy = ValueOr(result.has_accuracy(), result.accuracy());
+  result_->metrics = state_.final_result->metrics = MetricsOf(result);
 }
 
 bool Ending::FailFinalize(const std::string& error) {

@@ -49,6 +49,8 @@ class Ending {
   void AskToFinalize(const Directives::ToMember& asked, Time now);
   bool OnFinalized(const Registrant& registrant, const topology::v1::Finalized& finalized,
                    Time now);
+  // Counts only if this script has given a result without numbers.
+  bool OnLaterResult(const Registrant& registrant, const topology::v1::ScriptResult& result);
   bool OnSliceEvaluated(const Registrant& registrant, const topology::v1::SliceEvaluated& evaluated,
                         Time now);
   // `path` is empty if the checkpoint could not be written.
@@ -80,6 +82,8 @@ class Ending {
   void AskForCopy(Time now);
   bool TakeScriptResult(const Registrant& registrant, const topology::v1::ScriptResult& result,
                         Time now);
+  // REQUIRES: result_ and state_.final_result.
+  void SetNumbers(const topology::v1::ScriptResult& result);
   // REQUIRES: final_evaluation_.
   void ServeSlices();
   bool FailFinalize(const std::string& error);

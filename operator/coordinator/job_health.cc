@@ -47,6 +47,19 @@ void Health::Warn(MemberId member, const std::string& reason, std::string_view m
   warnings_[reason] = {member, std::string(Beginning(message, kLongestWarning))};
 }
 
+void Health::WarnOfLostProgress(const Registrant& first, membership::Start start,
+                                const std::string& skipped, int64_t samples) {
+  if (start == membership::Start::kCheckpoint) {
+    if (skipped.empty()) return;
+    Warn(first.id, "CheckpointUnreadable",
+         "a checkpoint cannot be loaded, so the job continues from an older one: " + skipped);
+  } else if (samples > 0 && first.batches_before == 0) {
+    Warn(first.id, "StartedAnew",
+         "training started again from the beginning, because no worker had the model and there was "
+         "no checkpoint");
+  }
+}
+
 void Health::NoteFinalLoss(MemberId member, double loss) {
   if (!std::isfinite(loss)) Warn(member, "FinalLossNotFinite", kFinalLossWarning);
 }

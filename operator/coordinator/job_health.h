@@ -28,8 +28,9 @@ class Health {
   void OnAdmitted(MemberId member) { updates_.Admit(member); }
   void OnDeparted(MemberId member);
   bool NoteWarning(MemberId id, const topology::v1::Warning& warning);
-  // One of the coordinator's own; it replaces any with that reason.
-  void Warn(MemberId member, const std::string& reason, std::string_view message);
+  // If the job loses progress by this start. `skipped`: see Saving. `samples`: done before it.
+  void WarnOfLostProgress(const Registrant& first, membership::Start start,
+                          const std::string& skipped, int64_t samples);
   void NoteFinalLoss(MemberId member, double loss);
   bool JudgeUpdates(const Registrant& member, const topology::v1::Report& report, Time now);
   bool JudgeStall(Registrant& member, const topology::v1::Report& report, Time now);
@@ -39,6 +40,9 @@ class Health {
   void Fill(topology::v1::Progress& progress) const;
 
  private:
+  // One of the coordinator's own; it replaces any with that reason.
+  void Warn(MemberId member, const std::string& reason, std::string_view message);
+
   const JobConfig& config_;
   HealthLog log_;
   UpdateMonitor updates_{log_};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/checkpoint_file.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "fmt/format.h"
@@ -29,8 +30,12 @@ void Saving::Ask(const Directives::ToMember& asked, bool is_final, Time now) {
   GiveUp();
   topology::v1::WriteCheckpoint& request = *message_.mutable_write_checkpoint();
   request.Clear();
-  request.set_path(asked.path);
   *request.mutable_progress() = progress_();
+  // Workers may have reported more samples since the reconciler has named the file.
+  const bool is_numbered = !config_.checkpoint_folder.empty();
+  request.set_path(is_numbered ? config_.checkpoint_folder +
+                                     api::CheckpointName(request.progress().samples())
+                               : asked.path);
   request.set_separate_frozen(!is_final && !config_.self_contained);
   SendRequest(asked.member, now);
 }

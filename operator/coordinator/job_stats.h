@@ -3,8 +3,10 @@
 #include <cstdint>
 #include <limits>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "api/exchange_histogram.h"
@@ -87,6 +89,10 @@ struct Evaluation {
   std::map<std::string, double> metrics;  // other metrics of a script, by name
 };
 
+using DrawnCurve = std::vector<std::pair<int64_t, double>>;  // steps, ascending, and values
+using DrawnCurves = std::map<std::string, DrawnCurve>;       // by name
+inline constexpr char kResultCurves[] = "result/";  // begins the name of each number of the result
+
 inline constexpr double kEditsBounds[] = {1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000};
 inline constexpr double kPublishBounds[] = {1e-4, 3e-4, 1e-3, 3e-3, 1e-2, 3e-2, 0.1, 0.3, 1, 3};
 
@@ -135,9 +141,10 @@ struct JobStats {
   std::optional<double> remaining_seconds;   // nullopt while the rate is unknown or 0
   // Mean over the members; NaN before the first step.
   double loss = std::numeric_limits<double>::quiet_NaN();
-  std::optional<double> consensus_distance;  // estimate of sqrt(mean ||x_i - mean x||^2)
-  std::vector<Evaluation> evaluations;       // oldest first, the last kMaxEvaluations
-  std::optional<Evaluation> result;          // of the final weights
+  std::optional<double> consensus_distance;   // estimate of sqrt(mean ||x_i - mean x||^2)
+  std::vector<Evaluation> evaluations;        // oldest first, the last kMaxEvaluations
+  std::optional<Evaluation> result;           // of the final weights
+  std::shared_ptr<const DrawnCurves> curves;  // see Curves::drawn; null for an unknown job
   std::string final_checkpoint;
   std::optional<api::Meeting> meeting;  // once exchanges have stopped
 

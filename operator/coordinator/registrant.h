@@ -73,6 +73,7 @@ struct Registrant {
   double copy_seconds = 0;
   std::string transfer;                   // see RegistrantView
   std::optional<std::string> unreadable;  // why it could not load its assigned checkpoint
+  std::optional<int64_t> logged_before;   // see topology::v1::Report
   uint64_t last_report = 0;               // number of the last one
   uint64_t recorded_report = 0;           // the last one whose leases are in a written record
   membership::Registrant rules;           // Observe sets `id`, `member` and `dials_only`

@@ -23,6 +23,9 @@ void AddRegistrants(const std::map<MemberId, Registrant>& registrants, const Hea
     view.released = registrant.released;
     view.stalled = registrant.stalled;
     view.averages_other_tensors = !registrant.awaited && registrant.unfrozen != unfrozen;
+    view.pause = registrant.stalls.pause();
+    if (view.pause >= StallDetector::kReportLasts)
+      view.described_pause = registrant.stalls.Describe();
     view.transfer = registrant.transfer;
   }
 }

@@ -14,6 +14,18 @@ constexpr size_t kLongestAddress = 300;  // a host name and a port
 
 }  // namespace
 
+HubMessage RefusedMessage(std::string reason) {
+  HubMessage message;
+  message.mutable_refused()->set_reason(std::move(reason));
+  return message;
+}
+
+HubMessage StopMessage(const std::string& reason) {
+  HubMessage message;
+  message.mutable_stop()->set_reason(reason);
+  return message;
+}
+
 absl::Status CheckClaims(const topology::v1::Register& registration) {
   if (registration.address().size() > kLongestAddress) {
     return absl::InvalidArgumentError(

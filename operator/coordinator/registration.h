@@ -8,6 +8,9 @@
 
 namespace grapevine::coordinator {
 
+HubMessage RefusedMessage(std::string reason);
+HubMessage StopMessage(const std::string& reason);
+
 // An error if the worker claims an id, epoch or lease that cannot have been issued.
 absl::Status CheckClaims(const topology::v1::Register& registration);
 

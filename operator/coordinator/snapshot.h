@@ -34,6 +34,8 @@ struct RegistrantView {
   bool released = false;            // see Directives::release
   // Than a new worker does, since a script has unfrozen parameters.
   bool averages_other_tensors = false;
+  Duration pause{};             // see StallDetector
+  std::string described_pause;  // empty if it is short
   std::string transfer;  // the progress of a long copy, read or write, as text; empty for none
 };
 

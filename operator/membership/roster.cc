@@ -166,7 +166,8 @@ bool HoldsState(const Registrant& registrant) {
 
 // Whether it may start from the seed or a checkpoint.
 bool Deliberation::MayBegin(const Registrant& registrant) const {
-  return !registrant.dials_only && !(HasCheckpoint() && registrant.lacks_checkpoints);
+  const bool reads = HasCheckpoint() || observation_.seed_is_file;
+  return !registrant.dials_only && !(reads && registrant.lacks_checkpoints);
 }
 
 // True if a pod that is cut off or suspended may still return with the job's state, or one that

@@ -85,7 +85,8 @@ struct Observation {
   // A start from the seed gives each registrant different weights, so only one does it, and the
   // others copy from it.
   bool own_weights = false;
-  bool resumes = false;  // there is a checkpoint, even if no registrant has reported it yet
+  bool resumes = false;       // there is a checkpoint, even if no registrant has reported it yet
+  bool seed_is_file = false;  // a start from the seed reads another job's checkpoint
 };
 
 struct Removal {

@@ -140,6 +140,7 @@ class Ledger {
   // True if the next free batch is of a later data epoch than all that `member` has.
   bool NextDataEpochBegins(MemberId member) const;
   int64_t samples_done() const { return samples_done_; }
+  int64_t batches_done() const { return done_.size(); }
   int64_t samples_total() const;
   int64_t batches_total() const { return total_batches_; }
   double percent() const;                // 0 to 100, 100 only when finished

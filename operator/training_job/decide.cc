@@ -94,6 +94,7 @@ membership::Decision DecideRoster(const Observed& observed) {
   observation.has_result = ScriptRunsOn(observed);
   observation.own_weights = observed.job.spec.scripted;
   observation.resumes = observed.job.spec.resumes;
+  observation.seed_is_file = !observed.job.spec.first_weights.empty();
   return membership::Decide(observation, observed.now);
 }
 

@@ -74,6 +74,15 @@ coordinator::JobConfig ConfigOf(const api::TrainingJob& job) {
   return config;
 }
 
+// `job` has been through `mutate_spec`.
+void AddRun(const api::TrainingJob& job, coordinator::JobConfig& config) {
+  config.first_weights = job.spec.first_weights;
+  if (config.checkpoint_folder.empty()) return;
+  // TensorBoard shows this path as the run's name.
+  config.curves_folder = config.checkpoint_folder + api::kCurvesFolder + "/" +
+                         (job.spec.run_name.empty() ? job.metadata.name : job.spec.run_name);
+}
+
 }  // namespace
 
 absl::StatusOr<controller::Result> ViewReconciler::Reconcile(const controller::Request& request) {
@@ -119,8 +128,10 @@ std::optional<ViewReconciler::Decided> ViewReconciler::Decide(
   if (!job.ok() || job->metadata.uid != memory.uid) return std::nullopt;
   job->spec.base_templates = memory.templates.found;
   if (job->spec.checkpoint.path.empty()) ChooseCheckpointPath(*job, memory);
-  parts_.coordinator->EnsureJob(memory.key(), ConfigOf(*job),
-                                before.value_or(coordinator::JobRecord()));
+  coordinator::JobConfig config = ConfigOf(*job);
+  if (parts_.mutate_spec) parts_.mutate_spec(job->spec);
+  AddRun(*job, config);
+  parts_.coordinator->EnsureJob(memory.key(), config, before.value_or(coordinator::JobRecord()));
   decided.observed = Observe(*std::move(job), memory);
   decided.decision = training_job::Decide(decided.observed);
   memory.events.Note(decided.observed, decided.decision);
@@ -189,7 +200,6 @@ void ViewReconciler::JudgeNodesOf(std::vector<WorkerPod>& pods, JobMemory& memor
 }
 
 Observed ViewReconciler::Observe(api::TrainingJob job, JobMemory& memory) {
-  if (parts_.mutate_spec) parts_.mutate_spec(job.spec);
   if (job.status.unhealthy_workers.empty()) job.status.unhealthy_workers = memory.unhealthy_workers;
   Observed observed{.job = std::move(job), .pods = ReadPods(memory)};
   JudgeNodesOf(observed.pods, memory);

@@ -18,7 +18,6 @@ lazy import importlib
 lazy import multiprocessing
 lazy import operator
 lazy import pathlib
-lazy import warnings
 lazy from collections.abc import Callable, Iterable, Iterator, Sequence
 lazy from typing import Any, Literal
 
@@ -32,8 +31,6 @@ lazy from ._types import Error, Refused, Status, Unsupported
 __all__ = ["Error", "Refused", "Status", "Unsupported", "due", "epochs", "finish", "join", "leave", "load_checkpoint",
            "loader", "log", "share", "status", "stepped", "steps", "turn"]
 __version__ = "0.6.0"
-
-_not_shown: set[str] = set()  # names that log() has warned of
 
 # A script may have pickled objects of earlier releases into its own checkpoints. Those files name these modules.
 sys.modules.update({f"{__name__}.{old}": sys.modules[__name__] for old in ("_errors", "_status")})
@@ -104,6 +101,8 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
 
     models, optimizers, others = ([unwrap(each) for each in some] for some in (_list(model), _list(optimizer), carry))
     _here().join(models, optimizers, others, Options(every, lr_scale, exchange_frozen, local_buffers))
+    if os.path.exists(path := os.environ.get("GRAPEVINE_FROM", "")):  # for an evaluation before the loop
+        load_checkpoint(models, path)
 
 
 def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]:
@@ -200,16 +199,12 @@ def turn() -> bool:
 
 
 def log(**numbers: Any) -> None:
-    """Shows `loss`, a number or a tensor, in the job's metrics and terminal. Outside a job nothing is shown.
+    """Adds numbers, or tensors of one element, to the job's curves. Outside a job it does nothing.
 
-    A tensor is read only once a second. Other names cause a warning: return those numbers from `evaluate` in `finish`.
+    Each is averaged over the workers that log it at `status().step`, and is kept for TensorBoard and the web UI. `loss`
+    is also shown in the terminal and the metrics. It does not wait for a GPU. Of a worker's ranks, only rank 0 counts.
     """
-    if others := numbers.keys() - {"loss"} - _not_shown:
-        _not_shown.update(others)
-        warnings.warn(f"log() shows only the loss, not {', '.join(sorted(others))}; to add other numbers to the job's "
-                      "result, return them from the function that you pass to finish()", stacklevel=2)
-    if "loss" in numbers:
-        _here().log(numbers["loss"])
+    _here().log(numbers)
 
 
 def status() -> Status:

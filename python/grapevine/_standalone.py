@@ -163,7 +163,7 @@ class Standalone:
         checks.check_turn(self._in_steps)
         return True
 
-    def log(self, loss: Any) -> None:
+    def log(self, numbers: dict[str, Any]) -> None:
         pass
 
     def leave(self) -> None:

@@ -22,7 +22,8 @@ class GossipCallback(TrainerCallback):
     and `train` raises `KeyboardInterrupt` there.
 
     `evaluate` is called on that worker. It returns the accuracy or a dict of numbers, which become the job's result. By
-    default the result is that of the Trainer's own evaluation. The other arguments are those of `grapevine.join`.
+    default the result is that of the Trainer's last evaluation, or else of the first `evaluate` after `train`. The
+    other arguments are those of `grapevine.join`.
     """
 
     def __init__(self, evaluate: Callable[[], Any] | None = None, *, every: int | None = None,

@@ -6,7 +6,6 @@ import subprocess
 import sys
 import unittest
 import unittest.mock
-import warnings
 
 import torch
 
@@ -59,14 +58,6 @@ class ArgumentsTest(RunTest):
             worker.join([self.model], [self.optimizer], [], Options())
         with unittest.mock.patch("grapevine._job._current", None), self.assertWarnsRegex(UserWarning, "would refuse"):
             grapevine.join(self.model, self.optimizer)
-
-    def test_numbers_that_are_not_shown_are_named_once(self):
-        with unittest.mock.patch("grapevine._job._current", None):
-            with self.assertWarnsRegex(UserWarning, "shows only the loss, not recall"):
-                grapevine.log(loss=1, recall=0.5)
-            with warnings.catch_warnings():
-                warnings.simplefilter("error")
-                grapevine.log(loss=1, recall=0.6)
 
     def test_a_standalone_script_is_warned_if_it_never_finishes(self):
         script = ("import grapevine, torch; model = torch.nn.Linear(1, 1)\n"

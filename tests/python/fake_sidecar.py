@@ -78,6 +78,7 @@ class FakeSidecar:
         self.model = self.result = None  # what it has sent at the start and at the end
         self.warnings = []  # their reasons
         self.told = {}  # its summary and the digest of its inputs, by the kind of message
+        self.numbers = collections.defaultdict(list)  # by name: each step and value
         self.unfrozen = []  # the selections that it has reported
         self._answers = collections.deque([{"kind": "assigned", "member": member, "job": "uid",
                                             "replicas": 3, "settings": settings or {}}])
@@ -138,7 +139,9 @@ class FakeSidecar:
                                   "staleness": 0, "distance": 0})
         elif kind == "publish":
             self.published.append(json.loads(message["text"]))
-        elif kind == "finalized":
+        elif kind == "numbers":
+            self.numbers[message["name"]] += message["points"]
+        elif kind == "finalized" or kind == "result" and not self.result:
             self.result = {name: value for name, value in message.items() if name != "kind"}
         elif kind == "next" and message.get("skip"):
             while not self.unplayed[0]["over"]:

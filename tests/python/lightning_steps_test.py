@@ -284,6 +284,14 @@ class Test(SidecarTest):
         self.assertEqual(module.validated, [(1, 20), (2, 30), (3, 40)])
         self.assertEqual((self.trainer.global_step, self.trainer.current_epoch, self.scheduled()), (40, 4, 4))
 
+    def test_what_the_module_logs_are_the_jobs_curves(self):
+        for options in {}, {"logger": False}:
+            with self.job(batches(*range(40)), end(40)) as sidecar:
+                self.fit(Module(losses=[3, 2]), log_every_n_steps=10, **options)
+            self.assertEqual(sidecar.numbers["train_loss"], [(10, 1), (20, 1), (30, 1), (40, 1)])
+            self.assertEqual(sidecar.numbers["val_loss"], [(20, 3), (40, 2)])
+            self.assertEqual([step for step, _ in sidecar.numbers["loss"]], list(range(1, 41)))
+
     def test_early_stopping_ends_the_job(self):
         with self.job(batches(0, 20, 40, 60), end(100)) as sidecar:
             module = self.fit(Module(losses=[1, 2]), [callbacks.EarlyStopping("val_loss", patience=1)], max_epochs=5)

@@ -208,13 +208,6 @@ class StateTest(unittest.TestCase):
         self.assertTrue(found["sparse"].is_sparse)
         self.assert_same(*([each.to_dense() for each in values.values()] for values in (found, sent)))
 
-    def test_a_loss_is_kept_when_its_memory_is_reused(self):
-        job, _ = self.pair()
-        loss = torch.ones((), requires_grad=True) * 2
-        job.log(loss)
-        loss.data.zero_()
-        self.assertEqual((job.replica._loss.item(), job.replica._loss.requires_grad), (2, False))
-
     def test_a_joiner_of_another_size_keeps_its_own_schedule(self):
         donor, scheduler = worker(iter(()), batches=5, steps=50)
         for seed in range(3):

@@ -162,6 +162,20 @@ class Test(SidecarTest):
             trainer = self.train(num_train_epochs=3, **EPOCHS)
         self.assertEqual((evaluated(trainer), saved()), 2 * ([20, 40, 60],))
 
+    def test_the_trainers_logs_are_the_jobs_curves(self):
+        with self.job(batches(0, 4, 12, 23, 31), end(40)) as sidecar:
+            self.train(logging_steps=10, eval_strategy="epoch")
+        self.assertEqual(sidecar.numbers["loss"], [(10, 1), (20, 1), (30, 1), (40, 1)])
+        self.assertEqual(sidecar.numbers["eval_loss"], [(20, 1), (40, 1)])
+        self.assertIn("learning_rate", sidecar.numbers)
+
+    def test_a_job_without_evaluations_gets_the_result_of_evaluate_after_train(self):
+        with self.job(batches(0, 20), end(40)) as sidecar:
+            trainer = self.train()
+            self.assertEqual(sidecar.result, {})
+            trainer.evaluate()
+        self.assertEqual((sidecar.result["loss"], sidecar.numbers["eval_loss"]), (1, [(40, 1)]))
+
     def test_logged_losses_are_means_of_the_steps_of_this_worker(self):
         with self.job(batches(0, 4, 12, 23, 31), end(40)):
             history = self.train(logging_steps=10).state.log_history

@@ -50,6 +50,7 @@ class WorkerParts final : public control::Parts {
   void Train() override { training = true; }
   void Finish(const gossip::TreePlace& tree) override;
   void Idle() override { idle = true; }
+  void WriteCurves(const topology::v1::WriteCurves&) override {}
   void Evaluate(uint64_t id) override;
   void WriteCheckpoint(const control::proto::WriteCheckpoint&) override {}
   void Finalize(const control::proto::Finalize& request) override;

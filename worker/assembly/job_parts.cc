@@ -145,7 +145,11 @@ void MakeScriptTrainer(const JobPartsOptions& options, script::ScriptStore& stor
               },
           .copy_carry = std::bind_front(&gossip::Driver::CopyCarry, job.driver.get()),
           .on_failure = options.on_failure,
-          .on_report_due = options.on_report_due},
+          .on_report_due = options.on_report_due,
+          .on_activity =
+              [profile = options.profile](const train::Activity& each) {
+                if (profile != nullptr) profile->OnActivity(each);
+              }},
       *options.link, job.script, store, *job.leases);
   trainer->exchange().SetOverrides(ScriptOverridesOf(job.spec));
   job.script_trainer = trainer.get();
@@ -189,6 +193,9 @@ std::vector<dataset::Warning> JobParts::Warnings() const {
     warnings.push_back({.reason = "RareExchanges", .message = std::move(rare)});
   }
   if (script_trainer == nullptr) return warnings;
+  if (std::string left_out = script_trainer->logged().warning(); !left_out.empty()) {
+    warnings.push_back({.reason = "NumbersLeftOut", .message = std::move(left_out)});
+  }
   for (auto& [reason, text] : script_trainer->notices().warnings()) {
     warnings.push_back({.reason = reason, .message = std::move(text)});
   }

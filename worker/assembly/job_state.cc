@@ -40,8 +40,7 @@ std::string ModelName(const JobParts& job) {
                      api::ToString(job.spec.training.dataset.name));
 }
 
-void Overwrite(std::span<const float> weights, store::ParameterStore& store) {
-  store.Load(weights);
+void ClearMomentum(store::ParameterStore& store) {
   const std::vector<float> zero(store.ChunkElements(0));
   for (uint32_t chunk = 0; chunk < store.chunks(); ++chunk) {
     store.LoadMomentum(chunk, std::span(zero).first(store.ChunkElements(chunk)));
@@ -122,39 +121,51 @@ uint32_t ChecksumOfState(std::span<const std::byte> state) {
 // `state` gets a script's; a built-in model's goes into the store.
 absl::Status ReadCheckpoint(const std::string& path, JobParts& job,
                             std::shared_ptr<script::MappedFile>& state) {
-  if (path.empty()) return absl::NotFoundError("no worker has found the job's checkpoint yet");
-  absl::Status status = checkpoint::CheckJob(path, job.uid);
-  if (!status.ok()) return status;
   const checkpoint::OnProgress progress = job.OnProgress(proto::Transfer::KIND_FROM_CHECKPOINT);
   const auto allocate = [&state](size_t bytes) {
     state = script::MappedFile::MakeForState(bytes);
     return state ? state->bytes() : std::span<std::byte>();
   };
-  status = job.script ? checkpoint::LoadScript(path, allocate,
-                                               std::bind_front(&checkpoint::FiniteCheck::OfValues,
-                                                               checkpoint::FiniteCheck(job.layout)),
-                                               progress)
-                      : checkpoint::Load(path, job.layout, *job.store, progress).status();
+  absl::Status status =
+      job.script ? checkpoint::LoadScript(path, allocate,
+                                          std::bind_front(&checkpoint::FiniteCheck::OfValues,
+                                                          checkpoint::FiniteCheck(job.layout)),
+                                          progress)
+                 : checkpoint::Load(path, job.layout, *job.store, progress).status();
   progress(0, 0);
-  if (status.ok()) job.good_checkpoints.insert(path);
   return status;
 }
 
 }  // namespace
 
-void LoadSeed(JobParts& job) {
-  if (job.script_trainer != nullptr) return job.script_trainer->LoadOwnStart();
-  std::vector<float> weights(job.layout.size);
-  job.model->InitialValues(static_cast<uint64_t>(job.spec.training.seed), weights);
-  Overwrite(weights, *job.store);
+void LoadSeed(const std::string& path, JobParts& job, std::function<void(absl::Status)> done) {
+  std::shared_ptr<script::MappedFile> state;
+  if (!path.empty()) {
+    if (const absl::Status status = ReadCheckpoint(path, job, state); !status.ok()) {
+      return done(status);
+    }
+    if (state) return job.script_trainer->Restore(std::move(state), path, std::move(done));
+  } else if (job.script_trainer != nullptr) {
+    job.script_trainer->LoadOwnStart();
+  } else {
+    std::vector<float> weights(job.layout.size);
+    job.model->InitialValues(static_cast<uint64_t>(job.spec.training.seed), weights);
+    job.store->Load(weights);
+  }
+  if (job.script_trainer == nullptr) ClearMomentum(*job.store);
+  done(absl::OkStatus());
 }
 
 void LoadCheckpoint(const std::string& path, JobParts& job,
                     std::function<void(absl::Status)> done) {
+  if (path.empty())
+    return done(absl::NotFoundError("no worker has found the job's checkpoint yet"));
   std::shared_ptr<script::MappedFile> state;
-  const absl::Status status = ReadCheckpoint(path, job, state);
+  absl::Status status = checkpoint::CheckJob(path, job.uid);
+  if (status.ok()) status = ReadCheckpoint(path, job, state);
+  if (status.ok()) job.good_checkpoints.insert(path);
   if (!status.ok() || job.script_trainer == nullptr) return done(status);
-  job.script_trainer->Restore(std::move(state), std::move(done));
+  job.script_trainer->Restore(std::move(state), /*weights_of=*/"", std::move(done));
 }
 
 void CopyFinalState(const std::shared_ptr<JobParts>& job, const proto::WriteCheckpoint& request,

@@ -27,14 +27,14 @@ topology::v1::Checkpoint Describe(const checkpoint::Found& found);
 
 api::Batching BatchingOf(const topology::v1::Batching& batching);
 
-// REQUIRES: nobody trains.
-void LoadSeed(JobParts& job);
-
-// The next three take as long as the volume does, so only tasks call them.
+// The next four take as long as the volume does, so only tasks call them.
 
 // Calls `done` at once or, if a script has to load the state, from another thread. Unavailable if
 // the volume keeps failing. REQUIRES: nobody trains.
 void LoadCheckpoint(const std::string& path, JobParts& job, std::function<void(absl::Status)> done);
+// Likewise, but takes only the weights of any job's checkpoint, or without a `path` those of the
+// seed.
+void LoadSeed(const std::string& path, JobParts& job, std::function<void(absl::Status)> done);
 
 // Writes a checkpoint of what is in memory. Returns the errors of checkpoint::Write. `script_state`
 // is read only if a script trains.

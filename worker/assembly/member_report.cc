@@ -73,4 +73,32 @@ void FillReport(const PartCounts& counts, const proto::Report& baseline, proto::
   report.set_bytes_received(counts.traffic.bytes_received - baseline.bytes_received());
 }
 
+void FillScriptReport(script::ScriptTrainer& script, proto::Report& report) {
+  const script::ScriptNotices& notices = script.notices();
+  report.set_awaits_script(script.states().saves());
+  report.set_says(script.chief_message());
+  report.set_unfrozen(notices.unfrozen());
+  report.set_inputs(notices.inputs());
+  report.set_stops_early(script.stops_early());
+  if (script.activity().role().is_chief) report.set_summary(notices.summary());
+  if (const auto result = notices.later_result())
+    *report.mutable_later_result() = Describe(*result);
+  const script::LoggedNumbers::Taken logged = script.logged().Take();
+  if (logged.complete_before) report.set_logged_before(*logged.complete_before);
+  for (const script::LoggedNumbers::Number& number : logged.numbers) {
+    proto::Point& point = *report.add_logged();
+    point.set_name(number.name);
+    point.set_step(number.step);
+    point.set_value(number.value);
+  }
+}
+
+proto::ScriptResult Describe(const train::ScriptResult& result) {
+  proto::ScriptResult described;
+  if (result.loss) described.set_loss(*result.loss);
+  if (result.accuracy) described.set_accuracy(*result.accuracy);
+  described.mutable_metrics()->insert(result.metrics.begin(), result.metrics.end());
+  return described;
+}
+
 }  // namespace grapevine::worker

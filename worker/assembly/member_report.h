@@ -2,6 +2,7 @@
 
 #include "api/topology.pb.h"
 #include "worker/gossip/gossip_counts.h"
+#include "worker/script/script_trainer.h"
 #include "worker/train/trainer.h"
 #include "worker/transport/transport.h"
 
@@ -18,5 +19,10 @@ struct PartCounts {
 // which is the report as of when the current member id was taken.
 void FillReport(const PartCounts& counts, const topology::v1::Report& baseline,
                 topology::v1::Report& report);
+
+// Sets what only a script reports, and takes the numbers that it has logged.
+void FillScriptReport(script::ScriptTrainer& script, topology::v1::Report& report);
+
+topology::v1::ScriptResult Describe(const train::ScriptResult& result);
 
 }  // namespace grapevine::worker

@@ -20,14 +20,6 @@ namespace {
 
 constexpr char kOnlyBuiltIn[] = "the coordinator can evaluate only built-in models";
 
-proto::ScriptResult Describe(const train::ScriptResult& result) {
-  proto::ScriptResult described;
-  if (result.loss) described.set_loss(*result.loss);
-  if (result.accuracy) described.set_accuracy(*result.accuracy);
-  described.mutable_metrics()->insert(result.metrics.begin(), result.metrics.end());
-  return described;
-}
-
 }  // namespace
 
 Worker::Worker(WorkerOptions options, transport::Transport& transport, const Clock& clock)
@@ -194,7 +186,7 @@ void Worker::Begin(const proto::Start& start) {
     case proto::Start::FROM_COPY:
       return BeginCopy(start);
     case proto::Start::FROM_SEED:
-      return tasks_.Post([this, job = job_, start] { BeginFromSeed(job, start.never_trained()); });
+      return tasks_.Post([this, job = job_, start] { BeginFromSeed(job, start); });
     case proto::Start::FROM_CHECKPOINT:
       return tasks_.Post(
           [this, job = job_, start] { BeginFromCheckpoint(job, start.checkpoint_path()); });
@@ -206,20 +198,29 @@ void Worker::Begin(const proto::Start& start) {
 }
 
 // A task.
-void Worker::BeginFromSeed(const std::shared_ptr<JobParts>& job, bool never_trained) {
+void Worker::BeginFromSeed(const std::shared_ptr<JobParts>& job, const proto::Start& start) {
   if (!options_.lacks_checkpoints) {
     // The coordinator knows only the checkpoints that workers have reported.
     const absl::Status status = checkpoint::CheckNoneExists(job->checkpoints.path, job->uid);
-    if (IsReadDenied(status) && never_trained) {
+    if (IsReadDenied(status) && start.never_trained()) {
       job->write_only = true;
     } else if (!status.ok()) {
       return FailToStart("the job may have a checkpoint, so it does not start from the seed",
                          status);
     }
   }
-  LoadSeed(*job);
-  job->trainer->TakeWeights();
-  ReportStarted("the seed", absl::OkStatus());
+  const bool has_file = !start.checkpoint_path().empty();
+  LoadSeed(start.checkpoint_path(), *job, [this, job, has_file](const absl::Status& status) {
+    if (absl::IsCancelled(status)) return;  // the script has ended, with its own error
+    if (absl::IsUnavailable(status)) return FailToStart("--from", status);
+    if (!status.ok()) {
+      return ReportUnfit(
+          job->uid, {"InvalidCheckpoint",
+                     "--from: not a checkpoint of this model: " + std::string(status.message())});
+    }
+    job->trainer->TakeWeights();
+    ReportStarted(has_file ? "another job's checkpoint" : "the seed", status);
+  });
 }
 
 // A task.
@@ -446,14 +447,7 @@ void Worker::FillReport(proto::Report& report) {
   worker::FillReport(CountsOf(*job_), baseline_, report);
   job_->FillActivity(report);
   report.set_has_model(HasModel(*job_));
-  if (script::ScriptTrainer* script = job_->script_trainer) {
-    report.set_awaits_script(script->states().saves());
-    report.set_says(script->chief_message());
-    report.set_unfrozen(script->notices().unfrozen());
-    report.set_inputs(script->notices().inputs());
-    report.set_stops_early(script->stops_early());
-    if (script->activity().role().is_chief) report.set_summary(script->notices().summary());
-  }
+  if (job_->script_trainer != nullptr) FillScriptReport(*job_->script_trainer, report);
   job_->transfer.Fill(report);
   *report.mutable_partners() = job_->partners.Take();
   for (dataset::Warning& warning : job_->Warnings()) {
@@ -527,6 +521,7 @@ void Worker::Shutdown(Time deadline) {
         counts.samples, counts.steps, counts.unleased_samples);
   }
   tasks_.Stop();
+  curves_.Finish(clock_, deadline);
 }
 
 }  // namespace grapevine::worker

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "worker/assembly/curve_writer.h"
 #include "worker/assembly/job_parts.h"
 #include "worker/assembly/member_credentials.h"
 #include "worker/assembly/member_report.h"
@@ -44,7 +45,7 @@ struct WorkerOptions {
 };
 
 // The worker's parts for one job, controlled by its session with the coordinator. Slow work runs on
-// two other threads, the trainer's and that of the tasks. Lives on the control thread, except
+// other threads, the trainer's and those of the tasks. Lives on the control thread, except
 // where a method says otherwise.
 class Worker final : public control::Parts {
  public:
@@ -69,6 +70,7 @@ class Worker final : public control::Parts {
   void WriteCheckpoint(const topology::v1::WriteCheckpoint& request) override;
   void Finalize(const topology::v1::Finalize& request) override;
   void EvaluateSlice(const topology::v1::EvaluateSlice& request) override;
+  void WriteCurves(const topology::v1::WriteCurves& request) override { curves_.Write(request); }
   void FillReport(topology::v1::Report& report) override;
   void Stop(const std::string& reason, bool refused) override;
   train::LeaseQueue* leases() override { return job_ ? job_->leases.get() : nullptr; }
@@ -107,7 +109,7 @@ class Worker final : public control::Parts {
   void OnBuilt(const std::shared_ptr<JobParts>& job, const topology::v1::Built& built,
                control::Session& session);
   void BeginCopy(const topology::v1::Start& start);
-  void BeginFromSeed(const std::shared_ptr<JobParts>& job, bool never_trained);
+  void BeginFromSeed(const std::shared_ptr<JobParts>& job, const topology::v1::Start& start);
   void BeginFromCheckpoint(const std::shared_ptr<JobParts>& job, const std::string& path);
   void ReportStarted(const char* from, const absl::Status& status);
   // Reports a checkpoint that cannot be loaded, and the next one to try.
@@ -141,6 +143,7 @@ class Worker final : public control::Parts {
   std::shared_ptr<JobParts> current_ ABSL_GUARDED_BY(mutex_);
   train::Evaluation last_evaluation_ ABSL_GUARDED_BY(mutex_);
 
+  CurveWriter curves_;
   TaskQueue tasks_;  // last: its tasks use the rest
 };
 

@@ -122,7 +122,7 @@ void Session::OnDisconnected() {
 }
 
 void Session::OnMessage(const proto::HubMessage& message) {
-  if (left_) return OnMessageAfterLeave(message);
+  if (left_ && !message.has_write_curves()) return OnMessageAfterLeave(message);
   switch (message.kind_case()) {
     case proto::HubMessage::kAssign:
       return OnAssign(message.assign());
@@ -134,6 +134,8 @@ void Session::OnMessage(const proto::HubMessage& message) {
       return OnCertificate(message.certificate());
     case proto::HubMessage::kSpecChanged:
       return OnSpec(message.spec_changed().spec_json());
+    case proto::HubMessage::kWriteCurves:
+      return parts_.WriteCurves(message.write_curves());
     case proto::HubMessage::kStart:
     case proto::HubMessage::kView:
     case proto::HubMessage::kProgress:
@@ -297,12 +299,12 @@ void Session::SendBuilt() {
 
 void Session::OnUnfit(const std::string& job_uid, const std::string& reason,
                       const std::string& message) {
-  if (!Awaits(job_uid)) return;
-  building_ = false;
+  if (job_uid != job_uid_ || !(building_ || beginning_)) return;
+  if (!std::exchange(building_, false) && !EndStart()) return;
   proto::WorkerMessage unfit;
   unfit.mutable_unfit()->set_reason(reason);
   unfit.mutable_unfit()->set_message(message);
-  if (registered_) Send(unfit);  // else the next Assign builds again
+  if (registered_) Send(unfit);  // else it is tried again after the next Assign
 }
 
 void Session::OnStart(const proto::Start& start) {

@@ -38,8 +38,8 @@ class Parts {
   // leases of the old one.
   virtual void BecomeMember(uint64_t member) = 0;
   // Pauses training and loads weights from the seed, a checkpoint or a donor, or keeps those in
-  // memory if they were ever a member's. -> OnStarted or, for a checkpoint, OnUnreadable. One of
-  // them always comes, and there is no other Begin before it.
+  // memory if they were ever a member's. -> OnStarted; for a checkpoint also OnUnreadable, and for
+  // another job's OnUnfit. One of them always comes, and there is no other Begin before it.
   virtual void Begin(const proto::Start& start) = 0;
 
   // Applies a changed spec to what was built. Fields that are fixed while a job runs are unchanged.
@@ -55,6 +55,8 @@ class Parts {
       const proto::WriteCheckpoint& request) = 0;                       // -> OnCheckpointWritten
   virtual void Finalize(const proto::Finalize& request) = 0;            // -> OnFinalized
   virtual void EvaluateSlice(const proto::EvaluateSlice& request) = 0;  // -> OnSliceEvaluated
+  virtual void WriteCurves(
+      const proto::WriteCurves& request) = 0;          // also before Build, and after Leave
   virtual void FillReport(proto::Report& report) = 0;  // all but what concerns leases
   // The session is over: the job has ended, or this worker was refused.
   virtual void Stop(const std::string& reason, bool refused) = 0;
@@ -95,7 +97,7 @@ class Session {
 
   // Whether what was built for this job is still wanted.
   bool Awaits(const std::string& job_uid) const { return building_ && job_uid == job_uid_; }
-  // Ignored unless awaited.
+  // These two are ignored unless awaited.
   void OnBuilt(const std::string& job_uid, const proto::Built& built);
   void OnUnfit(const std::string& job_uid, const std::string& reason, const std::string& message);
   void OnStarted(const absl::Status& status, double seconds);

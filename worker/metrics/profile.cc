@@ -112,11 +112,12 @@ void Profile::Introduce(const std::string& worker) {
 }
 
 void Profile::OnActivity(const Activity& activity) {
-  const auto& [kind, begun, ended, blocked] = activity;
+  const auto& [kind, begun, ended, blocked, steps] = activity;
   switch (kind) {
     case Activity::Kind::kStep:
-      return Add(Row::kTraining, "step", begun, ended,
-                 fmt::format(R"("waited_for_store_us":{})", Microseconds(blocked)));
+      return Add(
+          Row::kTraining, "step", begun, ended,
+          fmt::format(R"("waited_for_store_us":{},"steps":{})", Microseconds(blocked), steps));
     case Activity::Kind::kWaitForBatch:
       return Add(Row::kWaits, "for a batch", begun, ended);
     case Activity::Kind::kWaitForMembers:

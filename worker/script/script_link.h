@@ -38,7 +38,8 @@ namespace grapevine::script {
 //                             decay_sum, bound_sum, step_length,
 //                             training_changed: see train::UpdateGuard;
 //                             part: it has only next_part; rounded:
-//                             see ScriptStore; job_step
+//                             see ScriptStore; job_step; logged_before:
+//                             see LoggedNumbers
 //   request_buffer   script   it cannot wait for exchanges                  buffer, if it is there
 //   request_weights  sidecar  all of them; exact: not rounded               weights, likewise
 //   next             script   want, start, wait, skip, done; as `weights`;  next: see ScriptBatches
@@ -52,6 +53,8 @@ namespace grapevine::script {
 //   warning          script   reason, text: the same
 //   unfrozen         script   text: the same
 //   inputs           script   text: the same
+//   result           script   the same, with the fields of `finalized`
+//   numbers          script   name; points: pairs of a step and a value
 //   state            sidecar  whole: with the weights; stored: see          state: whole, frozen;
 //                             ScriptStates; memory: digests to leave out;   memory: see SavedState;
 //                             untrained: see gossip::ScriptState::read      resets: of optimisers.
@@ -60,7 +63,8 @@ namespace grapevine::script {
 //   carry_state      sidecar  number: of another worker's copy_carry        carry_state: number,
 //                                                                           memory
 //   frozen           script   memory: its digests, which have changed
-//   load             sidecar  memory: such a state                          loaded
+//   load             sidecar  memory: such a state; weights_of: its path,   loaded
+//                             if it is another job's
 //   status           script                                                 status: see the options
 //   finish           script   done; as `weights`                            finalize, on one member
 //   finalize         sidecar  is_chief, chief_state, term                   finalized

@@ -4,6 +4,7 @@
 
 #include "api/object_fields.h"
 #include "base/log.h"
+#include "worker/script/message_fields.h"
 
 namespace grapevine::script {
 
@@ -21,6 +22,8 @@ bool ScriptNotices::Take(const nlohmann::json& message) {
     unfrozen_ = text;
   } else if (kind == "inputs") {
     inputs_ = text;
+  } else if (kind == "result") {
+    if (!later_result_) later_result_ = ResultIn(message);
   } else {
     return false;
   }
@@ -30,6 +33,11 @@ bool ScriptNotices::Take(const nlohmann::json& message) {
 std::string ScriptNotices::inputs() const {
   MutexLock lock(mutex_);
   return inputs_;
+}
+
+std::optional<train::ScriptResult> ScriptNotices::later_result() const {
+  MutexLock lock(mutex_);
+  return later_result_;
 }
 
 std::string ScriptNotices::unfrozen() const {

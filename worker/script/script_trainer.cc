@@ -208,13 +208,13 @@ bool ScriptTrainer::PrepareForState(bool checkpoint) {
   return false;
 }
 
-void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state,
+void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state, const std::string& weights_of,
                             std::function<void(absl::Status)> done) {
-  link_.Post([this, state = std::move(state), done = std::move(done)]() mutable {
+  link_.Post([this, state = std::move(state), weights_of, done = std::move(done)]() mutable {
     exchange_.FinishPasses();
     restored_ = std::move(done);
     state_.OnLoad();
-    link_.Send({{"kind", "load"}}, state);
+    link_.Send({{"kind", "load"}, {"weights_of", weights_of}}, state);
   });
 }
 
@@ -241,6 +241,10 @@ void ScriptTrainer::AskToFinalize() {
 void ScriptTrainer::On(const Message& message) {
   const json& body = message.body;
   const json& kind = body["kind"];
+  if (logged_.Note(body)) {
+    if (logged_.is_half_full()) options_.on_report_due();
+    return;
+  }
   NoteReport(ReportIn(body));
   if (kind != "next" && kind != "status") exchange_.FinishPasses();
   if (kind == "next") {
@@ -317,6 +321,11 @@ void ScriptTrainer::NoteReport(const ScriptReport& report) {
   NoteBatches(report.skipped, report.done);
   states_.OnSteps(report.steps.count);
   exchange_.NoteReport(report);
+  if (report.steps.count > 0 && steps_began_) {
+    const Time now = clock_.Now();
+    options_.on_activity(
+        {.begun = *std::exchange(steps_began_, now), .ended = now, .steps = report.steps.count});
+  }
   MutexLock lock(mutex_);
   train::TrainerCounts& counts = progress_meter_.counts;
   counts.steps += report.steps.count;
@@ -364,6 +373,7 @@ void ScriptTrainer::AnswerNext() {
   }
   std::optional<json> answer = state_.job_finished() ? json::object() : batches_.Answer(*request_);
   if (!answer) return;  // until Wake
+  if (request_->waits || !steps_began_) steps_began_ = clock_.Now();
   request_.reset();
   if (batches_.working() && !working_since_) working_since_ = clock_.Now();
   (*answer)["kind"] = "next";

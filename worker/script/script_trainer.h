@@ -13,6 +13,7 @@
 #include "worker/gossip/view.h"
 #include "worker/script/chief_news.h"
 #include "worker/script/initial_weights.h"
+#include "worker/script/logged_numbers.h"
 #include "worker/script/message_fields.h"
 #include "worker/script/script_activity.h"
 #include "worker/script/script_batches.h"
@@ -41,6 +42,8 @@ struct ScriptTrainerOptions {
   std::function<void(absl::Status)> on_failure = [](const absl::Status&) {};
   // chief_message() or notices() has changed, an update was discarded, or the script stops early.
   std::function<void()> on_report_due = [] {};
+  // Gets the steps that each of the script's messages reports.
+  std::function<void(const train::Activity&)> on_activity = [](const train::Activity&) {};
 };
 
 // Trains through a script, which computes in a process of its own. This is the script's session:
@@ -89,6 +92,7 @@ class ScriptTrainer final : public train::Trainer {
 
   const ScriptActivity& activity() const { return activity_; }
   const ScriptNotices& notices() const { return notices_; }
+  LoggedNumbers& logged() { return logged_; }
   ScriptExchange& exchange() { return exchange_; }
   ScriptStates& states() { return states_; }
   const InitialWeights& initial() const { return initial_; }
@@ -100,7 +104,9 @@ class ScriptTrainer final : public train::Trainer {
   std::shared_ptr<MappedFile> ReleaseState() { return std::move(donor_buffer_); }
 
   // The script loads a checkpoint's state, and the store gets its weights from the script.
-  void Restore(std::shared_ptr<MappedFile> state, std::function<void(absl::Status)> done);
+  // `weights_of`: the path of another job's checkpoint, of which it takes only the model.
+  void Restore(std::shared_ptr<MappedFile> state, const std::string& weights_of,
+               std::function<void(absl::Status)> done);
 
   // Call it when there may be batches again. From any thread.
   void Wake();
@@ -142,6 +148,7 @@ class ScriptTrainer final : public train::Trainer {
   train::LeaseQueue& leases_;
   ScriptActivity activity_;
   ScriptNotices notices_;
+  LoggedNumbers logged_;
   ChiefNews chief_;
   ScriptStates states_{link_, clock_, model_->frozen,
                        std::bind_front(&ScriptTrainer::PrepareForState, this)};
@@ -158,6 +165,7 @@ class ScriptTrainer final : public train::Trainer {
   ScriptBatches batches_;
   std::optional<ScriptBatches::Request> request_;  // the script waits for the answer
   std::optional<Time> working_since_;
+  std::optional<Time> steps_began_;  // those that the script has not reported
   std::function<void(absl::StatusOr<train::Finalized>)> finalize_;
   std::optional<train::ScriptResult> result_;  // for a new coordinator, which asks again
   std::shared_ptr<MappedFile> donated_;

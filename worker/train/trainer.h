@@ -43,6 +43,7 @@ struct Activity {
   Time begun;
   Time ended;
   Duration blocked{};  // of a step, waiting for locks of the store
+  int64_t steps = 1;   // a script reports fast ones together
 };
 
 // What a script's own evaluation returned.

@@ -8,7 +8,7 @@ import math
 import pathlib
 import sys
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import torch
@@ -40,7 +40,8 @@ _NAMES = [f"{owner}.{name}" for owner, names in {
     "loops.progress:_BatchProgress": "is_last_batch total current",
     "trainer.connectors.callback_connector:_CallbackConnector": "_attach_model_logging_functions",
     "trainer.connectors.logger_connector.result:_ResultMetric": "_forward_cache meta",
-    "trainer.connectors.logger_connector:_LoggerConnector": "_callback_metrics"}.items() for name in names.split()]
+    "trainer.connectors.logger_connector:_LoggerConnector": "_callback_metrics log_metrics",
+}.items() for name in names.split()]
 
 
 def check() -> None:
@@ -218,6 +219,19 @@ def scale_sums(trainer: Any, share: Callable[[bool], float]) -> None:
     patch(pl.LightningModule, "log", log_name)
     patch(kind, "update", update_sum)
     patch(kind, "compute", lambda own: compute(own) / share(True) if is_sum(own) else compute(own))
+
+
+def on_logged_metrics(trainer: Any, handle: Callable[[Mapping[str, Any]], None]) -> None:
+    """`handle` gets what `self.log` passes to the Trainer's loggers, also if it has none."""
+    kind, connector = type(trainer._logger_connector), trainer._logger_connector
+    log = kind.log_metrics  # of the class, so that the Trainer can still be copied and saved
+
+    def log_metrics(own: Any, metrics: Mapping[str, Any], *args: Any, **options: Any) -> None:
+        if own is connector and trainer.state.fn == "fit":
+            handle(metrics)
+        log(own, metrics, *args, **options)
+
+    patch(kind, "log_metrics", log_metrics)
 
 
 def interrupt(trainer: Any, then: Callable[[], None]) -> NoReturn:

@@ -31,6 +31,11 @@ def _exit_quietly_on_interrupt() -> None:
     sys.excepthook = hook
 
 
+def _as_json(result: Message) -> Message:
+    """JSON has no NaN."""
+    return result if math.isfinite(result.get("loss", 0)) else {**result, "loss": None}
+
+
 class Ending:
     def __init__(self, connection: Connection, replica: Replica, batches: Batches, recovery: Recovery) -> None:
         self._connection, self._group, self._replica, self._batches = connection, connection.group, replica, batches
@@ -57,6 +62,7 @@ class Ending:
         self.undo_loads()
         self._connection.activity.enter(Place.OTHER)
         self._replica.check()
+        self._replica.numbers.end()
         self._batches.finish()
         self._group.wait_for("finalize")
         self._replica.sync.buffer.take()
@@ -82,6 +88,10 @@ class Ending:
             _exit_quietly_on_interrupt()
             raise KeyboardInterrupt("the job was stopped before the end of its training")
 
+    def add_result(self, numbers: dict[str, float]) -> None:
+        """After `submit`. It counts only if the job's result has no numbers yet."""
+        self._group.send_at_once({"kind": "result", **_as_json(as_result(numbers))})
+
     def _submit(self, result: Message) -> None:
         self.undo_loads()
         if not self._recovery.has_finite_weights():
@@ -90,9 +100,7 @@ class Ending:
                                   "final model is the one from before it")
         self._replica.sync.write(final=True)
         self.submitted = True
-        if not math.isfinite(result.get("loss", 0)):
-            result = {**result, "loss": None}  # JSON has no NaN
-        self._group.send({"kind": "finalized", **result})
+        self._group.send({"kind": "finalized", **_as_json(result)})
         try:
             self._group.wait_for("saved")
         except SystemExit as stop:  # with a status of 0, the job might take the rest of the script for done

@@ -65,6 +65,7 @@ class Leaving:
         if self._replica.began and not self._ending.finished:
             with self._connection.uninterrupted:
                 self._replica.sync.flush()
+        self._replica.numbers.end()
         self._group.send_at_once({"kind": "leave", "done": self._batches.done, "can_save": self._can_save})
         if self._can_save:
             self._supply_state()
@@ -77,6 +78,8 @@ class Leaving:
             return self.leave()
         self._left = self._exiting = True
         if self._group.gather_at_exit(any(shards.is_sharded(each) for _, each in model_tensors(self._replica.models))):
+            with contextlib.suppress(RuntimeError):  # from a broken GPU
+                self._replica.numbers.end()
             self._group.send_at_once({"kind": "ending", "done": self._batches.done, "error": last_error()})
             self._supply_state()
 

@@ -3,6 +3,7 @@
 import array
 import copy
 import mmap
+import pathlib
 from collections.abc import Callable, Container
 from dataclasses import dataclass
 from typing import Any
@@ -16,6 +17,7 @@ from .._optimizers.measures import rate_of
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error
+from .._weights import checkpoint
 from .._weights.frozen import FrozenTensors, address
 from .._weights.replica import Replica
 from .._weights.state import (
@@ -121,7 +123,17 @@ class StateTransfer:
             memory = Memory(message["file"])
             memory.close()
             with self._activity.working_on_state():
-                self.load(memory.map, resumes)
+                if path := message.get("weights_of"):
+                    self._load_weights(pathlib.Path(path), memory.map)
+                else:
+                    self.load(memory.map, resumes)
+
+    @torch.inference_mode(False)
+    def _load_weights(self, path: pathlib.Path, data: mmap.mmap) -> None:
+        """Of another job's checkpoint, before the first step."""
+        checkpoint.load(self._replica.models, path, data)
+        with self._replica.optimizer_weights.loading(None):  # which gives them to the master weights
+            self._check_frozen(loaded=self._tensors())
 
     def _replace(self, message: Message) -> None:
         self.load_attached(message, resumes=True)

@@ -4,7 +4,7 @@ import atexit
 import contextlib
 import os
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 import torch
@@ -59,6 +59,7 @@ class Worker:
         self.leaving = Leaving(self.connection, self.replica, self.batches, self.recovery, self.ending)
         self.connection.on("buffer", self._on_buffer)
         self._hooks = StepHooks([], self._before_step, self._after_step)
+        self._log = self.replica.numbers.add
         self._has_batches = False  # from `loader` or `share`
         self._clock: Clock | None = None  # from `begin` on
         self._schedules: LoopSchedules | None = None
@@ -87,6 +88,7 @@ class Worker:
         shards.check(models)
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
+        self._log = torch_compat.never_compiled(self._log)
         self._hooks = StepHooks(optimizers, self._before_step, self._after_step, self._rate_factor,
                                 self._with_gradients, self.connection.warn)
         self._hooks.watch_others(models, OtherOptimizers(self.connection, self.batches).note_step)
@@ -195,6 +197,7 @@ class Worker:
         replica.begin(plan.batch_size * plan.parts * plan.together, data, self.batches.left_in_job,
                       lambda: clock.in_own_epoch)
         self._clock = clock
+        replica.numbers.step = lambda: clock.step if self._loop is None else self._loop.step
         same_data.check()
         torch_compat.before_loads(lambda _: self.ending.before_load())
         connection.summarize(summary(replica, self.batches, clock.steps.total - clock.steps.made_by(plan.before),
@@ -300,8 +303,9 @@ class Worker:
         self.ending.final_average()
         self._averaged = True
 
-    def log(self, loss: Any) -> None:
-        self.replica.note_loss(loss)
+    def log(self, numbers: Mapping[str, Any], step: int | None = None) -> None:
+        """`step`: by default the job's."""
+        self._log(numbers, step)
 
     def leave(self) -> None:
         self.leaving.leave()

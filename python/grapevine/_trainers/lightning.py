@@ -4,7 +4,7 @@ import copy
 import json
 import math
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 import torch
@@ -101,7 +101,13 @@ class Fit(pl.Callback):
         loop.begin_epoch()
         self._chief = _Chief(loop, trainer)
         compat.scale_sums(trainer, self._share_of_sums)
+        compat.on_logged_metrics(trainer, self._log)
         self._chief.update()
+
+    def _log(self, metrics: Mapping[str, Any]) -> None:
+        """The loss of each batch is logged anyway."""
+        step = self._validated if self._trainer.validating else self._chief.step
+        self._loop.worker.log({name: value for name, value in metrics.items() if name not in ("loss", "step")}, step)
 
     def _share_of_sums(self, of_epoch: bool) -> float:
         """Each batch of another worker counts as much as those of this one do on average."""
@@ -163,7 +169,7 @@ class Fit(pl.Callback):
             return
         self._taken = self._loop.worker.batches.taken
         if isinstance(outputs, dict) and isinstance(outputs.get("loss"), torch.Tensor):
-            self._loop.worker.log(outputs["loss"] * self._loop.steps.accumulated)
+            self._loop.worker.log({"loss": outputs["loss"] * self._loop.steps.accumulated}, self._begun)
         if (made := trainer.global_step - self._global_step) or not self._automatic:  # else gradients accumulate
             self._optimizer_steps += made
             self._own += 1

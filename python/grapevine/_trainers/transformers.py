@@ -25,6 +25,7 @@ from .._compat.wrappers import unwrap
 from .._data.loader import shorten
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
+from .._job.worker import Worker
 from .._sidecar.ranks import world_size
 from .._types import Error, Options
 from .loop import Loop, check_checkpoint, connect
@@ -164,7 +165,7 @@ class Training(TrainerCallback):
                 state.log_history[-1][name] = logs[name] = logs[name] * steps / own
         if "loss" in logs:
             self._logged, self._own_logged = state.global_step, self._own
-            self._loop.worker.log(float(logs["loss"]))
+        self._loop.worker.log(only_numbers(logs), state.global_step)
 
     def on_prediction_step(self, *_: Any, **__: Any) -> None:
         self._loop.worker.connection.activity.note_progress()
@@ -211,6 +212,24 @@ class Training(TrainerCallback):
         # The evaluations of a search's first trial would be taken for its best ones.
         history = [] if state.is_hyper_param_search else state.log_history
         self._loop.submit(self._evaluate or (lambda: _metrics(history, state.best_global_step if loads_best else None)))
+        if not state.is_hyper_param_search:
+            self._handler.callbacks = [*self._handler.callbacks, _LaterEvaluation(self._loop.worker, self._handler)]
+
+
+class _LaterEvaluation(TrainerCallback):
+    """Logs the evaluations after `train`. The first is the result of a job that has none."""
+
+    def __init__(self, worker: Worker, handler: Any) -> None:
+        self._worker, self._handler = worker, handler
+
+    def on_train_begin(self, *_: Any, **__: Any) -> None:
+        """The model is then no longer the job's."""
+        self._handler.callbacks = [each for each in self._handler.callbacks if each is not self]
+
+    def on_log(self, *_: Any, **kwargs: Any) -> None:
+        self._worker.log(only_numbers(kwargs["logs"]))
+        if found := _metrics([{**kwargs["logs"], "step": 0}]):
+            self._worker.ending.add_result(found)
 
 
 class _Counts:
@@ -326,5 +345,5 @@ def _metrics(history: list[dict[str, Any]], step: int | None = None) -> dict[str
     for entry in reversed(history):
         if step in (None, entry["step"]) and any(name.startswith("eval_") for name in entry):
             return {name: value for name, value in only_numbers(entry).items()
-                    if name.startswith("eval_") and not name.endswith(("_runtime", "_per_second"))}
+                    if name.startswith("eval_") and not name.endswith(("_runtime", "_preparation_time", "_per_second"))}
     return {}

@@ -1,4 +1,4 @@
-"""Loads a job's checkpoint into a model, outside of that job. worker/checkpoint/checkpoint.h describes the files."""
+"""Loads the model of a job's checkpoint, outside of that job. worker/checkpoint/checkpoint.h describes the files."""
 
 import ctypes
 import mmap
@@ -19,16 +19,18 @@ _FORMATS = [f"grapevine checkpoint {number}" for number in (2, 3, 4)]
 _CHECKSUMS = "__checksums__"  # see worker/checkpoint/checksums.h
 
 
-def _read(path: pathlib.Path) -> tuple[dict[str, str], dict[str, torch.Tensor]]:
-    """The metadata, and the tensors of the models."""
-    with open(path, "rb") as file:
-        try:
-            metadata, tensors = read_file(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY))
-            table = tensors.pop(_CHECKSUMS, None)
-            rows = {} if table is None else dict(zip(sorted(tensors), table.tolist()[1:], strict=True))
-            others = tensors_of_objects(metadata) if "script" in metadata else set()
-        except (KeyError, TypeError, ValueError, RuntimeError) as error:
-            raise Error(f"{path} is damaged or not a checkpoint: {type(error).__name__}: {error}") from error
+def _read(path: pathlib.Path, data: mmap.mmap | None = None) -> tuple[dict[str, str], dict[str, torch.Tensor]]:
+    """The metadata, and the tensors of the models. `data`: the file's content, if it has been read."""
+    try:
+        if data is None:
+            with open(path, "rb") as file:
+                data = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)
+        metadata, tensors = read_file(data)
+        table = tensors.pop(_CHECKSUMS, None)
+        rows = {} if table is None else dict(zip(sorted(tensors), table.tolist()[1:], strict=True))
+        others = tensors_of_objects(metadata) if "script" in metadata else set()
+    except (KeyError, TypeError, ValueError, RuntimeError) as error:
+        raise Error(f"{path} is damaged or not a checkpoint: {type(error).__name__}: {error}") from error
     tensors = {name: each for name, each in tensors.items() if name not in others}
     checked = [name for name in tensors if name in rows]
     with ThreadPoolExecutor() as pool:
@@ -55,20 +57,21 @@ def _read_frozen(checkpoint: pathlib.Path, name: str) -> dict[str, torch.Tensor]
 
 
 def _newest_in(folder: pathlib.Path) -> pathlib.Path:
-    if not (files := [each for each in folder.glob("*.safetensors") if each.stem.isdecimal()]):
+    if not (files := [each for each in folder.glob("*.safetensors") if each.name.partition(".")[0].isdecimal()]):
         raise Error(f"{folder} has no checkpoint; give a run's folder, checkpoints/UID, or a file in it")
     return max(files)
 
 
-def load(models: list[torch.nn.Module], path: pathlib.Path) -> None:
+def load(models: list[torch.nn.Module], path: pathlib.Path, data: mmap.mmap | None = None) -> None:
+    """`data`: the file as the sidecar has read it, with its frozen tensors."""
     if path.is_dir():
         path = _newest_in(path)
-    metadata, tensors = _read(path)
+    metadata, tensors = _read(path, data)
     if (found := metadata.get("format")) not in _FORMATS:
         raise Error(f"{path} must be a script's checkpoint of this or an earlier release, got the format {found!r}")
     if "script" not in metadata:
         raise Error(f"{path} must be a script's checkpoint, but it is that of a built-in model")
-    if "frozen" in metadata:
+    if "frozen" in metadata and data is None:
         tensors |= _read_frozen(path, metadata["frozen"])
     shards.reshard(shards.fsdp_modules(models))
     try:

@@ -3,7 +3,6 @@
 import contextlib
 import json
 import math
-import time
 from collections.abc import Callable
 from typing import Any
 
@@ -17,6 +16,7 @@ from .._optimizers.optimizer_weights import OptimizerWeights
 from .._optimizers.probe import grows_with_gradient, parameters
 from .._optimizers.reset import OptimizerReset
 from .._sidecar.connection import Connection
+from .._sidecar.numbers import Numbers
 from .._sidecar.protocol import Memory, Message
 from .._sidecar.ranks import world_size
 from .._types import Error, Options, Unsupported
@@ -31,7 +31,6 @@ from .tensors import BufferRules, Slot, slots
 from .training_streams import OnTrainingStreams
 from .unfreezing import Unfreezing
 
-_LOSS_SECONDS = 1.0  # between two reports of the loss
 _FIRST_STEPS = 3  # of each optimiser, after which its state and the activations have been in memory together
 _FIRST_CHECK, _MOST_BETWEEN_CHECKS = 16, 2000  # steps; of what may deserve a warning
 
@@ -69,8 +68,7 @@ class Replica:
         self._ended_at = 0  # `steps` at the end of the last iteration
         self._next_check = _FIRST_CHECK
         self._enlarges_at = 0  # the step after which the staging buffer may grow
-        self._loss: Any = None  # a number or a tensor
-        self._loss_reported_at = -math.inf
+        self.numbers = Numbers(connection)
         connection.on("next", self._follow_plan)
         connection.on("request_weights", lambda asked: self.sync.return_buffer(float32=asked["exact"]))
         connection.on("finalize", lambda _: self.before_evaluation())
@@ -157,6 +155,7 @@ class Replica:
     def _before_put(self) -> None:
         self._length.take()
         self._rates.take()
+        self.numbers.take()
 
     def _around_add(self) -> contextlib.AbstractContextManager[None]:
         applies = self._connection.had_peers and not self._in_step
@@ -284,18 +283,8 @@ class Replica:
                 self._connection.log_once(f"grapevine could not examine {name}; if it computes the weights from a "
                                           "state of its own, its steps undo the averaging with other workers")
 
-    def note_loss(self, loss: Any) -> None:
-        # It is read later, when a CUDA graph may have reused the memory of its output.
-        self._loss = shards.local(loss).clone() if isinstance(loss, torch.Tensor) else loss
-
     def report(self) -> Message:
         """What has happened since the last call."""
         steps, self._reported_steps = self.steps - self._reported_steps, self.steps
-        report: Message = {"steps": steps, "step_seconds": self.sync.step_seconds, **self._rates.report(),
-                           "learning_rate": self._rates.first_rate()}
-        now = time.monotonic()
-        if self._loss is not None and now - self._loss_reported_at >= _LOSS_SECONDS:
-            self._loss_reported_at = now
-            if math.isfinite(loss := float(self._loss)):  # waits for a GPU
-                report["loss"] = loss
-        return report
+        return {"steps": steps, "step_seconds": self.sync.step_seconds, **self._rates.report(),
+                "learning_rate": self._rates.first_rate(), **self.numbers.report()}

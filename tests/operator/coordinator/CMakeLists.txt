@@ -1,5 +1,5 @@
 grapevine_test(operator_coordinator_test
-  SOURCES coordinator_test.cc even_shares_test.cc
+  SOURCES coordinator_test.cc curves_test.cc even_shares_test.cc job_curves_test.cc
     final_evaluation_test.cc health_log_test.cc histogram_test.cc job_broadcast_test.cc
     job_ending_test.cc job_evaluations_test.cc job_health_test.cc job_leasing_test.cc job_rates_test.cc
     job_saving_test.cc job_takeover_test.cc job_test.cc job_views_test.cc lease_dispatcher_test.cc

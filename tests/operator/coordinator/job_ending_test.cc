@@ -77,7 +77,7 @@ TEST_F(FinalizeTest, TheResultWaitsForTheEvaluationAndTheCheckpoint) {
   ASSERT_TRUE(snapshot.ending.final_result);
   EXPECT_EQ(snapshot.ending.final_result->accuracy, 0.8);
   EXPECT_EQ(snapshot.ending.final_result->loss, 0.5);
-  EXPECT_EQ(snapshot.ending.final_result->checkpoint, "/c/final");
+  EXPECT_EQ(snapshot.ending.final_result->checkpoint, "/c/000000000000000.safetensors");
   EXPECT_FALSE(snapshot.ending.finalize);
 }
 

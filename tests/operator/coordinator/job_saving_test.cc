@@ -91,7 +91,7 @@ TEST_F(FinalCheckpointCopyTest, TheNextMemberWritesItIfOneIsLostMeanwhile) {
   EXPECT_TRUE(ScriptWaitsAfter(1s));
   Answer(2, "");
   EXPECT_FALSE(ScriptWaitsAfter(1s));
-  EXPECT_EQ(job_->Observe().ending.final_result->checkpoint, "/c/1");
+  EXPECT_EQ(job_->Observe().ending.final_result->checkpoint, "/c/000000000000000.safetensors");
   EXPECT_EQ(job_->Observe().ending.final_result->pod, "a");
 }
 
@@ -304,6 +304,16 @@ TEST_F(UnreadableTest, OnlyCheckpointsInTheJobsFolderCount) {
 }
 
 // --- the end of training ---
+
+TEST_F(JobTest, ACheckpointIsNamedAfterTheSamplesThatItRecords) {
+  const Worker member = Admit(1)[0];
+  Apply({.grant_leases = true});
+  ReportAllDone(member);
+  Apply({.write_checkpoint = {{member.id, "/c/000000000000010.safetensors"}}});
+  const auto request = member.Last(HubMessage::kWriteCheckpoint).write_checkpoint();
+  EXPECT_EQ(request.progress().samples(), 50);
+  EXPECT_EQ(request.path(), "/c/000000000000050.safetensors");
+}
 
 }  // namespace
 }  // namespace grapevine::coordinator

@@ -124,7 +124,8 @@ TEST_F(JobTest, SendsAMemberThatReturnsWhatItHasNotAnswered) {
                                         HubMessage::kEvaluate, HubMessage::kWriteCheckpoint));
   EXPECT_EQ(back.Last(HubMessage::kEvaluate).evaluate().id(),
             members[0].Last(HubMessage::kEvaluate).evaluate().id());
-  EXPECT_EQ(back.Last(HubMessage::kWriteCheckpoint).write_checkpoint().path(), "/c/1");
+  EXPECT_EQ(back.Last(HubMessage::kWriteCheckpoint).write_checkpoint().path(),
+            "/c/000000000000000.safetensors");
   EXPECT_THAT(Return(members[1]).kinds(), ElementsAre(HubMessage::kAssign, HubMessage::kView));
 }
 

@@ -21,16 +21,6 @@ class Endless(torch.utils.data.IterableDataset):
             yield torch.ones(2)
 
 
-class Loss:
-    """A number that counts how often it is read."""
-
-    reads = 0
-
-    def __float__(self):
-        Loss.reads += 1
-        return 0.5
-
-
 def refuse(words, call, *arguments, **options):
     try:
         call(*arguments, **options)
@@ -76,13 +66,12 @@ for _ in grapevine.epochs(2):
         optimizer.zero_grad()
         model(x).square().mean().backward()
         optimizer.step()
-        grapevine.log(loss=Loss())
+        grapevine.log(loss=0.5)
         steps += 1
         time.sleep(0.01 * in_job)  # exchanges are cheap beside such steps: without `every` there would be many
 refuse("epochs() or steps() was already called", next, grapevine.epochs(1))
 assert steps == 2 * 512 / 8, steps
 if in_job:
-    assert 1 <= Loss.reads <= time.monotonic() - began + 1, Loss.reads
     assert 1 < sent["weights"] < steps / 4, sent  # without `every` there would be one for most steps
     with concurrent.futures.ThreadPoolExecutor() as threads:
         threads.submit(refuse, "only the thread that trains", grapevine.status).result()

@@ -60,7 +60,7 @@ class Member {
         assign,
         {.transport = &transport, .clock = &clock, .on_report_due = [] {}, .on_failure = {}}, *job);
     EXPECT_FALSE(unfit) << unfit->message;
-    LoadSeed(*job);
+    LoadSeed("", *job, [](const absl::Status&) {});
     job->driver->SetIdentity(
         {.job_uid = "uid", .member = id, .layout_hash = job->model->layout().hash});
     // Others find it by its name from its first view on.

@@ -1,5 +1,5 @@
-grapevine_test(worker_checkpoint_test SOURCES checkpoint_test.cc finite_check_test.cc frozen_files_test.cc
-    model_export_test.cc retention_test.cc safetensors_test.cc tensor_file_test.cc volume_test.cc
+grapevine_test(worker_checkpoint_test SOURCES checkpoint_test.cc event_file_test.cc finite_check_test.cc
+    frozen_files_test.cc model_export_test.cc retention_test.cc safetensors_test.cc tensor_file_test.cc volume_test.cc
   DEPS worker_checkpoint nlohmann_json::nlohmann_json fmt::fmt)
 
 # Without sanitizers, since it is also preloaded into other programs.

@@ -43,6 +43,9 @@ class RecordingParts : public Parts {
     Note("finish{}", tree.above != 0 ? fmt::format(" below {}", tree.above) : "");
   }
   void Idle() override { Note("idle"); }
+  void WriteCurves(const proto::WriteCurves& request) override {
+    Note("curves to {}", request.folder());
+  }
   void Evaluate(uint64_t id) override { Note("evaluate {}", id); }
   void WriteCheckpoint(const proto::WriteCheckpoint& request) override {
     Note("checkpoint {} {}", request.id(), request.path());
