@@ -64,8 +64,9 @@ Actions for --events:
   pause=NxSECONDS  suspend N workers for that many seconds
 
 Keys on a terminal:
-  + adds a worker, - removes one, k kills one, s makes one 10 times slower, q stops the job.
-  Ctrl-C also stops the job, after a final average and a checkpoint. Press it twice to exit at once.
+  + adds a worker, - removes one, k kills one, s makes one 10 times slower, r restores their
+  speed, q stops the job. Ctrl-C also stops the job, after a final average and a checkpoint. Press
+  it twice to exit at once.
 
 Exit status:
   0    the job succeeded
@@ -174,6 +175,11 @@ CLI::App* AddRun(CLI::App& app, cli::RunOptions& options) {
                   "The name or UID of a run in ./checkpoints or spec.checkpoint.path, to continue "
                   "from its checkpoint with only the options that are given here. grapevine resume "
                   "repeats the earlier ones. Default: start a new job.");
+  run->add_option("--from", options.from,
+                  "A run, or the path of one of its checkpoints, with whose model the new job "
+                  "starts. Default: the weights that the script or the seed gives.")
+      ->check(NotEmpty)
+      ->excludes("--resume");
   run->add_option("--requeue-name", options.requeue_name,
                   "Any text that tells this run from others with the same command in one Slurm "
                   "job, so that each is resumed if the job is requeued. Default: --name.")

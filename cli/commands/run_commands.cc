@@ -189,15 +189,12 @@ absl::Status Export(const std::string& run, const std::string& file, const std::
   }
   const auto found = Find(run);
   if (!found.ok()) return found.status();
-  if (found->named_file.empty() && found->checkpoints.empty()) {
-    return absl::NotFoundError(fmt::format("{} has no checkpoint", found->Title()));
-  }
-  std::string checkpoint =
-      found->named_file.empty() ? found->checkpoints.back() : found->named_file;
+  const absl::StatusOr<std::string> checkpoint = found->Checkpoint();
+  if (!checkpoint.ok()) return checkpoint.status();
   // A job takes each such file in its folder for a checkpoint.
   std::error_code error;
   const fs::path target = fs::absolute(file, error);
-  if (fs::equivalent(target, checkpoint, error) ||
+  if (fs::equivalent(target, *checkpoint, error) ||
       (found->is_own_folder && fs::equivalent(target.parent_path(), found->folder.path(), error))) {
     return absl::InvalidArgumentError(
         fmt::format("the file must be outside of the run's folder, got {}", file));
@@ -205,7 +202,7 @@ absl::Status Export(const std::string& run, const std::string& file, const std::
   if (fs::exists(target, error) && !fs::is_regular_file(target, error)) {
     return absl::InvalidArgumentError(fmt::format("{} must be a regular file", file));
   }
-  execl(worker.c_str(), worker.c_str(), ("--checkpoint=" + checkpoint).c_str(),
+  execl(worker.c_str(), worker.c_str(), ("--checkpoint=" + *checkpoint).c_str(),
         ("--export=" + file).c_str(), nullptr);
   return absl::UnavailableError(fmt::format("cannot run {}: {}", worker, std::strerror(errno)));
 }

@@ -41,7 +41,7 @@ Display::Display(const std::string& log_folder, std::string web_ui, std::string 
 void Display::Show(RunSession& session, Time now) {
   if (terminal_ != nullptr) {
     PrintMessages(session);
-    for (const char key : terminal_->TakeKeys()) session.OnKey(key, now);
+    for (const char key : terminal_->TakeKeys()) session.OnTerminalKey(key, now);
     if (output::IsBusy()) return;
     output::Post([terminal = terminal_] { terminal->ReadKeys(); });
     if (now - drawn_ >= kDrawEvery) {
@@ -50,7 +50,7 @@ void Display::Show(RunSession& session, Time now) {
     }
     return;
   }
-  while (const auto key = printer_.ReadKey()) session.OnKey(*key, now);
+  while (const auto key = printer_.ReadKey()) session.OnTerminalKey(*key, now);
   if (output::IsBusy()) return;
   // First, so that a traceback comes before the message about its worker's failure.
   if (scripts_ != nullptr) PrintScriptLines(scripts_->Poll(session.chief(), now));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
@@ -18,6 +19,7 @@ namespace {
 using coordinator::Stage;
 
 constexpr double kKeySlowdown = 10;
+constexpr Duration kKeyRepeat = 1s;  // longer than the delay before a held key repeats
 // Between two lines about accuracy, unless it is the best so far.
 constexpr Duration kAccuracyPeriod = 1s;
 // How long another worker waits for worker 1 before it acts as the chief; see _job/chief.py.
@@ -79,29 +81,72 @@ void RunSession::Tick(Time now, coordinator::JobStats stats, api::TrainingJobSta
 }
 
 void RunSession::OnKey(char key, Time now, const std::string& pod) {
-  faults::Action action;
   switch (key) {
     case '+':
       return Scale(desired_ + 1, now);
     case '-':
-      return Scale(desired_ - 1, now);
+      return Remove(pod, now);
     case 'k':
-      action = {.kind = faults::Action::Kind::kKill, .workers = 1, .pod = pod};
-      break;
+      return Kill(pod, now);
     case 's':
-      action = {
-          .kind = faults::Action::Kind::kSlow, .workers = 1, .amount = kKeySlowdown, .pod = pod};
-      break;
+      return FireKey(
+          {.kind = faults::Action::Kind::kSlow, .workers = 1, .amount = kKeySlowdown, .pod = pod},
+          now);
+    case 'r':
+      return RestoreSpeed(pod, now);
     case 'q':
       return RequestStop(now);
     default:
       return;
   }
-  records_.push_back({.what = action.Text()});
-  if (!Fire(action, records_.size() - 1, now)) {
-    records_.pop_back();
-    Add(now, output::kNoTarget(action.Text()));
+}
+
+void RunSession::OnTerminalKey(char key, Time now) {
+  if (key == 'k' && now < std::exchange(kill_repeats_until_, now + kKeyRepeat)) return;
+  OnKey(key, now);
+}
+
+void RunSession::Remove(const std::string& pod, Time now) {
+  if (!pod.empty() && desired_ > job_.spec.workers.min_replicas) {
+    const bool is_here =
+        !PickTargets({.kind = faults::Action::Kind::kKill, .workers = 1, .pod = pod}).empty();
+    if (!is_here || !controls_.remove_first(pod).ok()) {
+      return Refuse(output::kNoTarget("remove " + pod), now);
+    }
   }
+  Scale(desired_ - 1, now);
+}
+
+void RunSession::Kill(const std::string& pod, Time now) {
+  const auto survives = [this](const coordinator::MemberStats& member) {
+    return member.alive && std::ranges::none_of(awaiting_, [&](const Fired& fired) {
+             return fired.kind == faults::Action::Kind::kKill && fired.pods.contains(member.pod);
+           });
+  };
+  if (std::ranges::count_if(stats_.members, survives) == 1) {
+    return Refuse(output::Info("kill=1 refused: no other worker has the model"), now);
+  }
+  FireKey({.kind = faults::Action::Kind::kKill, .workers = 1, .pod = pod}, now);
+}
+
+void RunSession::RestoreSpeed(const std::string& pod, Time now) {
+  for (const coordinator::MemberStats& member : stats_.members) {
+    if (!member.alive || !(pod.empty() || pod == member.pod)) continue;
+    if (controls_.state(member.pod) != "slowed" || !controls_.slow(member.pod, 1).ok()) continue;
+    Add(now, output::Info(member.pod + " has its full speed again"));
+  }
+}
+
+void RunSession::FireKey(const faults::Action& action, Time now) {
+  records_.push_back({.what = action.Text()});
+  if (Fire(action, records_.size() - 1, now)) return;
+  records_.pop_back();
+  Refuse(output::kNoTarget(action.Text()), now);
+}
+
+void RunSession::Refuse(const output::Message& why, Time now) {
+  Add(now, why);
+  controls_.on_refused(why.text);
 }
 
 void RunSession::Scale(int replicas, Time now) {

@@ -31,6 +31,10 @@ struct JobControls {
   // Faults and scaling do not affect workers on other nodes.
   std::function<bool(const std::string& pod)> is_remote = [](const std::string&) { return false; };
   std::function<int()> remote_workers = [] { return 0; };
+  // Chooses the pod that goes when the job is next scaled down.
+  std::function<absl::Status(const std::string& pod)> remove_first;
+  // Gets the reason if a key has no effect.
+  std::function<void(const std::string& why)> on_refused = [](const std::string&) {};
   // Gets each message at once, with its line in the plain style.
   std::function<void(const output::Message& message, const std::string& line)> record;
 };
@@ -48,8 +52,11 @@ class RunSession {
   // that are due.
   void Tick(Time now, coordinator::JobStats stats, api::TrainingJobStatus status);
 
-  // + - k s q; others are ignored. k and s affect `pod`, or any worker if it is empty.
+  // + - k s r q; others are ignored. -, k, s and r affect `pod`; if it is empty, any worker, or
+  // for r all slowed ones. k spares the last worker.
   void OnKey(char key, Time now, const std::string& pod = "");
+  // A terminal repeats a key that is held. k then counts once.
+  void OnTerminalKey(char key, Time now);
   void RequestStop(Time now);
   void Scale(int replicas, Time now);
   int replicas() const { return desired_; }
@@ -80,6 +87,11 @@ class RunSession {
   };
 
   std::string Stamped(Time now, const std::string& text) const;
+  void Remove(const std::string& pod, Time now);
+  void Kill(const std::string& pod, Time now);
+  void RestoreSpeed(const std::string& pod, Time now);
+  void FireKey(const faults::Action& action, Time now);
+  void Refuse(const output::Message& why, Time now);
   void FireDue(Time now);
   // Returns false if it had no effect: there is no matching worker, or a scale is refused.
   bool Fire(const faults::Action& action, size_t record, Time now);
@@ -124,6 +136,7 @@ class RunSession {
   std::optional<Time> first_member_;
   std::optional<Time> training_end_;
   bool stop_requested_ = false;
+  Time kill_repeats_until_{};
   std::vector<std::string> events_;  // for the screen, the last kMaxEvents
   std::vector<std::pair<Time, output::Message>> unprinted_;
 

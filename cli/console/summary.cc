@@ -25,20 +25,15 @@ std::string AverageCount(const files::Outcome& outcome, const std::string& worke
   return fmt::format("{} of all {}s", Counted(most, "average"), worker);
 }
 
-std::string Percent(const nlohmann::json& fraction) {
-  return fraction.is_number() ? fmt::format("{:.2f}%", fraction.get<double>() * 100) : "unknown";
-}
-
-std::string PlainFigures(const files::Outcome& outcome, const nlohmann::json& accuracy) {
-  return fmt::format("accuracy {}, {:.1f} s, {} joined, {} left, {} lost, {}", Percent(accuracy),
-                     outcome.seconds, Counted(outcome.stats.joined, "member"), outcome.stats.left,
+std::string PlainFigures(const files::Outcome& outcome) {
+  return fmt::format("{:.1f} s, {} joined, {} left, {} lost, {}", outcome.seconds,
+                     Counted(outcome.stats.joined, "member"), outcome.stats.left,
                      outcome.stats.lost, AverageCount(outcome, "member"));
 }
 
 // Leaves out how many workers have left, because all but one script do so at the end of a job.
-std::string TerminalFigures(const files::Outcome& outcome, const nlohmann::json& accuracy) {
-  std::string text = accuracy.is_number() ? fmt::format("accuracy {}, ", Percent(accuracy)) : "";
-  text += fmt::format("{:.1f} s", outcome.seconds);
+std::string TerminalFigures(const files::Outcome& outcome) {
+  std::string text = fmt::format("{:.1f} s", outcome.seconds);
   if (outcome.stats.joined == 0) return text;
   text += fmt::format(", {} joined", Counted(outcome.stats.joined, "worker"));
   if (outcome.stats.lost > 0) text += fmt::format(", {} lost", outcome.stats.lost);
@@ -81,8 +76,10 @@ std::string Summary(const files::Outcome& outcome, const files::RunFolder& folde
   const auto worded = [terminal](const std::string& message) {
     return terminal ? output::WithoutPods(message) : message;
   };
-  add(fmt::format("{} {}: {}", outcome.job, files::ToString(outcome.result),
-                  terminal ? TerminalFigures(outcome, accuracy) : PlainFigures(outcome, accuracy)));
+  add(fmt::format(
+      "{} {}: {}{}", outcome.job, files::ToString(outcome.result),
+      accuracy.is_number() ? fmt::format("accuracy {:.2f}%, ", accuracy.get<double>() * 100) : "",
+      terminal ? TerminalFigures(outcome) : PlainFigures(outcome)));
   if (!accuracy.is_number() && report["loss"].is_number()) {
     add(fmt::format("loss {:.6g}", report["loss"].get<double>()));
   }

@@ -28,13 +28,31 @@ absl::StatusOr<bool> CanResume(const RunFolder& folder) {
 
 }  // namespace
 
+absl::StatusOr<std::vector<std::string>> RunFolder::Checkpoints() const {
+  absl::StatusOr<std::vector<std::filesystem::path>> files = ListFolder(path_);
+  if (!files.ok()) return files.status();
+  std::erase_if(*files,
+                [](const auto& file) { return file.extension() != api::kCheckpointExtension; });
+  std::ranges::sort(*files, {}, [](const std::filesystem::path& file) {
+    return std::pair(api::IsNumbered(file), file);
+  });
+  return std::vector<std::string>(files->begin(), files->end());
+}
+
 absl::StatusOr<bool> RunFolder::HasCheckpoint() const {
-  const auto files = ListFolder(path_);
+  const auto files = Checkpoints();
   if (absl::IsNotFound(files.status())) return false;
   if (!files.ok()) return files.status();
-  return std::ranges::any_of(*files, [](const std::filesystem::path& file) {
-    return file.extension() == api::kCheckpointExtension;
-  });
+  return !files->empty();
+}
+
+void RunFolder::RenameCurves(const std::string& name) const {
+  const std::filesystem::path curves = std::filesystem::path(path_) / api::kCurvesFolder;
+  const auto folders = ListFolder(curves);
+  std::error_code ignored;  // TensorBoard then shows two runs
+  if (folders.ok() && folders->size() == 1) {
+    std::filesystem::rename(folders->front(), curves / name, ignored);
+  }
 }
 
 absl::StatusOr<std::optional<std::string>> RunFolder::ReadHeadState() const {

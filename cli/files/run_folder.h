@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 
@@ -35,11 +36,16 @@ class RunFolder {
   // Whether it had a checkpoint at Create. The job must then not start from the seed.
   bool resumes() const { return resumes_; }
 
+  // The files, oldest first. Those that a user has named come before those that a job has. Errors
+  // are those of ListFolder.
+  absl::StatusOr<std::vector<std::string>> Checkpoints() const;
   // Unavailable if the volume fails. Does not retry.
   absl::StatusOr<bool> HasCheckpoint() const;
   // The text of head_state_file(); nullopt if there is none. Unavailable if the volume keeps
   // failing.
   absl::StatusOr<std::optional<std::string>> ReadHeadState() const;
+  // Gives the folder of its curves the run's new name.
+  void RenameCurves(const std::string& name) const;
   // Records the job's algorithm, and returns the one recorded before --resume; empty if none.
   std::string RecordAlgorithm(const std::string& algorithm) const;
   // Records and returns the world size of a script's job: that of its first start if it resumes,

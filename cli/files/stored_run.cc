@@ -13,7 +13,6 @@
 #include "api/field_reader.h"
 #include "api/object_meta.h"
 #include "base/host_name.h"
-#include "base/text.h"
 #include "base/volume_read.h"
 #include "cli/files/job_file.h"
 #include "cli/files/run_lock.h"
@@ -35,11 +34,6 @@ bool IsUid(std::string_view name) {
   return std::ranges::equal(name, kForm, [](char found, char form) {
     return form == '-' ? found == '-' : absl::ascii_isxdigit(found);
   });
-}
-
-bool IsCheckpoint(const fs::path& file) {
-  return file.extension() == api::kCheckpointExtension &&
-         ParseNumber<uint64_t>(file.stem().string());
 }
 
 // Some cluster file systems have no locks, or only locks that other nodes do not see.
@@ -126,6 +120,12 @@ std::string StoredRun::Title() const {
   return IsUid(uid) ? uid.substr(0, kShownPrefix) : uid;
 }
 
+absl::StatusOr<std::string> StoredRun::Checkpoint() const {
+  if (!named_file.empty()) return named_file;
+  if (checkpoints.empty()) return absl::NotFoundError(Title() + " has no checkpoint");
+  return checkpoints.back();
+}
+
 std::string StoredRun::StillRunning() const {
   return fmt::format("{} is still running; use grapevine stop {}, or delete {} if its node is down",
                      Title(), ArgumentFor(folder, Title()), folder.lock_file());
@@ -136,15 +136,13 @@ StoredRun ReadRun(const RunFolder& folder) {
   absl::StatusOr<RunRecord> record = ReadRunRecord(folder);
   if (record.ok()) run.record = std::move(*record);
   if (!absl::IsNotFound(record.status())) run.problem = record.status();
-  const auto files = ListFolder(folder.path());
-  run.problem.Update(files.status());
-  for (const fs::path& file : files.value_or(std::vector<fs::path>())) {
-    if (IsCheckpoint(file)) run.checkpoints.push_back(file);
-  }
-  std::ranges::sort(run.checkpoints);
+  absl::StatusOr<std::vector<std::string>> checkpoints = folder.Checkpoints();
+  run.problem.Update(checkpoints.status());
+  if (checkpoints.ok()) run.checkpoints = *std::move(checkpoints);
   // Other programs name folders by UIDs too. One that cannot be read is judged by its name.
   std::error_code ignored;
-  const bool looks_like_run = !run.checkpoints.empty() || absl::IsUnavailable(run.problem) ||
+  const bool looks_like_run = std::ranges::any_of(run.checkpoints, api::IsNumbered) ||
+                              absl::IsUnavailable(run.problem) ||
                               fs::exists(folder.lock_file(), ignored);
   run.is_own_folder =
       fs::exists(folder.record_file(), ignored) || (IsUid(folder.uid()) && looks_like_run);

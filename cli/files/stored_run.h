@@ -29,6 +29,8 @@ struct StoredRun {
   // The name, or else the beginning of the id.
   std::string Title() const;
   std::string StillRunning() const;  // the message, with its remedies
+  // `named_file`, or else the newest one. NotFound if it has none.
+  absl::StatusOr<std::string> Checkpoint() const;
   // False if it was found by the path of a checkpoint that is not its newest.
   bool MeansNewest() const {
     return named_file.empty() || (!checkpoints.empty() && named_file == checkpoints.back());

@@ -304,6 +304,7 @@ void ProcessKubelet::Reap() {
     Request key;
     std::string uid;
     ExitStatus exit;
+    bool crashed;
   };
   std::vector<Exited> all;
   {
@@ -317,10 +318,12 @@ void ProcessKubelet::Reap() {
       if (options_.script_output != nullptr) {
         options_.script_output->OnExit(key.name, HasError(*exit) && !process.kill_at);
       }
-      all.push_back({key, process.uid, *exit});
+      const bool was_asked = process.kill_at || exit->code == 128 + SIGTERM;
+      all.push_back({key, process.uid, *exit, exit->code != 0 && !was_asked});
     }
   }
   for (const Exited& each : all) {
+    if (each.crashed && options_.on_crash) options_.on_crash(each.key.name, each.exit);
     const std::string last_output =
         HasError(each.exit) ? EndOfLog(options_.log_directory, each.key.name) : "";
     WriteStatus(each.key, each.uid,

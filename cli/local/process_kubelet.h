@@ -33,6 +33,9 @@ struct ProcessKubeletOptions {
   // Changes the command before its process starts, as a volume or a device plugin would in a
   // cluster; may be empty.
   std::function<absl::Status(const nlohmann::json& pod, Command& command)> mount;
+  // Is called when a process has ended with an error or a signal, unless it was asked to end; may
+  // be empty.
+  std::function<void(const std::string& pod, const ExitStatus& exit)> on_crash;
   // Is told when processes start and exit; may be null. Must outlive the kubelet.
   output::ScriptOutput* script_output = nullptr;
   int terminal_columns = 0;  // processes write to a pseudo-terminal of this width; 0: to a pipe

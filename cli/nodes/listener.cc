@@ -118,7 +118,6 @@ void Listener::Configure(assembly::JobEngineOptions& engine) {
   engine.server.listen = listen_;
   engine.hooks.mutate_spec = [this](api::TrainingJobSpec& spec) {
     if (!own_workers_) spec.workers.replicas = 0;
-    spec.resumes = resumes_;
     registry_->AddGroups(spec);
   };
   engine.server.extra_service = MakeRunService(
@@ -264,7 +263,8 @@ std::vector<output::Message> Listener::Tick(const output::Message& progress,
 void Listener::WarnIfTrainingCannotStart() {
   output::Message warning;
   if (!own_workers_ && ReadyPods().empty()) {
-    const bool has_checkpoint = options_.folder.HasCheckpoint().value_or(resumes_);
+    const bool has_checkpoint =
+        options_.has_first_weights || options_.folder.HasCheckpoint().value_or(resumes_);
     if (registry_->BlocksStart(has_checkpoint)) {
       warning = has_checkpoint ? output::kNeedsNodeWithCheckpoint() : output::kNeedsReachableNode();
     }

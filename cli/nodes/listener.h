@@ -31,6 +31,7 @@ struct ListenerOptions {
   std::string worker;       // the path of grapevine-worker
   bool own_workers = true;  // false: --workers 0
   slurm::Task task;
+  bool has_first_weights = false;  // --from
 };
 
 // The head's side of `grapevine join`. Connects a NodeRegistry to the job's engine and its gRPC

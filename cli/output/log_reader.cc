@@ -79,7 +79,8 @@ std::string TakeScriptText(std::string& text) {
 
 }  // namespace
 
-LogReader::LogReader(std::string path) : path_(std::move(path)), offset_(OpenLog(path_).end) {}
+LogReader::LogReader(std::string path, uintmax_t back)
+    : path_(std::move(path)), offset_(std::max(OpenLog(path_).end, back) - back) {}
 
 std::string LogReader::ReadEarlier() const {
   OpenLog log(path_);

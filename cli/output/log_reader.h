@@ -10,7 +10,8 @@ namespace grapevine::output {
 class LogReader {
  public:
   // Starts at the file's current end, because a resumed job appends to it. It need not exist yet.
-  explicit LogReader(std::string path);
+  // With `back`, it starts so many bytes earlier.
+  explicit LogReader(std::string path, uintmax_t back = 0);
 
   // What the file had before this reader began, as it is. Call it first.
   std::string ReadEarlier() const;

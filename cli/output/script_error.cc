@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "cli/output/line_buffer.h"
+#include "cli/output/log_reader.h"
 
 namespace grapevine::output {
 namespace {
@@ -63,6 +64,18 @@ ScriptError FindError(const std::vector<std::string>& lines) {
     }
   }
   if (error.key.empty()) error.key = last;
+  return error;
+}
+
+std::string ErrorInLog(const std::string& path) {
+  constexpr uintmax_t kMostBytes = 32 << 10;
+  LineBuffer buffer;
+  std::vector<std::string> lines = buffer.Add(LogReader(path, kMostBytes).ReadToEnd());
+  lines.append_range(buffer.Flush());
+  std::string error;
+  for (size_t i = FindError(lines).first_line; i < lines.size(); ++i) {
+    error += WithoutEscapes(lines[i]) + "\n";
+  }
   return error;
 }
 

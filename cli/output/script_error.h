@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-// Pure functions that find the error in the output of a script that has failed.
+// Finds the error in the output of a script that has failed.
 namespace grapevine::output {
 
 struct ScriptError {
@@ -15,6 +15,9 @@ struct ScriptError {
 // The last Python traceback, with the exceptions that caused it. If that is a launcher's, also the
 // tracebacks of its children. Without a traceback near the end, the last lines.
 ScriptError FindError(const std::vector<std::string>& lines);
+
+// The last lines of that error, in a worker's log file.
+std::string ErrorInLog(const std::string& path);
 
 bool StartsTraceback(std::string_view line);
 

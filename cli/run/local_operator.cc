@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <cstring>
 #include <filesystem>
 #include <thread>
 #include <utility>
@@ -12,10 +13,12 @@
 #include "base/secret.h"
 #include "base/text.h"
 #include "cli/files/private_write.h"
+#include "cli/files/stored_run.h"
 #include "cli/nodes/head_authority.h"
 #include "cli/nodes/worker_files.h"
 #include "cli/output/messages.h"
 #include "cli/output/printer.h"
+#include "cli/output/script_error.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/apply.h"
@@ -40,6 +43,8 @@ LocalOperator::LocalOperator(const LocalOperatorOptions& options)
                              ? nodes::MakeTokenFile(worker_token_, options.folder)
                              : nodes::MakeLocalTokenFile(worker_token_, options.folder)),
       metrics_({.jobs = [this] { return engine_.Sample(); }}),
+      run_{.resume_command =
+               "grapevine resume " + files::ArgumentFor(options.folder, options.run_name)},
       engine_(&server_, &clock_, &metrics_, MakeEngine()),
       web_ui_(MakeWebUi()) {}
 
@@ -57,10 +62,14 @@ assembly::JobEngineOptions LocalOperator::MakeEngine() {
       events_.push_back(output::Info(event.note));
     }
   };
-  options.hooks.mutate_spec = [this](api::TrainingJobSpec& spec) {
-    spec.resumes = options_.folder.resumes();
-  };
   if (options_.listener != nullptr) options_.listener->Configure(options);
+  options.hooks.mutate_spec = [this, of_listener =
+                                         options.hooks.mutate_spec](api::TrainingJobSpec& spec) {
+    spec.resumes = options_.folder.resumes();
+    spec.run_name = options_.run_name;
+    spec.first_weights = options_.first_weights;
+    if (of_listener) of_listener(spec);
+  };
   return options;
 }
 
@@ -69,7 +78,7 @@ web::WebUiOptions LocalOperator::MakeWebUi() {
   options.source.job = [this, job = options.source.job](const coordinator::JobKey& key) {
     std::optional<web::JobNow> now = job(key);
     MutexLock lock(mutex_);
-    if (now) now->slowed = slowed_;
+    if (now) now->run = run_;
     return now;
   };
   if (web::IsLoopback(
@@ -81,6 +90,16 @@ web::WebUiOptions LocalOperator::MakeWebUi() {
 
 void LocalOperator::Note(bool warning, const std::string& text) {
   web_ui_.Note({key_.name_space, key_.name}, warning, text, /*reason=*/"");
+}
+
+void LocalOperator::NoteCrash(const std::string& pod, const ExitStatus& exit) {
+  const std::string log = fmt::format("{}/{}.log", options_.folder.logs(), pod);
+  web::Crash crash{.pod = pod, .error = output::ErrorInLog(log), .log = log};
+  if (exit.signal != 0)
+    crash.error +=
+        fmt::format("It was ended by signal {} ({}).\n", exit.signal, strsignal(exit.signal));
+  MutexLock lock(mutex_);
+  if (!run_.killed.contains(pod)) run_.last_crash = std::move(crash);
 }
 
 absl::Status LocalOperator::Start(const nlohmann::json& job) {
@@ -124,6 +143,7 @@ std::vector<Part> LocalOperator::Parts() {
                  .log_directory = options_.folder.logs(),
                  .mount = [this](const nlohmann::json& pod,
                                  Command& command) { return Prepare(pod, command); },
+                 .on_crash = std::bind_front(&LocalOperator::NoteCrash, this),
                  .script_output = options_.scripts,
                  .terminal_columns = options_.scripts != nullptr ? output::TerminalColumns() : 0});
          kubelet_->Start();
@@ -237,6 +257,18 @@ absl::Status LocalOperator::Scale(int replicas) {
       [replicas](nlohmann::json& object) { object["spec"]["workers"]["replicas"] = replicas; });
 }
 
+absl::Status LocalOperator::Slow(const std::string& pod, double factor) {
+  Note(false, factor > 1 ? fmt::format("slowing {} down by a factor of {}", pod, factor)
+                         : fmt::format("restoring the speed of {}", pod));
+  MutexLock lock(mutex_);
+  if (factor > 1) {
+    run_.slowed.insert(pod);
+  } else {
+    run_.slowed.erase(pod);
+  }
+  return faults_->Slow(pod, factor);
+}
+
 std::string LocalOperator::StateOf(const std::string& pod) {
   switch (faults_->StateOf(pod)) {
     case faults::FaultInjector::State::kRunning:
@@ -262,17 +294,11 @@ console::JobControls LocalOperator::Controls() {
       .kill =
           [this](const std::string& pod) {
             Note(false, fmt::format("killing {}", pod));
+            MutexLock lock(mutex_);
+            run_.killed.insert(pod);
             return faults_->Kill(pod);
           },
-      .slow =
-          [this](const std::string& pod, double factor) {
-            Note(false, fmt::format("slowing {} down by a factor of {}", pod, factor));
-            {
-              MutexLock lock(mutex_);
-              slowed_.insert(pod);
-            }
-            return faults_->Slow(pod, factor);
-          },
+      .slow = std::bind_front(&LocalOperator::Slow, this),
       .pause =
           [this](const std::string& pod, double seconds) {
             Note(false, fmt::format("pausing {} for {} s", pod, seconds));
@@ -291,7 +317,14 @@ console::JobControls LocalOperator::Controls() {
             return options_.listener != nullptr && !kubelet_->PidOf({key_.name_space, pod});
           },
       .remote_workers =
-          [this] { return options_.listener != nullptr ? options_.listener->workers() : 0; }};
+          [this] { return options_.listener != nullptr ? options_.listener->workers() : 0; },
+      .remove_first =
+          [this](const std::string& pod) {
+            return Change([&pod](nlohmann::json& object) {
+              object["spec"]["workers"]["removeFirst"] = nlohmann::json::array({pod});
+            });
+          },
+      .on_refused = [this](const std::string& why) { Note(true, why); }};
 }
 
 std::string LocalOperator::Url() const {

@@ -3,7 +3,6 @@
 #include <deque>
 #include <functional>
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -33,6 +32,8 @@ namespace grapevine::cli {
 struct LocalOperatorOptions {
   std::string metrics_address;
   files::RunFolder folder;
+  std::string run_name;
+  std::string first_weights;  // see api::TrainingJobSpec
   nodes::PodSetup pods;
   // Null without --listen. Must outlive the operator.
   nodes::Listener* listener = nullptr;
@@ -55,6 +56,9 @@ class LocalOperator {
   absl::Status Start(const nlohmann::json& job);
   // `result` is sent to the other nodes.
   void Stop(files::JobResult result);
+
+  // Call it before Stop if the job is over, so that open pages show how it has ended.
+  void AwaitPages() const { web_ui_.AwaitPages(); }
 
   // Makes Stop kill the workers without waiting for them to end.
   void EndAtOnce() { end_grace_ = Duration::zero(); }
@@ -82,6 +86,8 @@ class LocalOperator {
   web::WebUiOptions MakeWebUi();
   // Shows an event on the web UI.
   void Note(bool warning, const std::string& text);
+  void NoteCrash(const std::string& pod, const ExitStatus& exit);
+  absl::Status Slow(const std::string& pod, double factor);
   absl::Status Scale(int replicas);
   std::string StateOf(const std::string& pod);
 
@@ -96,7 +102,7 @@ class LocalOperator {
   metrics::OperatorMetrics metrics_;
   Mutex mutex_;
   std::vector<output::Message> events_ ABSL_GUARDED_BY(mutex_);
-  std::set<std::string> slowed_ ABSL_GUARDED_BY(mutex_);  // pods
+  web::LocalRun run_ ABSL_GUARDED_BY(mutex_);
   assembly::JobEngine engine_;
   Inbox<ButtonPress> button_presses_;
   web::WebUi web_ui_;

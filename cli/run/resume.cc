@@ -24,6 +24,7 @@ void VisitRepeated(auto& options, const auto& visit) {
   visit("output", options.output);
   visit("report", options.report);
   visit("profile", options.profile);
+  visit("from", options.from);
 }
 
 template <typename T>
@@ -89,7 +90,9 @@ absl::Status CheckResumable(const files::StoredRun& run, const RunOptions& optio
   }
   if (!run.MeansNewest()) {
     return refuse(
-        fmt::format("a run resumes from its newest checkpoint, which is not {}", run.named_file));
+        fmt::format("a run resumes from its newest checkpoint; to start a new one from an older "
+                    "one, use grapevine run --from {}",
+                    files::ShellWords({run.named_file})));
   }
   if (run.record.settings.is_object() || !options.job.command.empty()) return absl::OkStatus();
   return refuse(fmt::format(

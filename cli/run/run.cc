@@ -71,6 +71,8 @@ struct Plan {
   std::vector<faults::Fault> fault_plan;
   files::RunFolder folder;
   bool is_new = false;  // the folder
+  absl::StatusOr<std::string> first_weights =
+      std::string();  // the checkpoint of --from; empty: none
   std::unique_ptr<files::RunLock> lock;
   std::vector<output::Message> messages;  // shown when the job starts
   nodes::PodSetup pods;
@@ -175,6 +177,18 @@ absl::Status OpenFolder(const RunOptions& options, Plan& plan) {
   return absl::OkStatus();
 }
 
+// The absolute path of the checkpoint that --from names.
+absl::StatusOr<std::string> FirstWeights(const std::string& from, const std::string& checkpoints) {
+  auto run =
+      files::FindRun(from, checkpoints.empty() ? files::kDefaultCheckpointPath : checkpoints);
+  const absl::StatusOr<std::string> file = run.ok() ? run->Checkpoint() : run.status();
+  if (!file.ok()) {
+    return absl::InvalidArgumentError(Printable("--from: " + std::string(file.status().message())));
+  }
+  std::error_code ignored;  // only without a working folder, and then no run was found
+  return std::filesystem::absolute(*file, ignored).string();
+}
+
 // The other tasks of `srun` are taken to have as many GPUs as this one.
 absl::Status FixWorldSize(const RunOptions& options, Plan& plan) {
   api::TrainingJobSpec& spec = plan.file.job.spec;
@@ -233,7 +247,11 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   }
   plan.pods.workers = api::AllReplicas(spec);
   plan.pods.groups = spec.worker_groups;
+  // Before the new folder exists, which would be suggested as a run.
+  plan.first_weights =
+      options.from.empty() ? std::string() : FirstWeights(options.from, spec.checkpoint.path);
   if (absl::Status status = OpenFolder(options, plan); !status.ok()) return status;
+  if (plan.folder.resumes()) plan.first_weights = std::string();
   if (spec.scripted) {
     if (absl::Status status = FixWorldSize(options, plan); !status.ok()) return status;
   }
@@ -248,7 +266,8 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   return plan;
 }
 
-files::RunRecord FirstRecord(const RunOptions& options, const Plan& plan) {
+files::RunRecord FirstRecord(RunOptions options, const Plan& plan) {
+  if (!plan.first_weights->empty()) options.from = *plan.first_weights;
   const api::Workers& workers = plan.file.job.spec.workers;
   std::error_code ignored;  // the run is then resumed in the current folder
   return {.name = options.name,
@@ -382,7 +401,8 @@ absl::StatusOr<std::unique_ptr<nodes::Listener>> OpenListener(const RunOptions& 
                                          .folder = plan.folder,
                                          .worker = plan.pods.worker,
                                          .own_workers = plan.own_workers,
-                                         .task = options.task});
+                                         .task = options.task,
+                                         .has_first_weights = !plan.first_weights->empty()});
   if (listener.ok()) (*listener)->Configure(plan.pods);
   return listener;
 }
@@ -407,9 +427,15 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     recorder.Abandon();
     return Fail(why);
   };
+  if (!plan->first_weights.ok()) return abandon(plan->first_weights.status());
+  if (const std::string& file = *plan->first_weights; !file.empty()) {
+    plan->pods.variables["GRAPEVINE_FROM"] = file;
+    plan->messages.push_back(output::Info("training starts with the model of " + file));
+  }
   const absl::Status begun =
       recorder.Begin(FirstRecord(options, *plan), plan->file.job.metadata.name);
   if (!begun.ok()) return abandon(begun);
+  plan->folder.RenameCurves(recorder.record().name);
   const auto listener = OpenListener(options, *plan);
   if (!listener.ok()) return abandon(listener.status());
   const auto stop_file = nodes::MakeStopFile(plan->folder);
@@ -419,6 +445,8 @@ int Run(const RunOptions& options, const sigset_t& signals) {
       output::MakeScriptOutput(plan->pods.scripted, output::OutputModeNamed(options.output));
   LocalOperator local({.metrics_address = options.metrics.empty() ? "127.0.0.1:0" : options.metrics,
                        .folder = plan->folder,
+                       .run_name = recorder.record().name,
+                       .first_weights = *plan->first_weights,
                        .pods = plan->pods,
                        .listener = listener->get(),
                        .scripts = scripts.get()});
@@ -450,6 +478,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   FolderDuties::Report(recorder.End(outcome), session, clock.Now());
   display.Close(session, clock.Now());
   SetStopping(*stop_file, false);  // the workers that are left must obey SIGTERM again
+  if (session.over()) local.AwaitPages();
   local.Stop(outcome.result);
   output::Print(STDOUT_FILENO, console::Summary(outcome, plan->folder, output::StyleOfStdout()));
   printed.Append(console::Summary(outcome, plan->folder, output::Style::kPlain));

@@ -144,6 +144,10 @@ web::JobSource JobEngine::WebUiSource() {
                     .at = clock_->Now()};
     const auto status = object->find("status");
     if (status != object->end()) now.job.status = api::StatusFromJson(*status);
+    for (const controller::Object& each : pods_.store().OwnedBy(now.job.metadata.uid)) {
+      const auto pod = training_job::ReadWorkerPod(*each, now.job.metadata.uid);
+      if (pod && pod->active()) now.pods.push_back(pod->name);
+    }
     return now;
   };
   return source;

@@ -1,6 +1,6 @@
 # What browsers get is compiled in. uplot/ is that library as npm has it, version 1.6.32.
-set(files charts.js feed.js graph.js icon.svg index.html page.css page.js text.js token.js
-  uplot/uPlot.iife.min.js uplot/uPlot.min.css)
+set(files charts.js controls.js feed.js graph.js icon.svg index.html job.js jobs.js page.css page.js rows.js text.js
+  token.js uplot/uPlot.iife.min.js uplot/uPlot.min.css)
 set(texts ${CMAKE_CURRENT_BINARY_DIR}/static_files.inc)
 add_custom_command(OUTPUT ${texts}
   COMMAND ${CMAKE_COMMAND} -D "FILES=${files}" -D OUTPUT=${texts} -P embed.cmake

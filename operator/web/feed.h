@@ -30,6 +30,7 @@ class Feed {
   };
   // The event that it needs next; empty if nothing has changed.
   std::string Next(Seen& seen, Time now);
+  const nlohmann::json& state() const { return state_; }  // as of the last Next
 
  private:
   void Read(Time now);

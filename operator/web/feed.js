@@ -1,7 +1,12 @@
 // The state that the operator sends: once in full, then as patches.
 
-import { notice } from './text.js';
+import { isOver, notice } from './text.js';
 import { authorization } from './token.js';
+
+const LONGEST_SILENCE = 40_000; // milliseconds; the server sends a comment every 15 s
+const BROKEN = 'The connection to Grapevine is broken, so this page may be out of date. Retrying …';
+const RUN_HINT = ' If grapevine run has exited, grapevine show tells how the job has ended.';
+const DELETED = 'This job was deleted.';
 
 const isObject = (value) => typeof value === 'object' && value !== null && !Array.isArray(value);
 
@@ -26,50 +31,71 @@ async function* eventsOf(answer) {
   }
 }
 
-// Calls `show(state, first)` for each change of what is at `path`, until it is closed.
-// Calls `onRunEnd()` when the `grapevine run` that served the page has exited.
+// Calls `show(state, first)` for each change of what is at `path`, until it is closed. It reconnects by itself.
 export class Feed {
-  constructor(path, show, onRunEnd) {
+  constructor(path, show) {
     this.path = path;
     this.show = show;
-    this.onRunEnd = onRunEnd;
-    this.aborter = new AbortController();
+    this.closer = new AbortController();
     this.retry = 1000; // milliseconds
-    this.open();
+    this.follow();
   }
 
-  async open() {
-    const { signal } = this.aborter;
+  // A run's server ends with its job, so even a hidden page must get the last state.
+  get isWanted() {
+    return !document.hidden || !this.state || this.state.needsToken;
+  }
+
+  async follow() {
+    const { signal } = this.closer;
+    while (!signal.aborted && !(this.state?.needsToken && isOver(this.state))) {
+      const problem = this.isWanted && (await this.connect());
+      if (problem && !signal.aborted) notice(problem);
+      await new Promise((resume) => setTimeout(resume, this.retry));
+    }
+  }
+
+  // Returns when the connection has ended, with a text for the user if no new one could be made.
+  async connect() {
+    const attempt = new AbortController();
+    const signal = AbortSignal.any([this.closer.signal, attempt.signal]);
     const headers = { Accept: 'text/event-stream', ...authorization() };
-    const answer = await fetch(this.path, { headers, signal }).catch(() => undefined);
-    const trouble = answer?.ok ? undefined : await answer?.text().catch(() => undefined);
-    if (answer?.ok) await this.read(answer);
-    if (signal.aborted) return;
-    if (!answer && this.state?.buttons) {
-      this.onRunEnd(); // a run's page goes with its program
-      return;
+    let silence = setTimeout(() => attempt.abort(), LONGEST_SILENCE);
+    let answer;
+    try {
+      answer = await fetch(this.path, { headers, signal });
+      if (answer.status === 404 && this.state?.state === 'Deleted') return DELETED;
+      if (!answer.ok) return answer.headers.get('Content-Type')?.startsWith('text/plain') ? await answer.text() : BROKEN;
+      for await (const fields of eventsOf(answer)) {
+        clearTimeout(silence);
+        silence = setTimeout(() => attempt.abort(), LONGEST_SILENCE);
+        if (signal.aborted || !this.take(fields)) break;
+      }
+    } catch (error) {
+      if (!(signal.aborted || error instanceof TypeError)) throw error; // fetch has these for the network
+      if (!answer) return BROKEN + (this.state?.needsToken ? RUN_HINT : '');
+    } finally {
+      clearTimeout(silence);
+      attempt.abort();
     }
-    if (!answer?.ok) notice(trouble ?? 'Grapevine is not responding. Retrying …');
-    setTimeout(() => this.open(), this.retry);
+    return undefined;
   }
 
-  // Returns when the stream has ended or is broken.
-  async read(answer) {
-    const events = eventsOf(answer);
-    const next = async () => (await events.next().catch(() => undefined))?.value;
-    for (let fields = await next(); fields && !this.aborter.signal.aborted; fields = await next()) {
-      if (fields.retry) this.retry = Number(fields.retry);
-      if (fields.event) this.take(fields.event === 'patch' ? this.state : undefined, fields.data);
-    }
-  }
-
-  take(before, data) {
-    this.state = merge(before, JSON.parse(data));
-    notice('');
-    this.show(this.state, before === undefined);
+  // Returns whether the connection is to stay open.
+  take({ retry, event, data }) {
+    if (retry) this.retry = Number(retry);
+    if (!event) return this.isWanted;
+    const first = event === 'state';
+    const change = JSON.parse(data);
+    // A new job of this name has another history, which only a new connection gets.
+    if (!first && this.state.state === 'Deleted') return false;
+    this.state = merge(first ? undefined : this.state, change);
+    notice(this.state.state === 'Deleted' ? DELETED : '');
+    this.show(this.state, first);
+    return this.isWanted;
   }
 
   close() {
-    this.aborter.abort();
+    this.closer.abort();
   }
 }

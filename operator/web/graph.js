@@ -171,11 +171,6 @@ export class Graph {
     node.toY = node.y + (node.y - this.middle.y) * 0.16;
   }
 
-  // Nobody exchanges any more; the last members stay in the picture.
-  freeze() {
-    if (this.job) this.job = { ...this.job, exchangesPerSecond: 0 };
-  }
-
   membersOn(side) {
     return [...this.nodes.values()].filter((node) => node.member.side === side);
   }
@@ -510,7 +505,7 @@ export class Graph {
     this.tip.replaceChildren(make('strong', member.pod), list);
     const x = node.x < this.middle.x ? node.x + 22 : node.x - 22 - this.tip.offsetWidth;
     const y = Math.min(Math.max(0, node.y - 30), this.height - this.tip.offsetHeight);
-    this.tip.style.transform = `translate(${Math.max(0, x)}px, ${Math.max(0, y)}px)`;
+    this.tip.style.transform = `translate(${Math.max(0, Math.min(x, this.width - this.tip.offsetWidth))}px, ${Math.max(0, y)}px)`;
   }
 
   step(event) {

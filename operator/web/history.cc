@@ -9,7 +9,7 @@ namespace grapevine::web {
 namespace {
 
 constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
-constexpr double kIntegerLimit = 1e15;  // the loss of a diverged job may not fit in an integer
+constexpr double kIntegerLimit = 1e15;  // the distance in a diverged job may not fit in an integer
 
 }  // namespace
 
@@ -24,8 +24,7 @@ void History::Add(double seconds, const coordinator::JobStats& stats) {
     points_.resize(kMostPoints / 2);
     interval_ *= 2;
   }
-  points_.push_back({std::round(seconds * 100) / 100, Rounded(stats.loss),
-                     Rounded(AccuracyOf(stats).value_or(kUnknown)),
+  points_.push_back({std::round(seconds * 100) / 100,
                      Rounded(stats.samples_per_second.value_or(kUnknown)),
                      Rounded(stats.consensus_distance.value_or(kUnknown)),
                      static_cast<double>(stats.graph_members), static_cast<double>(stats.joined),

@@ -9,7 +9,7 @@
 
 namespace grapevine::web {
 
-// A job's time series, in at most kMostPoints points of 72 bytes. When there would be
+// A job's time series, in at most kMostPoints points of 56 bytes. When there would be
 // more, every second one is dropped, and new ones are taken half as often. Members that came and
 // went are totals, so that none is lost with a point. Thread-compatible.
 class History {
@@ -22,13 +22,12 @@ class History {
   bool Takes(double seconds) const;
   void Add(double seconds, const coordinator::JobStats& stats);
 
-  // {"seconds": [0, 1], "loss": [null, 2.303], ...}, with null for what was not known.
+  // {"seconds": [0, 1], "samplesPerSecond": [null, 2303], ...}, with null for what was not known.
   nlohmann::json Columns() const;
 
  private:
   static constexpr const char* kColumns[] = {
-      "seconds", "loss", "accuracy", "samplesPerSecond", "consensusDistance", "members",
-      "joined",  "left", "lost"};
+      "seconds", "samplesPerSecond", "consensusDistance", "members", "joined", "left", "lost"};
   using Point = std::array<double, std::size(kColumns)>;
 
   std::vector<Point> points_;

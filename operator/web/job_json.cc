@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "api/meeting.h"
+#include "operator/coordinator/last_evaluation.h"
 #include "operator/web/chart_values.h"
 
 namespace grapevine::web {
@@ -15,18 +17,18 @@ namespace {
 using coordinator::Stage;
 using nlohmann::json;
 
-void Put(const char* name, const std::optional<double>& value, json& object) {
+void Put(const std::string& name, const std::optional<double>& value, json& object) {
   if (value && std::isfinite(*value)) object[name] = Rounded(*value);
 }
 
-void Put(const char* name, const std::string& value, json& object) {
+void Put(const std::string& name, const std::string& value, json& object) {
   if (!value.empty()) object[name] = value;
 }
 
 // The first condition that is true, as `kubectl get` shows it, or what keeps the job from running.
 const api::Condition* ShownCondition(const std::vector<api::Condition>& conditions) {
-  for (const char* type :
-       {api::kFailed, api::kSucceeded, api::kSuspended, api::kDegraded, api::kRunning}) {
+  for (const char* type : {api::kFailed, api::kSucceeded, api::kSuspended, api::kDiverged,
+                           api::kDegraded, api::kRunning}) {
     if (api::IsTrue(conditions, type)) return api::FindCondition(conditions, type);
   }
   return api::FindCondition(conditions, api::kRunning);
@@ -72,6 +74,15 @@ double SlowBelow(const coordinator::JobStats& stats) {
   return rates[rates.size() / 2] / 3;
 }
 
+// Its speed is that of its last steps, however long ago those were.
+bool PausesUnusually(const coordinator::RegistrantView& registrant,
+                     const coordinator::MemberStats& reported) {
+  constexpr double kSteps = 3;
+  const auto steps = static_cast<double>(reported.steps);
+  return !registrant.described_pause.empty() &&
+         ToSeconds(registrant.pause) * steps >= kSteps * reported.trainer_seconds;
+}
+
 json MembersJson(const JobNow& now) {
   json members = json::object();
   std::map<api::MemberId, const coordinator::MemberStats*> stats;
@@ -89,11 +100,15 @@ json MembersJson(const JobNow& now) {
     const coordinator::MemberStats& reported = *found->second;
     member["side"] = graph::SideName(in_graph->side);
     const bool slow = reported.samples_per_second > 0 && reported.samples_per_second < slow_below;
-    const bool slowed = now.slowed ? now.slowed->contains(reported.pod) : slow;
+    const bool slowed = now.run ? now.run->slowed.contains(reported.pod) : slow;
     member["state"] = registrant.suspect ? "unhealthy" : slowed ? "slowed" : "training";
     member["steps"] = reported.steps;
     member["exchanges"] = reported.exchanges;
     Put("samplesPerSecond", reported.samples_per_second, member);
+    if (PausesUnusually(registrant, reported)) {
+      member["pause"] = registrant.described_pause;
+      member["samplesPerSecond"] = 0;
+    }
     Put("loss", reported.loss, member);
     Put("staleness", reported.mean_staleness_steps, member);
     Put("device", reported.device, member);
@@ -110,7 +125,51 @@ json MembersJson(const JobNow& now) {
   return members;
 }
 
+// The pods whose workers have not built their model yet.
+json StartingJson(const JobNow& now) {
+  std::set<std::string> pods(now.pods.begin(), now.pods.end());
+  for (const coordinator::MemberStats& member : now.stats.members) pods.erase(member.pod);
+  for (const auto& registrant : now.coordinator.registrants) pods.erase(registrant.rules.pod);
+  return pods;
+}
+
+// Keyed by step, so that a merge patch has only the new points.
+json CurvesJson(const JobNow& now) {
+  json curves = json::object();
+  if (!now.stats.curves) return curves;
+  for (const auto& [name, points] : *now.stats.curves) {
+    const bool is_private = now.is_public && now.job.spec.scripted && name != "loss";
+    if (is_private || name.starts_with(coordinator::kResultCurves)) continue;
+    for (const auto& [step, value] : points) {
+      curves[name][std::to_string(step)] = std::isfinite(value) ? json(Rounded(value)) : "NaN";
+    }
+  }
+  return curves;
+}
+
+void PutEnding(const JobNow& now, json& job) {
+  const std::optional<api::ResultStatus>& result = now.job.status.result;
+  if (result) {
+    json& numbers = job["result"] = json::object();
+    Put("loss", result->loss, numbers);
+    Put("accuracy", result->accuracy, numbers);
+    for (const auto& [name, value] : result->metrics) {
+      if (!now.is_public) Put(name, value, numbers);
+    }
+  }
+  const std::string& checkpoint =
+      result && !result->checkpoint.empty() ? result->checkpoint : now.coordinator.checkpoint;
+  if (now.is_public || checkpoint.empty()) return;
+  job["checkpoint"] = checkpoint;
+  if (now.run && job["state"] != api::kSucceeded) job["resumeCommand"] = now.run->resume_command;
+}
+
 }  // namespace
+
+bool IsOver(const json& job) {
+  const std::string state = job.value("state", "");
+  return state == api::kSucceeded || state == api::kFailed || state == "Stopped";
+}
 
 json SummaryJson(const JobNow& now) {
   const coordinator::JobStats& stats = now.stats;
@@ -120,19 +179,22 @@ json SummaryJson(const JobNow& now) {
   job["namespace"] = now.job.metadata.name_space;
   job["name"] = now.job.metadata.name;
   job["algorithm"] = api::ToString(spec.algorithm);
-  job["workers"] = {{"desired", spec.suspend ? 0 : api::AllReplicas(spec)},
-                    {"min", spec.workers.min_replicas},
-                    {"max", spec.workers.max_replicas},
-                    {"members", stats.graph_members},
-                    {"joined", stats.joined},
-                    {"left", stats.left},
-                    {"lost", stats.lost}};
+  job["workers"] = {
+      {"desired", spec.suspend ? 0 : api::AllReplicas(spec)},
+      {"min", spec.workers.min_replicas},
+      {"max", spec.workers.max_replicas},
+      {"members", stats.graph_members},
+      {"joined", stats.joined},
+      {"left", stats.left},
+      {"lost", stats.lost},
+      {"failed", std::max<int64_t>(
+                     0, status.workers.restarts - (now.run ? std::ssize(now.run->killed) : 0))}};
   // A new leader does not know a job that is over.
   Put("progress", now.coordinator.known ? stats.fraction : status.progress.percent / 100.0, job);
   Put("remainingSeconds", stats.remaining_seconds, job);
   Put("samplesPerSecond", stats.samples_per_second, job);
   Put("loss", stats.loss, job);
-  Put("accuracy", AccuracyOf(stats), job);
+  if (const auto* last = LastEvaluation(stats)) Put("accuracy", last->accuracy, job);
   if (!now.coordinator.known && status.result) Put("accuracy", status.result->accuracy, job);
   return job;
 }
@@ -141,6 +203,14 @@ json JobJson(const JobNow& now) {
   json job = SummaryJson(now);
   const graph::Graph& graph = *now.coordinator.graph;
   job["members"] = MembersJson(now);
+  Put("runName", now.job.spec.run_name, job);
+  job["starting"] = StartingJson(now);
+  job["curves"] = CurvesJson(now);
+  if (IsOver(job)) PutEnding(now, job);
+  if (now.run && now.run->last_crash) {
+    const Crash& crash = *now.run->last_crash;
+    job["crash"] = {{"pod", crash.pod}, {"error", crash.error}, {"log", crash.log}};
+  }
   if (!now.job.status.unhealthy_workers.empty()) {
     job["unhealthyWorkers"] = api::ToJson(now.job.status)["unhealthyWorkers"];
     for (json& worker : job["unhealthyWorkers"]) {

@@ -32,10 +32,13 @@ export const exact = new Intl.NumberFormat('en', {
   roundingPriority: 'morePrecision',
 });
 export const isKnown = (value) => value !== undefined && value !== null;
-export const figure = (value) => (isKnown(value) ? short.format(value) : '–');
+const isExtreme = (value) => value !== 0 && (Math.abs(value) < 0.001 || Math.abs(value) >= 1e15);
+export const figure = (value) => (!isKnown(value) ? '–' : isExtreme(value) ? value.toExponential(1) : short.format(value));
 export const whole = (value) => (isKnown(value) ? long.format(value) : '–');
 export const percent = (value) => (isKnown(value) ? `${(100 * value).toFixed(1)}%` : '–');
-export const stateText = ({ state }) => (state === 'copying' ? 'state transfer' : state);
+export const isOver = ({ state }) => ['Succeeded', 'Failed', 'Stopped'].includes(state);
+export const pathOf = ({ namespace, name }) => [namespace, name].map(encodeURIComponent).join('/');
+export const stateText = ({ state, pause }) => pause ?? (state === 'copying' ? 'state transfer' : state);
 export const counted = (count, noun) => `${long.format(count)} ${noun}${count === 1 ? '' : 's'}`;
 
 export function clock(seconds) {

@@ -17,6 +17,9 @@ using nlohmann::json;
 constexpr std::string_view kJobs = "/api/jobs";
 constexpr int kHistoryShare = 100;  // of a thread, 1 / kHistoryShare is busy with it
 
+constexpr Duration kLoadingPause = 500ms;  // at most, between two requests of a page that loads
+constexpr Duration kLongestAwait = 3s;
+
 constexpr char kWrongToken[] =
     "The token is missing or wrong. Open the address that grapevine run shows on a terminal. It is "
     "also in the file web-ui.key, beside the job's checkpoints and logs.";
@@ -30,8 +33,8 @@ struct Verb {
   std::string_view name;
   char key;
 };
-constexpr Verb kVerbs[] = {
-    {"more", '+'}, {"fewer", '-'}, {"kill", 'k'}, {"slow", 's'}, {"stop", 'q'}};
+constexpr Verb kVerbs[] = {{"more", '+'}, {"fewer", '-'},   {"kill", 'k'},
+                           {"slow", 's'}, {"restore", 'r'}, {"stop", 'q'}};
 
 api::WallTime Now() { return std::chrono::system_clock::now(); }
 
@@ -97,6 +100,14 @@ void WebUi::Note(const coordinator::JobKey& job, bool warning, const std::string
   history_.Note(job, Now(), warning, text, reason);
 }
 
+void WebUi::AwaitPages() const {
+  const RealClock clock;
+  const Time deadline = clock.Now() + kLongestAwait;
+  for (Time now; (now = clock.Now()) < deadline; std::this_thread::sleep_for(10ms)) {
+    if (uninformed_.use_count() == 1 && now > page_asked_at_.load() + kLoadingPause) return;
+  }
+}
+
 HttpAnswer WebUi::Answer(const HttpRequest& request) {
   const bool is_api = request.path == kJobs || request.path.starts_with("/api/jobs/");
   HttpAnswer answer;
@@ -108,6 +119,7 @@ HttpAnswer WebUi::Answer(const HttpRequest& request) {
     answer = {.type = "application/json", .body = ToText({{"valid", IsAuthorized(request)}})};
   } else {
     answer = is_api ? Get(request) : StaticFile(request.path);
+    if (!is_api || answer.stream) page_asked_at_ = RealClock().Now();
   }
   answer.headers = {{"Content-Security-Policy", kPolicy},
                     {"Cross-Origin-Resource-Policy", "same-origin"},
@@ -137,8 +149,14 @@ HttpAnswer WebUi::Get(const HttpRequest& request) {
   std::erase_if(feeds_, [](const auto& feed) { return feed.second.expired(); });
   std::shared_ptr<Feed> feed = feeds_[request.path].lock();
   if (!feed) feeds_[request.path] = feed = std::make_shared<Feed>(read, more);
-  return {.type = "text/event-stream", .stream = [feed, seen = Feed::Seen()]() mutable {
-            return feed->Next(seen, RealClock().Now());
+  return {.type = "text/event-stream",
+          .stream = [feed, seen = Feed::Seen(), uninformed = uninformed_, told = false]() mutable {
+            if (told) uninformed.reset();  // the last text has been sent by now
+            std::string text = feed->Next(seen, RealClock().Now());
+            const json& state = feed->state();
+            told =
+                state.contains("jobs") ? std::ranges::all_of(state["jobs"], IsOver) : IsOver(state);
+            return text;
           }};
 }
 
@@ -154,7 +172,9 @@ json WebUi::Jobs() const {
     const auto now = Find({job.name_space, job.name});
     if (now) jobs[job.name_space + "/" + job.name] = SummaryJson(*now);
   }
-  return {{"jobs", std::move(jobs)}, {"buttons", options_.press != nullptr}};
+  json list = {{"jobs", std::move(jobs)}, {"buttons", options_.press != nullptr}};
+  if (!options_.token.empty()) list["needsToken"] = true;
+  return list;
 }
 
 json WebUi::Job(const coordinator::JobKey& key) const {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -29,7 +30,7 @@ struct WebUiOptions {
   JobSource source;
   // Why there are no jobs to see here, in words for the user; empty if there are. Null: always.
   std::function<std::string()> elsewhere;
-  // Does what a key of the terminal does: + - k s q. The last two hit `pod`, if it is not empty.
+  // Does what a key of the terminal does: + - k s r q. It affects `pod`, if that is not empty.
   // Null: the UI is read-only. REQUIRES: otherwise there is a token.
   std::function<void(char key, const std::string& pod)> press;
   // If not empty, requests about jobs need the header `Authorization: Bearer TOKEN`. No answer
@@ -62,6 +63,10 @@ class WebUi {
   void Note(const coordinator::JobKey& job, bool warning, const std::string& text,
             const std::string& reason);
 
+  // Call it when the only job is over, before the server ends. Returns once each open or loading
+  // page has been sent that, or after a few seconds.
+  void AwaitPages() const;
+
  private:
   HttpAnswer Get(const HttpRequest& request);
   HttpAnswer Press(const HttpRequest& request) const;
@@ -75,6 +80,9 @@ class WebUi {
   const WebUiOptions options_;
   HistoryStore history_;
   std::map<std::string, std::weak_ptr<Feed>> feeds_;  // by path; only Answer uses it
+  // Each stream has a copy until it has sent that its job is over.
+  const std::shared_ptr<int> uninformed_ = std::make_shared<int>();
+  std::atomic<Time> page_asked_at_{};  // for a file or a stream
   Mutex mutex_;
   CondVar changed_;
   bool ending_ ABSL_GUARDED_BY(mutex_) = false;

@@ -66,6 +66,27 @@ class StoredRunsTest(unittest.TestCase):
         self.wait_until(lambda: any(each.read_text().count(") joined: ") >= count
                                     for each in self.folder.glob("checkpoints/*/output.log")))
 
+    def test_a_new_run_starts_from_the_model_of_another(self):
+        self.call("run", "job.yaml", "--name", "first")
+        self.call("run", "job.yaml", "--name", "second", "--from", "first", "--set", "training.learningRate=1e-30")
+        first, second = self.show("first"), self.show("second")
+        self.assertEqual(second["result"], first["result"])
+        self.assertEqual([second["state"], second["options"]["from"]],
+                         ["Succeeded", str(self.folder / first["checkpoints"][-1])])
+        self.assertIn("did you mean first?", self.call("run", "job.yaml", "--from", "frist", status=2))
+        self.assertEqual(len(self.runs()), 2)
+        (self.folder / "bad.safetensors").write_text("no checkpoint")
+        self.call("run", "job.yaml", "--from", "./bad.safetensors", status=2)
+        self.assertRegex(self.show()["message"], "--from: .*bad.safetensors")
+
+    def test_the_copy_that_a_volume_without_rename_may_leave_is_a_checkpoint(self):
+        self.call("run", "job.yaml")
+        (file,) = self.folder.glob("checkpoints/*/*.safetensors")
+        file.rename(f"{file}.0123456789abcdef.safetensors")
+        self.assertNotIn("warning", self.call("resume"))
+        file.with_name("2026-best.safetensors").write_text("a user's file is never the newest one")
+        self.call("export", "digits-1", "model.safetensors")
+
     def test_a_run_has_a_private_record_without_the_inherited_environment(self):
         git = ["git", "-C", self.folder, "-c", "user.name=test", "-c", "user.email=test@example.org"]
         for arguments in ["init", "-q"], ["add", "job.yaml"], ["commit", "-qm", "first", "--no-gpg-sign"]:

@@ -6,7 +6,7 @@ pytorch_packages=(torch==2.16.0 torchvision==0.29.2 numpy==2.6.0 safetensors==0.
   kubernetes==37.0.3 PyYAML==6.0.5 certifi==2026.10.19.post1 PySocks==1.7.1 urllib3==2.8.1)
 python_packages=("${pytorch_packages[@]}" ruff==0.17.8 mypy==2.5.0
   transformers==5.27.1 accelerate==1.16.0 peft==0.22.0 lightning==2.6.6 trl==1.21.1 datasets==5.3.0 schedulefree==1.4.1
-  playwright==1.66.1)
+  playwright==1.66.1 tensorboard==2.22.0)
 # The frameworks of a year before, for some of their tests, with the PyTorch of the environment above.
 earlier_packages=(transformers==4.57.3 accelerate==1.12.0 kernels==0.9.0 lightning==2.6.0 datasets==4.7.0)
 # The oldest PyTorch that the package takes, for some of its tests.

@@ -1,39 +1,17 @@
-"""Tests in headless Chromium that the page shows what a run does, and does what its buttons say.
+"""Tests in headless Chromium what the page shows of made-up jobs.
 
-Prints how long things took. Leaves a picture of the page, that of README.md, as page.png among the programs.
+Leaves a picture of the page, that of README.md, as page.png among the programs.
 """
 
 import json
-import os
-import pathlib
 import re
-import shutil
-import subprocess
-import sys
-import tempfile
-import time
 import unittest
-import urllib.request
 from typing import Any
 
-SKIPPED = 77  # the exit status that ctest takes for a skipped test
-try:
-    from playwright.sync_api import Browser, Locator, Page, Request, Route, expect, sync_playwright
-except ImportError:
-    print("nothing to drive a browser with: ./dev tools python")
-    sys.exit(SKIPPED)
-CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
-if CHROMIUM is None:
-    print("no Chromium: ./dev tools python")
-    sys.exit(SKIPPED)
+from playwright.sync_api import Locator, Page, Route, expect
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-PROGRAMS = pathlib.Path(os.environ["GRAPEVINE_PROGRAMS"])
-SIMULATED_JOB = os.environ["GRAPEVINE_SIMULATED_JOB"]
-# Where the network refuses what Chromium asks for by itself, that would take its time.
-QUIET = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
-PATIENCE = 120_000  # milliseconds: workers keep all cores busy
-expect.set_options(timeout=PATIENCE)
+from pages import PROGRAMS, BrowserTest
+
 HOSTILE = "<img src=x onerror=alert(1)>"
 COUNT_FRAMES = """(seconds) => new Promise((done) => {
   let [frames, begun] = [0, undefined];
@@ -49,8 +27,36 @@ COUNT_FRAMES = """(seconds) => new Promise((done) => {
 JOB = {"namespace": "default", "name": "made-up", "state": "Running", "epoch": 1, "complete": True, "seconds": 1,
        "workers": {"desired": 4, "min": 1, "max": 4, "members": 4, "joined": 4, "left": 0, "lost": 0}, "events": [],
        "members": {},
-       "history": {name: [] for name in ("seconds", "loss", "accuracy", "samplesPerSecond", "members",
-                                         "consensusDistance", "joined", "left", "lost")}}
+       "history": {name: [] for name in ("seconds", "samplesPerSecond", "members", "consensusDistance", "joined",
+                                         "left", "lost")}}
+CRASH = {"pod": "a-0-0", "error": "ValueError: " + 200 * "x", "log": 30 * "/folder"}
+LONG = "a-job-whose-name-is-as-long-as-kubernetes-allows-it"
+TROUBLED = {**JOB, "name": LONG, "state": "Diverged", "message": 100 * "y", "warnings": ["one", "two"], "buttons": True,
+            "crash": CRASH, "events": [{"seconds": 1, "text": 100 * "z", "warning": True}],
+            "members": {"1": {"pod": f"{LONG}-0-0", "side": "active", "state": "training", "samplesPerSecond": 0,
+                              "pause": "no progress for 12 s in a training step"}},
+            "unhealthyWorkers": [{"member": 1, "pod": f"{LONG}-0-0", "node": LONG, "reason": "Stalled",
+                                  "message": "for 60 s", "state": "Suspect"}],
+            "curves": {100 * "n": {"1": 1}}}
+# The lowest contrast of any visible text, as WCAG defines it.
+LEAST_CONTRAST = """() => {
+  const pen = new OffscreenCanvas(1, 1).getContext('2d', { willReadFrequently: true });
+  const light = (colors) => {
+    for (const color of colors) {
+      pen.fillStyle = color;
+      pen.fillRect(0, 0, 1, 1);
+    }
+    const [r, g, b] = [...pen.getImageData(0, 0, 1, 1).data].map((value) => ((value / 255 + 0.055) / 1.055) ** 2.4);
+    return 0.2126 * r + 0.7152 * g + 0.0722 * b + 0.05;
+  };
+  const behind = (each) => (each ? [...behind(each.parentElement), getComputedStyle(each).backgroundColor] : []);
+  const hasText = (each) => [...each.childNodes].some((node) => node.nodeType === Node.TEXT_NODE && node.data.trim());
+  const texts = [...document.querySelectorAll('body *')].filter((each) => hasText(each) && each.checkVisibility());
+  return Math.min(...texts.map((each) => {
+    const both = [light(behind(each)), light([getComputedStyle(each).color])];
+    return Math.max(...both) / Math.min(...both);
+  }));
+}"""
 # Whether anything is on the upper and on the lower half of a canvas.
 HALVES = """(canvas) => [0, 1].map((half) => {
   const high = canvas.height / 2;
@@ -69,93 +75,15 @@ IS_PAINTED = """(canvas, name) => {
 }"""
 
 
-class Run:
-    """A `grapevine run` of the digits that goes on for minutes."""
-
-    def __init__(self, folder: pathlib.Path, *options: str) -> None:
-        self.folder = folder
-        output = folder / "output"
-        with open(output, "wb") as file:
-            self._process = subprocess.Popen(
-                [PROGRAMS / "grapevine", "run", ROOT / "examples/digits.yaml", "--set", "training.epochs=100000",
-                 *options], cwd=folder, stdin=subprocess.DEVNULL, stdout=file, stderr=file,
-                env={**os.environ, "HOME": str(folder)})
-        found = None
-        while found is None and self._process.poll() is None:
-            time.sleep(0.005)
-            found = re.search(r"open the address in (.*)\n", output.read_text())
-        if found is None:
-            raise RuntimeError(f"the run did not start:\n{output.read_text()}")
-        self.url = (folder / found[1]).read_text().strip()
-        self.bare_url, _, self.token = self.url.partition("#token=")
-
-    def members(self) -> dict[str, Any]:
-        request = urllib.request.Request(f"{self.bare_url}api/jobs/default/digits",
-                                         headers={"Authorization": f"Bearer {self.token}"})
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            members: dict[str, Any] = json.load(answer)["members"]
-            return members
-
-    def wait(self) -> int:
-        return self._process.wait(timeout=60)
-
-    def end(self) -> None:
-        self._process.terminate()
-        self.wait()
-
-
-class PageTest(unittest.TestCase):
-    browser: Browser
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        playwright = sync_playwright().start()
-        cls.addClassCleanup(playwright.stop)
-        cls.browser = playwright.chromium.launch(executable_path=CHROMIUM, args=QUIET)
-        cls.addClassCleanup(cls.browser.close)
-
-    def setUp(self) -> None:
-        self.troubles: list[str] = []
-
-    def tearDown(self) -> None:
-        self.assertEqual(self.troubles, [])
-
-    def run_digits(self, *options: str) -> Run:
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        run = Run(pathlib.Path(folder.name), *options)
-        self.addCleanup(run.end)
-        return run
-
-    def simulate(self, members: int, seconds: float) -> str:
-        """The address of the page of a made-up job, of whose members one is replaced every so many seconds."""
-        process = subprocess.Popen([SIMULATED_JOB, str(members), str(seconds)], stdout=subprocess.PIPE, text=True)
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-        assert process.stdout is not None
-        self.addCleanup(process.stdout.close)
-        return process.stdout.readline().strip()
-
-    def open(self, url: str, **options: Any) -> Page:
-        page = self.browser.new_page(**options)
-        self.addCleanup(page.close)
-        page.set_default_timeout(PATIENCE)
-        page.on("pageerror", lambda error: self.troubles.append(str(error)))
-        page.on("console", lambda message: self.troubles.append(message.text) if message.type == "error" else None)
-        page.goto(url)
-        return page
-
-    def open_made_up(self, job: dict[str, Any], patch: dict[str, Any] | None = None) -> Page:
+class PageTest(BrowserTest):
+    def open_made_up(self, job: dict[str, Any], patch: dict[str, Any] | None = None, **options: Any) -> Page:
         """The page of a job, which changes again and again."""
         body = "retry: 100\n" + "".join(f"event: {event}\ndata: {json.dumps(data)}\n\n"
                                         for event, data in {"state": job, "patch": patch or {}}.items())
-        page = self.open("about:blank")
+        page = self.open("about:blank", **options)
         page.route("**/api/**", lambda route: route.fulfill(content_type="text/event-stream", body=body))
         page.goto(self.simulate(1, 0) + "#/default/made-up")
         return page
-
-    def expect_members(self, page: Page, count: int) -> None:
-        expect(page.locator("#graph")).to_have_attribute("data-members", str(count))
 
     def expect_painted(self, canvas: Locator, color: str) -> None:
         """`color`: the name of a CSS variable."""
@@ -167,72 +95,6 @@ class PageTest(unittest.TestCase):
         tip = page.locator("#tip")
         facts = dict(zip(tip.locator("dt").all_text_contents(), tip.locator("dd").all_text_contents(), strict=True))
         return {"pod": tip.locator("strong").inner_text(), **facts}
-
-    def test_shows_a_run_and_the_member_that_it_loses(self) -> None:
-        self.open("about:blank")  # a browser that is open already
-        begun = time.monotonic()
-        run = self.run_digits("--workers", "4")
-        page = self.open(run.url)
-        self.expect_members(page, 4)
-        print(f"from the start of a run to a page with its 4 members: {time.monotonic() - begun:.2f} s")
-        pods = [member["pod"] for member in run.members().values()]
-        for pod in pods:
-            expect(page.get_by_role("cell", name=pod)).to_be_visible()
-        row = page.get_by_role("row").filter(has_text=pods[0])
-        row.click()
-        begun = time.monotonic()
-        page.get_by_role("button", name=f"Kill {pods[0]}").click()
-        expect(row).to_contain_text("lost")
-        print(f"from the click that kills a member to the page that shows it: {time.monotonic() - begun:.2f} s")
-        events = page.get_by_label("Events").get_by_role("listitem")
-        expect(events.filter(has_text=f"killing {pods[0]}")).to_have_count(1)
-        expect(events.filter(has_text=f"{pods[0]} was lost, its ")).to_have_count(1)
-        expect(row).to_have_count(0)
-        self.expect_members(page, 4)  # it is replaced
-        self.assertNotIn(pods[0], [member["pod"] for member in run.members().values()])
-
-    def test_buttons_and_keys_change_the_run(self) -> None:
-        run = self.run_digits("--workers", "2")
-        page = self.open(run.url)
-        self.expect_members(page, 2)
-        page.get_by_role("button", name="Add worker").click()
-        self.expect_members(page, 3)
-        page.get_by_role("button", name="Remove worker").click()
-        self.expect_members(page, 2)
-        page.keyboard.press("+")
-        expect(page.get_by_role("button", name="Remove worker")).to_be_enabled()
-        with page.expect_request("**/api/jobs/default/digits/fewer"):
-            page.keyboard.press("-")
-        pod = next(iter(run.members().values()))["pod"]
-        row = page.get_by_role("row").filter(has_text=pod)
-        row.click()
-        page.get_by_role("button", name=f"Slow {pod}").click()
-        expect(row).to_contain_text("slowed")
-        page.get_by_role("button", name="Stop").dblclick()  # it asks first
-        self.assertEqual(run.wait(), 130)
-        expect(page.locator("#state")).to_have_text(re.compile("Stopped|Running|Finishing"))
-        self.troubles.clear()  # that nobody answers any more
-
-    def test_a_run_needs_its_token(self) -> None:
-        run = self.run_digits("--workers", "1")
-        page = self.open(run.bare_url)
-        requests: list[Request] = []
-        page.on("request", lambda request: requests.append(request))
-        refusal = page.get_by_text("The token is missing or wrong")
-        expect(refusal).to_contain_text("web-ui.key")
-        with page.expect_response(lambda answer: answer.request.headers.get("authorization") == "Bearer wrong"):
-            page.goto(run.bare_url + "#token=wrong")
-        expect(refusal).to_be_visible()
-        page.goto(run.url)
-        self.expect_members(page, 1)
-        expect(refusal).to_be_hidden()
-        page.reload()
-        page.get_by_role("button", name="Add worker").click()
-        self.expect_members(page, 2)
-        output = (run.folder / "output").read_text()
-        sent = [request.url + request.headers.get("referer", "") for request in requests]
-        self.assertNotIn(run.token, "\n".join([output, page.url, page.content(), *sent]))
-        self.troubles = [trouble for trouble in self.troubles if "403 (Forbidden)" not in trouble]
 
     def test_lists_jobs(self) -> None:
         page = self.open(self.simulate(4, 0))
@@ -278,15 +140,32 @@ class PageTest(unittest.TestCase):
         expect(page.locator("#tip")).to_be_hidden()
 
     def test_charts_mark_who_came_and_went(self) -> None:
-        history = {**JOB["history"], "seconds": [0, 1, 2, 3, 4], "loss": [4, 3, 2, 1, 0.5], "members": [3, 4, 3, 2, 2],
+        history = {**JOB["history"], "seconds": [0, 1, 2, 3, 4], "samplesPerSecond": [4, 3, 2, 1, 0.5],
+                   "members": [3, 4, 3, 2, 2],
                    "joined": [3, 4, 4, 4, 4], "left": [0, 0, 1, 1, 1], "lost": [0, 0, 0, 1, 1]}
         workers = {**JOB["workers"], "members": 2, "left": 1, "lost": 1}
-        page = self.open_made_up({**JOB, "seconds": 4, "workers": workers, "loss": 0.25, "history": history})
-        expect(page.locator(".chart h2")).to_have_text(
-            ["Loss", "Test accuracy", "Samples per second", "Workers", "Distance between models"])
-        expect(page.locator(".chart output").first).to_have_text("0.25")
+        page = self.open_made_up({**JOB, "seconds": 4, "workers": workers, "history": history})
+        expect(page.locator(".chart h2")).to_have_text(["Samples per second", "Workers", "Distance between models"])
+        expect(page.locator(".chart output").first).to_have_text("0.5")
         for color in ("--training", "--good", "--left", "--lost"):  # the figure's line, and those of three members
             self.expect_painted(page.locator(".chart canvas").first, color)
+
+    def test_a_loss_has_a_logarithmic_axis_and_each_chart_has_a_text(self) -> None:
+        curves = {"gain": {"1": -1, "2": "NaN", "10": 2}, "loss": {"1": 100, "10": 0.5, "200": 0.0004}}
+        page = self.open_made_up({**JOB, "curves": curves})
+        expect(page.locator(".chart .heading")).to_contain_text(["lossstep 200, log scale4.0e-4", "gainstep 102"])
+        expect(page.get_by_role("img", name="loss: from 100 at step 1 to 4.0e-4 at step 200")).to_be_visible()
+        expect(page.get_by_role("img", name="who exchanges with whom")).to_be_visible()
+
+    def test_trouble_is_named_and_readable_on_a_phone_in_both_themes(self) -> None:
+        for scheme in "light", "dark":
+            page = self.open_made_up(TROUBLED, viewport={"width": 360, "height": 740}, color_scheme=scheme)
+            expect(page.locator("#state")).to_have_text("Diverged")
+            expect(page.get_by_label("Warnings").get_by_role("listitem")).to_have_text([100 * "y", "one", "two"])
+            page.get_by_role("row").filter(has_text="no progress for 12 s").click()
+            expect(page.get_by_role("button", name=f"Slow {LONG}")).to_be_visible()
+            self.assertGreaterEqual(page.evaluate(LEAST_CONTRAST), 4.5)
+            self.assertLessEqual(page.evaluate("document.documentElement.scrollWidth"), 360)
 
     def test_writes_the_data_epoch_as_their_number(self) -> None:
         for epoch, epochs, text in ((2.483, 3, "2.48 of 3"), (2480.7, 2500, "2,481 of 2,500"), (0, 1, "0 of 1")):
@@ -306,7 +185,8 @@ class PageTest(unittest.TestCase):
     def test_names_are_text(self) -> None:
         member = {"pod": HOSTILE, "side": "active", "state": "training", "device": HOSTILE}
         job = {**JOB, "namespace": HOSTILE, "name": HOSTILE, "message": HOSTILE, "buttons": True,
-               "members": {"1": member, "__proto__": member},
+               "members": {"1": member, "__proto__": member}, "starting": [HOSTILE], "result": {HOSTILE: 1},
+               "curves": {HOSTILE: {"1": 1}, "__proto__": {"1": 2}}, "crash": dict.fromkeys(CRASH, HOSTILE),
                "events": [{"seconds": 1, "text": HOSTILE, "warning": True}]}
 
         def answer(route: Route) -> None:
@@ -317,8 +197,9 @@ class PageTest(unittest.TestCase):
         page.route("**/api/**", answer)
         page.goto(self.simulate(1, 0))
         page.get_by_role("link", name=HOSTILE).click()
-        expect(page.get_by_role("heading", name=HOSTILE)).to_be_visible()
-        expect(page.locator("#message")).to_have_text(HOSTILE)
+        expect(page.get_by_role("heading", name=HOSTILE, exact=True)).to_have_count(2)  # the job and its curve
+        expect(page.locator("#crash pre")).to_have_text(HOSTILE)
+        expect(page.get_by_label("Warnings")).to_have_text(HOSTILE)
         page.get_by_role("row").filter(has_text=HOSTILE).first.hover()
         expect(page.locator("#tip")).to_contain_text(HOSTILE)
         self.assertEqual(page.locator("img").count(), 1)  # the logo

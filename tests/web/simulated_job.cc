@@ -65,6 +65,8 @@ class SimulatedJob {
     coordinator::JobStats& stats = now_.stats;
     stats.loss = 2.3 * std::exp(-seconds_ / 60.0) + 0.05;
     stats.fraction = 1 - std::exp(-seconds_ / 600.0);
+    curves_["loss"].emplace_back(25 * seconds_, stats.loss);
+    stats.curves = std::make_shared<coordinator::DrawnCurves>(curves_);
     stats.samples_per_second = 0;
     for (coordinator::MemberStats& member : stats.members) {
       member.samples_per_second = 800 + 400 * std::sin(static_cast<double>(member.id));
@@ -103,6 +105,7 @@ class SimulatedJob {
   const RealClock clock_;
   Mutex mutex_;
   web::JobNow now_;
+  coordinator::DrawnCurves curves_;
   graph::Rng random_{1};
   api::MemberId last_ = 0;
   int seconds_ = 0;

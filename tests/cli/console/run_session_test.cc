@@ -55,6 +55,10 @@ class RunSessionTest : public ::testing::Test {
       calls_.push_back("stop");
       return absl::OkStatus();
     };
+    controls.remove_first = [this](const std::string& pod) {
+      calls_.push_back("first " + pod);
+      return absl::OkStatus();
+    };
     controls.state = [this](const std::string& pod) { return faults_[pod]; };
     return RunSession(job, *faults::ParseFaults(script), controls, kStart);
   }
@@ -333,6 +337,32 @@ TEST_F(RunSessionTest, KeysScaleKillSlowAndStop) {
   for (char key : std::string("+-ksqx")) session.OnKey(key, kStart + 1s);
   EXPECT_THAT(calls_, ElementsAre("scale 5", "scale 4", "kill", "slow 10", "stop"));
   EXPECT_EQ(session.MakeOutcome(kStart + 1s).events.size(), 4u);
+}
+
+TEST_F(RunSessionTest, AKeyThatIsHeldKillsOneWorker) {
+  RunSession session = Session("");
+  session.Tick(kStart, Training(4, 0.1), With(api::kRunning));
+  session.OnTerminalKey('k', kStart);
+  for (Time now = kStart + 660ms; now < kStart + 10s; now += 30ms) session.OnTerminalKey('k', now);
+  EXPECT_THAT(calls_, ElementsAre("kill"));
+}
+
+TEST_F(RunSessionTest, NoKeyKillsTheLastWorkerEvenBeforeTheOthersAreMissed) {
+  RunSession session = Session("");
+  session.Tick(kStart, Training(2, 0.1), With(api::kRunning));
+  for (const char* pod : {"digits-0-0", "digits-1-0"}) session.OnKey('k', kStart, pod);
+  EXPECT_THAT(calls_, ElementsAre("kill"));
+  EXPECT_THAT(session.View(kStart).events.back(), HasSubstr("no other worker has the model"));
+}
+
+TEST_F(RunSessionTest, KeysRestoreTheSpeedAndRemoveTheWorkerThatIsNamed) {
+  RunSession session = Session("");
+  session.Tick(kStart, Training(4, 0.1), With(api::kRunning));
+  session.OnKey('s', kStart);
+  session.OnKey('r', kStart);
+  session.OnKey('-', kStart, "digits-9-0");
+  session.OnKey('-', kStart, "digits-1-0");
+  EXPECT_THAT(calls_, ElementsAre("slow 10", "slow 1", "first digits-1-0", "scale 3"));
 }
 
 TEST_F(RunSessionTest, ARefusedScaleIsSaidAndLeavesTheGoal) {

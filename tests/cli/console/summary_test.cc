@@ -25,19 +25,18 @@ TEST(Summary, HasTheReleasedPlainForm) {
   outcome.stats.result =
       coordinator::Evaluation{.loss = 0.5, .accuracy = std::nan(""), .metrics = {{"f1", 0.75}}};
   outcome.stats.final_checkpoint = "1.safetensors";
-  EXPECT_EQ(
-      Summary(outcome, files::RunFolder(folder.path()), output::Style::kPlain),
-      "digits Stopped: accuracy unknown, 12.5 s, 3 members joined, 0 left, 1 lost, 40 exchanges\n"
-      "loss 0.5\n"
-      "f1 0.75\n"
-      "stopped\n"
-      "warning: slow\n"
-      "checkpoint 1.safetensors\n"
-      "never fired: 99%:kill=1\n"
-      "logs in " +
-          folder.path() +
-          "/logs\n"
-          "--resume u1 continues from its checkpoint\n");
+  EXPECT_EQ(Summary(outcome, files::RunFolder(folder.path()), output::Style::kPlain),
+            "digits Stopped: 12.5 s, 3 members joined, 0 left, 1 lost, 40 exchanges\n"
+            "loss 0.5\n"
+            "f1 0.75\n"
+            "stopped\n"
+            "warning: slow\n"
+            "checkpoint 1.safetensors\n"
+            "never fired: 99%:kill=1\n"
+            "logs in " +
+                folder.path() +
+                "/logs\n"
+                "--resume u1 continues from its checkpoint\n");
 }
 
 TEST(Summary, SaysWorkersOnATerminal) {
@@ -74,7 +73,7 @@ TEST(Summary, HasTheBytesSentInALineOfTheirOwn) {
             "logs in none/logs\n");
   outcome.stats.bytes_sent = 5'000'000'000'000;
   EXPECT_EQ(Summary(outcome, folder, output::Style::kPlain),
-            "train Succeeded: accuracy unknown, 0.0 s, 0 members joined, 0 left, 0 lost, 0 "
+            "train Succeeded: 0.0 s, 0 members joined, 0 left, 0 lost, 0 "
             "exchanges\nworkers sent each other 5000.0 GB through sockets\nlogs in none/logs\n");
 }
 

@@ -22,24 +22,22 @@ TEST(History, HasAColumnForEachFigureAndNullForWhatIsNotKnown) {
   History history;
   history.Add(0.04, Training());
   coordinator::JobStats stats = Training(1);
-  stats.loss = 0.123456;
-  stats.evaluations = {{.accuracy = 0.5}};
   stats.samples_per_second = 1000;
-  stats.consensus_distance = 0.25;
+  stats.consensus_distance = 0.123456;
   history.Add(123456.78, stats);
   EXPECT_EQ(history.Columns(), json::parse(R"({
-    "seconds": [0.04, 123456.78], "loss": [null, 0.1235], "accuracy": [null, 0.5],
-    "samplesPerSecond": [null, 1000.0], "consensusDistance": [null, 0.25],
+    "seconds": [0.04, 123456.78],
+    "samplesPerSecond": [null, 1000.0], "consensusDistance": [null, 0.1235],
     "members": [4.0, 4.0], "joined": [5.0, 5.0], "left": [0.0, 0.0], "lost": [0.0, 1.0]})"));
 }
 
-TEST(History, KeepsALossThatDoesNotFitInAnInteger) {
-  for (const double loss : {1e19, -1e19, 1e30, 1e300}) {
+TEST(History, KeepsADistanceThatDoesNotFitInAnInteger) {
+  for (const double distance : {1e19, -1e19, 1e30, 1e300}) {
     History history;
     coordinator::JobStats stats = Training();
-    stats.loss = loss;
+    stats.consensus_distance = distance;
     history.Add(0, stats);
-    EXPECT_NEAR(history.Columns()["loss"][0].get<double>() / loss, 1, 1e-3) << loss;
+    EXPECT_NEAR(history.Columns()["consensusDistance"][0].get<double>() / distance, 1, 1e-3);
   }
 }
 

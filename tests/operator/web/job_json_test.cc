@@ -88,7 +88,7 @@ TEST(JobJson, SlowedIsLessThanAThirdAsFastAsTheMedian) {
 TEST(JobJson, SlowedIsWhoWasSlowedDownWhereThatIsKnown) {
   JobNow now = Digits();
   now.stats.members[2].samples_per_second = 1;
-  now.slowed = {"digits-1"};
+  now.run = {.slowed = {"digits-1"}};
   const json members = JobJson(now)["members"];
   EXPECT_EQ(members["1"]["state"], "slowed");
   EXPECT_EQ(members["3"]["state"], "training");
@@ -186,6 +186,53 @@ TEST(SummaryJson, OfAJobThatTheCoordinatorDoesNotKnowTheStatusSaysHowItEnded) {
   const json job = SummaryJson(now);
   EXPECT_EQ(job["progress"], 0.5);
   EXPECT_EQ(job["accuracy"], 0.5);
+}
+
+TEST(SummaryJson, ADivergedJobIsNotOnlyDegraded) {
+  JobNow now = Digits();
+  for (const char* type : {api::kDegraded, api::kDiverged}) {
+    now.job.status.conditions.push_back({.type = type, .status = "True"});
+  }
+  EXPECT_EQ(SummaryJson(now)["state"], "Diverged");
+}
+
+TEST(JobJson, AWorkerThatPausesForSeveralOfItsStepsHasNoSpeed) {
+  JobNow now = Digits();
+  now.coordinator.registrants[0].pause = 6s;
+  now.coordinator.registrants[0].described_pause = "no progress for 6 s";
+  now.stats.members[0].trainer_seconds = 50;  // of 10 steps
+  EXPECT_EQ(JobJson(now)["members"]["1"]["samplesPerSecond"], 1000);
+  now.stats.members[0].trainer_seconds = 10;
+  const json member = JobJson(now)["members"]["1"];
+  EXPECT_EQ(member["samplesPerSecond"], 0);
+  EXPECT_EQ(member["pause"], "no progress for 6 s");
+}
+
+TEST(JobJson, ListsThePodsWhoseWorkersHaveNoModelYet) {
+  JobNow now = Digits();
+  now.pods = {"digits-1", "digits-4", "digits-5"};
+  EXPECT_EQ(JobJson(now)["starting"], json::array({"digits-5"}));
+}
+
+TEST(JobJson, OnlyReadersWithACredentialGetPathsAndTheNamesOfAScriptsNumbers) {
+  JobNow now = Digits();
+  now.job.spec.scripted = true;
+  now.job.status.conditions[0] = {.type = api::kFailed, .status = "True", .reason = "Stopped"};
+  now.job.status.result = {.loss = 2, .checkpoint = "/SECRET/1", .metrics = {{"SECRET", 3}}};
+  now.stats.curves = std::make_shared<coordinator::DrawnCurves>(coordinator::DrawnCurves{
+      {"loss", {{1, 0.123456}, {2, std::numeric_limits<double>::infinity()}}},
+      {"SECRET", {{1, 1}}},
+      {"result/loss", {{2, 2}}}});
+  now.run = {.resume_command = "grapevine resume SECRET"};
+  const json job = JobJson(now);
+  EXPECT_EQ(job["curves"],
+            json::parse(R"({"loss": {"1": 0.1235, "2": "NaN"}, "SECRET": {"1": 1}})"));
+  EXPECT_EQ(job["result"], json({{"loss", 2}, {"SECRET", 3}}));
+  EXPECT_EQ(job["checkpoint"], "/SECRET/1");
+  EXPECT_EQ(job["resumeCommand"], "grapevine resume SECRET");
+  now.is_public = true;
+  EXPECT_THAT(JobJson(now).dump(), ::testing::Not(::testing::HasSubstr("SECRET")));
+  EXPECT_EQ(JobJson(now)["curves"]["loss"], job["curves"]["loss"]);
 }
 
 }  // namespace

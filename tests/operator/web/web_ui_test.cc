@@ -1,5 +1,7 @@
 #include "operator/web/web_ui.h"
 
+#include <algorithm>
+
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -122,11 +124,17 @@ TEST(WebUi, ServesItsFilesUnderAStrictPolicy) {
 
 TEST(WebUi, ServesTheModulesThatItsScriptImports) {
   WebUi page({.source = TwoJobs()});
-  const HttpAnswer script = Get(page, "/page.js");
-  for (const char* path : {"/charts.js", "/feed.js", "/graph.js", "/text.js", "/token.js"}) {
-    EXPECT_THAT(script.body, HasSubstr(path));
-    EXPECT_THAT(Get(page, path).type, StartsWith("text/javascript")) << path;
+  std::vector<std::string> paths = {"/page.js"};
+  for (size_t i = 0; i < paths.size(); ++i) {
+    const HttpAnswer script = Get(page, paths[i]);
+    EXPECT_THAT(script.type, StartsWith("text/javascript")) << paths[i];
+    for (size_t at = 0; (at = script.body.find("'./", at)) != std::string::npos;) {
+      at += 2;
+      const std::string path = script.body.substr(at, script.body.find('\'', at) - at);
+      if (!std::ranges::contains(paths, path)) paths.push_back(path);
+    }
   }
+  EXPECT_EQ(paths.size(), 10u);
 }
 
 TEST(WebUi, AnOperatorWithoutJobsSaysWhereTheyAre) {

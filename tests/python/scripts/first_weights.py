@@ -1,0 +1,29 @@
+"""Trains with frozen weights and master weights, and saves the model again and again. It reads $WIDTH, $SEED, $RATE."""
+
+import os
+
+import others
+import torch
+
+import grapevine
+
+width = int(os.environ.get("WIDTH", "8"))
+torch.manual_seed(int(os.environ["SEED"]))
+model = torch.nn.Sequential(torch.nn.Linear(width, 4096), torch.nn.Linear(4096, 1).bfloat16())
+model[0].requires_grad_(False)
+pairs = [(each, each.detach().float().requires_grad_()) for each in model[1].parameters()]
+optimizer = torch.optim.Adam([master for _, master in pairs], lr=float(os.environ["RATE"]))
+grapevine.join(model, optimizer)
+torch.save(model.state_dict(), f"before-{grapevine.status().member}")
+for _ in grapevine.steps(6):
+    others.wait_for(int(os.environ.get("MEMBERS", "1")))
+    model.zero_grad()
+    model[1](model[0](torch.randn(width)).bfloat16()).square().sum().backward()
+    for weight, master in pairs:
+        master.grad = weight.grad.float()
+    optimizer.step()
+    for weight, master in pairs:
+        weight.data.copy_(master)
+    torch.save(model.state_dict(), f"seen-{grapevine.status().member}")
+grapevine.finish()
+torch.save(model.state_dict(), os.environ["SAVED"])
