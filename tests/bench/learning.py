@@ -13,6 +13,7 @@ usage: ./dev bench learning [PART...] [OPTIONS]    all parts when none is named,
   settings  the GPT's effective workers with short encodings and rare exchanges
   finetune  effective workers for distilgpt2 with LoRA (examples/pytorch/finetune.py); downloads that model
   memory    the peak memory of 2 workers that train all of distilgpt2 and write checkpoints, beside torchrun's
+  exit      the time from the last step of those workers to the exit, beside torchrun's
 
 Effective workers are the DDP processes that reach the same loss in as many steps each. Their number is interpolated in
 its logarithm. The GPT's steps sleep, as if a GPU computed them, so that a few cores do not limit eight workers.
@@ -32,6 +33,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -345,8 +347,23 @@ def measure_memory(options: argparse.Namespace) -> None:
         sys.exit("the job has written no checkpoint while it trained; raise --memory-steps")
 
 
+def seconds_after_last_step(launcher: Sequence[object], options: argparse.Namespace) -> float:
+    with tempfile.TemporaryDirectory() as name:
+        run([*launcher, ROOT / "tests/bench/memory_workload.py", options.memory_model, options.memory_steps],
+            pathlib.Path(name), OMP_NUM_THREADS="1")
+        return time.time() - pathlib.Path(name, "stepped").stat().st_mtime
+
+
+def measure_exit(options: argparse.Namespace) -> None:
+    job = [*grapevine_run(MEMORY_WORKERS, options.set), sys.executable, "-m", "grapevine"]
+    for _ in range(3):
+        ddp, gossip = (seconds_after_last_step(each, options) for each in (torchrun(MEMORY_WORKERS), job))
+        print(f"from the last step to the exit: {gossip:.1f} s; torchrun needs {ddp:.1f} s; {gossip / ddp:.2f} times")
+
+
 PARTS = {"gpt": measure_gpt, "load": measure_load, "time": measure_time, "ethernet": measure_ethernet,
-         "links": measure_links, "settings": measure_settings, "finetune": measure_finetune, "memory": measure_memory}
+         "links": measure_links, "settings": measure_settings, "finetune": measure_finetune, "memory": measure_memory,
+         "exit": measure_exit}
 
 
 def main() -> None:
@@ -365,7 +382,7 @@ def main() -> None:
     parser.add_argument("--gigabits", type=float, nargs="+", default=[1, 10], help="of each link, for `ethernet`")
     parser.add_argument("--ddp-steps", type=int, default=15, help="that `ethernet` times")
     parser.add_argument("--memory-model", default=task.MODEL, metavar="NAME", help="on the model hub, or a folder")
-    parser.add_argument("--memory-steps", type=int, default=40, help="of each worker, for `memory`")
+    parser.add_argument("--memory-steps", type=int, default=40, help="of each worker, for `memory` and `exit`")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE", help="as for grapevine run")
     parser.add_argument("--plot", type=pathlib.Path, metavar="FILE", help="draws `time` if it runs, or else `links`")

@@ -1,12 +1,16 @@
 """Trains all weights of a language model with Hugging Face's Trainer, which saves a checkpoint halfway and at the end.
 
 usage: memory_workload.py MODEL STEPS    under torchrun, or with `python -m grapevine`
+
+Each step touches the file `stepped`.
 """
 
+import pathlib
 import sys
 
 import torch
 import transformers
+from torch.optim.optimizer import register_optimizer_step_post_hook
 
 from finetune_task import BATCH, BLOCK
 
@@ -18,4 +22,5 @@ if __name__ == "__main__":
     model = transformers.AutoModelForCausalLM.from_pretrained(name)
     blocks = torch.randint(model.config.vocab_size, (2 * steps * BATCH, BLOCK))
     samples = [{"input_ids": each, "labels": each} for each in blocks]
+    register_optimizer_step_post_hook(lambda *_: pathlib.Path("stepped").touch())
     transformers.Trainer(model, training, train_dataset=samples).train()
