@@ -57,6 +57,7 @@ VARIABLES = {
     "GRAPEVINE_JOB": (SetBy.GRAPEVINE, "Name of the job."),
     "GRAPEVINE_POD": (SetBy.GRAPEVINE, "Name of the worker's pod, or of the worker without Kubernetes."),
     "GRAPEVINE_POD_UID": (SetBy.GRAPEVINE, "UID of that pod."),
+    "GRAPEVINE_FROM": (SetBy.GRAPEVINE, "The checkpoint of `--from`, which `join` loads."),
     "GRAPEVINE_JOB_FOLDER": (SetBy.GRAPEVINE, "The folder of the job's checkpoints. Scripts note there that training "
                              "has begun."),
     "GRAPEVINE_WORLD_SIZE": (SetBy.GRAPEVINE, "The [world size](../guides/from-torchrun.md#the-world-size) of a "
