@@ -156,13 +156,9 @@ absl::Status Scale(const std::string& run, int workers) {
   const auto found = FindRunning(run);
   if (!found.ok()) return found.status();
   const files::RunRecord& record = found->record;
-  if (workers < record.min_workers || workers > record.max_workers) {
-    return absl::InvalidArgumentError(fmt::format(
-        "the number of workers must be from {} to {} (minReplicas and maxReplicas), got {}",
-        record.min_workers, record.max_workers, workers));
-  }
-  absl::Status status =
-      files::SendRequest(found->folder, files::RequestKind::kScale, workers, kAnswerLimit);
+  absl::Status status = files::CheckScale(workers, record.min_workers, record.max_workers);
+  if (!status.ok()) return status;
+  status = files::SendRequest(found->folder, files::RequestKind::kScale, workers, kAnswerLimit);
   if (!status.ok()) return status;
   Print(Printable(fmt::format("{}: scaling to {}", found->Title(), Counted(workers, "worker"))) +
         "\n");

@@ -22,7 +22,6 @@ namespace {
 using files::RunRecord;
 using files::StoredRun;
 
-constexpr size_t kShownId = 8;
 constexpr size_t kLongestCell = 100;  // bytes
 
 std::string LocalTime(const std::string& time) {
@@ -82,7 +81,7 @@ std::string RunTable(const std::vector<StoredRun>& runs) {
   for (const StoredRun& run : runs) {
     const RunRecord& record = run.record;
     const std::vector<std::string> figures = Figures(record);
-    rows.push_back({Cell(record.name), Cell(run.folder.uid().substr(0, kShownId)),
+    rows.push_back({Cell(record.name), Cell(run.folder.uid().substr(0, files::kShownId)),
                     Cell(record.state), Cell(Progress(run)),
                     Cell(figures.empty() ? "" : figures.front()), Cell(LocalTime(record.started)),
                     Cell(CommandOf(record))});

@@ -56,4 +56,11 @@ std::optional<int> TakeRequest(const RunFolder& folder, RequestKind kind,
   return ParseNumber<int>(std::string_view(*text).substr(token.size()));
 }
 
+absl::Status CheckScale(int workers, int min_workers, int max_workers) {
+  if (workers >= min_workers && workers <= max_workers) return absl::OkStatus();
+  return absl::InvalidArgumentError(fmt::format(
+      "the number of workers must be from {} to {} (minReplicas and maxReplicas), got {}",
+      min_workers, max_workers, workers));
+}
+
 }  // namespace grapevine::files

@@ -21,4 +21,7 @@ absl::Status SendRequest(const RunFolder& folder, RequestKind kind, int value, D
 // Removes a request of this kind, and returns its value if it has the text of the token's file.
 std::optional<int> TakeRequest(const RunFolder& folder, RequestKind kind, const std::string& token);
 
+// InvalidArgument unless a job with these bounds may have so many workers.
+absl::Status CheckScale(int workers, int min_workers, int max_workers);
+
 }  // namespace grapevine::files

@@ -25,7 +25,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr size_t kShortestPrefix = 4;
-constexpr size_t kShownPrefix = 8;
 constexpr size_t kMostSuggested = 5;
 constexpr Duration kLongestSilence = 12 * RunRecorder::kPeriod;
 
@@ -117,7 +116,7 @@ absl::StatusOr<StoredRun> RunInFolder(const std::string& name, const std::string
 std::string StoredRun::Title() const {
   if (!record.name.empty()) return record.name;
   const std::string uid = folder.uid();
-  return IsUid(uid) ? uid.substr(0, kShownPrefix) : uid;
+  return IsUid(uid) ? uid.substr(0, kShownId) : uid;
 }
 
 absl::StatusOr<std::string> StoredRun::Checkpoint() const {

@@ -10,6 +10,7 @@
 
 namespace grapevine::files {
 
+inline constexpr size_t kShownId = 8;  // characters
 inline constexpr char kCrashedState[] = "Crashed";
 inline constexpr char kUnknownState[] = "Unknown";
 

@@ -13,6 +13,7 @@
 #include "base/secret.h"
 #include "base/text.h"
 #include "cli/files/private_write.h"
+#include "cli/files/run_request.h"
 #include "cli/files/stored_run.h"
 #include "cli/nodes/head_authority.h"
 #include "cli/nodes/worker_files.h"
@@ -246,11 +247,8 @@ absl::Status LocalOperator::Scale(int replicas) {
   const auto job = Job();
   if (!job.ok()) return job.status();
   const api::Workers& workers = job->spec.workers;
-  if (replicas < workers.min_replicas || replicas > workers.max_replicas) {
-    return absl::InvalidArgumentError(fmt::format(
-        "the number of workers must be from {} to {} (minReplicas and maxReplicas), got {}",
-        workers.min_replicas, workers.max_replicas, replicas));
-  }
+  absl::Status allowed = files::CheckScale(replicas, workers.min_replicas, workers.max_replicas);
+  if (!allowed.ok()) return allowed;
   if (options_.listener != nullptr) options_.listener->StartOwnWorkers();
   engine_.Enqueue(key_);
   return Change(

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/labels.h"
+#include "base/host_name.h"
 #include "base/log.h"
 #include "base/tcp_address.h"
 #include "fmt/format.h"
@@ -24,10 +25,9 @@ constexpr Duration kSyncLimit = 60s;  // for the first lists
 
 // Unique to each process, also after a restart of its container.
 std::string MakeIdentity(const PodIdentity& pod) {
-  char host[256] = "unknown";
-  gethostname(host, sizeof(host) - 1);
   std::random_device random;
-  return fmt::format("{}_{:08x}{:08x}", pod.name.empty() ? host : pod.name, random(), random());
+  return fmt::format("{}_{:08x}{:08x}", pod.name.empty() ? HostName() : pod.name, random(),
+                     random());
 }
 
 // Where pods reach the coordinator; empty: where it listens, on this machine.
