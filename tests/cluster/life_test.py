@@ -101,6 +101,10 @@ class LifeTest(JobTest):
         self.await_members("pausing", 2)
         self.await_event("pausing", "CheckpointLoaded", "training resumes from /checkpoints/")
         self.assertGreaterEqual(self.progress("pausing", "samples"), before)
+        uid = get("trainingjob", "pausing", "-n", self.namespace)["metadata"]["uid"]
+        curves = volumes() / uid / "curves/pausing"
+        eventually(lambda: self.assertGreaterEqual(
+            sum(b"test_accuracy" in file.read_bytes() for file in curves.glob("events.out.tfevents.*")), 2))
 
     def patch(self, name, **spec):
         kubectl("-n", self.namespace, "patch", "trainingjob", name, "--type=merge", "-p", json.dumps({"spec": spec}))

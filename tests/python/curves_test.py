@@ -1,5 +1,5 @@
 # labels: slow each_change frameworks
-"""Reads the curves of real runs with TensorBoard."""
+"""Reads the curves of real runs with TensorBoard, and their traces."""
 
 import json
 import shutil
@@ -42,6 +42,12 @@ class Test(RunTest):
         self.run_script("logs_numbers.py", "--resume", uid, "--name", "second", arguments=["20"], OFFSET="100")
         self.assertEqual({name: each["step"] for name, each in self.curves().items()},
                          {"second": [(step, step + 100 * (step >= 10)) for step in range(20)]})
+
+    def test_a_trace_has_all_steps_of_a_script(self):
+        self.run_script("logs_numbers.py", "--profile", "traces", arguments=["30"])
+        (trace,) = (self.folder / "traces").iterdir()
+        steps = [each["args"]["steps"] for each in json.loads(trace.read_text()) if each["name"] == "step"]
+        self.assertEqual(sum(steps), 30)
 
     def test_a_sweep_of_a_built_in_model(self):
         shutil.copy(SCRIPTS.parents[2] / "examples/digits.yaml", self.folder)
