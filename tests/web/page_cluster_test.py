@@ -56,6 +56,8 @@ class ClusterTest(BrowserTest):
         self.server.kubectl("delete", "trainingjob", "alpha")
         expect(page.locator("#state")).to_have_text("Deleted")
         expect(page.locator("#job")).to_be_hidden()
+        # This API server has no garbage collector, and a new job waits until the graph of its name is gone.
+        self.server.kubectl("delete", "communicationgraph", "alpha", "--ignore-not-found")
         self.submit("alpha")
         expect(page.locator("#state")).to_have_text("Starting")
         expect(page.locator("#notice")).to_be_hidden()
