@@ -72,7 +72,7 @@ lint_changes() {
 # prepare_for_clang PRESET: makes the generated and the precompiled headers.
 prepare_for_clang() {
   dependencies tidy
-  compile "$1" api_grpc cli_nodes_grpc_service operator_web_files tests_main
+  compile "$1" api_grpc cli_nodes_grpc_service worker_checkpoint_proto operator_web_files tests_main
 }
 
 # compiled_by PRESET: prints its C++ sources. Those that need CUDA are not among them.
