@@ -21,8 +21,8 @@ struct SharedMappings {
 };
 
 SharedMappings& Mappings() {
-  static auto* const mappings = new SharedMappings;
-  return *mappings;
+  static auto* const kMappings = new SharedMappings;
+  return *kMappings;
 }
 
 uintptr_t AddressOf(const std::byte* byte) { return reinterpret_cast<uintptr_t>(byte); }

@@ -116,13 +116,13 @@ absl::Status RunRecorder::WriteNow() {
 absl::Status RunRecorder::Write(RunRecord record) const {
   if (!unreadable_.ok()) return unreadable_;
   const auto text = [&record] { return DumpJson(ToJson(record), {.indent = 2}) + "\n"; };
-  const absl::Status status = WriteSecret(folder_.record_file(), text());
+  absl::Status status = WriteSecret(folder_.record_file(), text());
   if (!absl::IsPermissionDenied(status)) return status;
   // These may have passwords.
   record.command.clear();
   record.settings = nullptr;
   record.earlier_starts.clear();
-  const absl::Status rest = WritePrivately(folder_.record_file(), text());
+  absl::Status rest = WritePrivately(folder_.record_file(), text());
   if (!rest.ok()) return rest;
   return absl::PermissionDeniedError(
       fmt::format("{}, so it lacks the command and the settings", std::string(status.message())));

@@ -1,5 +1,8 @@
 #include "cli/nodes/join_credentials.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <cerrno>
 #include <cstring>
 #include <filesystem>

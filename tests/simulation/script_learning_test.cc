@@ -29,9 +29,9 @@ Tuned Ddp(double processes) {
 
 // With the learning rate that is best for eight processes of DDP.
 double Job(const SimulatedJob& job) {
-  static const double rate = Ddp(8).rate;
+  static const double kRate = Ddp(8).rate;
   double loss = 0;
-  for (uint64_t task = 1; task <= kTasks; ++task) loss += LossOfJob(task, rate, job);
+  for (uint64_t task = 1; task <= kTasks; ++task) loss += LossOfJob(task, kRate, job);
   return loss / kTasks;
 }
 

@@ -86,7 +86,7 @@ absl::Status CopyTensors(std::list<TensorReader>& sources, const FileHeader& hea
     return written = file.Write({reinterpret_cast<const char*>(piece.data()), piece.size()});
   };
   for (TensorReader& source : sources) {
-    const absl::Status read = source.ReadAll({}, copy);
+    absl::Status read = source.ReadAll({}, copy);
     if (!written.ok()) return written;
     if (!read.ok()) return read;
   }

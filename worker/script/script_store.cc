@@ -55,7 +55,7 @@ class SparseArray {
   void* const memory_;
 };
 
-constexpr auto Scratch = store::Scratch<ScriptStore>;
+std::span<float> Scratch(size_t elements) { return store::Scratch<ScriptStore>(elements); }
 
 wire::Range WholeBlocks(const wire::Range& range) {
   const size_t first = range.offset / kCodeBlock * kCodeBlock;

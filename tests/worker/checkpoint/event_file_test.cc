@@ -1,5 +1,6 @@
 #include "worker/checkpoint/event_file.h"
 
+#include <chrono>
 #include <filesystem>
 
 #include "gtest/gtest.h"
@@ -7,6 +8,8 @@
 
 namespace grapevine::checkpoint {
 namespace {
+
+using namespace std::chrono_literals;
 
 // tests/python/curves_test.py reads the files with TensorBoard.
 class EventFileTest : public ::testing::Test {

@@ -43,7 +43,7 @@ class ScriptTrainerTest : public testing::Test {
                 [this](const gossip::HandedOver& event, std::function<void(ModelPart)> done) {
                   ++steps_;
                   parts_.OnHandOver(Time(), event.part, 1s);
-                  const auto end = [this, done, share = event.next_share] {
+                  const auto end = [this, done = std::move(done), share = event.next_share] {
                     done(parts_.Next(share));
                   };
                   holds_ ? exchanged_.push_back(end) : end();
