@@ -192,7 +192,13 @@ absl::Status WriteGraph(controller::ApiClient& client, const api::TrainingJob& j
     }
     if (!created.ok()) return created.status();
     object = *std::move(created);
-    if (controller::ControllerUidOf(object) != job.metadata.uid) {
+    if (const std::string owner = controller::ControllerUidOf(object); owner != job.metadata.uid) {
+      // Nobody else deletes one without an owner, as after `kubectl delete --cascade=orphan`.
+      if (owner.empty()) {
+        absl::Status deleted = client.Delete(kCommunicationGraphs, job.metadata.name_space,
+                                             job.metadata.name, {.uid = controller::UidOf(object)});
+        if (!deleted.ok()) return deleted;
+      }
       return absl::AbortedError(
           "the CommunicationGraph still belongs to an earlier job of this name");
     }

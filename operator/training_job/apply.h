@@ -50,6 +50,7 @@ absl::StatusOr<std::vector<std::string>> WriteStatus(controller::ApiClient& clie
                                                      const api::TrainingJobStatus& status);
 
 // Makes the job's CommunicationGraph, or updates its status; `seen` is the cached one, or null.
+// Aborted if an earlier job of this name has left one, which it deletes if it has no owner.
 absl::Status WriteGraph(controller::ApiClient& client, const api::TrainingJob& job,
                         api::CommunicationGraph graph, const controller::Object& seen);
 

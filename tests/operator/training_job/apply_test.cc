@@ -131,5 +131,31 @@ TEST_F(CreatePodsTest, APodThatIsThereAlreadyCountsAsMade) {
   EXPECT_THAT(created_, SizeIs(5));
 }
 
+TEST(WriteGraph, ReplacesAnEarlierJobsGraphOnlyIfItHasNoOwner) {
+  local::ApiServer server;
+  for (const char* uid : {"earlier", "new"}) {  // it deletes objects whose owner is gone
+    const nlohmann::json metadata = {{"name", uid}, {"namespace", "default"}, {"uid", uid}};
+    ASSERT_TRUE(server.Create(kTrainingJobs, {{"metadata", metadata}}).ok());
+  }
+  api::TrainingJob job;
+  job.metadata.name = "digits";
+  job.metadata.name_space = "default";
+  job.metadata.uid = "earlier";
+  api::CommunicationGraph graph;
+  graph.last_epoch = 7;
+  ASSERT_TRUE(WriteGraph(server, job, graph, nullptr).ok());
+  job.metadata.uid = "new";
+  for (int i = 0; i < 2; ++i) EXPECT_TRUE(absl::IsAborted(WriteGraph(server, job, {}, nullptr)));
+
+  nlohmann::json stored = server.Get(kCommunicationGraphs, "default", "digits").value();
+  stored["metadata"].erase("ownerReferences");
+  ASSERT_TRUE(server.Update(kCommunicationGraphs, stored).ok());
+  EXPECT_TRUE(absl::IsAborted(WriteGraph(server, job, {}, nullptr)));
+  ASSERT_TRUE(WriteGraph(server, job, {}, nullptr).ok());
+  stored = server.Get(kCommunicationGraphs, "default", "digits").value();
+  EXPECT_EQ(controller::ControllerUidOf(stored), "new");
+  EXPECT_EQ(api::CommunicationGraphFromJson(stored)->last_epoch, 0);
+}
+
 }  // namespace
 }  // namespace grapevine::training_job
