@@ -251,7 +251,10 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   plan.first_weights =
       options.from.empty() ? std::string() : FirstWeights(options.from, spec.checkpoint.path);
   if (absl::Status status = OpenFolder(options, plan); !status.ok()) return status;
-  if (plan.folder.resumes()) plan.first_weights = std::string();
+  // Each start has the same file, since a script may copy its model before its loop.
+  if (const auto earlier = files::ReadRunRecord(plan.folder); earlier.ok()) {
+    plan.first_weights = api::Text(earlier->options, "from");
+  }
   if (spec.scripted) {
     if (absl::Status status = FixWorldSize(options, plan); !status.ok()) return status;
   }
@@ -428,8 +431,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     return Fail(why);
   };
   if (!plan->first_weights.ok()) return abandon(plan->first_weights.status());
-  if (const std::string& file = *plan->first_weights; !file.empty()) {
-    plan->pods.variables["GRAPEVINE_FROM"] = file;
+  if (const std::string& file = *plan->first_weights; !file.empty() && !plan->folder.resumes()) {
     plan->messages.push_back(output::Info("training starts with the model of " + file));
   }
   const absl::Status begun =

@@ -101,11 +101,6 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
 
     models, optimizers, others = ([unwrap(each) for each in some] for some in (_list(model), _list(optimizer), carry))
     _here().join(models, optimizers, others, Options(every, lr_scale, exchange_frozen, local_buffers))
-    if os.path.exists(path := os.environ.get("GRAPEVINE_FROM", "")):  # for an evaluation before the loop
-        from ._optimizers.optimizer_weights import OptimizerWeights
-
-        with OptimizerWeights(models, optimizers).loading(None):
-            load_checkpoint(models, path)
 
 
 def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]:

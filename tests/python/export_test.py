@@ -4,23 +4,18 @@
 import json
 import runpy
 import shutil
-import subprocess
 import sys
 
 import torch
 from safetensors.torch import load_file
 
 import grapevine
-from runs import GRAPEVINE, SCRIPTS, RunTest
+from runs import SCRIPTS, RunTest
 
 STORED = SCRIPTS.parents[1] / "promises/stored"
 
 
 class Test(RunTest):
-    def call(self, *arguments):
-        return subprocess.run([GRAPEVINE, *arguments], cwd=self.folder, check=True, text=True, timeout=600,
-                              stdout=subprocess.PIPE).stdout
-
     def test_a_strict_load_takes_a_model_with_tied_weights(self):
         report = self.run_script("tied_head.py", "--name", "tied")
         trained = torch.load(self.folder / "saved")

@@ -19,6 +19,26 @@ class Test(RunTest):
         for file in "before-1", "before-2", "seen-1", "seen-2", "saved":
             torch.testing.assert_close(torch.load(self.folder / file), trained, rtol=0, atol=0)
 
+    def test_what_the_script_changes_after_join_stays(self):
+        trained = {**torch.load(self.folder / "saved"), "0.bias": torch.full([4096], 0.5)}
+        self.run_script("first_weights.py", "--from", "first", "--workers", "2", SEED="2", RATE="0", MEMBERS="2",
+                        BIAS="0.5")
+        for file in "seen-1", "seen-2", "saved":
+            torch.testing.assert_close(torch.load(self.folder / file), trained, rtol=0, atol=0)
+
+    def test_a_resumed_script_gets_the_same_weights_from_join_or_a_warning(self):
+        trained = torch.load(self.folder / "saved")
+        uid = self.run_script("first_weights.py", "--from", "first", SEED="2", RATE="0.01")["uid"]
+        for each in self.folder.glob("before-*"):
+            each.unlink()
+        again = dict(SEED="3", RATE="0.01")
+        self.run_script("first_weights.py", "--resume", uid, **again, STEPS="7")
+        self.assertNotIn("warning", self.call("resume", **again, STEPS="8"))
+        before = [torch.load(each) for each in self.folder.glob("before-*")]
+        torch.testing.assert_close(before, [trained] * max(len(before), 1), rtol=0, atol=0)
+        self.call("delete", "--yes", "first")
+        self.assertIn("a worker does not find", self.call("resume", **again, STEPS="10"))
+
     def test_another_model_is_refused_with_the_tensor_that_differs(self):
         report = self.run_script("first_weights.py", "--from", "first", status=1, SEED="1", RATE="0", WIDTH="9")
         self.assertRegex((self.folder / "errors").read_text(), "does not fit the model: the shapes differ for 0.weight")

@@ -34,9 +34,7 @@ class RunTest(unittest.TestCase):
         """
         command = [GRAPEVINE, "run", "--report", "report.json", *options, "--", sys.executable, *through,
                    SCRIPTS / script, *arguments]
-        packages = os.environ["PYTHONPATH"]
-        environment = {**os.environ, "SAVED": str(self.folder / "saved"), "TRAINED": str(self.folder / "trained"),
-                       "PYTHONPATH": packages if compiler else f"{QUICK}:{packages}", **environment}
+        environment = self._environment(compiler, environment)
         try:
             with open(self.folder / "output", "w") as output, open(self.folder / "errors", "w") as errors:
                 ended = subprocess.run(command, cwd=self.folder, env=environment, timeout=600, stdout=output,
@@ -50,6 +48,16 @@ class RunTest(unittest.TestCase):
             time.sleep(0.1)
         self.assertEqual(left, [])
         return json.loads((self.folder / "report.json").read_text())
+
+    def call(self, *arguments, **environment):
+        """The standard output of another command of `grapevine`."""
+        return subprocess.check_output([GRAPEVINE, *arguments], cwd=self.folder, timeout=600, text=True,
+                                       env=self._environment(False, environment))
+
+    def _environment(self, compiler, more):
+        packages = os.environ["PYTHONPATH"]
+        return {**os.environ, "SAVED": str(self.folder / "saved"), "TRAINED": str(self.folder / "trained"),
+                "PYTHONPATH": packages if compiler else f"{QUICK}:{packages}", **more}
 
     def own_network(self, mtu=65536):
         """Within this context, a run has a network of its own, whose device `lo` its scripts may slow down."""

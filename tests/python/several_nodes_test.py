@@ -105,6 +105,16 @@ class NodesTest(RunTest):
         node.interrupt()
 
 
+class FirstWeightsTest(NodesTest):
+    def test_a_script_on_another_node_learns_the_checkpoint_of_from(self):
+        file = self.run_script("logs_numbers.py", "--name", "first", arguments=["2"])["final_checkpoint"]
+        head = self.idle_head("--from", "first")
+        node = self.start("join", "--output", "all")
+        self.assertEqual(node.prints(r"GRAPEVINE_FROM=(\S+)")[1], file)
+        node.interrupt()
+        head.interrupt()
+
+
 class ChoiceOfHeadTest(NodesTest):
     def test_two_jobs_of_one_folder_keep_their_nodes(self):
         first = self.idle_head(SLURM_JOB_ID="7")

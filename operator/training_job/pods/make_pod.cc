@@ -442,6 +442,9 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
     }
   }
   if (job.spec.scripted) AddScriptStart(job, launch, containers[0]);
+  if (const std::string& file = job.spec.first_weights; !file.empty()) {
+    List(containers[0], "env").push_back({{"name", "GRAPEVINE_FROM"}, {"value", file}});
+  }
   AddEnvironment(spec, job.metadata.name, launch, containers[0]);
   if (launch.pod_network) NameMetricsPort(spec, containers[0]);
   if (launch.trusted) {

@@ -14,6 +14,7 @@ from .._checks import is_scheduler
 from .._compat.wrappers import unwrap
 from .._data.batches import Batches
 from .._optimizers.measures import rate_of
+from .._optimizers.optimizer_weights import OptimizerWeights
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import Memory, Message
 from .._types import Error
@@ -56,6 +57,7 @@ class StateTransfer:
         self.carry: list[Any] = []  # the script's other objects with a state_dict
         self.extras: dict[str, Any] = {}  # this package's objects with a state_dict; a state may lack any of them
         self.epochs = EpochState()
+        self._has_weights = False  # from `load_weights`
         self.carried: Callable[[int], Any] = lambda at: carried.state_of(self.carry[at])  # see `ChiefCarry.state_of`
         self._rates: list[list[float]] = []  # as the script has set them, by optimiser and group
         self._names: list[list[str]] = []  # of each optimiser's parameters
@@ -123,16 +125,17 @@ class StateTransfer:
             memory = Memory(message["file"])
             memory.close()
             with self._activity.working_on_state():
-                if path := message.get("weights_of"):
-                    self._load_weights(pathlib.Path(path), memory.map)
-                else:
+                if not (path := message.get("weights_of")):
                     self.load(memory.map, resumes)
+                elif not self._has_weights:  # the script may have changed them since
+                    self.load_weights(path, self._replica.optimizer_weights, memory.map)
 
     @torch.inference_mode(False)
-    def _load_weights(self, path: pathlib.Path, data: mmap.mmap) -> None:
+    def load_weights(self, path: str, masters: OptimizerWeights, data: mmap.mmap | None = None) -> None:
         """Of another job's checkpoint, before the first step."""
-        checkpoint.load(self._replica.models, path, data)
-        with self._replica.optimizer_weights.loading(None):  # which gives them to the master weights
+        checkpoint.load(self._replica.models, pathlib.Path(path), data)
+        self._has_weights = True
+        with masters.loading(None):
             self._check_frozen(loaded=self._tensors())
 
     def _replace(self, message: Message) -> None:

@@ -17,6 +17,7 @@ from .._data.batches import Batches
 from .._data.loader import make_loader, share
 from .._data.signals import shield_all_loaders
 from .._optimizers.hooks import StepHooks, is_capturing
+from .._optimizers.optimizer_weights import OptimizerWeights
 from .._sidecar.connection import Connection
 from .._sidecar.process import record_error_for_torchrun
 from .._sidecar.protocol import Message
@@ -82,6 +83,16 @@ class Worker:
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
+        """The script may use the weights of `--from` before its loop."""
+        self.register(models, optimizers, carry, options)
+        if os.path.exists(path := os.environ.get("GRAPEVINE_FROM", "")):
+            self.transfer.load_weights(path, OptimizerWeights(models, optimizers))
+        elif path:
+            self.connection.warn("FromNotFound", f"a worker does not find {path}, so it has its initial weights until "
+                                 "its loop")
+
+    def register(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
+                 options: Options) -> None:
         torch_compat.check()
         wrappers.check()
         checks.check_join(self.joined, models, optimizers, carry, options)

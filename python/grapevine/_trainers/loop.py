@@ -82,7 +82,7 @@ class Loop(Clock):
         worker.batches.set_plan(plan_of(loader, batch_size, steps.batches, together)._replace(
             total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch))
         lease_in_place(worker.batches, loader)
-        worker.join([*models, *_further_parameters(models, optimizers)], optimizers, carry, options)
+        worker.register([*models, *_further_parameters(models, optimizers)], optimizers, carry, options)
         worker.begin(-(-total // steps.batches), self, {**extras, "chief": self.last_chief})
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:

@@ -1,4 +1,7 @@
-"""Trains with frozen weights and master weights, and saves the model again and again. It reads $WIDTH, $SEED, $RATE."""
+"""Trains with frozen weights and master weights, and saves the model again and again.
+
+It reads $WIDTH, $SEED, $RATE and $STEPS, and sets a bias to $BIAS after `join`.
+"""
 
 import os
 
@@ -15,7 +18,9 @@ pairs = [(each, each.detach().float().requires_grad_()) for each in model[1].par
 optimizer = torch.optim.Adam([master for _, master in pairs], lr=float(os.environ["RATE"]))
 grapevine.join(model, optimizer)
 torch.save(model.state_dict(), f"before-{grapevine.status().member}")
-for _ in grapevine.steps(6):
+if "BIAS" in os.environ:
+    model[0].bias.fill_(float(os.environ["BIAS"]))
+for _ in grapevine.steps(int(os.environ.get("STEPS", "6"))):
     others.wait_for(int(os.environ.get("MEMBERS", "1")))
     model.zero_grad()
     model[1](model[0](torch.randn(width)).bfloat16()).square().sum().backward()
