@@ -79,6 +79,16 @@ class StoredRunsTest(unittest.TestCase):
         self.call("run", "job.yaml", "--from", "./bad.safetensors", status=2)
         self.assertRegex(self.show()["message"], "--from: .*bad.safetensors")
 
+    def test_curves_that_cannot_be_written_are_a_warning_of_the_run(self):
+        self.call("run", "job.yaml")
+        (curves,) = self.folder.glob("checkpoints/*/curves")
+        shutil.rmtree(curves)
+        curves.touch()
+        resumed = self.start("resume", *ENDLESS)
+        self.wait_until(lambda: "cannot write curves to" in str(self.show()["warnings"]))
+        self.call("stop", "digits-1")
+        resumed.wait(PATIENCE)
+
     def test_the_copy_that_a_volume_without_rename_may_leave_is_a_checkpoint(self):
         self.call("run", "job.yaml")
         (file,) = self.folder.glob("checkpoints/*/*.safetensors")

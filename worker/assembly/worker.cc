@@ -450,7 +450,11 @@ void Worker::FillReport(proto::Report& report) {
   if (job_->script_trainer != nullptr) FillScriptReport(*job_->script_trainer, report);
   job_->transfer.Fill(report);
   *report.mutable_partners() = job_->partners.Take();
-  for (dataset::Warning& warning : job_->Warnings()) {
+  std::vector<dataset::Warning> warnings = job_->Warnings();
+  if (std::string lost = curves_.warning(); !lost.empty()) {
+    warnings.push_back({.reason = "CurvesNotWritten", .message = std::move(lost)});
+  }
+  for (dataset::Warning& warning : warnings) {
     proto::Warning& told = *report.add_warnings();
     told.set_reason(std::move(warning.reason));
     told.set_message(std::move(warning.message));
