@@ -4,6 +4,7 @@
 import json
 import shutil
 import subprocess
+import sys
 
 import pytest
 from tensorboard.backend.event_processing.event_multiplexer import EventMultiplexer
@@ -36,18 +37,31 @@ class Test(RunTest):
         (kept,) = folder.glob("*.safetensors")
         self.run_script("logs_numbers.py", "--resume", uid, "--set", "failurePolicy.maxRestarts=0",
                         arguments=["40", "25"], status=1)
-        self.assertEqual(self.curves()["first"]["step"], [(step, step) for step in range(25)])
+        self.assertEqual(self.curves()["first"]["step"], [(step, step) for step in (*range(11), *range(10, 25))])
         for later in set(folder.glob("*.safetensors")) - {kept}:  # as after SIGKILL
             later.unlink()
         self.run_script("logs_numbers.py", "--resume", uid, "--name", "second", arguments=["20"], OFFSET="100")
-        self.assertEqual({name: each["step"] for name, each in self.curves().items()},
-                         {"second": [(step, step + 100 * (step >= 10)) for step in range(20)]})
+        ((name, curves),) = self.curves().items()
+        self.assertEqual(name, "second")
+        self.assertEqual(curves["step"], [*((step, step) for step in (*range(11), 10)),
+                                          *((step, step + 100) for step in range(10, 20))])
+        self.assertEqual(curves["after"], [(10, 1), (20, 1)])  # the first is at the checkpoint's step
 
     def test_a_trace_has_all_steps_of_a_script(self):
         self.run_script("logs_numbers.py", "--profile", "traces", arguments=["30"])
         (trace,) = (self.folder / "traces").iterdir()
         steps = [each["args"]["steps"] for each in json.loads(trace.read_text()) if each["name"] == "step"]
         self.assertEqual(sum(steps), 30)
+        before = trace.read_text()
+        self.call("resume", "--", sys.executable, SCRIPTS / "logs_numbers.py", "40")
+        self.assertEqual(trace.read_text(), before)
+
+    def test_curves_that_cannot_be_written_are_a_warning_of_the_run(self):
+        uid = self.run_script("logs_numbers.py", arguments=["10"])["uid"]
+        shutil.rmtree(curves := self.folder / "checkpoints" / uid / "curves")
+        curves.touch()
+        self.run_script("logs_numbers.py", "--resume", uid, arguments=["20"])
+        self.assertRegex(str(json.loads(self.call("show", "--json"))["warnings"]), "cannot write curves to .*/curves/")
 
     def test_a_sweep_of_a_built_in_model(self):
         shutil.copy(SCRIPTS.parents[2] / "examples/digits.yaml", self.folder)

@@ -66,7 +66,9 @@ absl::Status EventFile::Write(const topology::v1::WriteCurves& request, api::Wal
   }
   if (restarts_) {
     tensorboard::Event start;
-    start.set_step(request.points(0).step());
+    // Readers drop the points of all curves from this step on. Those at a checkpoint's own step,
+    // such as a validation, may not be logged again.
+    start.set_step(request.points(0).step() + 1);
     start.mutable_session_log()->set_status(tensorboard::SessionLog::START);
     AppendRecord(start, now, records);
   }
