@@ -202,8 +202,8 @@ struct StoredRunOptions {
 CLI::App* AddResume(CLI::App& app, std::string& run, cli::RunOptions& options) {
   CLI::App* resume = app.add_subcommand("resume", "Continue a run from its newest checkpoint.");
   resume->footer(
-      "Repeats the run's command, job and options, except --events, in the run's working folder.\n"
-      "Options that are given here, and a command after --, replace the earlier ones.\n"
+      "Repeats the run's command, job and options in the run's working folder, but not --events\n"
+      "and --profile. Options that are given here, and a command after --, replace earlier ones.\n"
       "The keys and the exit status are those of grapevine run.");
   resume->add_option("run", run, std::string(kRunHelp) + kLatestHelp)->check(NotEmpty);
   AddRunOptions(resume, options);

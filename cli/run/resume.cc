@@ -23,7 +23,6 @@ void VisitRepeated(auto& options, const auto& visit) {
   visit("metrics", options.metrics);
   visit("output", options.output);
   visit("report", options.report);
-  visit("profile", options.profile);
   visit("from", options.from);
 }
 

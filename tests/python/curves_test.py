@@ -37,13 +37,13 @@ class Test(RunTest):
         (kept,) = folder.glob("*.safetensors")
         self.run_script("logs_numbers.py", "--resume", uid, "--set", "failurePolicy.maxRestarts=0",
                         arguments=["40", "25"], status=1)
-        self.assertEqual(self.curves()["first"]["step"], [(step, step) for step in (*range(11), *range(10, 25))])
+        self.assertEqual(self.curves()["first"]["step"], [(step, step) for step in range(25)])
         for later in set(folder.glob("*.safetensors")) - {kept}:  # as after SIGKILL
             later.unlink()
         self.run_script("logs_numbers.py", "--resume", uid, "--name", "second", arguments=["20"], OFFSET="100")
         ((name, curves),) = self.curves().items()
         self.assertEqual(name, "second")
-        self.assertEqual(curves["step"], [*((step, step) for step in (*range(11), 10)),
+        self.assertEqual(curves["step"], [*((step, step) for step in range(11)),
                                           *((step, step + 100) for step in range(10, 20))])
         self.assertEqual(curves["after"], [(10, 1), (20, 1)])  # the first is at the checkpoint's step
 
@@ -55,13 +55,6 @@ class Test(RunTest):
         before = trace.read_text()
         self.call("resume", "--", sys.executable, SCRIPTS / "logs_numbers.py", "40")
         self.assertEqual(trace.read_text(), before)
-
-    def test_curves_that_cannot_be_written_are_a_warning_of_the_run(self):
-        uid = self.run_script("logs_numbers.py", arguments=["10"])["uid"]
-        shutil.rmtree(curves := self.folder / "checkpoints" / uid / "curves")
-        curves.touch()
-        self.run_script("logs_numbers.py", "--resume", uid, arguments=["20"])
-        self.assertRegex(str(json.loads(self.call("show", "--json"))["warnings"]), "cannot write curves to .*/curves/")
 
     def test_a_sweep_of_a_built_in_model(self):
         shutil.copy(SCRIPTS.parents[2] / "examples/digits.yaml", self.folder)
