@@ -7,6 +7,7 @@ namespace grapevine::api {
 
 inline constexpr char kCheckpointExtension[] = ".safetensors";
 inline constexpr char kCurvesFolder[] = "curves";  // beside the checkpoints
+inline constexpr char kFrozenFolder[] = "frozen";  // likewise
 
 // <samples>.safetensors. The samples have leading zeros, so that sorting by name sorts by progress.
 std::string CheckpointName(int64_t samples);

@@ -115,6 +115,7 @@ std::string RunDetails(const StoredRun& run) {
   add("warnings", record.warnings);
   add("command", {files::ShellWords(record.command)});
   add("job file", {record.job_file});
+  add("started from", {api::Text(record.options, "from")});
   std::vector<std::string> settings;
   const nlohmann::json& spec = api::Child(record.settings, "spec");
   if (spec.is_object()) AddSettings(spec, "", settings);

@@ -46,6 +46,32 @@ absl::StatusOr<bool> RunFolder::HasCheckpoint() const {
   return !files->empty();
 }
 
+std::string RunFolder::FirstWeightsFile(const std::string& source) const {
+  return std::filesystem::path(path_) / "from" / std::filesystem::path(source).filename();
+}
+
+absl::Status RunFolder::KeepFirstWeights(const std::string& source) const {
+  namespace fs = std::filesystem;
+  const fs::path kept = FirstWeightsFile(source);
+  std::error_code error;
+  if (fs::exists(kept, error)) return absl::OkStatus();
+  const auto keep = [&error](const fs::path& from, const fs::path& to) {
+    constexpr auto kOptions = fs::copy_options::recursive | fs::copy_options::skip_existing;
+    fs::copy(from, to, kOptions | fs::copy_options::create_hard_links, error);
+    if (error) fs::copy(from, to, kOptions, error);  // as on another volume
+  };
+  const fs::path file = fs::canonical(source, error);
+  if (!error) fs::create_directory(kept.parent_path(), error);
+  if (const fs::path frozen = file.parent_path() / api::kFrozenFolder;
+      !error && fs::exists(frozen, error)) {
+    keep(frozen, kept.parent_path() / api::kFrozenFolder);
+  }
+  if (!error) keep(file, kept);
+  if (!error) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("--from: cannot copy {} into the run's folder: {}", source, error.message()));
+}
+
 void RunFolder::RenameCurves(const std::string& name) const {
   const std::filesystem::path curves = std::filesystem::path(path_) / api::kCurvesFolder;
   const auto folders = ListFolder(curves);

@@ -431,8 +431,12 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     return Fail(why);
   };
   if (!plan->first_weights.ok()) return abandon(plan->first_weights.status());
-  if (const std::string& file = *plan->first_weights; !file.empty() && !plan->folder.resumes()) {
-    plan->messages.push_back(output::Info("training starts with the model of " + file));
+  const std::string& from = *plan->first_weights;
+  if (!from.empty() && !plan->folder.resumes()) {
+    if (const absl::Status kept = plan->folder.KeepFirstWeights(from); !kept.ok()) {
+      return abandon(kept);
+    }
+    plan->messages.push_back(output::Info("training starts with the model of " + from));
   }
   const absl::Status begun =
       recorder.Begin(FirstRecord(options, *plan), plan->file.job.metadata.name);
@@ -448,7 +452,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   LocalOperator local({.metrics_address = options.metrics.empty() ? "127.0.0.1:0" : options.metrics,
                        .folder = plan->folder,
                        .run_name = recorder.record().name,
-                       .first_weights = *plan->first_weights,
+                       .first_weights = from.empty() ? "" : plan->folder.FirstWeightsFile(from),
                        .pods = plan->pods,
                        .listener = listener->get(),
                        .scripts = scripts.get()});

@@ -110,7 +110,8 @@ class FirstWeightsTest(NodesTest):
         file = self.run_script("logs_numbers.py", "--name", "first", arguments=["2"])["final_checkpoint"]
         head = self.idle_head("--from", "first")
         node = self.start("join", "--output", "all")
-        self.assertEqual(node.prints(r"GRAPEVINE_FROM=(\S+)")[1], file)
+        self.assertEqual(pathlib.Path(node.prints(r"GRAPEVINE_FROM=(\S+)")[1]).read_bytes(),
+                         pathlib.Path(file).read_bytes())
         node.interrupt()
         head.interrupt()
 

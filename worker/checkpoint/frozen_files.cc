@@ -37,7 +37,7 @@ bool IsFrozenName(std::string_view name) {
 }
 
 std::string FrozenPath(const std::string& job_folder, const std::string& name) {
-  return (fs::path(job_folder) / kFrozenFolder / (name + api::kCheckpointExtension)).string();
+  return (fs::path(job_folder) / api::kFrozenFolder / (name + api::kCheckpointExtension)).string();
 }
 
 std::string FrozenNameOf(const std::string& path) {
@@ -47,7 +47,7 @@ std::string FrozenNameOf(const std::string& path) {
 
 std::set<std::string> FrozenNamesIn(const std::string& job_folder) {
   std::set<std::string> names;
-  const auto files = ListFolder(fs::path(job_folder) / kFrozenFolder);
+  const auto files = ListFolder(fs::path(job_folder) / api::kFrozenFolder);
   if (!files.ok()) return names;
   for (const fs::path& file : *files) {
     if (file.extension() == api::kCheckpointExtension && IsFrozenName(file.stem().string())) {

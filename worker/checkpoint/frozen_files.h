@@ -17,8 +17,6 @@ namespace grapevine::checkpoint {
 // A script's frozen tensors are stored once for all checkpoints that have the same ones, as
 // <job's folder>/frozen/<name>.safetensors. The script makes the name from their digests.
 
-inline constexpr char kFrozenFolder[] = "frozen";
-
 bool IsFrozenName(std::string_view name);
 std::string FrozenPath(const std::string& job_folder, const std::string& name);
 // Of such a file, or of a temporary one beside it.

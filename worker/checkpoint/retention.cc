@@ -127,7 +127,7 @@ void DeleteAbandoned(const fs::path& folder, bool keep_complete) {
 
 // Removes from `names` the frozen files that a writer is about to refer to: see FrozenFiles::Refer.
 void EraseReserved(const fs::path& folder, std::set<std::string>& names) {
-  const auto files = ListFolder(folder / kFrozenFolder);
+  const auto files = ListFolder(folder / api::kFrozenFolder);
   if (!files.ok()) return names.clear();
   for (const fs::path& file : *files) {
     if (file.extension() == kTemporaryExtension) names.erase(FrozenNameOf(file.string()));
@@ -214,7 +214,7 @@ void Retain(const std::string& path, const std::string& job_uid, int32_t keep,
     }
   }
   DeleteAbandoned(folder, /*keep_complete=*/whole.empty());
-  DeleteAbandoned(folder / kFrozenFolder, /*keep_complete=*/false);
+  DeleteAbandoned(folder / api::kFrozenFolder, /*keep_complete=*/false);
   DeleteUnusedFrozen(folder);
 }
 

@@ -88,8 +88,8 @@ class Worker:
         if os.path.exists(path := os.environ.get("GRAPEVINE_FROM", "")):
             self.transfer.load_weights(path, OptimizerWeights(models, optimizers))
         elif path:
-            self.connection.warn("FromNotFound", f"a worker does not find {path}, so it has its initial weights until "
-                                 "its loop")
+            self.connection.warn("FromNotFound", f"a worker does not find {path}, so --from has no effect before its "
+                                 "loop")
 
     def register(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
                  options: Options) -> None:

@@ -150,7 +150,7 @@ TEST_F(FrozenFilesTest, TheReservationOfADeadWriterExpires) {
   ASSERT_TRUE(CreateEmpty(reservation).ok());
   fs::last_write_time(reservation, fs::file_time_type::clock::now() - std::chrono::hours(1));
   Keep(1);
-  EXPECT_TRUE(fs::is_empty(folder_ / "uid-1" / kFrozenFolder));
+  EXPECT_TRUE(fs::is_empty(folder_ / "uid-1" / api::kFrozenFolder));
 }
 
 }  // namespace
