@@ -478,8 +478,8 @@ TEST_F(ReconcilerTest, AGraphThatAnEarlierJobOfThisNameLeftIsNotThisJobs) {
   earlier.metadata.name_space = "default";
   ASSERT_TRUE(server_.Create(kCommunicationGraphs, api::ToJson(earlier)).ok());
   Refresh();
-  EXPECT_TRUE(absl::IsAborted(Reconcile())) << "until it is collected";
-  ASSERT_TRUE(server_.Delete(kCommunicationGraphs, "default", "digits", {}).ok());
+  EXPECT_TRUE(absl::IsAborted(Reconcile()));
+  EXPECT_THAT(ListOf(kCommunicationGraphs), SizeIs(0)) << "nobody else collects it";
   EXPECT_TRUE(Reconcile().ok());
   EXPECT_EQ(ListOf(kCommunicationGraphs)[0]["status"]["epoch"], 0);
 }
