@@ -81,13 +81,6 @@ class StoredRunsTest(unittest.TestCase):
         self.call("run", "job.yaml", "--from", "./bad.safetensors", status=2)
         self.assertRegex(self.show()["message"], "--from: .*bad.safetensors")
 
-    def test_a_run_that_starts_from_another_volume_keeps_a_copy(self):
-        with tempfile.TemporaryDirectory(dir="/dev/shm") as other:
-            self.call("run", "job.yaml", "--name", "first", "--set", f"checkpoint.path={other}")
-            self.call("run", "job.yaml", "--from", f"{other}/first")
-            (kept,) = self.folder.glob("checkpoints/*/from/*")
-            self.assertEqual(kept.read_bytes(), pathlib.Path(self.show()["options"]["from"]).read_bytes())
-
     def test_curves_that_cannot_be_written_are_a_warning_of_the_run(self):
         self.call("run", "job.yaml")
         (curves,) = self.folder.glob("checkpoints/*/curves")

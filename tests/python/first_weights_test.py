@@ -29,20 +29,17 @@ class Test(RunTest):
             torch.testing.assert_close(torch.load(self.folder / file), trained, rtol=0, atol=0)
 
     def test_a_resumed_script_gets_the_same_weights_from_join_or_a_warning(self):
-        options = dict(RATE="0.01", WIDTH="1024")  # so wide that the frozen tensors have their own file
-        self.run_script("first_weights.py", "--name", "wide", **options, SEED="1")
         trained = torch.load(self.folder / "saved")
-        uid = self.run_script("first_weights.py", "--from", "wide", **options, SEED="2")["uid"]
-        self.call("delete", "--yes", "wide")
-        self.run_script("first_weights.py", "--resume", uid, **options, SEED="3", STEPS="7")
+        uid = self.run_script("first_weights.py", "--from", "first", RATE="0.01", SEED="2")["uid"]
+        self.call("delete", "--yes", "first")
+        self.run_script("first_weights.py", "--resume", uid, RATE="0.01", SEED="3", STEPS="7")
         for each in self.folder.glob("before-*"):
             each.unlink()
-        self.call("resume", **options, SEED="4", STEPS="8")
+        self.call("resume", RATE="0.01", SEED="4", STEPS="8")
         (before,) = self.folder.glob("before-*")
         torch.testing.assert_close(torch.load(before), trained, rtol=0, atol=0)
-        self.assertEqual(len(list((kept := self.folder / "checkpoints" / uid / "from").glob("frozen/*"))), 1)
-        shutil.rmtree(kept)
-        self.assertIn("a worker does not find", self.call("resume", **options, SEED="5", STEPS="10"))
+        shutil.rmtree(self.folder / "checkpoints" / uid / "from")
+        self.assertIn("a worker does not find", self.call("resume", RATE="0.01", SEED="5", STEPS="10"))
 
     def test_another_model_is_refused_with_the_tensor_that_differs(self):
         report = self.run_script("first_weights.py", "--from", "first", status=1, SEED="1", RATE="0", WIDTH="9")

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/volume_read.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/temporary_folder.h"
@@ -28,6 +29,25 @@ TEST_F(RunFolderTest, EachRunHasAUidAndAFolderForLogs) {
   ASSERT_TRUE(folder.ok()) << folder.status();
   EXPECT_TRUE(std::filesystem::is_directory(folder->logs()));
   EXPECT_FALSE(folder->HasCheckpoint().value());
+}
+
+TEST_F(RunFolderTest, KeepsTheFirstWeightsWithTheirFrozenTensorsFromAnyVolume) {
+  for (const std::string volume : {checkpoints_.c_str(), "/dev/shm"}) {
+    const auto folder = RunFolder::Create(checkpoints_, *ChooseUid("", checkpoints_));
+    std::string source;
+    {
+      const TemporaryFolder other(volume);
+      source = other.Write("10.safetensors", "trained");
+      other.Write("frozen/a.safetensors", "frozen");
+      ASSERT_EQ(folder->KeepFirstWeights(source), absl::OkStatus());
+    }
+    EXPECT_EQ(folder->KeepFirstWeights(source), absl::OkStatus());
+    EXPECT_EQ(ReadWholeFile(folder->FirstWeightsFile(source)).value(), "trained");
+    EXPECT_EQ(ReadWholeFile(folder->path() + "/from/frozen/a.safetensors").value(), "frozen");
+    EXPECT_FALSE(folder->HasCheckpoint().value());
+    EXPECT_THAT(std::string(folder->KeepFirstWeights(source + "x").message()),
+                HasSubstr("No such file"));
+  }
 }
 
 TEST_F(RunFolderTest, OnlyARunWithACheckpointIsResumed) {
