@@ -35,7 +35,7 @@ class Test(RunTest):
         self.run_script("first_weights.py", "--resume", uid, RATE="0.01", SEED="3", STEPS="7")
         for each in self.folder.glob("before-*"):
             each.unlink()
-        self.call("resume", RATE="0.01", SEED="4", STEPS="8")
+        self.assertNotIn("warning", self.call("resume", RATE="0.01", SEED="4", STEPS="8"))
         (before,) = self.folder.glob("before-*")
         torch.testing.assert_close(torch.load(before), trained, rtol=0, atol=0)
         shutil.rmtree(self.folder / "checkpoints" / uid / "from")
