@@ -191,8 +191,7 @@ absl::Status Export(const std::string& run, const std::string& file, const std::
   std::error_code error;
   const fs::path target = fs::absolute(file, error);
   if (fs::equivalent(target, *checkpoint, error) ||
-      fs::exists(files::RunFolder(target.parent_path()).record_file(), error) ||
-      (found->is_own_folder && fs::equivalent(target.parent_path(), found->folder.path(), error))) {
+      files::ReadRun(files::RunFolder(fs::canonical(target.parent_path(), error))).is_own_folder) {
     return absl::InvalidArgumentError(
         fmt::format("the file must be outside of the run's folder, got {}", file));
   }

@@ -238,6 +238,8 @@ class StoredRunsTest(unittest.TestCase):
         for folder in stored:
             shutil.copytree(folder, self.folder / "checkpoints" / folder.name)
             self.call("export", folder.name[:8], "model.safetensors")
+        for other in f"checkpoints/{stored[1].name}", f"checkpoints/{stored[1].name}/.":
+            self.assertIn("must be outside", self.call("export", stored[0].name, f"{other}/1.safetensors", status=2))
         self.assertEqual({each["uid"] for each in self.runs()}, {each.name for each in stored})
         self.assertIn("has no record of its command", self.call("resume", status=2))
 
