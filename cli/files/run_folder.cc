@@ -54,7 +54,7 @@ absl::Status RunFolder::KeepFirstWeights(const std::string& source) const {
   namespace fs = std::filesystem;
   const fs::path kept = FirstWeightsFile(source);
   std::error_code error;
-  if (fs::exists(kept, error)) return absl::OkStatus();
+  fs::remove_all(kept.parent_path(), error);  // a start that was killed may have left a part
   const auto keep = [&error](const fs::path& from, const fs::path& to) {
     constexpr auto kOptions = fs::copy_options::recursive | fs::copy_options::skip_existing;
     fs::copy(from, to, kOptions | fs::copy_options::create_hard_links, error);

@@ -46,8 +46,8 @@ class RunFolder {
   absl::StatusOr<std::optional<std::string>> ReadHeadState() const;
   // Where KeepFirstWeights puts `source`.
   std::string FirstWeightsFile(const std::string& source) const;
-  // Links or copies the checkpoint of --from and its frozen tensors into this folder, unless they
-  // are here. The other run may then delete them.
+  // Links or copies the checkpoint of --from and its frozen tensors into this folder. The other
+  // run may then delete them.
   absl::Status KeepFirstWeights(const std::string& source) const;
   // Gives the folder of its curves the run's new name.
   void RenameCurves(const std::string& name) const;

@@ -52,21 +52,19 @@ Ended Git(std::vector<std::string> arguments) {
 }  // namespace
 
 RunRecorder::RunRecorder(RunFolder folder, bool is_new)
-    : folder_(std::move(folder)), is_new_(is_new) {}
+    : folder_(std::move(folder)),
+      is_new_(is_new),
+      earlier_(RetryWhileUnavailable([this] { return ReadRunRecord(folder_); })) {}
 
 absl::Status RunRecorder::Begin(RunRecord start, const std::string& job) {
   start.state = kRunningState;
   start.started = api::FormatMicroTime(std::chrono::system_clock::now());
-  const absl::StatusOr<RunRecord> earlier =
-      RetryWhileUnavailable([this] { return ReadRunRecord(folder_); });
-  if (absl::IsFailedPrecondition(earlier.status())) {
-    return absl::InvalidArgumentError(earlier.status().message());
+  if (absl::IsFailedPrecondition(earlier_.status())) {
+    return absl::InvalidArgumentError(earlier_.status().message());
   }
-  if (absl::IsUnavailable(earlier.status()) && !is_new_) unreadable_ = earlier.status();
-  if (earlier.ok()) earlier_ = *earlier;
-  record_ = earlier_ ? Restarted(*earlier_, std::move(start)) : std::move(start);
+  record_ = earlier_.ok() ? Restarted(*earlier_, std::move(start)) : std::move(start);
   const auto lock = RunLock::AcquireNames(folder_.parent());
-  if (!earlier_ || earlier_->name != record_.name) {
+  if (!earlier_.ok() || earlier_->name != record_.name) {
     const std::map<std::string, RunFolder> taken = NamesBeside(folder_);
     if (record_.name.empty()) record_.name = NextName(job, taken);
     if (const auto other = taken.find(record_.name); other != taken.end()) {
@@ -84,9 +82,9 @@ void RunRecorder::Abandon() {
   std::error_code ignored;  // the run is then listed as one that has crashed
   if (is_new_) {
     std::filesystem::remove_all(folder_.path(), ignored);
-  } else if (earlier_) {
+  } else if (earlier_.ok()) {
     Write(*earlier_).IgnoreError();
-  } else if (!record_.updated.empty() && unreadable_.ok()) {
+  } else if (!record_.updated.empty() && !IsUnreadable()) {
     std::filesystem::remove(folder_.record_file(), ignored);
   }
 }
@@ -102,7 +100,7 @@ absl::Status RunRecorder::End(const Outcome& outcome) {
   record_.message = outcome.message;
   NoteWarning(outcome.warning);
   const bool has_trained = outcome.stats.samples > outcome.stats.samples_before;
-  if (earlier_ && outcome.result == JobResult::kFailed && !has_trained) {
+  if (earlier_.ok() && outcome.result == JobResult::kFailed && !has_trained) {
     TakeBackChanges(*earlier_, record_);
   }
   return Update(outcome, record_.workers);
@@ -114,7 +112,7 @@ absl::Status RunRecorder::WriteNow() {
 }
 
 absl::Status RunRecorder::Write(RunRecord record) const {
-  if (!unreadable_.ok()) return unreadable_;
+  if (IsUnreadable()) return earlier_.status();
   const auto text = [&record] { return DumpJson(ToJson(record), {.indent = 2}) + "\n"; };
   absl::Status status = WriteSecret(folder_.record_file(), text());
   if (!absl::IsPermissionDenied(status)) return status;

@@ -1,9 +1,9 @@
 #pragma once
 
-#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "base/clock.h"
 #include "cli/files/report.h"
 #include "cli/files/run_folder.h"
@@ -18,6 +18,9 @@ class RunRecorder {
 
   // `is_new`: this process has created the folder.
   RunRecorder(RunFolder folder, bool is_new);
+
+  // The record that the folder had before this start.
+  const absl::StatusOr<RunRecord>& earlier() const { return earlier_; }
 
   // Names the run, and writes its first record. Without a name in `start`, a resumed run keeps its
   // own, and another one gets `job` and a number. InvalidArgument if the name is taken, or if the
@@ -34,15 +37,16 @@ class RunRecorder {
   absl::Status End(const Outcome& outcome);
 
  private:
+  // Whether the folder may have a record that could not be read, and so must not be replaced.
+  bool IsUnreadable() const { return !is_new_ && absl::IsUnavailable(earlier_.status()); }
   absl::Status Write(RunRecord record) const;
   absl::Status WriteNow();
   absl::Status FirstFailure(const absl::Status& status);
 
   const RunFolder folder_;
   const bool is_new_;
+  const absl::StatusOr<RunRecord> earlier_;
   RunRecord record_;
-  std::optional<RunRecord> earlier_;
-  absl::Status unreadable_;  // why the folder's record must not be replaced
   bool has_failed_ = false;
 };
 

@@ -251,10 +251,6 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   plan.first_weights =
       options.from.empty() ? std::string() : FirstWeights(options.from, spec.checkpoint.path);
   if (absl::Status status = OpenFolder(options, plan); !status.ok()) return status;
-  // Each start has the same file, since a script may copy its model before its loop.
-  if (const auto earlier = files::ReadRunRecord(plan.folder); earlier.ok()) {
-    plan.first_weights = api::Text(earlier->options, "from");
-  }
   if (spec.scripted) {
     if (absl::Status status = FixWorldSize(options, plan); !status.ok()) return status;
   }
@@ -267,6 +263,18 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
     plan.messages.push_back(output::kAlgorithmChanged(before, algorithm));
   }
   return plan;
+}
+
+// Each start has the same file, since a script may copy its model before its loop. The first
+// record is written after that file, so a run with a record has all of it.
+absl::Status FixFirstWeights(const files::RunRecorder& recorder, Plan& plan) {
+  const absl::StatusOr<files::RunRecord>& earlier = recorder.earlier();
+  if (earlier.ok()) plan.first_weights = api::Text(earlier->options, "from");
+  if (!plan.first_weights.ok()) return plan.first_weights.status();
+  const std::string& from = *plan.first_weights;
+  if (from.empty() || plan.folder.resumes()) return absl::OkStatus();
+  plan.messages.push_back(output::Info("training starts with the model of " + from));
+  return earlier.ok() ? absl::OkStatus() : plan.folder.KeepFirstWeights(from);
 }
 
 files::RunRecord FirstRecord(RunOptions options, const Plan& plan) {
@@ -430,14 +438,9 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     recorder.Abandon();
     return Fail(why);
   };
-  if (!plan->first_weights.ok()) return abandon(plan->first_weights.status());
+  if (const absl::Status fixed = FixFirstWeights(recorder, *plan); !fixed.ok())
+    return abandon(fixed);
   const std::string& from = *plan->first_weights;
-  if (!from.empty() && !plan->folder.resumes()) {
-    if (const absl::Status kept = plan->folder.KeepFirstWeights(from); !kept.ok()) {
-      return abandon(kept);
-    }
-    plan->messages.push_back(output::Info("training starts with the model of " + from));
-  }
   const absl::Status begun =
       recorder.Begin(FirstRecord(options, *plan), plan->file.job.metadata.name);
   if (!begun.ok()) return abandon(begun);

@@ -81,6 +81,18 @@ class StoredRunsTest(unittest.TestCase):
         self.call("run", "job.yaml", "--from", "./bad.safetensors", status=2)
         self.assertRegex(self.show()["message"], "--from: .*bad.safetensors")
 
+    def test_a_run_without_a_checkpoint_starts_again_from_the_model_of_a_deleted_one(self):
+        self.call("run", "job.yaml", "--name", "first")
+        result = self.show()["result"]
+        job = self.start("run", "job.yaml", *ENDLESS, "--from", "first", "--name", "second",
+                         "--set", "training.learningRate=1e-30")
+        self.wait_until(lambda: len(self.runs()) == 2 and self.show()["name"] == "second")
+        job.kill()
+        job.wait()
+        self.call("delete", "--yes", "first")
+        self.assertIn("training starts with the model of", self.call("resume", "--set", "training.epochs=1"))
+        self.assertEqual(self.show()["result"], result)
+
     def test_curves_that_cannot_be_written_are_a_warning_of_the_run(self):
         self.call("run", "job.yaml")
         (curves,) = self.folder.glob("checkpoints/*/curves")

@@ -39,9 +39,11 @@ TEST_F(RunFolderTest, KeepsTheFirstWeightsWithTheirFrozenTensorsFromAnyVolume) {
       const TemporaryFolder other(volume);
       source = other.Write("10.safetensors", "trained");
       other.Write("frozen/a.safetensors", "frozen");
+      std::filesystem::create_directories(folder->path() + "/from/frozen");
+      std::ofstream(folder->FirstWeightsFile(source)) << "tra";  // of a start that was killed
+      std::ofstream(folder->path() + "/from/frozen/a.safetensors") << "fro";
       ASSERT_EQ(folder->KeepFirstWeights(source), absl::OkStatus());
     }
-    EXPECT_EQ(folder->KeepFirstWeights(source), absl::OkStatus());
     EXPECT_EQ(ReadWholeFile(folder->FirstWeightsFile(source)).value(), "trained");
     EXPECT_EQ(ReadWholeFile(folder->path() + "/from/frozen/a.safetensors").value(), "frozen");
     EXPECT_FALSE(folder->HasCheckpoint().value());

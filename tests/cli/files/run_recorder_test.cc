@@ -65,8 +65,8 @@ TEST_F(RunRecorderTest, AStartThatIsAbandonedLeavesWhatWasThere) {
 }
 
 TEST_F(RunRecorderTest, ARecordThatCannotBeReadIsKeptAndReportedOnce) {
-  RunRecorder recorder(Folder("a"), /*is_new=*/false);
   std::filesystem::create_symlink(Folder("a").record_file(), Folder("a").record_file());
+  RunRecorder recorder(Folder("a"), /*is_new=*/false);
   EXPECT_TRUE(recorder.Begin({}, "train").ok());
   EXPECT_TRUE(absl::IsUnavailable(recorder.Update({}, 1)));
   EXPECT_TRUE(recorder.Update({}, 1).ok());
