@@ -28,7 +28,7 @@ class Test(RunTest):
         for file in "seen-1", "seen-2", "saved":
             torch.testing.assert_close(torch.load(self.folder / file), trained, rtol=0, atol=0)
 
-    def test_a_resumed_script_gets_the_same_weights_from_join_or_a_warning(self):
+    def test_a_resumed_script_gets_the_same_weights_from_join_or_an_error(self):
         trained = torch.load(self.folder / "saved")
         uid = self.run_script("first_weights.py", "--from", "first", RATE="0.01", SEED="2")["uid"]
         self.call("delete", "--yes", "first")
@@ -39,7 +39,10 @@ class Test(RunTest):
         (before,) = self.folder.glob("before-*")
         torch.testing.assert_close(torch.load(before), trained, rtol=0, atol=0)
         shutil.rmtree(self.folder / "checkpoints" / uid / "from")
-        self.assertIn("a worker does not find", self.call("resume", RATE="0.01", SEED="5", STEPS="10"))
+        before.unlink()
+        self.run_script("first_weights.py", "--resume", uid, status=1, RATE="0.01", SEED="5", STEPS="10")
+        self.assertIn("--from: each node must see", (self.folder / "errors").read_text())
+        self.assertEqual(list(self.folder.glob("before-*")), [])
 
     def test_another_model_is_refused_with_the_tensor_that_differs(self):
         report = self.run_script("first_weights.py", "--from", "first", status=1, SEED="1", RATE="0", WIDTH="9")

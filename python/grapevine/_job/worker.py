@@ -85,11 +85,10 @@ class Worker:
              options: Options) -> None:
         """The script may use the weights of `--from` before its loop."""
         self.register(models, optimizers, carry, options)
-        if os.path.exists(path := os.environ.get("GRAPEVINE_FROM", "")):
+        if path := os.environ.get("GRAPEVINE_FROM"):
+            if not os.path.exists(path):
+                raise Unsupported(f"--from: each node must see {path}, and this one does not")
             self.transfer.load_weights(path, OptimizerWeights(models, optimizers))
-        elif path:
-            self.connection.warn("FromNotFound", f"a worker does not find {path}, so --from has no effect before its "
-                                 "loop")
 
     def register(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
                  options: Options) -> None:
