@@ -99,6 +99,17 @@ absl::Status Remove(const files::RunFolder& folder) {
       fmt::format("cannot delete {}: {}", folder.path(), error.message()));
 }
 
+// A job takes each safetensors file there for a checkpoint, or for a part of one.
+bool IsInRunFolder(const fs::path& file) {
+  constexpr int kDeepest = 3;  // from/frozen/FILE
+  std::error_code error;
+  fs::path folder = fs::canonical(file.parent_path(), error);
+  for (int depth = 0; !error && depth < kDeepest; ++depth, folder = folder.parent_path()) {
+    if (files::ReadRun(files::RunFolder(folder)).is_own_folder) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 absl::Status List(const std::string& checkpoints, bool as_json) {
@@ -187,11 +198,9 @@ absl::Status Export(const std::string& run, const std::string& file, const std::
   if (!found.ok()) return found.status();
   const absl::StatusOr<std::string> checkpoint = found->Checkpoint();
   if (!checkpoint.ok()) return checkpoint.status();
-  // A job takes each such file in its folder for a checkpoint.
   std::error_code error;
   const fs::path target = fs::absolute(file, error);
-  if (fs::equivalent(target, *checkpoint, error) ||
-      files::ReadRun(files::RunFolder(fs::canonical(target.parent_path(), error))).is_own_folder) {
+  if (fs::equivalent(target, *checkpoint, error) || IsInRunFolder(target)) {
     return absl::InvalidArgumentError(
         fmt::format("the file must be outside of the run's folder, got {}", file));
   }

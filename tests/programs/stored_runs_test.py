@@ -74,7 +74,9 @@ class StoredRunsTest(unittest.TestCase):
         self.assertEqual([second["state"], second["options"]["from"]],
                          ["Succeeded", str(self.folder / first["checkpoints"][-1])])
         self.assertRegex(self.call("show", "second"), f"started from +{self.folder / first["checkpoints"][-1]}")
-        self.assertIn("must be outside", self.call("export", "first", second["checkpoints"][-1], status=2))
+        (kept,) = self.folder.glob("checkpoints/*/from/*.safetensors")
+        for file in second["checkpoints"][-1], kept:
+            self.assertIn("must be outside", self.call("export", "first", file, status=2))
         self.assertIn("did you mean first?", self.call("run", "job.yaml", "--from", "frist", status=2))
         self.assertEqual(len(self.runs()), 2)
         (self.folder / "bad.safetensors").write_text("no checkpoint")
