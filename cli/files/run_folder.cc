@@ -1,5 +1,6 @@
 #include "cli/files/run_folder.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,6 +18,21 @@
 namespace grapevine::files {
 
 namespace {
+
+constexpr char kFromFolder[] = "from";
+constexpr char kSourceFile[] = "source";  // in that folder, and written last
+
+std::error_code FlushFiles(const std::filesystem::path& folder) {
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator entry(folder, error), end;
+       !error && entry != end; entry.increment(error)) {
+    const int fd = open(entry->path().c_str(), O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return {errno, std::generic_category()};
+    fsync(fd);  // not all volumes can
+    close(fd);
+  }
+  return error;
+}
 
 absl::StatusOr<bool> CanResume(const RunFolder& folder) {
   auto has_checkpoint = RetryWhileUnavailable([&] { return folder.HasCheckpoint(); });
@@ -47,7 +63,13 @@ absl::StatusOr<bool> RunFolder::HasCheckpoint() const {
 }
 
 std::string RunFolder::FirstWeightsFile(const std::string& source) const {
-  return std::filesystem::path(path_) / "from" / std::filesystem::path(source).filename();
+  return std::filesystem::path(path_) / kFromFolder / std::filesystem::path(source).filename();
+}
+
+absl::StatusOr<std::string> RunFolder::KeptSource() const {
+  auto source = RetryWhileUnavailable(
+      [this] { return ReadWholeFile(std::filesystem::path(path_) / kFromFolder / kSourceFile); });
+  return absl::IsNotFound(source.status()) ? std::string() : source;
 }
 
 absl::Status RunFolder::KeepFirstWeights(const std::string& source) const {
@@ -67,6 +89,10 @@ absl::Status RunFolder::KeepFirstWeights(const std::string& source) const {
     keep(frozen, kept.parent_path() / api::kFrozenFolder);
   }
   if (!error) keep(file, kept);
+  if (!error) error = FlushFiles(kept.parent_path());
+  if (!error && !(std::ofstream(kept.parent_path() / kSourceFile) << source << std::flush)) {
+    error.assign(errno, std::generic_category());
+  }
   if (!error) return absl::OkStatus();
   return absl::InvalidArgumentError(
       fmt::format("--from: cannot copy {} into the run's folder: {}", source, error.message()));

@@ -265,16 +265,26 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   return plan;
 }
 
-// Each start has the same file, since a script may copy its model before its loop. The first
-// record is written after that file, so a run with a record has all of it.
-absl::Status FixFirstWeights(const files::RunRecorder& recorder, Plan& plan) {
-  const absl::StatusOr<files::RunRecord>& earlier = recorder.earlier();
-  if (earlier.ok()) plan.first_weights = api::Text(earlier->options, "from");
-  if (!plan.first_weights.ok()) return plan.first_weights.status();
+// Each start has the same checkpoint, since a script may copy its model before its loop. Returns
+// the file that the workers read; empty: none.
+absl::StatusOr<std::string> FixFirstWeights(const files::RunRecorder& recorder, Plan& plan) {
+  const absl::StatusOr<std::string> kept = plan.folder.KeptSource();
+  if (!kept.ok()) return kept.status();
+  if (!kept->empty()) {
+    plan.first_weights = *kept;
+  } else if (recorder.earlier().ok()) {
+    plan.first_weights = api::Text(recorder.earlier()->options, "from");
+  }
+  if (!plan.first_weights.ok() || plan.first_weights->empty()) return plan.first_weights;
   const std::string& from = *plan.first_weights;
-  if (from.empty() || plan.folder.resumes()) return absl::OkStatus();
+  if (plan.folder.resumes()) return plan.folder.FirstWeightsFile(from);
   plan.messages.push_back(output::Info("training starts with the model of " + from));
-  return earlier.ok() ? absl::OkStatus() : plan.folder.KeepFirstWeights(from);
+  // The folder of a job without checkpoints is a temporary one, which other nodes do not see.
+  if (plan.file.job.spec.checkpoint.path.empty()) return from;
+  if (kept->empty()) {
+    if (absl::Status status = plan.folder.KeepFirstWeights(from); !status.ok()) return status;
+  }
+  return plan.folder.FirstWeightsFile(from);
 }
 
 files::RunRecord FirstRecord(RunOptions options, const Plan& plan) {
@@ -438,9 +448,8 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     recorder.Abandon();
     return Fail(why);
   };
-  if (const absl::Status fixed = FixFirstWeights(recorder, *plan); !fixed.ok())
-    return abandon(fixed);
-  const std::string& from = *plan->first_weights;
+  const absl::StatusOr<std::string> first_weights = FixFirstWeights(recorder, *plan);
+  if (!first_weights.ok()) return abandon(first_weights.status());
   const absl::Status begun =
       recorder.Begin(FirstRecord(options, *plan), plan->file.job.metadata.name);
   if (!begun.ok()) return abandon(begun);
@@ -455,7 +464,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   LocalOperator local({.metrics_address = options.metrics.empty() ? "127.0.0.1:0" : options.metrics,
                        .folder = plan->folder,
                        .run_name = recorder.record().name,
-                       .first_weights = from.empty() ? "" : plan->folder.FirstWeightsFile(from),
+                       .first_weights = *first_weights,
                        .pods = plan->pods,
                        .listener = listener->get(),
                        .scripts = scripts.get()});

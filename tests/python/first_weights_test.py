@@ -41,8 +41,18 @@ class Test(RunTest):
         shutil.rmtree(self.folder / "checkpoints" / uid / "from")
         before.unlink()
         self.run_script("first_weights.py", "--resume", uid, status=1, RATE="0.01", SEED="5", STEPS="10")
-        self.assertIn("--from: each node must see", (self.folder / "errors").read_text())
+        self.assertIn("does not find the checkpoint of --from", (self.folder / "errors").read_text())
         self.assertEqual(list(self.folder.glob("before-*")), [])
+
+    def test_a_damaged_record_does_not_lose_the_weights_of_join(self):
+        trained = torch.load(self.folder / "saved")
+        uid = self.run_script("first_weights.py", "--from", "first", RATE="0.01", SEED="2")["uid"]
+        (self.folder / "checkpoints" / uid / "grapevine-run.json").write_text("x")
+        for each in self.folder.glob("before-*"):
+            each.unlink()
+        self.run_script("first_weights.py", "--resume", uid, RATE="0.01", SEED="3", STEPS="7")
+        (before,) = self.folder.glob("before-*")
+        torch.testing.assert_close(torch.load(before), trained, rtol=0, atol=0)
 
     def test_another_model_is_refused_with_the_tensor_that_differs(self):
         report = self.run_script("first_weights.py", "--from", "first", status=1, SEED="1", RATE="0", WIDTH="9")

@@ -115,6 +115,14 @@ class FirstWeightsTest(NodesTest):
         node.interrupt()
         head.interrupt()
 
+    def test_a_job_without_checkpoints_names_the_source_and_not_its_temporary_folder(self):
+        file = self.run_script("logs_numbers.py", "--name", "first", arguments=["2"])["final_checkpoint"]
+        head = self.idle_head("--from", "first", "--set", "checkpoint.path=")
+        node = self.start("join", "--output", "all")
+        self.assertEqual(node.prints(r"GRAPEVINE_FROM=(\S+)")[1], file)
+        node.interrupt()
+        head.interrupt()
+
 
 class ChoiceOfHeadTest(NodesTest):
     def test_two_jobs_of_one_folder_keep_their_nodes(self):

@@ -87,7 +87,7 @@ class Worker:
         self.register(models, optimizers, carry, options)
         if path := os.environ.get("GRAPEVINE_FROM"):
             if not os.path.exists(path):
-                raise Unsupported(f"--from: each node must see {path}, and this one does not")
+                raise Unsupported(f"this node does not find the checkpoint of --from; it must be at {path}")
             self.transfer.load_weights(path, OptimizerWeights(models, optimizers))
 
     def register(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],

@@ -42,8 +42,10 @@ TEST_F(RunFolderTest, KeepsTheFirstWeightsWithTheirFrozenTensorsFromAnyVolume) {
       std::filesystem::create_directories(folder->path() + "/from/frozen");
       std::ofstream(folder->FirstWeightsFile(source)) << "tra";  // of a start that was killed
       std::ofstream(folder->path() + "/from/frozen/a.safetensors") << "fro";
+      EXPECT_EQ(folder->KeptSource().value(), "");
       ASSERT_EQ(folder->KeepFirstWeights(source), absl::OkStatus());
     }
+    EXPECT_EQ(folder->KeptSource().value(), source);
     EXPECT_EQ(ReadWholeFile(folder->FirstWeightsFile(source)).value(), "trained");
     EXPECT_EQ(ReadWholeFile(folder->path() + "/from/frozen/a.safetensors").value(), "frozen");
     EXPECT_FALSE(folder->HasCheckpoint().value());
