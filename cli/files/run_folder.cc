@@ -76,13 +76,13 @@ absl::Status RunFolder::KeepFirstWeights(const std::string& source) const {
   namespace fs = std::filesystem;
   const fs::path kept = FirstWeightsFile(source);
   std::error_code error;
-  fs::remove_all(kept.parent_path(), error);  // a start that was killed may have left a part
   const auto keep = [&error](const fs::path& from, const fs::path& to) {
     constexpr auto kOptions = fs::copy_options::recursive | fs::copy_options::skip_existing;
     fs::copy(from, to, kOptions | fs::copy_options::create_hard_links, error);
     if (error) fs::copy(from, to, kOptions, error);  // as on another volume
   };
   const fs::path file = fs::canonical(source, error);
+  if (!error) fs::remove_all(kept.parent_path(), error);  // a killed start may have left a part
   if (!error) fs::create_directory(kept.parent_path(), error);
   if (const fs::path frozen = file.parent_path() / api::kFrozenFolder;
       !error && fs::exists(frozen, error)) {

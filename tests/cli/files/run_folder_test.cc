@@ -51,6 +51,7 @@ TEST_F(RunFolderTest, KeepsTheFirstWeightsWithTheirFrozenTensorsFromAnyVolume) {
     EXPECT_FALSE(folder->HasCheckpoint().value());
     EXPECT_THAT(std::string(folder->KeepFirstWeights(source + "x").message()),
                 HasSubstr("No such file"));
+    EXPECT_EQ(ReadWholeFile(folder->FirstWeightsFile(source)).value(), "trained");
   }
 }
 
