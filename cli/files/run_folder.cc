@@ -69,7 +69,8 @@ std::string RunFolder::FirstWeightsFile(const std::string& source) const {
 absl::StatusOr<std::string> RunFolder::KeptSource() const {
   auto source = RetryWhileUnavailable(
       [this] { return ReadWholeFile(std::filesystem::path(path_) / kFromFolder / kSourceFile); });
-  return absl::IsNotFound(source.status()) ? std::string() : source;
+  if (absl::IsNotFound(source.status()) || IsReadDenied(source.status())) return std::string();
+  return source;
 }
 
 absl::Status RunFolder::KeepFirstWeights(const std::string& source) const {

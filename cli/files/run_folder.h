@@ -49,8 +49,8 @@ class RunFolder {
   // Links or copies the checkpoint of --from and its frozen tensors into this folder. The other
   // run may then delete them.
   absl::Status KeepFirstWeights(const std::string& source) const;
-  // The `source` of the last KeepFirstWeights, if that has finished; otherwise empty. Unavailable
-  // if the volume keeps failing.
+  // The `source` of the last KeepFirstWeights, if that has finished and the folder may be read;
+  // otherwise empty. Unavailable if the volume keeps failing.
   absl::StatusOr<std::string> KeptSource() const;
   // Gives the folder of its curves the run's new name.
   void RenameCurves(const std::string& name) const;
