@@ -33,6 +33,7 @@ from typing import Any
 SOURCE = Path(__file__).resolve().parent.parent
 ONEDNN = Path.home() / ".cache/grapevine/onednn"
 CUDA = Path.home() / ".cache/grapevine/cuda-13.5"  # many wheels, merged
+LOADED_BY_CUDNN = ("libcudnn_*.so.9", "libnvrtc.so.13", "libnvrtc-builtins.so.13.*")
 UPLOT = SOURCE / "operator/web/uplot"  # vendored
 GCC = re.compile(r"/(c\+\+|lib/gcc)/|/lib(stdc\+\+|gcc_s|gomp)\.so")  # its headers and libraries
 LIBRARIES = f"usr/lib/{platform.machine()}-linux-gnu"  # on the loader's default search path
@@ -72,7 +73,7 @@ def place_libraries(program: Path, root: Path) -> dict[str, Path]:
     placed = {}
     libraries = libraries_of(program)
     if "libcudnn.so.9" in libraries:
-        libraries.update({path.name: path for path in CUDA.glob("lib/libcudnn_*.so.9")})
+        libraries.update({path.name: path for each in LOADED_BY_CUDNN for path in CUDA.glob(f"lib/{each}")})
     for name, path in libraries.items():
         target = name.lstrip("/") if name.startswith("/") else f"{LIBRARIES}/{name}"
         place(path, root / target)

@@ -100,7 +100,7 @@ buildah_image() {
     --volume "$image_toolchain:/root/.cache/grapevine/toolchain:ro"
     --build-context "docker.io/mambaorg/micromamba:2=$image_toolchain/context")
   if [[ $1 == *-cuda ]]; then
-    [[ -e $cuda/share/doc ]] || install_cuda || return
+    [[ -e $cuda/include/nvrtc.h ]] || install_cuda || return
     arguments+=(--volume "$cuda:/root/.cache/grapevine/cuda-13.5:ro")
   fi
   # buildah reuses the Dockerfile's cached LABEL step even if REVISION has changed, so --label sets it again.

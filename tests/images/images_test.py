@@ -349,7 +349,7 @@ class CudaWorkerImageTest(WorkerImageTest):
     image = "grapevine-worker-cuda"
     most_megabytes = 1400
     packages = WorkerImageTest.packages | {"nvidia-cublas", "nvidia-cudnn-cu13", "nvidia-nccl-cu13",
-                                           "nvidia-cuda-runtime"}
+                                           "nvidia-cuda-runtime", "nvidia-cuda-nvrtc"}
 
 
 TESTS = {test.image: test for test in (OperatorImageTest, WorkerImageTest, CudaWorkerImageTest)}

@@ -9,7 +9,7 @@
 namespace grapevine::backend::cuda {
 namespace {
 
-void MustWork(ncclResult_t result, std::string_view what) {
+void NcclMustWork(ncclResult_t result, std::string_view what) {
   if (result != ncclSuccess) EndForFailedGpu(what, ncclGetErrorString(result));
 }
 
@@ -47,11 +47,11 @@ class NcclGroup final : public GpuGroup {
   template <typename Call>
   void OnEach(Call call) {
     MutexLock lock(gpu_memory);
-    MustWork(ncclGroupStart(), "running an NCCL collective");
+    NcclMustWork(ncclGroupStart(), "running an NCCL collective");
     for (size_t i = 0; i < devices_.size(); ++i) {
-      MustWork(call(i, devices_[i]->stream()), "running an NCCL collective");
+      NcclMustWork(call(i, devices_[i]->stream()), "running an NCCL collective");
     }
-    MustWork(ncclGroupEnd(), "running an NCCL collective");
+    NcclMustWork(ncclGroupEnd(), "running an NCCL collective");
   }
 
   const std::vector<Device*> devices_;
