@@ -13,7 +13,13 @@
 namespace grapevine::backend::cuda {
 namespace {
 
-std::string Properties(const char* name, int capability, int multiprocessors) {
+struct Card {
+  const char* name;
+  int capability;
+  int multiprocessors;
+};
+
+std::string Properties(const Card& card) {
   return fmt::format(
       R"({{"deviceName":"{}","cudaDeviceId":0,"deviceVer":{},"driverVer":13000,)"
       R"("maxGridSize":[2147483647,65535,65535],"maxBlockSize":[1024,1024,64],)"
@@ -23,24 +29,25 @@ std::string Properties(const char* name, int capability, int multiprocessors) {
       R"("reservedSharedMemoryPerBlock":1024,"maxRegistersPerSM":65536,"pciDeviceId":0,)"
       R"("maxCtasPerSM":32,"maxThreadsPerBlock":1024,"maxThreadsPerSM":2048,"isTccDriver":0,)"
       R"("supportCoopLaunch":1,"totalGlobalMem":85094825984}})",
-      name, capability, multiprocessors, capability >= 900 ? 232448 : 166912);
+      card.name, 10 * card.capability, card.multiprocessors,
+      card.capability >= 90 ? 232448 : 166912);
 }
 
 // Plans each convolution that it is to make.
 class PlanningGpu final : public ImitatedGpu {
  public:
-  PlanningGpu(std::string properties, int* planned)
-      : ImitatedGpu(size_t{1} << 32), properties_(std::move(properties)), planned_(planned) {}
+  PlanningGpu(const Card& card, int* planned)
+      : ImitatedGpu(size_t{1} << 32), card_(card), planned_(planned) {}
 
   std::unique_ptr<Products> MakeConvolution(const ProductsOptions& options) override {
-    const absl::Status status = CheckConvolution(options, properties_);
+    const absl::Status status = CheckConvolution(options, Properties(card_), card_.capability);
     EXPECT_TRUE(status.ok()) << status;
     ++*planned_;
     return ImitatedGpu::MakeConvolution(options);
   }
 
  private:
-  const std::string properties_;
+  const Card card_;
   int* const planned_;
 };
 
@@ -53,11 +60,9 @@ class CudnnPlansTest : public testing::TestWithParam<std::tuple<Network, Precisi
 
 TEST_P(CudnnPlansTest, ThereIsOneForEachConvolution) {
   const auto& [network, precision] = GetParam();
-  for (const std::string& properties :
-       {Properties("NVIDIA H100 80GB HBM3", 900, 132), Properties("NVIDIA A100", 800, 108)}) {
+  for (const Card& card : {Card{"NVIDIA H100 80GB HBM3", 90, 132}, Card{"NVIDIA A100", 80, 108}}) {
     int planned = 0;
-    const auto backend =
-        MakeBackend(std::make_unique<PlanningGpu>(properties, &planned), precision);
+    const auto backend = MakeBackend(std::make_unique<PlanningGpu>(card, &planned), precision);
     const auto model = nn::MakeModel(network.options, *backend);
     ASSERT_TRUE(model.ok()) << model.status();
     EXPECT_EQ(planned, network.convolutions);

@@ -31,7 +31,8 @@ struct Gpus {
 absl::StatusOr<Gpus> FindGpus();
 
 // Whether cuDNN computes all three products of a convolution on a GPU that need not be in this
-// machine: `GPU` is the JSON that cuDNN writes about a GPU's properties.
-absl::Status CheckConvolution(const ProductsOptions& options, const std::string& gpu);
+// machine: `gpu` is the JSON that cuDNN writes about its properties. `capability`: 90 for 9.0.
+absl::Status CheckConvolution(const ProductsOptions& options, const std::string& gpu,
+                              int capability);
 
 }  // namespace grapevine::backend::cuda

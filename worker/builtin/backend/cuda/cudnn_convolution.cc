@@ -77,17 +77,24 @@ class Stopwatch {
   cudaEvent_t begin_ = nullptr, end_ = nullptr;
 };
 
-// One product of a convolution, ready to run. `GPU` is null for this machine's GPU.
+struct AbsentGpu {
+  std::shared_ptr<const fe::DeviceProperties> properties;
+  int capability = 0;
+};
+
+// One product of a convolution, ready to run. `gpu` is null for this machine's GPU.
 class Plan {
  public:
   Plan(const ProductsOptions& options, Product product, int64_t most_workspace,
-       cudnnHandle_t handle, std::shared_ptr<const fe::DeviceProperties> gpu) {
+       cudnnHandle_t handle, const AbsentGpu* gpu) {
     const bool bfloat16 = options.precision == Precision::kBFloat16;
     const auto element = bfloat16 ? fe::DataType_t::BFLOAT16 : fe::DataType_t::FLOAT;
     graph_.set_io_data_type(element)
         .set_intermediate_data_type(fe::DataType_t::FLOAT)
         .set_compute_data_type(fe::DataType_t::FLOAT);
-    if (gpu != nullptr) graph_.set_device_properties(std::move(gpu));
+    if (gpu != nullptr) {
+      graph_.set_device_properties(gpu->properties).set_sm_version(gpu->capability);
+    }
     const Shape weight{options.y.c, options.x.c, options.kernel, options.kernel};
 
     std::shared_ptr<fe::graph::Tensor_attributes> out;
@@ -350,13 +357,15 @@ std::unique_ptr<Cudnn> StartCudnn(Device& device, Workspace& workspace) {
   return std::make_unique<StartedCudnn>(device, workspace);
 }
 
-absl::Status CheckConvolution(const ProductsOptions& options, const std::string& gpu) {
+absl::Status CheckConvolution(const ProductsOptions& options, const std::string& gpu,
+                              int capability) {
   try {
     auto properties = std::make_shared<fe::DeviceProperties>();
     MustFit(properties->deserialize({gpu.begin(), gpu.end()}));
+    const AbsentGpu absent{.properties = properties, .capability = capability};
     const int64_t most_workspace = MostWorkspace(options.precision, 0);
     for (const Product product : ProductsOf(options)) {
-      Plan(options, product, most_workspace, nullptr, properties);
+      Plan(options, product, most_workspace, nullptr, &absent);
     }
   } catch (const LibraryError& error) {
     return absl::InternalError(error.what());
