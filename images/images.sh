@@ -12,8 +12,6 @@ wheel() {
   rm -rf $built/small
   GRAPEVINE_SMALL_WHEEL=1 python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir $built/small . ||
     die "the small wheel could not be built"
-  require_packages advancecomp
-  advzip --quiet --recompress --shrink-insane $built/small/*.whl
   say "built $(ls $built/small/*.whl)"
   (($# == 0)) || return 0
   say "building the two programs for the wheel; this takes a few minutes unless they are already compiled"

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import zipfile
 
 WHEELS = pathlib.Path(os.environ["GRAPEVINE_WHEELS"])
 EPOCHS = 100  # enough for the events of the demo
@@ -48,7 +49,9 @@ class SmallWheelTest(Installed):
     def test_it_fits_any_machine_and_brings_the_packages_of_submit(self):
         [wheel] = WHEELS.glob("small/*.whl")
         self.assertRegex(wheel.name, r"^grapevine_train-[\d.]+-py3-none-any\.whl$")
-        self.assertLess(wheel.stat().st_size, 300e3)
+        with zipfile.ZipFile(wheel) as files:
+            kinds = {pathlib.Path(each).suffix for each in files.namelist() if ".dist-info/" not in each}
+        self.assertEqual(kinds, {".py", ".pth", ".typed"})
         self.assertIn("\nRequires: certifi, kubernetes, pysocks, pyyaml, urllib3\n",
                       self.run_there("python", "-m", "pip", "show", "grapevine-train"))
 
