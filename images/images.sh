@@ -33,7 +33,7 @@ wheel_is_current() {
 programs() {
   local missing=() preset component
   ! command -v dpkg-query >/dev/null || mapfile -t missing < <(missing_packages "${program_packages[@]}")
-  has_toolchain || missing+=('GCC 16, CMake 4.4, Python 3.15,')
+  has_compilers || missing+=('GCC 16, CMake 4.4,')
   [[ -e $onednn/lib/libdnnl.so ]] || user_has_onednn || missing+=('oneDNN 3')
   ((${#missing[@]} == 0)) ||
     die "building Grapevine needs ${missing[*]}. To install them, run this in a clone of Grapevine: ./dev setup programs"

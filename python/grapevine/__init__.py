@@ -9,24 +9,23 @@
 `grapevine run --workers 4 -- python train.py` starts it as a job of four workers, and a TrainingJob runs it in pods.
 Outside a job it trains as it did before. Under torchrun all ranks together are one worker, and each makes these calls.
 """
+from __future__ import annotations
 
-# The lazy imports make `import grapevine` fast, and let it work without PyTorch.
+import importlib
+import operator
 import os
 import sys
 import types
-lazy import importlib
-lazy import multiprocessing
-lazy import operator
-lazy import pathlib
-lazy from collections.abc import Callable, Iterable, Iterator, Sequence
-lazy from typing import Any, Literal
-
-lazy import torch
-lazy from torch.utils.data import DataLoader
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Literal
 
 from . import _job
 from ._job import current as _here
-lazy from ._types import Error, Refused, Status, Unsupported
+from ._types import Error, Options, Refused, Status, Unsupported
+
+if TYPE_CHECKING:  # `import grapevine` is fast, and works without PyTorch
+    import torch
+    from torch.utils.data import DataLoader
 
 __all__ = ["Error", "Refused", "Status", "Unsupported", "due", "epochs", "finish", "join", "leave", "load_checkpoint",
            "loader", "log", "share", "status", "stepped", "steps", "turn"]
@@ -97,7 +96,6 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
             `state_dict`, in which `*` matches any text. The job's spec can add others.
     """
     from ._compat.wrappers import unwrap
-    from ._types import Options
 
     models, optimizers, others = ([unwrap(each) for each in some] for some in (_list(model), _list(optimizer), carry))
     _here().join(models, optimizers, others, Options(every, lr_scale, exchange_frozen, local_buffers))
@@ -113,6 +111,8 @@ def loader(dataset: Any, batch_size: int = 1, **options: Any) -> DataLoader[Any]
     On Linux its processes are forked, so they share the dataset's memory and do not run the script again. To prevent
     that, pass `multiprocessing_context`, or set the start method "spawn" first.
     """
+    import multiprocessing
+
     method = multiprocessing.get_start_method(allow_none=True) or multiprocessing.get_all_start_methods()[0]
     if options.get("num_workers") and options.get("multiprocessing_context") is None and method == "forkserver":
         options["multiprocessing_context"] = "fork"
@@ -248,6 +248,8 @@ def load_checkpoint(model: torch.nn.Module | Sequence[torch.nn.Module], path: st
         model: The model, or the list of models, as in `join`. It may be compiled or wrapped in DistributedDataParallel.
         path: A file `UID/SAMPLES.safetensors` that a script's job has written, or the folder `UID` for its newest one.
     """
+    import pathlib
+
     from ._compat.wrappers import unwrap
     from ._weights.checkpoint import load
 

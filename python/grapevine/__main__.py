@@ -1,4 +1,5 @@
 """The entry points by which an unchanged script's Trainer joins the job. They import nothing heavy outside a job."""
+from __future__ import annotations
 
 import os
 import re

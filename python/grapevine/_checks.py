@@ -1,4 +1,5 @@
 """Checks of the calls' arguments and order. They are the same in a job and outside one."""
+from __future__ import annotations
 
 import contextlib
 import itertools

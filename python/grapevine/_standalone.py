@@ -1,4 +1,5 @@
 """The package's calls outside a job. They change nothing about training, but reject what a job would reject."""
+from __future__ import annotations
 
 import atexit
 import contextlib

@@ -1,4 +1,5 @@
 """The package's errors and value types."""
+from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass

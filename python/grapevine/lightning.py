@@ -1,4 +1,5 @@
 """Trains Lightning's Trainer in a job. Lightning finds the `GossipCallback` by itself if this package is installed."""
+from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from typing import Any, Literal

@@ -1,4 +1,5 @@
 """Trains Hugging Face's Trainer in a job: by `python -m grapevine train.py`, or with a `GossipCallback`."""
+from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from typing import Any, Literal

@@ -25,7 +25,7 @@ import tempfile
 import time
 from typing import Any, NamedTuple
 
-lazy import torch
+import torch
 
 BATCH = 8
 PLAIN_WARM_UP_STEPS, MOST_PLAIN_STEPS = 5, 100  # of the script without Grapevine

@@ -102,7 +102,7 @@ def are_close(one, other):
                       for each in (one, other))
         return len(one) == len(other) and one[::2] == other[::2] and are_close(one[1::2], other[1::2])
     if isinstance(one, list) and isinstance(other, list):
-        return len(one) == len(other) and all(map(are_close, one, other, strict=True))
+        return len(one) == len(other) and all(map(are_close, one, other))
     if isinstance(one, float) and isinstance(other, float) and not (one.is_integer() and other.is_integer()):
         return math.isclose(one, other, rel_tol=_RELATIVE, abs_tol=_ABSOLUTE) or math.isnan(one) and math.isnan(other)
     return one == other

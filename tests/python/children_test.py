@@ -41,6 +41,7 @@ def sleep(started):
     started.set()
     time.sleep(600)
 if __name__ == "__main__":
+    multiprocessing.set_start_method("forkserver")
     shield_all_loaders()
     servers, groups = zip(*torch.utils.data.DataLoader(Parents(), None, num_workers=1))
     other = multiprocessing.Process(target=sleep, args=(started := multiprocessing.Event(),))

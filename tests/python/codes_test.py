@@ -166,7 +166,7 @@ class RoundedBufferTest(unittest.TestCase):
             change = add_codes(shared, ranges)
             for tensor, own in zip(expected, change.split([each.numel() for each in expected]), strict=True):
                 tensor.add_(own.view(tensor.shape))
-            self.assertTrue(all(map(torch.equal, tensors_of(shared), expected, strict=True)), ranges)
+            self.assertTrue(all(torch.equal(*pair) for pair in zip(tensors_of(shared), expected, strict=True)), ranges)
             shared._flat.view(torch.uint8).fill_(UNUSED)
             shared.put(ranges=ranges, rounded=True)
             shared.wait()

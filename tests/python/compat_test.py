@@ -13,6 +13,7 @@ import weakref
 from unittest import mock
 
 import torch
+from packaging.version import Version
 from torch.utils.data import DataLoader
 
 from grapevine import Unsupported, _compat
@@ -85,7 +86,8 @@ class CheckTest(unittest.TestCase):
         self.assertLessEqual({"torch", "accelerate", "lightning"}, {name for name, _, _ in libraries})
         for name, oldest, newest in libraries:
             with self.subTest(name):
-                self.assertEqual(set(re.findall(rf"[ (]{name}==(\d+\.\d+)", tools)), {oldest, newest})
+                tested = sorted(re.findall(rf"[ (]{name}==(\d+\.\d+)", tools), key=Version)
+                self.assertEqual((tested[0], tested[-1]), (oldest, newest))
                 self.assertIn(f'"{name} >= {oldest}, < {int(newest.split(".")[0]) + 1}"', extras)
 
     @unittest.skipUnless(importlib.util.find_spec("accelerate"), "needs the frameworks")

@@ -348,9 +348,10 @@ class RateTest(WorldTest):
 
     def test_an_optimizer_may_have_an_annotation_that_only_a_type_checker_knows(self):
         class Annotated(torch.optim.SGD):
-            def step(self, closure: Unknown = None):  # noqa: F821
+            def step(self, closure=None):
                 return super().step(closure)
 
+        Annotated.step.__annotate__ = lambda _: {"closure": Unknown}  # as since Python 3.14  # noqa: F821
         self.assertTrue(grows_with_gradient(Annotated(self.model.parameters(), 0.1)))
 
     def test_the_default_factor_gives_the_rate_of_ddp(self):

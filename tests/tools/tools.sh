@@ -9,8 +9,11 @@ python_packages=("${pytorch_packages[@]}" ruff==0.17.8 mypy==2.5.0
   playwright==1.66.1 tensorboard==2.22.0)
 # The frameworks of a year before, for some of their tests, with the PyTorch of the environment above.
 earlier_packages=(transformers==4.57.3 accelerate==1.12.0 kernels==0.9.0 lightning==2.6.0 datasets==4.7.0)
-# The oldest PyTorch that the package takes, for some of its tests.
-oldest_packages=(torch==2.15.0 numpy==2.6.0 pytest==9.2.0)
+# The oldest Python and PyTorch that the package takes, and the frameworks that images for GPUs have beside them.
+oldest_python=3.12
+oldest_pytorch_packages=(torch==2.11.0 numpy==2.5.2 safetensors==0.8.0 pytest==9.2.0)
+oldest_packages=("${oldest_pytorch_packages[@]}" torchvision==0.26.0 transformers==5.17.0 accelerate==1.15.0
+  lightning==2.6.6)
 packaging=$HOME/.cache/grapevine/packaging
 packaging_packages=(hatchling==1.33.0 patchelf==0.19.3.0 wheel==0.48.0)
 
@@ -35,8 +38,8 @@ tools() {
   local group program missing=()
   (($# > 0)) || set -- "${groups_of_tools[@]}"
   for group in "$@"; do
-    [[ " ${groups_of_tools[*]} pytorch frameworks oldest " == *" $group "* ]] ||
-      die "the group must be one of ${groups_of_tools[*]} pytorch frameworks oldest, got '$group'"
+    [[ " ${groups_of_tools[*]} pytorch frameworks oldest-pytorch oldest " == *" $group "* ]] ||
+      die "the group must be one of ${groups_of_tools[*]} pytorch frameworks oldest-pytorch oldest, got '$group'"
     if [[ ! -v groups[$group] ]]; then
       "${group}_tools" || return
       continue
@@ -263,18 +266,38 @@ install_chromium() {
   [[ $(. /etc/os-release && printf '%s' "$ID") == debian ]] && try_package chromium
 }
 
-oldest_tools() {
-  environment "$python-oldest" "${oldest_packages[@]}" || die "the oldest PyTorch could not be installed"
+oldest-pytorch_tools() {
+  [[ $("$python-oldest/bin/python" --version 2>&1) == "Python $oldest_python."* ]] || make_oldest_environment
+  fill "$python-oldest" "${oldest_pytorch_packages[@]}" || die "the oldest PyTorch could not be installed"
 }
 
-# environment FOLDER PACKAGE...: a virtual environment with these packages from PyPI. Its file `packages` is
-# written last: unless it begins with these, they are installed again. `upon`: an environment whose packages
-# it has too, where it has no version of its own.
+oldest_tools() {
+  oldest-pytorch_tools
+  fill "$python-oldest" "${oldest_packages[@]}" || die "the frameworks for the oldest PyTorch could not be installed"
+}
+
+make_oldest_environment() {
+  local fetched=$HOME/.cache/grapevine/python$oldest_python
+  ! "python$oldest_python" -m venv --clear "$python-oldest" &>/dev/null || return 0
+  command -v micromamba >/dev/null || die "this needs python$oldest_python with venv, or micromamba to fetch it"
+  say "fetching Python $oldest_python into $fetched"
+  micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$fetched" \
+    "python=$oldest_python" && "$fetched/bin/python" -m venv --clear "$python-oldest" || die "it could not be fetched"
+}
+
+# environment FOLDER PACKAGE...: a virtual environment of the latest Python with these packages.
 environment() {
   if ! is_at_least 3.15 "$1/bin/python" --version; then
     is_at_least 3.15 python3 --version || install_toolchain
     python3 -m venv --clear "$1" || return
   fi
+  fill "$@"
+}
+
+# fill FOLDER PACKAGE...: installs these packages from PyPI into an environment. Its file `packages` is written last:
+# unless it begins with these, they are installed again. `upon`: an environment whose packages it has too, where it has
+# no version of its own.
+fill() {
   [[ "$(cat "$1/packages" 2>/dev/null) " != "${*:2} "* ]] || return 0
   say "fetching into $1: ${*:2}"
   if [[ -v upon ]]; then

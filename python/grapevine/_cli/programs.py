@@ -1,4 +1,5 @@
 """The entry points of the wheel. The small wheel has no programs, so its only command is `grapevine submit`."""
+from __future__ import annotations
 
 import os
 import pathlib

@@ -2,8 +2,8 @@
 
 Each module lists the names that it needs, and has a `check` that runs when a job starts.
 """
+from __future__ import annotations
 
-import annotationlib
 import contextlib
 import dis
 import importlib.util
@@ -19,7 +19,6 @@ from typing import Any, NamedTuple, NoReturn
 from .._types import Unsupported
 
 _ABSENT = object()
-_UNEVALUATED = annotationlib.Format.FORWARDREF  # an annotation may have a name that only a type checker imports
 _warned: set[str] = set()
 _hooks: list[Any] = []
 _originals: dict[tuple[int, str], tuple[weakref.ref[Any], Any]] = {}  # by the id of an object and an attribute's name
@@ -62,12 +61,14 @@ def _minor(version: str) -> list[int]:
 def _instances_have(kind: type, name: str) -> bool:
     """Whether the class declares the attribute, or one of its methods uses it."""
     members = [inspect.unwrap(each) for base in kind.__mro__ for each in vars(base).values() if callable(each)]
-    return (any(name in annotationlib.get_annotations(base, format=_UNEVALUATED) for base in kind.__mro__)
+    return (any(name in inspect.get_annotations(base) for base in kind.__mro__)
             or any(name in each.__code__.co_names for each in members if inspect.isfunction(each)))
 
 
 def parameter_names(function: Callable[..., Any]) -> list[str]:
-    return list(inspect.signature(function, annotation_format=_UNEVALUATED).parameters)
+    """Without a method's `self`. `inspect.signature` would evaluate annotations, which may need a type checker."""
+    code = inspect.unwrap(function).__code__
+    return list(code.co_varnames[inspect.ismethod(function):code.co_argcount + code.co_kwonlyargcount])
 
 
 def patch(owner: Any, name: str, value: Any) -> None:

@@ -1,4 +1,5 @@
 """How a dataset was made, and a copy of one of Hugging Face's iterable datasets that has a position of its own."""
+from __future__ import annotations
 
 import contextlib
 import copy

@@ -1,4 +1,5 @@
 """Intercepts the calls by which a script changes files. It imports no other library."""
+from __future__ import annotations
 
 import contextlib
 import functools

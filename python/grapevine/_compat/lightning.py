@@ -1,4 +1,5 @@
 """Lightning's private names and patches: the counters of its loops, and what only rank 0 does."""
+from __future__ import annotations
 
 import csv
 import functools

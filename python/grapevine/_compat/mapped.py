@@ -1,4 +1,5 @@
 """Tensors in a mapped file, which are read and written so that only a few megabytes of the file are resident."""
+from __future__ import annotations
 
 import math
 import mmap

@@ -1,4 +1,5 @@
 """The DTensors of FSDP2 and tensor parallelism, of which each rank has a part. Other tensors are on every rank."""
+from __future__ import annotations
 
 from collections.abc import Iterable
 from typing import Any

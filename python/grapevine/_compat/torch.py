@@ -1,4 +1,5 @@
 """The private names of PyTorch's modules and kernels."""
+from __future__ import annotations
 
 import contextlib
 import functools
@@ -14,7 +15,7 @@ import torch
 
 from . import Library, patch, until_job_ends
 
-TORCH = Library("torch", "2.15", "2.16")
+TORCH = Library("torch", "2.11", "2.16")
 _NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
           "nn.modules.batchnorm:_NormBase",
           "optim:Optimizer._optimizer_step_post_hooks", "_tensor:Tensor._version")

@@ -1,4 +1,5 @@
 """The patches of Hugging Face's Trainer, and the names that it does not document."""
+from __future__ import annotations
 
 import contextlib
 import inspect

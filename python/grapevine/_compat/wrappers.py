@@ -1,4 +1,5 @@
 """What accelerate, Fabric and PyTorch wrap around models, optimisers, loaders and samplers."""
+from __future__ import annotations
 
 import contextlib
 import copy
@@ -15,7 +16,8 @@ from .torch import TORCH, has_process_group
 
 ACCELERATE = Library("accelerate", "1.12", "1.16")
 FABRIC = Library("lightning.fabric", "2.6", "2.6")
-_LOADER_NAMES = ("utils.data:DataLoader._iterator",)
+_LOADER_NAMES = ("utils.data:DataLoader._iterator", "utils.data:DataLoader._get_iterator",
+                 "utils.data.dataloader:_BaseDataLoaderIter._persistent_workers")
 _ACCELERATE_NAMES = ("optimizer:AcceleratedOptimizer.optimizer", "scheduler:AcceleratedScheduler.scheduler",
                      "data_loader:BatchSamplerShard", "data_loader:DataLoaderShard.base_dataloader",
                      "state:PartialState._shared_state", "accelerator:Accelerator._is_accelerate_prepared",
@@ -74,11 +76,24 @@ class KeptProcesses:
         """For the beginning of an iteration."""
         loader = self._loader
         forgotten = {name: None for name in _SAVED_POSITION if name in vars(loader)}
+        force(loader, "_get_iterator", functools.partial(self._start, loader.persistent_workers))
         with changed(loader, persistent_workers=loader.num_workers > 0, _iterator=self._iterator, **forgotten):
             try:
                 yield
             finally:
                 self._iterator = vars(loader)["_iterator"]
+                del vars(loader)["_get_iterator"]
+
+    def _start(self, persistent: bool) -> Any:
+        """Starts the processes as the script has asked, and only then makes them persistent.
+
+        Up to PyTorch 2.12, one that starts as persistent with `pin_memory` keeps two files open until the script ends.
+        """
+        with changed(self._loader, persistent_workers=persistent):
+            iterator = type(self._loader)._get_iterator(self._loader)
+        if self._loader.persistent_workers:
+            iterator._persistent_workers = True
+        return iterator
 
     def stop(self) -> None:
         """Unless the script has asked for persistent processes."""

@@ -1,4 +1,5 @@
 """The batches that the job assigns to this worker, and the epoch that the worker is in."""
+from __future__ import annotations
 
 import time
 from collections import deque

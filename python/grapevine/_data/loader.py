@@ -1,4 +1,5 @@
 """Makes the script's loaders yield only the batches that are assigned to this worker."""
+from __future__ import annotations
 
 import contextlib
 import copy

@@ -1,4 +1,5 @@
 """The batches of the script's own batch sampler by their numbers, which are the same in every worker."""
+from __future__ import annotations
 
 import contextlib
 from array import array

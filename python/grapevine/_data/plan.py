@@ -1,4 +1,5 @@
 """What a job trains on, and the samples that it assigns to a worker."""
+from __future__ import annotations
 
 import math
 import random

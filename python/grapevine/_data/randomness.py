@@ -1,4 +1,5 @@
 """Random numbers that are the same in all workers, for the order of the data, and different ones for all else."""
+from __future__ import annotations
 
 import os
 import random

@@ -1,4 +1,5 @@
 """Reads the script's loader over a stream without end, and finds a batch by its number."""
+from __future__ import annotations
 
 import bisect
 import contextlib

@@ -3,6 +3,7 @@
 torchrun sends it to the whole process group, and Slurm to every process of a step. A loader's process that died of it
 would make the script fail before it can leave the job.
 """
+from __future__ import annotations
 
 import functools
 import os

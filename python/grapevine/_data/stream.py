@@ -1,4 +1,5 @@
 """Gives this worker its batches of a stream. A stream is a DataLoader over an iterable dataset."""
+from __future__ import annotations
 
 import json
 import time

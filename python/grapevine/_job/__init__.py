@@ -1,17 +1,16 @@
 """The package's calls in a job. This file chooses between them and the standalone ones, and imports no PyTorch."""
+from __future__ import annotations
 
 import os
 import sys
-lazy import multiprocessing
+from typing import TYPE_CHECKING
 
-lazy from torch.utils.data import get_worker_info
+from .._types import Unsupported
 
-lazy from .._standalone import Standalone
-lazy from .._types import Unsupported
-lazy from .late_start import LateStart
-lazy from .outputs import add_mark
-lazy from .process_start import outlive_sigterm, seed_alike
-lazy from .worker import Worker
+if TYPE_CHECKING:
+    from .._standalone import Standalone
+    from .late_start import LateStart
+    from .worker import Worker
 
 automatic = False  # `python -m grapevine` has started this process or an ancestor, so every Trainer gets a callback
 _current: Standalone | Worker | None = None
@@ -27,13 +26,21 @@ def _in_job() -> bool:
 
 def _is_fork_server() -> bool:
     """Whether this is multiprocessing's, or a child of it that has yet to start."""
+    import multiprocessing
+
     has_command = "from multiprocessing.forkserver import main;" in " ".join(sys.orig_argv)
     return has_command and multiprocessing.parent_process() is None
 
 
 def check_knows_job() -> None:
     """A loader's process that was not forked from the script has no status of the job."""
-    if "GRAPEVINE_HUB" in os.environ and get_worker_info() is not None and not isinstance(_current, Worker):
+    if "GRAPEVINE_HUB" not in os.environ:
+        return
+    from torch.utils.data import get_worker_info
+
+    from .worker import Worker
+
+    if get_worker_info() is not None and not isinstance(_current, Worker):
         raise Unsupported("status() is unknown in this process of a DataLoader; call it in the script, and give the "
                           "value to the dataset")
 
@@ -45,15 +52,23 @@ def keeps_files() -> bool:
 def prepare_script() -> None:
     """Before it runs. See process_start.py and late_start.py."""
     global _late_start
-    if in_fork_server := "GRAPEVINE_HUB" in os.environ and _is_fork_server():
+    if "GRAPEVINE_HUB" not in os.environ:
+        return
+    from .process_start import outlive_sigterm, seed_alike
+
+    if in_fork_server := _is_fork_server():
         outlive_sigterm()
     if _in_job() and "GRAPEVINE_SEED" in os.environ:
         seed_alike()
     if (_in_job() or in_fork_server) and "GRAPEVINE_JOB_FOLDER" in os.environ and keeps_files():
+        from .late_start import LateStart  # only now: it imports `random`, which is seeded at its import
+
         _late_start = LateStart(in_fork_server)
 
 
 def note_first_batch() -> None:
+    from .outputs import add_mark
+
     if _late_start is not None:
         _late_start.end()
     add_mark()
@@ -66,6 +81,7 @@ def saved_before_first_batch() -> dict[str, int | None]:
 
 def _connect() -> Worker:
     from . import launcher
+    from .worker import Worker
 
     launcher.check_no_result()
     launcher.restore_sigterm()
@@ -79,6 +95,8 @@ def current() -> Standalone | Worker:
     """The object that carries out the calls in this process. In a job, the first call starts the sidecar."""
     global _current
     if _current is None:
+        from .._standalone import Standalone
+
         _current = _connect() if _in_job() else Standalone()
     return _current
 

@@ -1,4 +1,5 @@
 """The state of the further objects that a script passes to `join`. It comes back equal, or it is refused."""
+from __future__ import annotations
 
 import copy
 import functools
@@ -96,5 +97,5 @@ def _with_own(value: Any, own: Any) -> Any:
     if type(value) is dict and type(own) is dict:
         return {key: _with_own(each, own.get(key)) for key, each in value.items()}
     if type(value) in (list, tuple) and type(own) is type(value) and len(own) == len(value):
-        return type(value)(map(_with_own, value, own, strict=True))
+        return type(value)(_with_own(*pair) for pair in zip(value, own, strict=True))
     return own if _is_own(own) else value

@@ -1,4 +1,5 @@
 """The one worker that evaluates, saves and logs, and how another worker takes over from it."""
+from __future__ import annotations
 
 import json
 from collections.abc import Iterable

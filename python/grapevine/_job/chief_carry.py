@@ -1,4 +1,5 @@
 """The `carry` objects that only the chief changes, such as one with the best result so far, in the other workers."""
+from __future__ import annotations
 
 import json
 from collections.abc import Callable

@@ -1,4 +1,5 @@
 """The job's step, as one worker knows it. A step has a batch of each of `world_size` workers, whoever makes them."""
+from __future__ import annotations
 
 from typing import NamedTuple
 

@@ -1,4 +1,5 @@
 """How a worker ends a job: with the final average and the job's result."""
+from __future__ import annotations
 
 import contextlib
 import math

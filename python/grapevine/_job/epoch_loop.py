@@ -1,4 +1,5 @@
 """A hand-written loop over the job's epochs."""
+from __future__ import annotations
 
 from collections.abc import Iterator
 from typing import Any

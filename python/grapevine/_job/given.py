@@ -3,6 +3,7 @@
 A state records them. If a resumed script passes another value than its checkpoint has recorded, the user has changed
 that value, and it replaces the checkpoint's. All other values continue from where training has taken them.
 """
+from __future__ import annotations
 
 import copy
 import math

@@ -1,4 +1,5 @@
 """Tells the sidecar if new workers must not start with the initial weights: see worker/script/initial_weights.h."""
+from __future__ import annotations
 
 import torch
 

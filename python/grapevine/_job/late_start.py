@@ -5,12 +5,14 @@ batch, Python's calls do not delete or move a file that was changed since the jo
 file goes to a temporary one, which they also read. The process treats the files that it has made itself as usual, and
 also those in a folder in which it holds a lock: that is how libraries fill a cache.
 """
+from __future__ import annotations
 
 import atexit
 import contextlib
 import fcntl
 import functools
 import io
+import multiprocessing.util
 import os
 import shutil
 import stat
@@ -20,7 +22,6 @@ import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator
 from typing import IO, Any
-lazy import multiprocessing.util
 
 from .._compat.files import Save, entry, intercept, intercept_open, intercept_saves, written_at
 from .open_files import continue_in, continue_writers, stop_appending

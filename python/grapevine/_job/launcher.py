@@ -4,6 +4,7 @@ A worker is stopped by SIGTERM to its first process. Most launchers then exit at
 script's last steps would be lost. So the first process passes the signal directly to the processes that have connected
 to the job. They leave it and exit, and then the launcher exits as usual.
 """
+from __future__ import annotations
 
 import contextlib
 import os

@@ -1,4 +1,5 @@
 """How a worker leaves a job that goes on: by SIGTERM, by leave(), or because its script ends."""
+from __future__ import annotations
 
 import atexit
 import contextlib

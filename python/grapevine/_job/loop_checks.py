@@ -1,4 +1,5 @@
 """Finds a loop that counts steps, reads or orders batches, or trains weights differently from the job."""
+from __future__ import annotations
 
 import contextlib
 import weakref

@@ -1,4 +1,5 @@
 """Schedulers that a script makes inside its loop, so that `join` cannot have them."""
+from __future__ import annotations
 
 import weakref
 from typing import Any

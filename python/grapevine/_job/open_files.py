@@ -1,4 +1,5 @@
 """Makes descriptors and memory maps that a script already has continue in another file."""
+from __future__ import annotations
 
 import ctypes
 import fcntl

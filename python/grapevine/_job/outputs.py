@@ -4,6 +4,7 @@ A script must know that start before it connects to the job, so a process adds a
 first batch. The name has the pod's UID and the age of the process, so all times are those of the storage, whose clock
 may differ from a node's. These marks stay when the job is stopped, since a resume counts too.
 """
+from __future__ import annotations
 
 import contextlib
 import os

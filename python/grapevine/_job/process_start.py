@@ -1,10 +1,11 @@
 """What is done to a process of a job before its script runs."""
+from __future__ import annotations
 
 import functools
+import multiprocessing.util
 import os
 import signal
 import sys
-lazy import multiprocessing.util
 
 from .._compat import after_import
 

@@ -1,4 +1,5 @@
 """How a worker trains on after its update was discarded, or after its state was found not to be finite."""
+from __future__ import annotations
 
 import os
 from typing import Any

@@ -1,4 +1,5 @@
 """Keeps a worker that is not the chief from replacing a model that another worker has saved."""
+from __future__ import annotations
 
 import contextlib
 import os

@@ -1,4 +1,5 @@
 """Keeps learning rate schedulers at the job's position, however many steps this worker has made."""
+from __future__ import annotations
 
 import contextlib
 import contextvars

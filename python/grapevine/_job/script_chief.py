@@ -1,4 +1,5 @@
 """The chief of a hand-written loop."""
+from __future__ import annotations
 
 import json
 from typing import Any

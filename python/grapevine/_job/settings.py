@@ -1,4 +1,5 @@
-"""Warns if a worker has other samples or GPUs than the job has meant it to have."""
+"""Warns if a worker has other samples than the job has meant it to have."""
+from __future__ import annotations
 
 import os
 import sys

@@ -1,4 +1,5 @@
 """A hand-written loop over the job's steps. Without a loader, the job has one epoch of batches of one sample."""
+from __future__ import annotations
 
 import itertools
 from collections import deque

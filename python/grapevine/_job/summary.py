@@ -1,4 +1,5 @@
 """The lines that tell the user, at the start, what a job does with the script."""
+from __future__ import annotations
 
 import math
 

@@ -1,4 +1,5 @@
 """The training state that goes to workers that join and into checkpoints."""
+from __future__ import annotations
 
 import array
 import copy

@@ -1,4 +1,5 @@
 """The package's calls in a process that a job has started."""
+from __future__ import annotations
 
 import atexit
 import contextlib

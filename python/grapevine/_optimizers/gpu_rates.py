@@ -1,4 +1,5 @@
 """Learning rates in tensors on a GPU, as CUDA graphs need them. Reading one would wait for the step."""
+from __future__ import annotations
 
 from collections import defaultdict, deque
 from dataclasses import dataclass

@@ -1,4 +1,5 @@
 """The one pair of hooks around each step of the script's optimisers, and the factor of their learning rates."""
+from __future__ import annotations
 
 import functools
 from collections.abc import Callable

@@ -3,6 +3,7 @@
 Master weights are more precise, and overwrite the model in each step. Slow weights, as those of Lookahead, follow the
 model and pull it back.
 """
+from __future__ import annotations
 
 from collections.abc import Iterable
 from typing import Any

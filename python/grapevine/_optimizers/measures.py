@@ -1,4 +1,5 @@
 """What the sidecar needs to know about the steps in an update to judge it: see worker/train/update_guard.h."""
+from __future__ import annotations
 
 import math
 from typing import Any

@@ -1,4 +1,5 @@
 """The weights that optimisers keep besides the model's. Whatever changes the model has to change them too."""
+from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -3,6 +3,7 @@
 Real steps cannot show that, since a gradient may undo an exchange too. So a small copy of the optimiser makes steps
 with constant gradients, and its weights are changed between them.
 """
+from __future__ import annotations
 
 import contextlib
 import copy

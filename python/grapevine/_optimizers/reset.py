@@ -2,6 +2,7 @@
 
 Counts of steps are reset with the moments: Adam's bias correction needs both, or its next steps would be far too large.
 """
+from __future__ import annotations
 
 import math
 from collections import defaultdict

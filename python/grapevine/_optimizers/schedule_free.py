@@ -7,6 +7,7 @@ Workers exchange only y. A change of y is treated as if the worker's latest step
 Then x and z agree between workers too. If z were left alone or moved as far as y, the workers' z would drift apart
 without bound, and so would the x that `eval()` computes from it.
 """
+from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator

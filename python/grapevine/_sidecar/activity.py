@@ -1,4 +1,5 @@
 """Shows the sidecar what this rank is doing, in shared memory: worker/script/script_activity.h has the layout."""
+from __future__ import annotations
 
 import atexit
 import contextlib

@@ -1,4 +1,5 @@
 """Dispatches the sidecar's messages, and keeps what they say about the job."""
+from __future__ import annotations
 
 import sys
 import threading

@@ -7,6 +7,7 @@ decides everything that depends on a clock or a signal.
 The ranks use their own Unix sockets. A process group of PyTorch cannot pass memory, may not exist yet, and times out
 while a worker waits for the end of the job.
 """
+from __future__ import annotations
 
 import abc
 import atexit

@@ -1,4 +1,5 @@
 """Takes the numbers that a script logs to the sidecar, without waiting for a GPU."""
+from __future__ import annotations
 
 import math
 import time

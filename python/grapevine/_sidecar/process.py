@@ -1,4 +1,5 @@
 """Starts the sidecar, the grapevine-worker process that gossips for this script, and exchanges messages with it."""
+from __future__ import annotations
 
 import atexit
 import contextlib

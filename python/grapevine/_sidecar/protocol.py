@@ -1,4 +1,5 @@
 """Messages on a Unix socket: JSON with a "kind", and perhaps a file. worker/script/script_link.h lists them."""
+from __future__ import annotations
 
 import array
 import contextlib

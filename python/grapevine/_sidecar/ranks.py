@@ -1,4 +1,5 @@
 """The rank of this process among those that torchrun, or another launcher, has started for one script."""
+from __future__ import annotations
 
 import os
 from typing import NamedTuple

@@ -1,4 +1,5 @@
 """Whether this worker is the chief, and so may evaluate, save and log."""
+from __future__ import annotations
 
 import time
 

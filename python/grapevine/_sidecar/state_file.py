@@ -2,6 +2,7 @@
 
 MappedFile::MakeForState in worker/script/mapped_file.h has the same rules for the states that the sidecar receives.
 """
+from __future__ import annotations
 
 import ctypes
 import errno

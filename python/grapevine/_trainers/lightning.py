@@ -1,4 +1,5 @@
 """One call of `fit` of Lightning's Trainer in a job."""
+from __future__ import annotations
 
 import copy
 import json

@@ -1,4 +1,5 @@
 """Lightning's callbacks that average the weights over time: StochasticWeightAveraging and WeightAveraging."""
+from __future__ import annotations
 
 import copy
 import math

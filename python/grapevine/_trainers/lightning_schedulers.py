@@ -1,4 +1,5 @@
 """Keeps the schedulers of Lightning's Trainer at the job's step, also those that a callback adds or replaces."""
+from __future__ import annotations
 
 import copy
 import math

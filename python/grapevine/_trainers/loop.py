@@ -1,4 +1,5 @@
 """Joins a framework's training loop to the job. It knows nothing of the framework."""
+from __future__ import annotations
 
 import json
 import os

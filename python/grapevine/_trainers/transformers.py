@@ -1,4 +1,5 @@
 """One call of `train` of Hugging Face's Trainer in a job."""
+from __future__ import annotations
 
 import contextlib
 import json

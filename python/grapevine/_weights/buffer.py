@@ -1,4 +1,5 @@
 """The memory that the script shares with its sidecar for the tensors that workers average."""
+from __future__ import annotations
 
 import contextlib
 import itertools

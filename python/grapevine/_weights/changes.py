@@ -1,4 +1,5 @@
 """Notices tensors that the script changes without an optimiser, by samples of their values."""
+from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
@@ -122,7 +123,7 @@ class Constraints:
         if self._at_batch:
             self._overwritten = self._overwritten + 1 if changed else 0
             return
-        new_limits = sum(map(self._limits.note_look, self._slots, changes, strict=True))
+        new_limits = sum(self._limits.note_look(*pair) for pair in zip(self._slots, changes, strict=True))
         if changed:
             self._clean, self._was_seen = 0, True
             self._has_new_limit |= not self._group.meet(not new_limits)

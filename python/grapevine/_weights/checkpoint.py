@@ -1,4 +1,5 @@
 """Loads the model of a job's checkpoint, outside of that job. worker/checkpoint/checkpoint.h describes the files."""
+from __future__ import annotations
 
 import ctypes
 import mmap

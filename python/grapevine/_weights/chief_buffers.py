@@ -1,4 +1,5 @@
 """Buffers that are not averaged follow the chief's, as those of DDP follow rank 0's."""
+from __future__ import annotations
 
 import math
 import time

@@ -3,6 +3,7 @@
 Each block of 32 elements has one exponent E, and a code stands for code * 2^(E - 140). For weights, E is the biased
 float32 exponent of the block's largest magnitude, and at least 32. So it is 255 if the block is not finite.
 """
+from __future__ import annotations
 
 import torch
 

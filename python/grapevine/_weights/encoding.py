@@ -4,6 +4,7 @@ Nothing is pickled, since a peer or a file must not be able to run code here. A 
 modules that the script has imported, and only if it is an enum, a named tuple or a dataclass that has no method of its
 own which reading, copying or deleting an object would run.
 """
+from __future__ import annotations
 
 import argparse
 import base64

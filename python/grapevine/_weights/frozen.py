@@ -3,6 +3,7 @@
 The digests detect accidental differences, such as another seed or another revision of a model. They are not
 cryptographic: the workers of a job trust each other.
 """
+from __future__ import annotations
 
 import hashlib
 import json

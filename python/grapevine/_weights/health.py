@@ -2,6 +2,7 @@
 
 Each function looks at this rank's parts only, and waits for a GPU.
 """
+from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator

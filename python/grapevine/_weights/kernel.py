@@ -1,4 +1,5 @@
 """Does what codes.py does in one pass, for floats in host memory. The library is worker/codes/script_kernel.cc."""
+from __future__ import annotations
 
 import array
 import ctypes

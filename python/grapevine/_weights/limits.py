@@ -1,4 +1,5 @@
 """Keeps other workers' changes within the limits to which the script clamps its weights after each step."""
+from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator

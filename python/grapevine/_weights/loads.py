@@ -1,4 +1,5 @@
 """Finds a script that loads other weights and then leaves its loop, such as those of its best epoch."""
+from __future__ import annotations
 
 import torch
 

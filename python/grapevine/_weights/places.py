@@ -1,4 +1,5 @@
 """Where the tensors of one device are in the shared buffer."""
+from __future__ import annotations
 
 import bisect
 import itertools

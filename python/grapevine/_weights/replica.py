@@ -1,4 +1,5 @@
 """This worker's copy of the model: its optimisers, their steps, and what the sidecar learns of them."""
+from __future__ import annotations
 
 import contextlib
 import json

@@ -3,6 +3,7 @@
 The buffer is in host memory. A GPU reads and writes it through a staging buffer in its own memory, which holds the same
 codes and floats.
 """
+from __future__ import annotations
 
 import contextlib
 import os

@@ -1,4 +1,5 @@
 """The script's state as a safetensors file, for workers that join later and for checkpoints."""
+from __future__ import annotations
 
 import copy
 import json

@@ -1,4 +1,5 @@
 """Times the script's steps, and keeps the host from running far ahead of its GPUs."""
+from __future__ import annotations
 
 import contextlib
 import time

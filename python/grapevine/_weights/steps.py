@@ -1,4 +1,5 @@
 """A check for optimiser steps that the script has not reported."""
+from __future__ import annotations
 
 import gc
 from collections.abc import Callable

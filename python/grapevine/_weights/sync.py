@@ -1,4 +1,5 @@
 """Decides when the shared buffer goes from the script to the sidecar, and when the changes in it are added."""
+from __future__ import annotations
 
 import enum
 from collections.abc import Callable

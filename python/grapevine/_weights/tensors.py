@@ -1,4 +1,5 @@
 """The tensors of the script's models: which of them workers average, and which can be saved."""
+from __future__ import annotations
 
 import fnmatch
 from collections.abc import Iterator, Sequence

@@ -1,4 +1,5 @@
 """Runs the package's work on a model in the CUDA streams in which the script makes its steps."""
+from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable

@@ -1,4 +1,5 @@
 """Parameters that the script unfreezes or freezes during training."""
+from __future__ import annotations
 
 from typing import Any
 

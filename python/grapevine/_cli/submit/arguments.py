@@ -1,4 +1,5 @@
 """Parses the command line of `grapevine submit`."""
+from __future__ import annotations
 
 import argparse
 import re

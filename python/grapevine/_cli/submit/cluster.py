@@ -1,4 +1,5 @@
 """A client for the Kubernetes API server of a kubeconfig."""
+from __future__ import annotations
 
 import json
 import ssl

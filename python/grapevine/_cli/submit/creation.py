@@ -1,4 +1,5 @@
 """Creates a job and its Secrets: all or none."""
+from __future__ import annotations
 
 import json
 

@@ -1,4 +1,5 @@
 """Packs a folder into a tar.gz, without secrets and files that git ignores."""
+from __future__ import annotations
 
 import collections
 import dataclasses

@@ -1,4 +1,5 @@
 """Shows a job's logs and progress until it ends."""
+from __future__ import annotations
 
 import contextlib
 import functools

@@ -1,4 +1,5 @@
 """Applies --gpus-per-worker to a job, with the checks of `grapevine run` (cli/local/gpus.cc)."""
+from __future__ import annotations
 
 import re
 

@@ -1,4 +1,5 @@
 """Builds the TrainingJob that a command line describes."""
+from __future__ import annotations
 
 import argparse
 import hashlib

@@ -1,4 +1,5 @@
 """Reads a pod's log, and delivers each line once even if the stream is interrupted."""
+from __future__ import annotations
 
 import collections
 import datetime

@@ -1,4 +1,5 @@
 """The entry point of `grapevine submit`: checks its dependencies, handles signals and sets the exit status."""
+from __future__ import annotations
 
 import argparse
 import importlib.metadata

@@ -1,4 +1,5 @@
 """Builds the Secrets that hold a job's folder and variables, and the text that --dry-run prints."""
+from __future__ import annotations
 
 import argparse
 import base64

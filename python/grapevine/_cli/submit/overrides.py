@@ -1,4 +1,5 @@
 """Applies --set to a job's spec, in the same way as `grapevine run` (api/field_path.cc)."""
+from __future__ import annotations
 
 import json
 import re

@@ -1,4 +1,5 @@
 """Reads the state of a worker from its pod."""
+from __future__ import annotations
 
 from .job import Object, at
 

@@ -1,4 +1,5 @@
 """Formats a job's status and its CommunicationGraph for the terminal."""
+from __future__ import annotations
 
 import datetime
 import re

@@ -1,4 +1,5 @@
 """Chooses `checkpoint.path` as the operator does, and finds the volume on which the job's model is saved."""
+from __future__ import annotations
 
 import posixpath
 import re

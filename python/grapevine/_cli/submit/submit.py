@@ -1,4 +1,5 @@
 """The steps of `grapevine submit`: build the job, then print it, or create and follow it."""
+from __future__ import annotations
 
 import argparse
 import json

@@ -1,4 +1,5 @@
 """Looks up a PodTemplate in the same way as the operator: in the job's namespace, then in the operator's."""
+from __future__ import annotations
 
 import contextlib
 

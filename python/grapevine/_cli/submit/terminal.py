@@ -1,4 +1,5 @@
 """The messages and the exit of `grapevine submit`. The statuses are the same as those of `grapevine run`."""
+from __future__ import annotations
 
 import atexit
 import os

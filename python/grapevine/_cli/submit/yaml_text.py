@@ -1,4 +1,5 @@
 """Reads YAML as kubectl and `grapevine run` (api/yaml.cc) do, and writes it for them."""
+from __future__ import annotations
 
 import codecs
 import contextlib

@@ -18,7 +18,7 @@ except ImportError as error:
         raise
 finally:
     sys.modules.setdefault("sitecustomize", _this)
-    if sys.version_info >= (3, 15):  # noqa: UP036
+    if sys.version_info >= (3, 12):  # noqa: UP036
         _path = sys.path[:]
         if _folder == os.path.abspath("grapevine/_job/startup"):  # `python -m` has found it in the current folder
             sys.path.append(os.getcwd())

@@ -1,4 +1,5 @@
 """Logs in when a request needs it, and again when the credentials have expired or were rejected."""
+from __future__ import annotations
 
 import contextlib
 import threading

@@ -1,4 +1,5 @@
 """Runs a credential plugin. The client's own code hides the plugin's prompts unless standard output is a terminal."""
+from __future__ import annotations
 
 import base64
 import json

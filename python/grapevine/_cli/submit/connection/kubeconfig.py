@@ -1,4 +1,5 @@
 """Finds one context in kubeconfig files. The client's own merging lets the last current-context win, not the first."""
+from __future__ import annotations
 
 import dataclasses
 import os

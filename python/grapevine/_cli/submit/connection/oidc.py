@@ -3,6 +3,7 @@
 The client's own code does not check the issuer's certificate by default, has no time limit, and overwrites the
 kubeconfig in place, without kubectl's lock.
 """
+from __future__ import annotations
 
 import base64
 import contextlib

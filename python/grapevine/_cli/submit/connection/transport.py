@@ -3,6 +3,7 @@
 The client loads the credentials and the cluster's settings. Its own connections are not used: they need private keys
 in temporary files until the process exits, and lack impersonation and the passwords of proxies.
 """
+from __future__ import annotations
 
 import copy
 import functools
