@@ -258,8 +258,9 @@ void RunSession::ReportChanges(Time now) {
     const char* verb = change.joined ? "joined" : change.lost ? "lost" : "left";
     const bool failed = change.reason.starts_with(api::kScriptFailed);
     const bool done = !change.joined && !change.lost && !failed && training_end_;
-    output::Message message =
-        output::kWorkerChanged(change.member, change.pod, verb, change.reason);
+    std::string how = change.reason;
+    if (change.joined) how += ", on " + (change.device.empty() ? "the CPU" : change.device);
+    output::Message message = output::kWorkerChanged(change.member, change.pod, verb, how);
     message.text = done ? "" : output::WithoutPods(message.text);
     Add(change.noticed, message);
     MatchToFault(change);

@@ -82,6 +82,13 @@ void PrepareScript(const PodSetup& setup, const nlohmann::json& pod, Command& co
   slurm::HideOtherTasks(setup.task, command.environment);
 }
 
+// Empty if the worker has no GPU, or has one only because the node has.
+std::string GpuRequest(const PodSetup& setup) {
+  if (setup.gpus.ids.empty()) return "";
+  if (setup.gpu_limit) return "--gpus-per-worker";
+  return setup.task.in_job() && !SlurmGivesNoGpu(setup) ? "Slurm's allocation" : "";
+}
+
 }  // namespace
 
 void Prepare(const PodSetup& setup, nlohmann::json pod, Command& command) {
@@ -91,6 +98,9 @@ void Prepare(const PodSetup& setup, nlohmann::json pod, Command& command) {
     if (Unset(name, command) || name != "GRAPEVINE_TOKEN") SetDefault(name, value, command);
   }
   local::GiveGpus(setup.gpus, setup.groups, setup.scripted, pod, command);
+  if (const std::string request = GpuRequest(setup); !request.empty()) {
+    SetDefault("GRAPEVINE_GPU", request, command);
+  }
   if (setup.scripted) PrepareScript(setup, pod, command);
   if (setup.profile_folder.empty()) return;
   const std::string file =

@@ -465,8 +465,11 @@ std::optional<RosterChange> Job::Admit(MemberId id) {
   health_.OnAdmitted(id);
   std::string how(membership::RoleName(registrant->rules.assigned));
   LogInfo("member {} of pod {} joined (start: {})", id, registrant->rules.pod, how);
-  return RosterChange{
-      .member = id, .pod = registrant->rules.pod, .joined = true, .reason = std::move(how)};
+  return RosterChange{.member = id,
+                      .pod = registrant->rules.pod,
+                      .joined = true,
+                      .reason = std::move(how),
+                      .device = registrant->device};
 }
 
 void Job::Erase(MemberId id, Time now) {

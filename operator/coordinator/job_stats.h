@@ -75,6 +75,7 @@ struct RosterChange {
   bool joined = false;  // else it left
   bool lost = false;    // it left unexpectedly: stream broken, silent, or its process ended
   std::string reason;
+  std::string device;  // of one that joined, as in MemberStats
   Time noticed{};
   Time published{};
 };

@@ -74,7 +74,8 @@ VARIABLES = {
                           "TLS."),
     "GRAPEVINE_TOKEN": (SetBy.GRAPEVINE, "Path of the file with the token that authenticates the worker. Without it, "
                         "exchanges are not encrypted."),
-    "GRAPEVINE_GPU": (SetBy.GRAPEVINE, "GPU resource that the pod requests, such as `nvidia.com/gpu`."),
+    "GRAPEVINE_GPU": (SetBy.GRAPEVINE, "What has requested a GPU for the worker, such as `nvidia.com/gpu`. The worker "
+                      "fails if it cannot use one."),
     "GRAPEVINE_ASSIGNED_GPUS": (SetBy.GRAPEVINE, "GPUs that a script's worker has got without Kubernetes. It warns if "
                                 "it sees others."),
     "GRAPEVINE_STOP_FILE": (SetBy.GRAPEVINE, "Path of a file that is not empty while `grapevine run` stops the job "

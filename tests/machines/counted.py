@@ -10,6 +10,7 @@ import grapevine
 
 SAMPLES = 6400
 
+os.environ["CUDA_VISIBLE_DEVICES"] = "-1"  # the GPUs of the tests' Slurm are made up
 model = torch.nn.Linear(1, 1)
 optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
 loader = grapevine.loader(torch.arange(SAMPLES), batch_size=2, num_workers=1)

@@ -264,15 +264,15 @@ TEST(Run, OneWorkerAloneTrainsToo) {
 }
 
 // From the variable that the operator sets to what the job's user is told.
-TEST(Run, SaysThatItsWorkersDoNotUseTheGpuTheyRequest) {
+TEST(Run, FailsIfItsWorkersCannotUseTheGpuTheyRequest) {
   setenv("GRAPEVINE_GPU", "nvidia.com/gpu", 1);
   setenv("CUDA_VISIBLE_DEVICES", "", 1);
   RunProcess run(Digits(1, 4));
   unsetenv("GRAPEVINE_GPU");
   unsetenv("CUDA_VISIBLE_DEVICES");
-  ASSERT_EQ(run.Wait(), 0) << run.Output();
-  EXPECT_THAT(run.Report()["warning"].get<std::string>(),
-              HasSubstr("the pod requests nvidia.com/gpu, but the worker trains on the CPU: "));
+  ASSERT_EQ(run.Wait(), 2) << run.Output();
+  EXPECT_THAT(run.Report()["message"].get<std::string>(),
+              HasSubstr("the worker cannot use the GPU that it has by nvidia.com/gpu: "));
 }
 
 TEST(Run, EndsThoughItsJobAsksToBeClearedAway) {

@@ -30,6 +30,7 @@ BREAKS = ("protocol.", "import grapevine.Nesterov:", "import grapevine.advance:"
           "import grapevine.lightning.GossipCallback.outer:", "import grapevine.transformers.GossipCallback.outer:",
           "import grapevine.join.lr_scale:", "import grapevine.lightning.GossipCallback.lr_scale:",
           "import grapevine.transformers.GossipCallback.lr_scale:",
+          "reasons.GpuUnused:",
           "trainingjobs all: new rule: spec.script.worldSize",  # a field that it did not have
           "import grapevine.transformers.SpeakersControl:")  # which the manual did not name
 

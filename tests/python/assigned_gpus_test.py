@@ -14,7 +14,7 @@ class Test(ExchangeTest):
     def warnings(self, assigned, cuda, **others):
         model, reasons = network(), []
         with (mock.patch.dict(os.environ, GRAPEVINE_ASSIGNED_GPUS=assigned, CUDA_VISIBLE_DEVICES=cuda, **others),
-              warnings.catch_warnings()):
+              mock.patch("grapevine._job.worker.check_gpu_is_usable"), warnings.catch_warnings()):
             warnings.simplefilter("ignore")
             self.train(model, torch.optim.SGD(model.parameters()), 1, warnings=reasons)
         return reasons
@@ -31,7 +31,7 @@ class Test(ExchangeTest):
         self.assertEqual(self.warnings("", "0,1"), [])
 
     def test_with_rocm_the_variable_of_hip_counts(self):
-        with mock.patch("grapevine._job.settings.torch") as rocm:
+        with mock.patch("grapevine._job.gpus.torch") as rocm:
             rocm.version.hip = "6.4"
             self.assertEqual(self.warnings("2", "0", HIP_VISIBLE_DEVICES="2"), [])
             self.assertEqual(self.warnings("2", "2", HIP_VISIBLE_DEVICES="0"), ["GpusReplaced"])

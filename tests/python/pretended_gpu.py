@@ -447,7 +447,7 @@ def install():
         max_memory_reserved=lambda device=None: machine.peak[index_of(device)],
         cudart=lambda: machine, device_count=constant(1), is_available=constant(True),
         is_initialized=constant(True), get_device_capability=constant((7, 0)), get_rng_state_all=constant([]),
-        get_device_properties=constant(types.SimpleNamespace(name="pretended", major=7, minor=0)),
+        get_device_properties=constant(types.SimpleNamespace(name="pretended", major=7, minor=0, total_memory=2**30)),
         _lazy_init=constant(None), empty_cache=constant(None), manual_seed_all=constant(None),
         get_rng_state=constant(None), set_rng_state=constant(None))
     for op in (aten.as_strided.default, aten.view.default, aten._reshape_alias.default):  # which other views call

@@ -41,30 +41,24 @@ std::unique_ptr<train::Compute> OnCpu(api::Precision precision, int threads) {
 
 }  // namespace
 
-absl::StatusOr<ComputeChoice> ChooseCompute(const api::Training& training, int threads,
-                                            const std::string& gpu) {
-  if (training.device == api::Device::kCpu) {
-    return ComputeChoice{.compute = OnCpu(training.precision, threads)};
-  }
+absl::StatusOr<std::unique_ptr<train::Compute>> ChooseCompute(const api::Training& training,
+                                                              int threads, const std::string& gpu) {
+  if (training.device == api::Device::kCpu) return OnCpu(training.precision, threads);
   auto on_gpu = train::cuda::OpenCompute(OnGpu(training.precision));
-  if (on_gpu.ok()) return ComputeChoice{.compute = *std::move(on_gpu)};
+  if (on_gpu.ok()) return on_gpu;
   const std::string why(on_gpu.status().message());
-  if (training.device == api::Device::kGpu) {
-    return Refusal("device", ToString(training.device), "Auto or CPU", why);
+  const char* device = ToString(training.device);
+  if (!gpu.empty()) {
+    return Refusal("device", device, "CPU",
+                   fmt::format("the worker cannot use the GPU that it has by {}: {}", gpu, why));
   }
+  if (!absl::IsNotFound(on_gpu.status())) return Refusal("device", device, "CPU", why);
+  if (training.device == api::Device::kGpu) return Refusal("device", device, "Auto or CPU", why);
   if (training.precision == api::Precision::kTensorFloat32) {
     return Refusal("precision", ToString(training.precision), "Float32 or BFloat16 without a GPU",
                    why);
   }
-  ComputeChoice choice{.compute = OnCpu(training.precision, threads)};
-  if (!gpu.empty()) {
-    choice.gpu_unused =
-        fmt::format("the pod requests {}, but the worker trains on the CPU: {}", gpu, why);
-    LogWarn("{}", choice.gpu_unused);
-  } else if (!absl::IsNotFound(on_gpu.status())) {
-    LogWarn("training on the CPU: {}", why);
-  }
-  return choice;
+  return OnCpu(training.precision, threads);
 }
 
 }  // namespace grapevine::worker

@@ -18,10 +18,10 @@ struct Environment {
   std::string metrics;      // GRAPEVINE_METRICS, host:port; default 127.0.0.1:0
   std::string trusted;      // GRAPEVINE_TRUSTED, PEM; empty: links are in clear
   std::string token;        // GRAPEVINE_TOKEN, file; empty: exchanges are in clear
-  std::string gpu;          // GRAPEVINE_GPU, the GPU resource that the pod requests; empty: none
-  std::string dataset;      // GRAPEVINE_DATASET, its folder on this machine; empty: as in the spec
-  std::string stop_file;    // GRAPEVINE_STOP_FILE, not empty while `grapevine run` stops the job
-  bool dials_only = false;  // GRAPEVINE_ADVERTISE is "none": peers cannot connect to it
+  std::string gpu;        // GRAPEVINE_GPU, what has requested a GPU for the worker; empty: nothing
+  std::string dataset;    // GRAPEVINE_DATASET, its folder on this machine; empty: as in the spec
+  std::string stop_file;  // GRAPEVINE_STOP_FILE, not empty while `grapevine run` stops the job
+  bool dials_only = false;         // GRAPEVINE_ADVERTISE is "none": peers cannot connect to it
   bool lacks_checkpoints = false;  // GRAPEVINE_CHECKPOINTS is "none": it does not see their folder
   bool joined = false;             // GRAPEVINE_MACHINE is set: its machine has joined a run
   int threads = 1;                 // GRAPEVINE_THREADS; see JobPartsOptions

@@ -38,10 +38,9 @@ const dataset::ImageTable* TableForGpu(const JobParts& job) {
 
 std::optional<Unfit> MakeModel(const JobPartsOptions& options, JobParts& job) {
   // First, since a dataset takes long to read.
-  auto choice = ChooseCompute(job.spec.training, options.threads, options.gpu);
-  if (!choice.ok()) return Unfit{"InvalidDevice", std::string(choice.status().message())};
-  job.compute = std::move(choice->compute);
-  job.gpu_unused = std::move(choice->gpu_unused);
+  auto compute = ChooseCompute(job.spec.training, options.threads, options.gpu);
+  if (!compute.ok()) return Unfit{"InvalidDevice", std::string(compute.status().message())};
+  job.compute = *std::move(compute);
   auto dataset = dataset::Open(SourceOf(job.spec.training.dataset));
   if (!dataset.ok()) return Unfit{"InvalidDataset", std::string(dataset.status().message())};
   job.dataset = *std::move(dataset);
@@ -167,7 +166,6 @@ checkpoint::OnProgress JobParts::OnProgress(TransferProgress::Kind kind) {
 std::vector<dataset::Warning> JobParts::Warnings() const {
   std::vector<dataset::Warning> warnings;
   if (dataset != nullptr) warnings = dataset->Warnings();
-  if (!gpu_unused.empty()) warnings.push_back({.reason = "GpuUnused", .message = gpu_unused});
   if (write_only) {
     warnings.push_back(
         {.reason = "CheckpointsWriteOnly",
@@ -236,6 +234,7 @@ std::optional<Unfit> MakeJobParts(const topology::v1::Assign& assign,
     job.script = options.script;
     job.layout = job.script->layout;
     job.samples = job.script->samples;
+    job.device = job.script->device;
     auto store = std::make_unique<script::ScriptStore>(job.script->weights(), wire::kChunkElements,
                                                        job.layout.trained_size, job.script->coded);
     script_store = store.get();

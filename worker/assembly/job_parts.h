@@ -39,10 +39,9 @@ struct JobParts {
   api::TrainingJobSpec spec;        // as it was assigned
   api::CheckpointSpec checkpoints;  // of the current spec; used only by tasks once all is made
   store::ParameterLayout layout;
-  int64_t samples = 0;     // of the training set
-  std::string device;      // the GPU that computes; empty for a CPU
-  std::string gpu_unused;  // see ComputeChoice
-  Partners partners;       // as the gossip thread notes them
+  int64_t samples = 0;  // of the training set
+  std::string device;   // the GPU that computes; empty for a CPU
+  Partners partners;    // as the gossip thread notes them
   const Clock* clock = nullptr;
   TransferProgress transfer;
   // Used only by tasks.

@@ -119,6 +119,7 @@ void Worker::BuildParts(const proto::Assign& assign,
     std::optional<Unfit> unfit = MakeJobParts(assign, options, *job);
     if (!unfit) unfit = FindCheckpoint(*job, unreadable_, found);
     if (unfit) return ReportUnfit(assign.job_uid(), *unfit);
+    LogInfo("training on {}", job->device.empty() ? "the CPU" : job->device);
     proto::Built built;
     built.set_layout_hash(job->model_hash());
     built.set_samples(job->samples);

@@ -121,6 +121,7 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
   }
   if (model->batch_size > kMostElements / model->processes / model->world_size)
     return Wrong("its batches are too large");
+  model->device = api::Text(text, "device");
   model->shuffled = text.value("shuffle", json(false)) == true;
   model->by_epoch = text.value("by_data_epoch", json(false)) == true;
   for (const json& digest : text.value("frozen", json::array())) {

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "absl/status/statusor.h"
 #include "api/batch_range.h"
@@ -33,6 +34,7 @@ struct ScriptModel {
   int64_t every = 0;           // steps from one exchange to the next; 0: not set
   bool by_epoch = false;       // members work on one epoch at a time
   bool shuffled = false;
+  std::string device;      // the name and memory of its GPUs; empty for a CPU
   gossip::Digests frozen;  // of the tensors that it began with
   // The memory that both processes share: the weights, by `layout`, then the samples of the steps
   // drawn last.

@@ -257,7 +257,7 @@ std::string GpuResource(const json& spec, const json& container) {
     }
   }
   for (const json& claim : api::Child(resources, "claims")) {
-    if (IsGpuClaim(spec, claim)) return "a GPU by claim " + api::Text(claim, "name");
+    if (IsGpuClaim(spec, claim)) return "the claim " + api::Text(claim, "name");
   }
   return "";
 }

@@ -1,13 +1,9 @@
 """Warns if a worker has other samples than the job has meant it to have."""
 from __future__ import annotations
 
-import os
 import sys
 import zlib
-from collections.abc import Callable
 from typing import Any, NamedTuple
-
-import torch
 
 from .._sidecar.connection import Connection
 
@@ -44,17 +40,3 @@ class DataCheck:
             self._connection.warn("DatasetsDiffer", "a worker has other training samples or another order of them than "
                                   "the job had so far, so the job may train on samples that the script holds out; "
                                   "seed what generates, shuffles or splits the dataset")
-
-
-def check_assigned_gpus(warn: Callable[[str, str], None]) -> None:
-    """Those of `grapevine run` or `grapevine join`. A script may choose among them, or use none."""
-    name = "HIP_VISIBLE_DEVICES" if torch.version.hip else "CUDA_VISIBLE_DEVICES"
-    assigned, visible = _gpus_in("GRAPEVINE_ASSIGNED_GPUS"), _gpus_in(name)
-    if assigned and not visible <= assigned:
-        warn("GpusReplaced", f"the script or its launcher has set {name}={os.environ[name]} in place of the GPUs "
-             "assigned to a worker, so workers may share these while others are idle; remove that, or pass "
-             "`--gpu_ids all` to accelerate, and select GPUs with this variable when you start grapevine")
-
-
-def _gpus_in(variable: str) -> set[str]:
-    return {each.strip() for each in os.environ.get(variable, "").split(",")} - {"", "-1"}

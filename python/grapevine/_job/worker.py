@@ -31,6 +31,7 @@ from .chief_carry import ChiefCarry, Publications
 from .clock import Clock, Steps
 from .ending import Ending
 from .epoch_loop import EpochLoop
+from .gpus import check_assigned_gpus, check_gpu_is_usable, device_name
 from .initial_weights import InitialWeights
 from .leaving import Leaving
 from .loop_checks import AccumulationCheck, FirstInputs, OtherOptimizers
@@ -39,7 +40,7 @@ from .recovery import Recovery
 from .saves import Saves
 from .schedules import EpochSchedules, LoopSchedules, Plateaus, Start
 from .script_chief import ScriptChief
-from .settings import Data, DataCheck, check_assigned_gpus
+from .settings import Data, DataCheck
 from .step_loop import StepLoop, plan_steps
 from .summary import summary
 from .transfer import StateTransfer
@@ -95,6 +96,7 @@ class Worker:
                  options: Options) -> None:
         torch_compat.check()
         wrappers.check()
+        check_gpu_is_usable()
         checks.check_join(self.joined, models, optimizers, carry, options)
         shards.check(models)
         self.replica.join(models, optimizers, options)
@@ -204,7 +206,8 @@ class Worker:
         if self.batches.order is not None:
             self.batches.order.note_carry(self.transfer.carry)
         self.recovery.note_healthy()
-        data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen()}
+        data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen(),
+                "device": device_name(replica.models, connection.group.ranks.size)}
         replica.begin(plan.batch_size * plan.parts * plan.together, data, self.batches.left_in_job,
                       lambda: clock.in_own_epoch)
         self._clock = clock

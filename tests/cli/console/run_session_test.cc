@@ -483,11 +483,16 @@ TEST_F(RunSessionTest, TellsEachChangeOnce) {
   JobStats stats = Training(2, 0.1);
   stats.changes.push_back(
       {.member = 1, .pod = "a", .joined = true, .reason = "ready", .noticed = kStart});
-  stats.changes.push_back(
-      {.member = 2, .pod = "b", .joined = true, .reason = "ready", .noticed = kStart});
+  stats.changes.push_back({.member = 2,
+                           .pod = "b",
+                           .joined = true,
+                           .reason = "ready",
+                           .device = "NVIDIA H200, 140 GiB",
+                           .noticed = kStart});
   session.Tick(kStart, stats, With(api::kRunning));
-  EXPECT_THAT(session.TakeLines(output::Style::kPlain),
-              Contains(HasSubstr("member 2 (b) joined: ready")));
+  const auto lines = session.TakeLines(output::Style::kPlain);
+  EXPECT_THAT(lines, Contains(HasSubstr("member 1 (a) joined: ready, on the CPU")));
+  EXPECT_THAT(lines, Contains(HasSubstr("member 2 (b) joined: ready, on NVIDIA H200, 140 GiB")));
   session.Tick(kStart + 1s, stats, With(api::kRunning));
   EXPECT_THAT(session.TakeLines(output::Style::kPlain), ElementsAre());
 }

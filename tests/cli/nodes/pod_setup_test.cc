@@ -36,5 +36,25 @@ TEST(PodSetup, SlurmTasksThatShareAGpuKeepTheSmallStagingBuffer) {
             "");
 }
 
+std::string GpuRequestOf(const PodSetup& setup) {
+  Command command{.arguments = {"worker"}};
+  Prepare(setup, nlohmann::json::object(), command);
+  const std::string start = "GRAPEVINE_GPU=";
+  for (const std::string& each : command.environment) {
+    if (each.starts_with(start)) return each.substr(start.size());
+  }
+  return "";
+}
+
+TEST(PodSetup, TellsAWorkerWhatHasRequestedItsGpu) {
+  const local::VisibleGpus selected{.ids = {"0"}, .selection = "CUDA_VISIBLE_DEVICES=0"};
+  const slurm::Task task{.job = "7"};
+  EXPECT_EQ(GpuRequestOf({.gpus = selected}), "");
+  EXPECT_EQ(GpuRequestOf({.gpus = selected, .gpu_limit = 1}), "--gpus-per-worker");
+  EXPECT_EQ(GpuRequestOf({.task = task, .gpus = selected}), "Slurm's allocation");
+  EXPECT_EQ(GpuRequestOf({.task = task, .gpus = {.ids = {"0"}}}), "");
+  EXPECT_EQ(GpuRequestOf({.task = task, .gpus = {.selection = "CUDA_VISIBLE_DEVICES=-1"}}), "");
+}
+
 }  // namespace
 }  // namespace grapevine::nodes

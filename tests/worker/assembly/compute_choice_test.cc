@@ -1,7 +1,6 @@
 #include "worker/assembly/compute_choice.h"
 
 #include "gmock/gmock.h"
-#include "tests/simulation/in_process_transport.h"
 #include "worker/assembly/job_parts.h"
 
 namespace grapevine::worker {
@@ -9,12 +8,13 @@ namespace {
 
 using api::Device;
 using api::Precision;
-using testing::IsEmpty;
+using testing::AllOf;
+using testing::HasSubstr;
 using testing::StartsWith;
 
-std::string Refusal(Device device, Precision precision) {
-  const auto choice = ChooseCompute({.device = device, .precision = precision}, 1);
-  if (choice.ok()) return choice->compute == nullptr ? "nothing" : "";
+std::string Refusal(Device device, Precision precision, const std::string& gpu = {}) {
+  const auto choice = ChooseCompute({.device = device, .precision = precision}, 1, gpu);
+  if (choice.ok()) return *choice == nullptr ? "nothing" : "";
   EXPECT_EQ(choice.status().code(), absl::StatusCode::kInvalidArgument);
   return std::string(choice.status().message());
 }
@@ -42,24 +42,13 @@ TEST_F(ComputeChoiceTest, AGpuIsNotReplacedByACpu) {
               StartsWith("spec.training.device must be Auto or CPU, got \"GPU\" ("));
 }
 
-TEST_F(ComputeChoiceTest, WarnsIfThePodRequestsAGpuThatItDoesNotSee) {
-  topology::v1::Assign assign;
-  assign.set_spec_json(R"({"training": {"model": "mlp", "dataset": {"name": "digits"}}})");
-  transport::Switch network;
-  transport::InProcessTransport transport(network, "worker");
-  const RealClock clock;
-  const auto warnings = [&](const std::string& gpu) {
-    JobParts job;
-    const auto unfit =
-        MakeJobParts(assign, {.gpu = gpu, .transport = &transport, .clock = &clock}, job);
-    EXPECT_FALSE(unfit) << unfit->message;
-    return job.Warnings();
-  };
-  EXPECT_THAT(warnings(""), IsEmpty());
-  const auto said = warnings("nvidia.com/gpu");
-  ASSERT_EQ(said.size(), 1u);
-  EXPECT_EQ(said[0].reason, "GpuUnused");
-  EXPECT_THAT(said[0].message, StartsWith("the pod requests nvidia.com/gpu, but "));
+TEST_F(ComputeChoiceTest, ARequestedGpuIsReplacedByACpuOnlyIfTheJobSaysSo) {
+  for (const Device device : {Device::kAuto, Device::kGpu}) {
+    EXPECT_THAT(Refusal(device, Precision::kFloat32, "nvidia.com/gpu"),
+                AllOf(StartsWith("spec.training.device must be CPU, got "),
+                      HasSubstr("cannot use the GPU that it has by nvidia.com/gpu: ")));
+  }
+  EXPECT_EQ(Refusal(Device::kCpu, Precision::kFloat32, "nvidia.com/gpu"), "");
 }
 
 TEST_F(ComputeChoiceTest, AJobThatCannotBeComputedHereIsUnfit) {

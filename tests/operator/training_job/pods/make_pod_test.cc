@@ -321,8 +321,8 @@ TEST(MakeWorkerPod, TellsAWorkerWhichGpusItRequests) {
   const auto claimed = [&](const char* text) {
     return told_of({{"claims", json::parse(text)}}, claims);
   };
-  EXPECT_EQ(claimed(R"([{"name": "nic"}, {"name": "card"}])"), "a GPU by claim card");
-  EXPECT_EQ(claimed(R"([{"name": "devices", "request": "mig-1g"}])"), "a GPU by claim devices");
+  EXPECT_EQ(claimed(R"([{"name": "nic"}, {"name": "card"}])"), "the claim card");
+  EXPECT_EQ(claimed(R"([{"name": "devices", "request": "mig-1g"}])"), "the claim devices");
   EXPECT_EQ(claimed(R"([{"name": "nic"}])"), "");
   EXPECT_EQ(claimed(R"([7, {"name": 7}])"), "");
 }

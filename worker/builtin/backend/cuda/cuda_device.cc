@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdlib>
+#include <fstream>
 
 #include "absl/strings/escaping.h"
 #include "base/log.h"
@@ -25,8 +26,16 @@ constexpr std::chrono::milliseconds kLongWait{4};
 // hundred MiB, when it is first used.
 constexpr size_t kFull = size_t{512} << 20;
 
-std::string Version(int number) {  // as CUDA counts: 13000 is 13.0
-  return fmt::format("{}.{}", number / 1000, number % 1000 / 10);
+// Any driver of the toolkit's major version runs its machine code.
+constexpr int kOldestDriver = 580;
+static_assert(CUDART_VERSION / 1000 == 13, "kOldestDriver is that of CUDA 13");
+
+// Such as "570.86.15 (CUDA 12.8)". `cuda`: as CUDA counts, 12080. WSL has no such kernel module.
+std::string DriverName(int cuda) {
+  std::string number;
+  std::ifstream("/sys/module/nvidia/version") >> number;
+  return fmt::format("{} (CUDA {}.{})", number.empty() ? "an older one" : number, cuda / 1000,
+                     cuda % 1000 / 10);
 }
 
 // Thread-compatible.
@@ -320,8 +329,8 @@ absl::StatusOr<Gpus> FindGpus() {
     cudaDriverGetVersion(&driver);
     if (driver == 0) return absl::NotFoundError("no GPU: no NVIDIA driver was found");
     return absl::FailedPreconditionError(
-        fmt::format("the NVIDIA driver is too old: its CUDA version must be at least {}, got {}",
-                    Version(CUDART_VERSION), Version(driver)));
+        fmt::format("the NVIDIA driver must be {} (CUDA {}.0) or newer, got {}", kOldestDriver,
+                    CUDART_VERSION / 1000, DriverName(driver)));
   }
   if (error == cudaErrorNoDevice || (error == cudaSuccess && gpus == 0)) {
     return absl::NotFoundError("no GPU: no CUDA device is visible to this process");

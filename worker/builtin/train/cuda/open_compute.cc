@@ -1,6 +1,5 @@
 #include <utility>
 
-#include "base/log.h"
 #include "worker/builtin/backend/cuda/operations.h"
 #include "worker/builtin/train/cuda/cuda_compute.h"
 
@@ -10,7 +9,6 @@ namespace grapevine::train::cuda {
 absl::StatusOr<std::unique_ptr<Compute>> OpenCompute(backend::cuda::Precision precision) {
   absl::StatusOr<backend::cuda::Gpus> gpus = backend::cuda::FindGpus();
   if (!gpus.ok()) return gpus.status();
-  LogInfo("training on {}", gpus->name);
   return backend::cuda::Made<Compute>([&] { return MakeCompute(*std::move(gpus), precision); });
 }
 

@@ -4,7 +4,8 @@
 namespace grapevine::train::cuda {
 
 absl::StatusOr<std::unique_ptr<Compute>> OpenCompute(backend::cuda::Precision) {
-  return absl::NotFoundError("this grapevine-worker was built without CUDA");
+  return absl::NotFoundError(
+      "this grapevine-worker was built without CUDA, unlike the image grapevine-worker-cuda");
 }
 
 }  // namespace grapevine::train::cuda
