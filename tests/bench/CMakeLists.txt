@@ -46,8 +46,11 @@ if(GRAPEVINE_GRPC AND NOT GRAPEVINE_SANITIZE)  # a smoke test, which runs learne
   set(python python3 -B ${PROJECT_SOURCE_DIR}/tests/python/in_environment.py "${GRAPEVINE_PYTHON}" torch)
   add_test(NAME bench_large COMMAND ${python} ${CMAKE_CURRENT_SOURCE_DIR}/large.py --build ${PROJECT_BINARY_DIR}
     --nodes 1 --parameters 8e6 --warm-up-steps 20 --steps 40)
-  add_test(NAME bench_load COMMAND ${python} ${CMAKE_CURRENT_SOURCE_DIR}/learning.py load
-    --further 5e6 --steps 40 --seeds 1)
-  set_tests_properties(bench_large bench_load PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 LABELS "python;slow"
-    RUN_SERIAL ON ENVIRONMENT "GRAPEVINE_PROGRAMS=${PROJECT_BINARY_DIR};PYTHONPATH=${PROJECT_SOURCE_DIR}/python")
+  add_test(NAME bench_gpt COMMAND ${python} ${CMAKE_CURRENT_SOURCE_DIR}/gpt.py --size tiny
+    --grapevine $<TARGET_FILE:grapevine>)
+  add_test(NAME bench_learning COMMAND ${python} ${CMAKE_CURRENT_SOURCE_DIR}/learning.py gpt
+    --workers 2 --steps 40 --seeds 1)
+  set_tests_properties(bench_large bench_gpt bench_learning PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77
+    LABELS "python;slow" RUN_SERIAL ON
+    ENVIRONMENT "GRAPEVINE_PROGRAMS=${PROJECT_BINARY_DIR};PYTHONPATH=${PROJECT_SOURCE_DIR}/python")
 endif()

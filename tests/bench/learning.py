@@ -4,11 +4,7 @@
 usage: ./dev bench learning [PART...] [OPTIONS]    all parts when none is named, which takes over two hours
 
   gpt       effective workers for a small GPT that trains from scratch (learning_gpt.py), with nothing set
-  load      the same for 4 workers if the GPT has further weights that get noise as gradients (learning_load.py), and
-            the time of a step beside that of 4 such scripts without Grapevine
   time      its wall time to DDP's final loss, beside torchrun: 4 equal workers, and one of them slower
-  ethernet  the wall time of the job of `load` to DDP's loss, beside torchrun with gradients of 16 bits, if each worker
-            has a link of 1 or 10 Gbit/s; needs unshare, ip and tc
   links     effective workers of 4 with nothing set, on links on which the model takes k steps; needs unshare, ip and tc
   settings  the GPT's effective workers with short encodings and rare exchanges
   finetune  effective workers for distilgpt2 with LoRA (examples/pytorch/finetune.py); downloads that model
@@ -34,7 +30,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 import torch
@@ -43,6 +39,7 @@ import finetune_task as task
 import learning_gpt
 import memory
 import thin
+from effective import effective_workers
 from learning_gpt import Curve, Training
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -51,21 +48,7 @@ SLEEP = 0.1
 TIMED_WORKERS = LINK_WORKERS = 4
 MORE_STEPS = 1.25  # from one run to the next, until one reaches DDP's loss
 MOST_RUNS = 4
-ALONE_STEPS = 200
 MEMORY_WORKERS, CHECKPOINT_SECONDS = 2, 10
-# After thin.IN_NETWORK: runs `PYTHON SCRIPT...` under torchrun, with a node in the network of each member.
-ON_EACH_NODE = """
-python=$1
-shift
-for n in $(seq 0 $((MEMBERS - 1))); do
-  ip -n m$n link set lo up
-  ip -n m$n route delete default  # so that looking up a name fails at once
-  GLOO_SOCKET_IFNAME=eth0 ip netns exec m$n "$python" -m torch.distributed.run --nnodes $MEMBERS --node-rank $n \\
-    --master-addr 10.0.0.1 "$@" &
-  nodes="$nodes $!"
-done
-for node in $nodes; do wait $node; done
-"""
 
 
 class Result(NamedTuple):
@@ -74,15 +57,6 @@ class Result(NamedTuple):
     step_seconds: float  # the mean of all workers, without the start and the final average
     curve: Curve
     report: dict[str, Any]  # of `grapevine run`
-
-
-def effective_workers(loss: float, ddp_loss: Callable[[int], float], workers: int) -> float:
-    """`ddp_loss` is asked for powers of two up to `workers`. Beyond these, the nearest two are extrapolated."""
-    upper = max(2, 2 ** math.ceil(math.log2(workers)))
-    while upper > 2 and loss > ddp_loss(upper // 2):
-        upper //= 2
-    worse, better = ddp_loss(upper // 2), ddp_loss(upper)
-    return float(upper / 2 * 2 ** ((worse - loss) / (worse - better)))
 
 
 def run(command: Sequence[object], folder: pathlib.Path, **environment: str) -> str:
@@ -111,28 +85,16 @@ def train_gpt(training: Training, launcher: Sequence[object], **environment: str
                       json.loads(report.read_text()) if report.exists() else {})
 
 
-def network(workers: int, gigabits: float) -> dict[str, str]:
-    """A link takes the bytes of 2 ms at once: with less, a busy machine would not reach its speed."""
-    return thin.network(workers, 1000 * gigabits, burst=math.ceil(250 * gigabits))
-
-
-def by_gossip(training: Training, *settings: str, gigabits: float = 0) -> Result:
+def by_gossip(training: Training, *settings: str) -> Result:
     command = grapevine_run(training.workers, settings)
-    if not training.link_steps and not gigabits:
+    if not training.link_steps:
         return train_gpt(training, [*command, sys.executable])
     return train_gpt(training, [*thin.IN_NETWORK, *command, *thin.IN_MEMBER, sys.executable],
-                     **network(training.workers, gigabits))
+                     **thin.network(training.workers, 0))
 
 
 def torchrun(processes: int) -> list[object]:
     return [sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc-per-node", processes]
-
-
-def by_torchrun(training: Training, gigabits: float = 0) -> Result:
-    if not gigabits:
-        return train_gpt(training, torchrun(training.workers))
-    return train_gpt(training, [*thin.IN_NETWORK, "sh", "-ec", ON_EACH_NODE, "sh", sys.executable],
-                     **network(training.workers, gigabits))
 
 
 @functools.cache
@@ -160,42 +122,14 @@ def measure_gpt(options: argparse.Namespace) -> None:
         print(f"{title}: {statistics.mean(found):.2f} effective workers")
 
 
-def loaded_training(options: argparse.Namespace, seed: int) -> Training:
-    return Training(TIMED_WORKERS, options.steps, seed, step=options.step_seconds, further=round(options.further))
-
-
-def measure_load(options: argparse.Namespace) -> None:
-    title = f"GPT with {options.further / 1e6:g} M further weights, {TIMED_WORKERS} workers"
-    trainings = [loaded_training(options, seed) for seed in options.seeds]
-    alone = by_torchrun(dataclasses.replace(trainings[0], steps=min(options.steps, ALONE_STEPS), alone=True))
-    print(f"{title}, without Grapevine: steps of {alone.step_seconds:.4f} s")
-    found, ratios = [], []
-    for training in trainings:
-        result = by_gossip(training, *options.set)
-        found.append(gpt_effective_workers(training, result.loss))
-        ratios.append(result.step_seconds / alone.step_seconds)
-        print(f"{title}, seed {training.seed}: loss {result.loss:.4f}; {found[-1]:.2f} effective workers; steps of "
-              f"{result.step_seconds:.4f} s, {ratios[-1]:.3f} times as long; {result.report['exchange']}")
-    print(f"{title}: {statistics.mean(found):.2f} effective workers; steps {statistics.mean(ratios):.3f} times as long")
-
-
-def more_steps(training: Training, loss: float) -> int:
-    """For the second training, if the first has ended at this loss, above DDP's.
-
-    With further weights it may be far above. Steps then make up for the missing workers, which saves runs.
-    """
-    missing = training.workers / max(1, gpt_effective_workers(training, loss)) if training.further else 1
-    return round(training.steps * max(MORE_STEPS, missing))
-
-
-def time_to(loss: float, training: Training, settings: Sequence[str], gigabits: float = 0) -> tuple[float, Result]:
+def time_to(loss: float, training: Training, settings: Sequence[str]) -> tuple[float, Result]:
     """The time of a whole training that ends at this loss, and the result of `training` as it is.
 
     The time is interpolated between two trainings, each with the whole schedule of the learning rate.
     """
     results = []
     for _ in range(MOST_RUNS):
-        results.append(result := by_gossip(training, *settings, gigabits=gigabits))
+        results.append(result := by_gossip(training, *settings))
         print(f"  Grapevine, {training.workers} x {training.steps} steps: loss {result.loss:.4f} after "
               f"{result.seconds:.0f} s, with steps of {result.step_seconds:.3f} s")
         if result.loss <= loss:
@@ -204,8 +138,7 @@ def time_to(loss: float, training: Training, settings: Sequence[str], gigabits: 
             before = results[-2]
             share = (before.loss - loss) / (before.loss - result.loss)
             return before.seconds * (result.seconds / before.seconds) ** share, results[0]
-        steps = more_steps(training, result.loss) if len(results) == 1 else round(training.steps * MORE_STEPS)
-        training = dataclasses.replace(training, steps=steps)
+        training = dataclasses.replace(training, steps=round(training.steps * MORE_STEPS))
     return math.inf, results[0]
 
 
@@ -214,7 +147,7 @@ def measure_time(options: argparse.Namespace) -> None:
     for slowdown in options.slowdowns:
         title = f"{TIMED_WORKERS} " + ("equal workers" if slowdown == 1 else f"workers, one {slowdown:g} times as slow")
         training = Training(TIMED_WORKERS, options.steps, options.seeds[0], SLEEP, slowdown, curve=bool(options.plot))
-        ddp = by_torchrun(training)
+        ddp = train_gpt(training, torchrun(training.workers))
         print(f"GPT, {title}\n  DDP: loss {ddp.loss:.4f} after {ddp.seconds:.0f} s")
         seconds, gossip = time_to(ddp.loss, training, options.set)
         print(f"  that loss after {seconds:.0f} s: {seconds / ddp.seconds:.2f} times DDP's time, "
@@ -226,29 +159,12 @@ def measure_time(options: argparse.Namespace) -> None:
         learning_plot.draw_time([curves[slowdown] for slowdown in sorted(curves)], options.plot)
 
 
-def measure_ethernet(options: argparse.Namespace) -> None:
-    """DDP's loss does not depend on the link, so one process computes it, and only a few of its steps are timed."""
-    training = loaded_training(options, options.seeds[0])
-    loss = gpt_ddp_loss(training.steps, training.seed, training.workers, task=training.task)
-    short = dataclasses.replace(training, steps=learning_gpt.UNTIMED_STEPS + options.ddp_steps)
-    ring_bits = 16 * training.further * 2 * (training.workers - 1) / training.workers  # that each rank sends
-    for gigabits in options.gigabits:
-        print(f"GPT with {options.further / 1e6:g} M further weights, {training.workers} workers, {gigabits:g} Gbit/s")
-        steps = {name: by_torchrun(dataclasses.replace(short, compression=name), gigabits).step_seconds
-                 for name in learning_gpt.COMPRESSIONS}
-        ddp = min(steps.values()) * training.steps
-        ideal = max(training.step, ring_bits / (1e9 * gigabits)) * training.steps
-        print(f"  DDP: steps of {' and '.join(f'{each:.3f} s with {name}' for name, each in steps.items())}\n"
-              f"  DDP: loss {loss:.4f} after {ddp:.0f} s, extrapolated from {options.ddp_steps} timed steps to "
-              f"{training.steps}; {ideal:.0f} s if only the link and the sleep limited it")
-        seconds, _ = time_to(loss, training, options.set, gigabits)
-        print(f"  that loss after {seconds:.0f} s: {seconds / ddp:.3f} times DDP's time, {ddp / seconds:.2f} times as "
-              f"soon; {seconds / ideal:.3f} times the time of that ideal DDP")
-
-
 def measure_links(options: argparse.Namespace) -> None:
+    def each_effective(trainings: Sequence[Training], losses: Sequence[float]) -> list[float]:
+        return [gpt_effective_workers(*pair) for pair in zip(trainings, losses, strict=True)]
+
     def effective(trainings: Sequence[Training], losses: Sequence[float]) -> str:
-        found = list(map(gpt_effective_workers, trainings, losses, strict=True))
+        found = each_effective(trainings, losses)
         return (f"loss {statistics.mean(losses):.4f}; {statistics.mean(found):.2f} effective workers "
                 f"({', '.join(f'{each:.2f}' for each in found)})")
 
@@ -264,7 +180,7 @@ def measure_links(options: argparse.Namespace) -> None:
             losses = [each.loss for each in results]
             print(f"{title}, k = {k:g}: {effective(trainings, losses)}; "
                   f"steps of {statistics.mean(each.seconds for each in results) / options.steps:.3f} s")
-            plotted.setdefault(title, {})[k] = list(map(gpt_effective_workers, trainings, losses, strict=True))
+            plotted.setdefault(title, {})[k] = each_effective(trainings, losses)
     if options.plot and "time" not in options.parts:
         import learning_plot
 
@@ -361,9 +277,8 @@ def measure_exit(options: argparse.Namespace) -> None:
         print(f"from the last step to the exit: {gossip:.1f} s; torchrun needs {ddp:.1f} s; {gossip / ddp:.2f} times")
 
 
-PARTS = {"gpt": measure_gpt, "load": measure_load, "time": measure_time, "ethernet": measure_ethernet,
-         "links": measure_links, "settings": measure_settings, "finetune": measure_finetune, "memory": measure_memory,
-         "exit": measure_exit}
+PARTS = {"gpt": measure_gpt, "time": measure_time, "links": measure_links, "settings": measure_settings,
+         "finetune": measure_finetune, "memory": measure_memory, "exit": measure_exit}
 
 
 def main() -> None:
@@ -371,16 +286,12 @@ def main() -> None:
                                      usage=argparse.SUPPRESS)
     parser.add_argument("parts", nargs="*", help=argparse.SUPPRESS)
     parser.add_argument("--workers", type=int, nargs="+", default=[8, 4, 2], help="`settings` takes the most")
-    parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3],
-                        help="`time`, `ethernet` and `settings` take the first")
+    parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3], help="`time` and `settings` take the first")
     parser.add_argument("--tasks", nargs="+", choices=learning_gpt.TASKS,
                         help="for `gpt` (default: gpt) and `links` (default: gpt muon cnn)")
     parser.add_argument("--link-steps", type=float, nargs="+", default=[1, 4, 16, 64], metavar="K", help="for `links`")
     parser.add_argument("--steps", type=int, default=800, help="of each worker with the GPT")
-    parser.add_argument("--step-seconds", type=float, default=SLEEP, help="for `load`, `ethernet` and `links`")
-    parser.add_argument("--further", type=float, default=48e6, metavar="WEIGHTS", help="for `load` and `ethernet`")
-    parser.add_argument("--gigabits", type=float, nargs="+", default=[1, 10], help="of each link, for `ethernet`")
-    parser.add_argument("--ddp-steps", type=int, default=15, help="that `ethernet` times")
+    parser.add_argument("--step-seconds", type=float, default=SLEEP, help="for `links`")
     parser.add_argument("--memory-model", default=task.MODEL, metavar="NAME", help="on the model hub, or a folder")
     parser.add_argument("--memory-steps", type=int, default=40, help="of each worker, for `memory` and `exit`")
     parser.add_argument("--slowdowns", type=float, nargs="+", default=[1, 2, 10], help="of one worker, for `time`")
@@ -391,10 +302,6 @@ def main() -> None:
         parser.error(f"no part {unknown[0]!r}; there are {', '.join(PARTS)}")
     if options.steps <= learning_gpt.UNTIMED_STEPS:
         parser.error(f"--steps must be more than {learning_gpt.UNTIMED_STEPS}, got {options.steps}")
-    if options.further < 1:
-        parser.error(f"--further must be at least 1, got {options.further:g}")
-    if min(options.gigabits) <= 0 or options.ddp_steps < 1:
-        parser.error("--gigabits and --ddp-steps must be positive")
     options.parts = options.parts or list(PARTS)
     torch.set_num_threads(1)
     for part in options.parts:

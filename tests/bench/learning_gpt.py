@@ -6,7 +6,6 @@ The same training runs in one process, under torchrun with DistributedDataParall
 usage: learning_gpt.py TRAINING    the fields of Training as JSON; writes its results into the current folder
 """
 
-import contextlib
 import dataclasses
 import functools
 import itertools
@@ -22,10 +21,8 @@ from collections.abc import Callable, Iterable
 
 import torch
 import torch.nn.functional as F
-from torch.distributed.algorithms.ddp_comm_hooks import default_hooks
 
 import grapevine
-from learning_load import Loaded
 
 BATCH, CONTEXT, WIDTH, HEADS, LAYERS, CHARACTERS = 8, 32, 64, 4, 2, 96
 RATE = 0.003
@@ -34,7 +31,6 @@ CURVE_POINTS = 20
 UNTIMED_STEPS = 3  # the first ones allocate memory, and DDP arranges its buckets
 TASKS = {"gpt": "GPT with AdamW", "muon": "GPT with Muon", "cnn": "CNN with BatchNorm and SGD",
          "sgd": "GPT with SGD without momentum", "defaults": "GPT with PyTorch's initialisation and AdamW's defaults"}
-COMPRESSIONS = {"fp16": default_hooks.fp16_compress_hook, "bf16": default_hooks.bf16_compress_hook}
 
 Curve = list[tuple[float, float]]  # seconds since the first step, and the held-out loss then
 
@@ -50,9 +46,6 @@ class Training:
     task: str = "gpt"
     step: float = 0.0  # instead of `sleep`: each step sleeps until it has taken so many seconds
     link_steps: float = 0.0  # while it trains, a worker's link needs so many such steps for the model in Delta3
-    further: int = 0  # weights that are only load; with them, hand-overs are added to `step`
-    alone: bool = False  # under torchrun: the processes only start together, and exchange nothing
-    compression: str = ""  # under torchrun: of DDP's gradients, one of COMPRESSIONS
 
 
 class Block(torch.nn.Module):
@@ -152,17 +145,13 @@ class Learner:
         torch.manual_seed(training.seed)
         self.model: Gpt | Cnn = Cnn() if training.task == "cnn" else Gpt(training.task == "defaults")
         self.optimizers = optimizers_for(training.task, self.model)
-        self.whole: Gpt | Cnn | Loaded = self.model
-        if training.further:
-            self.whole = Loaded(self.model, training.further, training.step, training.seed * training.workers + rank)
-            self.optimizers[-1].add_param_group({"params": list(self.whole.further)})
         self.schedules = [torch.optim.lr_scheduler.LambdaLR(each, lambda step: rate_factor(step, training.steps))
                           for each in self.optimizers]
         self.samples = samples(training.workers * training.steps * BATCH, training.seed)
         self.began, self._steps = 0.0, 0
         self._snapshots: list[tuple[float, dict[str, torch.Tensor]]] = []
         self._sleep = training.sleep * (training.slowdown if rank == training.workers - 1 else 1)
-        self._step = 0.0 if training.further else training.step
+        self._step = training.step
         self._rank = rank
         self._step_seconds: list[float] = []
         self._snapshot_every = training.steps // CURVE_POINTS if training.curve and rank == 0 else 0
@@ -172,24 +161,22 @@ class Learner:
         woken = time.monotonic()
         self.began = self.began or woken  # a fast worker has a second pass
         snapshots, ends = self._snapshots, []
-        with (self.optimizers[-1].register_step_pre_hook(self.whole.update) if isinstance(self.whole, Loaded)
-              else contextlib.nullcontext()):  # only now, so that it follows Grapevine's hook
-            for batch in batches:
-                step = self._steps = self._steps + 1
-                self.model.zero_grad()
-                loss = forward(batch)
-                time.sleep(max(self._sleep, woken + self._step - time.monotonic()))
-                woken = time.monotonic()
-                loss.backward()
-                torch.nn.utils.clip_grad_norm_(self.model.parameters(), 1.0, foreach=True)
-                for optimizer, schedule in zip(self.optimizers, self.schedules, strict=True):
-                    optimizer.step()
-                    schedule.step()
-                if self._snapshot_every and step % self._snapshot_every == 0:
-                    snapshots.append((time.monotonic() - self.began,
-                                      {name: value.clone() for name, value in self.model.state_dict().items()}))
-                if step >= UNTIMED_STEPS:
-                    ends.append(time.monotonic())
+        for batch in batches:
+            step = self._steps = self._steps + 1
+            self.model.zero_grad()
+            loss = forward(batch)
+            time.sleep(max(self._sleep, woken + self._step - time.monotonic()))
+            woken = time.monotonic()
+            loss.backward()
+            torch.nn.utils.clip_grad_norm_(self.model.parameters(), 1.0, foreach=True)
+            for optimizer, schedule in zip(self.optimizers, self.schedules, strict=True):
+                optimizer.step()
+                schedule.step()
+            if self._snapshot_every and step % self._snapshot_every == 0:
+                snapshots.append((time.monotonic() - self.began,
+                                  {name: value.clone() for name, value in self.model.state_dict().items()}))
+            if step >= UNTIMED_STEPS:
+                ends.append(time.monotonic())
         self._step_seconds += [after - before for before, after in itertools.pairwise(ends)]
         if self._snapshot_every:
             torch.save(snapshots, "snapshots.pt")
@@ -238,18 +225,11 @@ def loss_in_one_process(training: Training, lookahead: bool = False) -> float:
     return held_out_loss(learner.model)
 
 
-def with_ddp(model: torch.nn.Module, compression: str) -> torch.nn.Module:
-    wrapped = torch.nn.parallel.DistributedDataParallel(model, gradient_as_bucket_view=True)
-    if compression:
-        wrapped.register_comm_hook(None, COMPRESSIONS[compression])
-    return wrapped
-
-
 def train_by_ddp(training: Training) -> None:
     torch.distributed.init_process_group("gloo")
     rank = torch.distributed.get_rank()
     learner = Learner(training, rank)
-    wrapped = learner.whole if training.alone else with_ddp(learner.whole, training.compression)
+    wrapped = torch.nn.parallel.DistributedDataParallel(learner.model, gradient_as_bucket_view=True)
     torch.distributed.barrier()
     learner.learn(learner.samples.split(BATCH)[rank::training.workers], wrapped)
     learner.write_step_seconds()
@@ -272,12 +252,10 @@ def train_by_gossip(training: Training) -> None:
     slot = int(os.environ["GRAPEVINE_POD"].split("-")[-2])
     learner = Learner(training, slot)
     loader = grapevine.loader(learner.samples, batch_size=BATCH)
-    grapevine.join(learner.whole, learner.optimizers, *learner.schedules)
+    grapevine.join(learner.model, learner.optimizers, *learner.schedules)
     limit_link(training, learner.model, training.link_steps)
     for _ in grapevine.epochs(1):
-        while training.further and not learner.began and grapevine.status().members < training.workers:
-            time.sleep(0.05)  # a large model takes long to join, which is not a part of the training
-        learner.learn(loader, learner.whole)
+        learner.learn(loader, learner.model)
     learner.write_step_seconds()
     limit_link(training, learner.model, 0)  # the loss does not depend on how long the final average takes
     grapevine.finish()
