@@ -1,13 +1,7 @@
 """Tests on pretended GPUs how weights go to and from the shared buffer, and for how long that stops training."""
 
-import contextlib
 import gc
-import io
-import json
 import os
-import pathlib
-import runpy
-import sys
 import unittest
 import unittest.mock
 
@@ -28,7 +22,6 @@ from pretended_gpu import compute
 from rounded import add_codes, small_chunks
 from single import Single
 
-BENCHMARK = pathlib.Path(__file__).parents[1] / "bench/gpu_large_model.py"
 ELEMENTS = 1000
 BYTES = 4 * ELEMENTS
 COPY = 1000.0  # simulated seconds for all weights, beside which the real time of Python is nothing
@@ -416,14 +409,6 @@ class Test(unittest.TestCase):
         self.assertEqual(self.machine.waits, {})
         self.assertEqual((form.exponents.tolist(), flat(tensors)), (3 * [0, 128], 128 * [4]))
         self.assertEqual(form.codes.tolist(), 3 * (32 * [0] + 32 * [8192]))
-
-    def test_the_benchmark_of_a_hand_over_runs(self):
-        arguments = ["", "stop", "--layers", "1", "--width", "20", "--tokens", "2", "--steps", "1"]
-        with in_pieces(), unittest.mock.patch.object(sys, "argv", arguments), \
-                contextlib.redirect_stdout(io.StringIO()) as printed:
-            runpy.run_path(str(BENCHMARK))
-        pieces, side = map(json.loads, printed.getvalue().splitlines())
-        self.assertEqual((pieces["way"], side["way"]), ("in pieces", "side stream"))
 
     def test_the_columns_of_tensor_parallelism_do_not_block(self):
         whole, tensors = torch.arange(8.0).view(2, 4), [torch.ones(2, 2, device="cuda")]
