@@ -75,7 +75,7 @@ VARIABLES = {
     "GRAPEVINE_TOKEN": (SetBy.GRAPEVINE, "Path of the file with the token that authenticates the worker. Without it, "
                         "exchanges are not encrypted."),
     "GRAPEVINE_GPU": (SetBy.GRAPEVINE, "What has requested a GPU for the worker, such as `nvidia.com/gpu`. The worker "
-                      "fails if it cannot use one."),
+                      "fails if it cannot use that GPU."),
     "GRAPEVINE_ASSIGNED_GPUS": (SetBy.GRAPEVINE, "GPUs that a script's worker has got without Kubernetes. It warns if "
                                 "it sees others."),
     "GRAPEVINE_STOP_FILE": (SetBy.GRAPEVINE, "Path of a file that is not empty while `grapevine run` stops the job "

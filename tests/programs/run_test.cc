@@ -275,6 +275,14 @@ TEST(Run, FailsIfItsWorkersCannotUseTheGpuTheyRequest) {
               HasSubstr("the worker cannot use the GPU that it has by nvidia.com/gpu: "));
 }
 
+TEST(Run, AClaimThatHasBroughtNoGpuIsForAnotherDevice) {
+  if (std::filesystem::exists("/dev/nvidiactl")) GTEST_SKIP() << "this has a GPU";
+  setenv("GRAPEVINE_GPU", "a claim", 1);
+  RunProcess run(Digits(1, 2));
+  unsetenv("GRAPEVINE_GPU");
+  EXPECT_EQ(run.Wait(), 0) << run.Output();
+}
+
 TEST(Run, EndsThoughItsJobAsksToBeClearedAway) {
   RunProcess run(Digits(1, 2) + std::vector<std::string>{"--set", "ttlSecondsAfterFinished=0"});
   ASSERT_EQ(run.Wait(), 0) << run.Output();

@@ -20,12 +20,14 @@ AMD = {**ASSIGNED, "HIP_VISIBLE_DEVICES": "0", "CUDA_VISIBLE_DEVICES": "0"}
 
 
 class CheckTest(unittest.TestCase):
-    def refusal(self, environment, cuda="13.0", hip=None, driver=12080, number="570.86.15", available=False):
+    def refusal(self, environment, cuda="13.0", hip=None, driver=12080, number="570.86.15", available=False,
+                device="/dev/null"):
         """Without its first and last part."""
         with (tempfile.TemporaryDirectory() as folder, mock.patch.dict(os.environ, environment, clear=True),
               mock.patch.multiple(torch.version, cuda=cuda, hip=hip), mock.patch.object(torch, "__version__", "2.11"),
               mock.patch.object(torch.accelerator, "is_available", lambda: available),
-              mock.patch.multiple(gpus, _cuda_of_driver=lambda: driver, _DRIVER_FILE=pathlib.Path(folder, "version"))):
+              mock.patch.multiple(gpus, _cuda_of_driver=lambda: driver, _DRIVER_FILE=pathlib.Path(folder, "version"),
+                                  _DEVICE_FILE=pathlib.Path(device))):
             if number:
                 gpus._DRIVER_FILE.write_text(number + "\n")
             try:
@@ -54,10 +56,15 @@ class CheckTest(unittest.TestCase):
         self.assertIsNone(self.refusal(AMD))
         self.assertEqual(self.refusal(AMD, cuda=None, hip="7.0"), "PyTorch 2.11 finds none")
 
+    def test_a_claim_or_a_variable_counts_only_where_there_is_a_gpu(self):
+        for given in ({"GRAPEVINE_GPU": "a claim"}, {"CUDA_VISIBLE_DEVICES": "0"}):
+            self.assertIn("needs NVIDIA driver", self.refusal(given))
+            self.assertIsNone(self.refusal(given, device="/dev/none"))
+
     def test_accepts_a_gpu_that_works_none_and_one_that_is_hidden(self):
         self.assertIsNone(self.refusal(REQUESTED, available=True))
         self.assertIsNone(self.refusal({}))
-        for hidden in ("", "-1"):
+        for hidden in ("", "-1", "-1,0", "NoDevFiles", "none"):
             self.assertIsNone(self.refusal({**ASSIGNED, **REQUESTED, "CUDA_VISIBLE_DEVICES": hidden}))
 
 

@@ -1,5 +1,7 @@
 #include "worker/assembly/environment.h"
 
+#include <unistd.h>
+
 #include <cstdlib>
 #include <utility>
 
@@ -29,6 +31,7 @@ absl::StatusOr<Environment> ReadEnvironment() {
                     .dials_only = get("GRAPEVINE_ADVERTISE", "") == "none",
                     .lacks_checkpoints = get("GRAPEVINE_CHECKPOINTS", "") == "none",
                     .joined = !get("GRAPEVINE_MACHINE", "").empty()};
+  if (found.gpu == "a claim" && access("/dev/nvidiactl", F_OK) != 0) found.gpu.clear();
   std::string missing;
   for (const auto& [name, value] : {std::pair{"GRAPEVINE_HUB", &found.coordinator},
                                     {"GRAPEVINE_NAMESPACE", &found.name_space},

@@ -235,19 +235,9 @@ void AddSharedMemory(json& spec, json& container) {
       .push_back({{"name", kSharedMemoryVolume}, {"emptyDir", {{"medium", "Memory"}}}});
 }
 
-// A claim may be for any device; only what it and its parts are called tells which.
-bool IsGpuClaim(const json& spec, const json& claim) {
-  const json& source = api::Entry(spec, "resourceClaims", "name", api::Text(claim, "name"));
-  const std::string names[] = {api::Text(claim, "name"), api::Text(claim, "request"),
-                               api::Text(source, "resourceClaimName"),
-                               api::Text(source, "resourceClaimTemplateName")};
-  return std::ranges::any_of(names, [](const std::string& name) {
-    return name.contains("gpu") || name.starts_with("mig-");
-  });
-}
-
-// By what a container requests GPUs; empty if it requests none.
-std::string GpuResource(const json& spec, const json& container) {
+// By what a container requests GPUs; empty if it requests none. A claim may be for any device, so
+// the worker looks whether it has got a GPU.
+std::string GpuResource(const json& container) {
   const json& resources = api::Child(container, "resources");
   const json& limits = api::Child(resources, "limits");
   if (limits.is_object()) {
@@ -256,10 +246,7 @@ std::string GpuResource(const json& spec, const json& container) {
       if (gpu && count != 0 && count != "0") return name;
     }
   }
-  for (const json& claim : api::Child(resources, "claims")) {
-    if (IsGpuClaim(spec, claim)) return "the claim " + api::Text(claim, "name");
-  }
-  return "";
+  return api::Child(resources, "claims").empty() ? "" : "a claim";
 }
 
 // As a worker takes it; nullopt if `cpus`, a quantity such as 2, "2.5" or "2500m", says nothing.
@@ -300,7 +287,7 @@ void AddEnvironment(const json& spec, const std::string& job, const WorkerLaunch
     if (const json threads = ThreadsOf(spec, container); !threads.is_null()) {
       variables.insert(variables.begin(), threads);
     }
-    if (const std::string gpu = GpuResource(spec, container); !gpu.empty()) {
+    if (const std::string gpu = GpuResource(container); !gpu.empty()) {
       variables.push_back({{"name", "GRAPEVINE_GPU"}, {"value", gpu}});
     }
   }

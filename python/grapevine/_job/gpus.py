@@ -3,8 +3,10 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import itertools
 import os
 import pathlib
+import re
 from collections.abc import Callable
 
 import torch
@@ -12,11 +14,14 @@ import torch
 from .._types import Unsupported
 
 _OLDEST_DRIVERS = {12: 525, 13: 580}  # by CUDA's major version
+_DEVICE_FILE = pathlib.Path("/dev/nvidiactl")  # a container has it only with a GPU
 _DRIVER_FILE = pathlib.Path("/sys/module/nvidia/version")  # WSL has none
 
 
 def _gpus_in(variable: str) -> set[str]:
-    return {each.strip() for each in os.environ.get(variable, "").split(",")} - {"", "-1"}
+    """As CUDA does, it ignores the entries from the first invalid one on, such as -1 or Slurm's NoDevFiles."""
+    entries = (each.strip() for each in os.environ.get(variable, "").split(","))
+    return set(itertools.takewhile(re.compile(r"\d|GPU-|MIG-").match, entries))
 
 
 def _selecting_variable() -> str:
@@ -43,9 +48,12 @@ def check_gpu_is_usable() -> None:
 
 def _is_given_a_gpu() -> bool:
     """One that nobody has requested counts only if PyTorch is built for its vendor's GPUs."""
+    request = os.environ.get("GRAPEVINE_GPU")
+    if request and (request != "a claim" or _DEVICE_FILE.exists()):  # a claim may be for any device
+        return True
     is_built_for_it = torch.version.hip if "HIP_VISIBLE_DEVICES" in os.environ else torch.version.cuda
-    has_one = _gpus_in("GRAPEVINE_ASSIGNED_GPUS") or _gpus_in(_selecting_variable())
-    return bool(os.environ.get("GRAPEVINE_GPU") or has_one and is_built_for_it)
+    has_one = _gpus_in("GRAPEVINE_ASSIGNED_GPUS") or _gpus_in("CUDA_VISIBLE_DEVICES") and _DEVICE_FILE.exists()
+    return bool(has_one and is_built_for_it)
 
 
 def _why_unusable() -> str:
@@ -73,7 +81,7 @@ def _cuda_of_driver() -> int:
 
 
 def device_name(models: list[torch.nn.Module], ranks: int) -> str:
-    """Such as "2 x NVIDIA H100, 80 GiB", as for a built-in model. Empty for the CPU."""
+    """Such as "2 x NVIDIA H100, 80 GiB", where each rank counts. Empty for the CPU."""
     devices = list(dict.fromkeys(each.device for model in models for each in model.parameters() if not each.is_cpu))
     if not devices:
         return ""

@@ -299,11 +299,10 @@ TEST(MakeWorkerPod, TellsAScriptTheFolderOfItsJob) {
 }
 
 TEST(MakeWorkerPod, TellsAWorkerWhichGpusItRequests) {
-  const auto told_of = [](const json& resources, const json& claims = {}) {
+  const auto told_of = [](const json& resources) {
     api::TrainingJob job;
     json& spec = job.spec.workers.pod_template["spec"];
     spec["containers"][0] = {{"name", "w"}, {"resources", resources}};
-    spec["resourceClaims"] = claims;
     const json pod = MakeWorkerPod(job, {}, {.coordinator_address = "h", .pod_network = true});
     for (const auto& variable : pod["spec"]["containers"][0]["env"]) {
       if (variable["name"] == "GRAPEVINE_GPU") return variable["value"].get<std::string>();
@@ -316,15 +315,8 @@ TEST(MakeWorkerPod, TellsAWorkerWhichGpusItRequests) {
   EXPECT_EQ(told({{"cpu", 2}, {"nvidia.com/gpu", 0}}), "");
   EXPECT_EQ(told({{"nvidia.com/gpu", "0"}}), "");
   EXPECT_EQ(told("none"), "");
-  const json claims = json::parse(R"([{"name": "card", "resourceClaimTemplateName": "single-gpu"},
-                                      {"name": "nic", "resourceClaimName": "rdma"}])");
-  const auto claimed = [&](const char* text) {
-    return told_of({{"claims", json::parse(text)}}, claims);
-  };
-  EXPECT_EQ(claimed(R"([{"name": "nic"}, {"name": "card"}])"), "the claim card");
-  EXPECT_EQ(claimed(R"([{"name": "devices", "request": "mig-1g"}])"), "the claim devices");
-  EXPECT_EQ(claimed(R"([{"name": "nic"}])"), "");
-  EXPECT_EQ(claimed(R"([7, {"name": 7}])"), "");
+  EXPECT_EQ(told_of(json::parse(R"({"claims": [{"name": "card"}]})")), "a claim");
+  EXPECT_EQ(told_of(json::parse(R"({"claims": []})")), "");
 }
 
 TEST(MakeWorkerPod, TheOperatorsImageHasNoRightsUnlessTheTemplateSpeaksOfThem) {

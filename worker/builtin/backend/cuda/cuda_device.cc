@@ -332,7 +332,8 @@ absl::StatusOr<Gpus> FindGpus() {
         fmt::format("the NVIDIA driver must be {} (CUDA {}.0) or newer, got {}", kOldestDriver,
                     CUDART_VERSION / 1000, DriverName(driver)));
   }
-  if (error == cudaErrorNoDevice || (error == cudaSuccess && gpus == 0)) {
+  if (error == cudaErrorNoDevice || error == cudaErrorStubLibrary ||
+      (error == cudaSuccess && gpus == 0)) {
     return absl::NotFoundError("no GPU: no CUDA device is visible to this process");
   }
   if (error != cudaSuccess) return NoAnswer(error);
