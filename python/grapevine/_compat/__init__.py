@@ -61,8 +61,11 @@ def _minor(version: str) -> list[int]:
 def _instances_have(kind: type, name: str) -> bool:
     """Whether the class declares the attribute, or one of its methods uses it."""
     members = [inspect.unwrap(each) for base in kind.__mro__ for each in vars(base).values() if callable(each)]
-    return (any(name in inspect.get_annotations(base) for base in kind.__mro__)
-            or any(name in each.__code__.co_names for each in members if inspect.isfunction(each)))
+    for base in kind.__mro__:
+        with contextlib.suppress(NameError):  # an annotation may have a name that only a type checker imports
+            if name in inspect.get_annotations(base):
+                return True
+    return any(name in each.__code__.co_names for each in members if inspect.isfunction(each))
 
 
 def parameter_names(function: Callable[..., Any]) -> list[str]:
