@@ -5,7 +5,8 @@ usage: ./dev bench gpt [OPTIONS]
 
 It reports the held-out loss beside that of DistributedDataParallel (DDP) with 1, 2 and 4 processes, the effective
 workers, and the time of a step beside four processes that never exchange. The workers share the machine's GPUs, or
-without one its CPUs. Nothing is set in the job. The last line has all figures as JSON.
+without one its CPUs. The job has default settings, and the staging buffers of workers that have a GPU each. The last
+line has all figures as JSON.
 """
 
 import argparse
@@ -69,7 +70,7 @@ def measure(folder: pathlib.Path, grapevine: str, seed: int) -> dict[str, Any]:
     apart = step_seconds(folder / "apart")
     print(f"{WORKERS} processes that never exchange: steps of {1e3 * apart:.1f} ms", flush=True)
     run([grapevine, "run", "--workers", WORKERS, "--report", "report.json", "--", *workload("job", WORKERS)],
-        job := folder / "job")
+        job := folder / "job", GRAPEVINE_SMALL_STAGING="0")
     loss, step, report = read(job / "loss.json"), step_seconds(job), read(job / "report.json")
     effective = effective_workers(loss, ddp.__getitem__, WORKERS)
     devices = sorted({each["device"] for each in report["per_member"]})

@@ -20,10 +20,10 @@ from runner import Runner
 Sections = dict[str, tuple[Callable[[Runner], None], int]]
 
 # In the order of their worth, with the seconds that they have.
-DEFAULT: Sections = {"machine": (scripts.machine, 30), "gpt": (scripts.gpt, 200), "scripts": (scripts.ordinary, 140),
-                     "built-in": (built_in.trains, 40), "conformance": (built_in.conformance, 50),
-                     "speeds": (built_in.speeds, 45), "gossip": (built_in.gossip, 55),
-                     "exchange": (built_in.exchange, 25)}
+DEFAULT: Sections = {"machine": (scripts.machine, 15), "gpt": (scripts.gpt, 260), "scripts": (scripts.ordinary, 150),
+                     "built-in": (built_in.trains, 20), "conformance": (built_in.conformance, 45),
+                     "speeds": (built_in.speeds, 35), "exchange": (built_in.exchange, 15),
+                     "gossip": (built_in.gossip, 40)}
 FURTHER: Sections = {"accuracy": (built_in.accuracy, 200), "memory": (built_in.memory, 40),
                      "pytorch": (built_in.pytorch, 200), "sanitizer": (built_in.sanitizer, 100)}
 REHEARSAL_PATIENCE = 20  # times a section's seconds

@@ -2,7 +2,8 @@
 
 usage: pack.py WHEEL CUDA_BUILD ARCHIVE
 
-The programs with CUDA take their other libraries from the wheel, and CUDA's from PyTorch.
+The programs with CUDA take their other libraries from the wheel, and CUDA's from PyTorch. Its cuDNN may lack
+functions of the newer frontend that they never call, so they must be linked without `-z now`.
 """
 
 import pathlib

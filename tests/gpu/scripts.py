@@ -13,6 +13,7 @@ from runner import ROOT, WHEEL, Runner
 GRAPEVINE = WHEEL / "bin/grapevine"
 BENCH, PROGRAMS = ROOT / "tests/bench", ROOT / "tests/gpu/programs"
 WORKERS = 2
+COLD_START = 120  # seconds that the first import of PyTorch may take from later sections
 CORES_PER_SCRIPT = 2  # the scripts are not timed, so several run at once
 LEAST_EFFECTIVE_WORKERS, MOST_STEP = 3.8, 1.05  # the goals for 4 workers
 MOST_LOSS = 1.01  # of a job, compared with that of its script alone, which trains on half as much text
@@ -49,8 +50,10 @@ SCRIPTS = (Script("torch.compile", (PROGRAMS / "own_loop.py", "compile")),  # th
 
 def machine(runner: Runner) -> None:
     """Ends the check if nothing can work."""
+    runner.ends += COLD_START
     if not (found := runner.lines(1, sys.executable, "-c", MACHINE)):
         sys.exit("the check needs PyTorch")
+    runner.ends -= COLD_START
     gpus = found[0].pop("GPUs")
     runner.note("versions", ", ".join(f"{name} {version}" for name, version in found[0].items()))
     runner.note("cores", len(os.sched_getaffinity(0)))
@@ -92,7 +95,8 @@ def compare(runner: Runner, script: Script, task: pathlib.Path) -> None:
         runner.note(script.name, f"not run: it needs {' and '.join(missing)}")
         return
     command = [sys.executable, *script.command]
-    environment = {"PYTHONPATH": str(BENCH), "TASK": str(task), "OMP_NUM_THREADS": "1"}
+    environment = {"PYTHONPATH": str(BENCH), "TASK": str(task), "OMP_NUM_THREADS": "1",
+                   "TORCHINDUCTOR_COMPILE_THREADS": str(CORES_PER_SCRIPT)}
     alone, job = (pathlib.Path(tempfile.mkdtemp(dir=task)) for _ in range(2))
     reference = runner.start(*command, folder=alone, **environment)
     try:
