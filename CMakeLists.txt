@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(grapevine VERSION 0.6.0 LANGUAGES C CXX)
+project(grapevine VERSION 0.7.0 LANGUAGES C CXX)
 
 option(GRAPEVINE_TESTS "Build the tests and the benchmarks" ON)
 option(GRAPEVINE_JOINED "Compile a dozen sources of a folder as one: less than half the time for all of them" OFF)

@@ -29,7 +29,7 @@ if TYPE_CHECKING:  # `import grapevine` is fast, and works without PyTorch
 
 __all__ = ["Error", "Refused", "Status", "Unsupported", "due", "epochs", "finish", "join", "leave", "load_checkpoint",
            "loader", "log", "share", "status", "stepped", "steps", "turn"]
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 # A script may have pickled objects of earlier releases into its own checkpoints. Those files name these modules.
 sys.modules.update({f"{__name__}.{old}": sys.modules[__name__] for old in ("_errors", "_status")})
