@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests `python -m grapevine` with commands and child processes. None of these tests starts a job."""
 
 import os

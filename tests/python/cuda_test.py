@@ -1,4 +1,4 @@
-# labels: slow each_change frameworks two_cores
+# labels: slow each_change frameworks two_cores also_oldest
 """Tests that scripts train on a pretended GPU under `grapevine run`."""
 
 import unittest

@@ -1,4 +1,4 @@
-# labels: slow each_change two_cores
+# labels: slow each_change two_cores also_oldest
 """Tests that an edit which every worker makes once ends as under DDP."""
 
 import unittest

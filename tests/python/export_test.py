@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow each_change also_oldest
 """Takes the model out of a script's run, with `grapevine export` and with `load_checkpoint`."""
 
 import json

@@ -1,4 +1,4 @@
-# labels: slow each_change two_cores
+# labels: slow each_change two_cores also_oldest
 """Tests a job with a worker that shards its model with FSDP2. group_test.py has more cases of several ranks."""
 
 import json

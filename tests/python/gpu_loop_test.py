@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests a hand-written loop on a pretended GPU exactly, against a fake sidecar."""
 
 import contextlib

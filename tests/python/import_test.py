@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests what `import grapevine` costs a script, and what it offers on demand."""
 
 import importlib.util

@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests how a hand-written loop ends before the end of its job, against a fake sidecar."""
 
 import pathlib

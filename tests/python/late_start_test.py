@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests what the first lines of a script do to the files of a job whose training has begun."""
 
 import builtins

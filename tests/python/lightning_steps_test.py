@@ -1,4 +1,4 @@
-# labels: slow each_change frameworks also_earlier
+# labels: slow each_change frameworks also_earlier also_oldest
 """Tests the steps, validations and checkpoints of Lightning's Trainer exactly, against a fake sidecar."""
 
 import contextlib

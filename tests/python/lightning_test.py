@@ -1,4 +1,4 @@
-# labels: slow frameworks two_cores also_earlier
+# labels: slow frameworks two_cores also_earlier also_oldest
 """Tests whole jobs with Lightning's Trainer. lightning_steps_test.py has the exact steps of all other cases."""
 
 import csv

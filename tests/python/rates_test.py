@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow each_change also_oldest
 """Tests how learning rates grow with the number of workers."""
 
 import itertools

@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow each_change also_oldest
 """Tests whole jobs with values that are not finite."""
 
 import unittest

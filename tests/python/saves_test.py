@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests that only the chief replaces a model that another worker has saved."""
 
 import io

@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests what SIGTERM and an exception do to a script, against a fake sidecar."""
 
 import multiprocessing

@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests on pretended GPUs how weights go to and from the shared buffer, and for how long that stops training."""
 
 import gc

@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests steps(), due() and a loop's start exactly: outside a job, and against a fake sidecar."""
 
 import unittest

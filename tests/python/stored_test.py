@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow each_change also_oldest
 """Tests that a script resumes from the checkpoints that earlier releases wrote."""
 
 import json

@@ -1,4 +1,4 @@
-# labels: slow each_change frameworks two_cores also_earlier
+# labels: slow each_change frameworks two_cores also_earlier also_oldest
 """Tests whole jobs with Hugging Face's Trainer. trainer_steps_test.py has the exact steps of all other cases."""
 
 import json

@@ -1,4 +1,4 @@
-# labels: slow each_change two_cores
+# labels: slow each_change two_cores also_oldest
 """Follows docs/tutorial.md on a terminal, and looks for each line of output that it shows."""
 
 import contextlib

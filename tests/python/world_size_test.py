@@ -1,3 +1,4 @@
+# labels: also_oldest
 """Tests the numbers that a worker sees in a job whose world size is above 1."""
 
 import itertools

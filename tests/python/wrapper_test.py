@@ -1,4 +1,4 @@
-# labels: slow each_change
+# labels: slow each_change also_oldest
 """Tests scripts behind a shell that hides their exit status."""
 
 import sys
