@@ -8,6 +8,7 @@ something has failed. A goal for speed that is missed is only reported.
 import argparse
 import os
 import pathlib
+import signal
 import sys
 import time
 import traceback
@@ -54,6 +55,7 @@ def main() -> int:
     if options.rehearse:
         os.environ["CUDA_VISIBLE_DEVICES"] = "-1"
     runner = Runner(options.output, options.rehearse, options.dataset_path and options.dataset_path.resolve())
+    signal.signal(signal.SIGINT, runner.interrupt)
     for name in dict.fromkeys(["machine", *(options.sections or DEFAULT)]):
         section, seconds = (DEFAULT | FURTHER)[name]
         began = time.monotonic()

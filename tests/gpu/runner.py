@@ -28,6 +28,7 @@ class Runner:
         self.rows: list[dict[str, Any]] = []
         self.ends = time.monotonic()  # when the section is cut off
         self._lock = threading.RLock()
+        self._running: set[subprocess.Popen[str]] = set()
 
     def write(self, name: str, text: str) -> None:
         if self.output:
@@ -54,19 +55,32 @@ class Runner:
     def start(self, *command: object, folder: pathlib.Path = ROOT,
               **environment: str) -> tuple[subprocess.Popen[str], IO[str]]:
         said = tempfile.TemporaryFile("w+", errors="replace")
-        return subprocess.Popen([str(word) for word in command], cwd=folder, start_new_session=True, text=True,
-                                env=os.environ | environment, stdin=subprocess.DEVNULL, stdout=said,
-                                stderr=subprocess.STDOUT), said
+        with self._lock:
+            process = subprocess.Popen([str(word) for word in command], cwd=folder, start_new_session=True, text=True,
+                                       env=os.environ | environment, stdin=subprocess.DEVNULL, stdout=said,
+                                       stderr=subprocess.STDOUT)
+            self._running.add(process)
+        return process, said
+
+    def _kill(self, process: subprocess.Popen[str]) -> None:
+        with self._lock, contextlib.suppress(ProcessLookupError):
+            self._running.discard(process)
+            os.killpg(process.pid, signal.SIGKILL)  # and all that it has started
+
+    def interrupt(self, *_: object) -> None:
+        """For SIGINT. Other threads may be waiting for programs, so it does not raise."""
+        with self._lock:
+            for process in list(self._running):
+                self._kill(process)
+            self.say("interrupted")
+            os._exit(128 + signal.SIGINT)
 
     def finish(self, process: subprocess.Popen[str], said: IO[str], seconds: float) -> tuple[Status, str]:
         """The exit status and what was printed; the program is cut off after that time."""
         status: Status = "cut off"
-        try:
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                status = process.wait(seconds)
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)  # and all that it has started
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            status = process.wait(seconds)
+        self._kill(process)
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(5)  # a driver may hold it for longer
         with said:

@@ -20,9 +20,10 @@ MOST_LOSS = 1.01  # of a job, compared with that of its script alone, which trai
 
 MACHINE = """\
 import json, platform, torch, grapevine
+from grapevine._job.gpus import why_unusable
 gpus = [torch.cuda.get_device_name(each) for each in range(torch.cuda.device_count())]
 print(json.dumps({"Python": platform.python_version(), "PyTorch": torch.__version__, "Grapevine": grapevine.__version__,
-                  "GPUs": gpus if torch.cuda.is_available() else []}))
+                  "GPUs": gpus, "error": "" if torch.cuda.is_available() else why_unusable()}))
 """
 PREPARE = """\
 import pathlib, sys, gpt_task
@@ -50,17 +51,19 @@ SCRIPTS = (Script("torch.compile", (PROGRAMS / "own_loop.py", "compile")),  # th
 
 def machine(runner: Runner) -> None:
     """Ends the check if nothing can work."""
+    if importlib.util.find_spec("torch") is None:
+        sys.exit("the check needs PyTorch")
     runner.ends += COLD_START
     if not (found := runner.lines(1, sys.executable, "-c", MACHINE)):
-        sys.exit("the check needs PyTorch")
+        sys.exit("PyTorch or Grapevine cannot be imported")
     runner.ends -= COLD_START
-    gpus = found[0].pop("GPUs")
+    gpus, error = found[0].pop("GPUs"), found[0].pop("error")
     runner.note("versions", ", ".join(f"{name} {version}" for name, version in found[0].items()))
     runner.note("cores", len(os.sched_getaffinity(0)))
     if runner.rehearses:
         return
-    if not gpus:
-        sys.exit("PyTorch finds no GPU; --rehearse runs the check on CPUs")
+    if error:
+        sys.exit(f"no GPU can be used: {error}; --rehearse runs the check on CPUs")
     _, driver = runner.run(1, "nvidia-smi", "--id=0", "--query-gpu=driver_version", "--format=csv,noheader")
     runner.note("GPUs", f"{len(gpus)} x {gpus[0]}, driver {driver.strip()}")
 

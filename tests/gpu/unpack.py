@@ -1,6 +1,8 @@
 """The archive's __main__.py: unpacks it, installs the wheel beside this Python's packages, and starts check.py."""
 
+import os
 import pathlib
+import signal
 import site
 import subprocess
 import sys
@@ -22,7 +24,10 @@ def main() -> int:
         (packages / "outer.pth").write_text("".join(f"import site; site.addsitedir({each!r})\n" for each in outer))
         for program in (*packages.glob("grapevine/bin/*"), *root.glob("programs/*")):
             program.chmod(0o755)  # a zip file's modes are lost
-        return subprocess.run([root / "venv/bin/python", root / "tests/gpu/check.py", *sys.argv[1:]]).returncode
+        (root / "tmp").mkdir()
+        signal.signal(signal.SIGINT, lambda *_: None)  # check.py gets it too, and ends what it has started
+        return subprocess.run([root / "venv/bin/python", root / "tests/gpu/check.py", *sys.argv[1:]],
+                              env={**os.environ, "TMPDIR": str(root / "tmp")}).returncode
 
 
 if __name__ == "__main__":

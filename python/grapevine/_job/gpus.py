@@ -43,7 +43,7 @@ def check_gpu_is_usable() -> None:
     name = _selecting_variable()
     is_hidden = name in os.environ and not _gpus_in(name)
     if _is_given_a_gpu() and not is_hidden and not torch.accelerator.is_available():
-        raise Unsupported(f"the worker cannot use its GPU: {_why_unusable()}; to train on the CPU, set {name}=-1")
+        raise Unsupported(f"the worker cannot use its GPU: {why_unusable()}; to train on the CPU, set {name}=-1")
 
 
 def _is_given_a_gpu() -> bool:
@@ -56,7 +56,7 @@ def _is_given_a_gpu() -> bool:
     return bool(has_one and is_built_for_it)
 
 
-def _why_unusable() -> str:
+def why_unusable() -> str:
     pytorch = f"PyTorch {torch.__version__}"
     if not torch.version.cuda:
         return f"{pytorch} finds none" if torch.version.hip else f"{pytorch} is built for CPUs only"
