@@ -47,6 +47,7 @@ class ReleaseTest(unittest.TestCase):
             ".gitignore": "/build/\n", "CMakeLists.txt": "project(grapevine VERSION 1.2.3 LANGUAGES C CXX)\n",
             CHART: 'version: 1.2.3\nappVersion: "1.2.3"\n', "images/images.sh": FAKE_BUILDS,
             "tests/tools/tools.sh": FAKE_TOOLS, "tests/tidy/lint.sh": "", "tests/machines/machines.sh": "",
+            "tests/bench/bench.sh": "",
             "tests/images/dist_test.py": "import os, sys; sys.exit(os.environ.get('DIST_TEST_FAILURE'))"})
         for name in ("dev", "images/release.sh"):
             shutil.copy(SOURCE / name, self.root / name)
