@@ -328,6 +328,9 @@ json ToJson(const TrainingJobSpec& spec) {
   if (script.even_shares) result["script"]["evenShares"] = *script.even_shares;
   if (script.own_shards) result["script"]["ownShards"] = *script.own_shards;
   if (script.wait_for_turns) result["script"]["waitForTurns"] = *script.wait_for_turns;
+  if (script.gather_within_worker) {
+    result["script"]["gatherWithinWorker"] = *script.gather_within_worker;
+  }
   for (const WorkerGroup& group : spec.worker_groups) {
     result["workerGroups"].push_back(WithTemplateFrom(
         {{"name", group.name}, {"replicas", group.replicas}, {"template", group.pod_template}},

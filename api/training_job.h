@@ -129,6 +129,7 @@ struct ScriptSpec {
   std::vector<std::string> averaged_buffers;  // patterns of names
   std::optional<bool> own_shards;
   std::optional<bool> wait_for_turns;
+  std::optional<bool> gather_within_worker;
 
   bool operator==(const ScriptSpec&) const = default;
 };

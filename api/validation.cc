@@ -415,6 +415,9 @@ void ReadScript(FieldReader& spec, TrainingJobSpec& result, Violations* violatio
   if (bool on = false; script.Boolean("evenShares", on)) result.script.even_shares = on;
   if (bool on = false; script.Boolean("ownShards", on)) result.script.own_shards = on;
   if (bool on = false; script.Boolean("waitForTurns", on)) result.script.wait_for_turns = on;
+  if (bool on = false; script.Boolean("gatherWithinWorker", on)) {
+    result.script.gather_within_worker = on;
+  }
   script.Finish();
 }
 

@@ -142,13 +142,15 @@ TEST(ValidationTest, OnlyTheJobOfAScriptOverridesItsLearningRateScaling) {
 
 TEST(ValidationTest, KeepsTheSettingsOfAScriptAndNamesThoseThatAreWrong) {
   const json script = json::parse(R"({"script": {"exchangeFrozen": true, "ownShards": false,
-      "localBuffers": ["queue", "bank.*"], "waitForTurns": false, "learningRateRamp": true}})");
+      "localBuffers": ["queue", "bank.*"], "waitForTurns": false, "learningRateRamp": true,
+      "gatherWithinWorker": true}})");
   const auto spec = TrainingJobSpecFromJson(script);
   ASSERT_TRUE(spec.ok()) << spec.status();
   EXPECT_EQ(ToJson(*spec)["script"], script["script"]);
   for (const auto& [field, value] : std::map<std::string, json>{{"exchangeFrozen", "yes"},
                                                                 {"localBuffers", json::array({""})},
                                                                 {"ownShards", 1},
+                                                                {"gatherWithinWorker", "no"},
                                                                 {"learningRateRamp", 50}}) {
     json wrong;
     wrong["script"][field] = value;

@@ -86,6 +86,7 @@ nlohmann::json ScriptSettingsOf(const api::TrainingJobSpec& spec) {
   if (script.exchange_frozen) settings["exchange_frozen"] = *script.exchange_frozen;
   if (script.own_shards) settings["own_shards"] = *script.own_shards;
   if (script.wait_for_turns) settings["wait_for_turns"] = *script.wait_for_turns;
+  if (script.gather_within_worker) settings["gather_within_worker"] = *script.gather_within_worker;
   return settings;
 }
 

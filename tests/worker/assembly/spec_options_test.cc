@@ -123,5 +123,11 @@ TEST(ScriptSettings, HaveTheRampOnlyIfTheJobSetsIt) {
   EXPECT_EQ(ScriptSettingsOf({.script = {.learning_rate_ramp = true}})["lr_ramp"], true);
 }
 
+TEST(ScriptSettings, AcceptGatheringWithinAWorkerOnlyIfTheJobSetsIt) {
+  EXPECT_FALSE(ScriptSettingsOf({}).contains("gather_within_worker"));
+  EXPECT_EQ(ScriptSettingsOf({.script = {.gather_within_worker = true}})["gather_within_worker"],
+            true);
+}
+
 }  // namespace
 }  // namespace grapevine::worker

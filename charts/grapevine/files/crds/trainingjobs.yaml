@@ -464,6 +464,12 @@ spec:
                       description: >-
                         Whether workers wait while the chief is in `grapevine.turn()` for an epoch that ended more than
                         one epoch ago. Unset means true.
+                    gatherWithinWorker:
+                      type: boolean
+                      description: >-
+                        Accepts that `all_gather` inside a training step covers only the ranks of one worker, so that a
+                        contrastive loss has fewer negatives than under DDP. Without it, such a script is refused when
+                        the world size is above 1. Unset means false.
                 exchange:
                   type: object
                   default: {}
