@@ -50,20 +50,23 @@ int32_t FailedScripts(const Observed& observed) {
   }));
 }
 
-// A script usually saves its model itself, so it needs a checkpoint only if the user asks for one.
-// A volume that the operator has chosen may not be meant for writing.
-bool NeedsFinalCheckpoint(const api::TrainingJob& job) {
-  if (job.spec.path_is_chosen) return false;
-  return !job.spec.scripted ||
-         !job.metadata.annotations.contains(api::kDefaultCheckpointPathAnnotation);
+// Under `grapevine run`, a script's workers may all be on nodes without the head's default folder.
+// No checkpoint is tried then, and the job has said so from its start.
+bool NeedsFinalCheckpoint(const Observed& observed) {
+  return observed.coordinator.saving.unwritten ||
+         !observed.job.metadata.annotations.contains(api::kDefaultCheckpointPathAnnotation);
 }
 
 // Text to append to a job's last message if the final model is not saved; else empty.
 std::string Unsaved(const Observed& observed, const api::ResultStatus& result) {
   if (!result.checkpoint.empty() || observed.job.spec.checkpoint.path.empty()) return "";
   const auto problem = LastCheckpointProblem(observed);
-  return fmt::format("; the final model is not saved{}",
-                     problem && !problem->message.empty() ? ": " + problem->message : "");
+  constexpr char kRemedy[] =
+      "; the operator has chosen this volume, so set checkpoint.path, or mount the volume "
+      "read-only if it is not for checkpoints";
+  return fmt::format("; the final model is not saved{}{}",
+                     problem && !problem->message.empty() ? ": " + problem->message : "",
+                     observed.job.spec.path_is_chosen ? kRemedy : "");
 }
 
 Ending WorkersFailAlike(const Failures& failures) {
@@ -169,8 +172,7 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
     const bool complete = AllIsTrained(observed);
     const std::string message =
         (complete ? "training is complete" : "stopped by the user") + unsaved;
-    const bool cannot_resume = !complete && coordinator.saving.unwritten.has_value();
-    if (!unsaved.empty() && (cannot_resume || NeedsFinalCheckpoint(observed.job))) {
+    if (!unsaved.empty() && NeedsFinalCheckpoint(observed)) {
       return Ending{false, api::kNotSaved, message};
     }
     if (!complete) return Ending{false, "Stopped", message};

@@ -4,6 +4,7 @@
 #include "gtest/gtest.h"
 #include "operator/training_job/decide.h"
 #include "operator/training_job/pods/make_pod.h"
+#include "operator/training_job/policy/completion.h"
 #include "operator/training_job/policy/failure_policy.h"
 #include "tests/operator/training_job/job_rig.h"
 #include "tests/operator/training_job/observed_job.h"
@@ -317,13 +318,30 @@ class ScriptWithFullDisk : public testing::Test {
   std::unique_ptr<JobRig> rig_;
 };
 
-TEST_F(ScriptWithFullDisk, SucceedsWithAWarningIfNobodyAskedForCheckpoints) {
+TEST_F(ScriptWithFullDisk, FailsAlsoWithTheDefaultPath) {
   Start(2, 1, /*default_path=*/true);
   EndNextFinalizer();
-  EXPECT_EQ(State(), "Succeeded NotSaved");
-  EXPECT_THAT(api::FindCondition(rig_->job.status.conditions, api::kSucceeded)->message,
+  EXPECT_EQ(State(), "Failed NotSaved");
+  EXPECT_THAT(api::FindCondition(rig_->job.status.conditions, api::kFailed)->message,
               testing::HasSubstr("the final model is not saved: pod digits-0-0 could not write"));
   EXPECT_EQ(Finalizes(*rig_), 1u);
+}
+
+TEST_F(ScriptWithFullDisk, FailsIfTheOperatorHasChosenTheVolume) {
+  Start(1, 1, /*default_path=*/false);
+  rig_->job.spec.path_is_chosen = true;
+  EndNextFinalizer();
+  EXPECT_EQ(State(), "Failed NotSaved");
+}
+
+TEST(ScriptJob, SucceedsWithAWarningIfNoNodeHasTheDefaultFolderOfARun) {
+  Observed observed = TakenOver(WorkerPod::State::kSucceeded);
+  observed.job.spec.checkpoint.path = "/c";
+  EXPECT_FALSE(JudgeEnding(observed, {}).value().succeeded);
+  observed.job.metadata.annotations[api::kDefaultCheckpointPathAnnotation] = "true";
+  const Ending ending = JudgeEnding(observed, {}).value();
+  EXPECT_TRUE(ending.succeeded);
+  EXPECT_EQ(ending.reason, api::kNotSaved);
 }
 
 TEST_F(ScriptWithFullDisk, SaysThatAStopHasLostItsProgress) {

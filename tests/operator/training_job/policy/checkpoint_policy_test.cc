@@ -170,6 +170,14 @@ TEST_F(CheckpointingJob, FailsButKeepsItsResultIfTheFinalModelCannotBeSaved) {
   EXPECT_EQ(std::ranges::count(rig_->events, api::kCheckpointFailing), 1);
 }
 
+TEST_F(CheckpointingJob, FailsWithARemedyIfTheVolumeThatTheOperatorHasChosenTakesNoCheckpoint) {
+  Start(2, absl::PermissionDeniedError("not yours"));
+  rig_->job.spec.path_is_chosen = true;
+  ASSERT_TRUE(Becomes(api::kFailed, 20s));
+  EXPECT_EQ(Condition(api::kFailed).reason, api::kNotSaved);
+  EXPECT_THAT(Condition(api::kFailed).message, HasSubstr("so set checkpoint.path, or mount"));
+}
+
 TEST_F(CheckpointingJob, AStopThatSavesNothingIsReportedAsNotSaved) {
   Start(2, absl::ResourceExhaustedError("no room"), 1000);
   ASSERT_TRUE(rig_->RunUntil(20s, [&] { return rig_->Stats().samples > 0; }));
