@@ -218,6 +218,7 @@ absl::Status Job::OnBuilt(Registrant& registrant, const topology::v1::Built& bui
   if (const std::string refusal = leasing_.WhyUnlike(built); !refusal.empty()) {
     LogWarn("member {} of pod {} is refused: {}", registrant.id, registrant.rules.pod, refusal);
     Send(registrant, RefusedMessage(refusal));
+    leasing_.OnRefused(registrant, built);
     return absl::FailedPreconditionError(refusal);
   }
   registrant.device = Beginning(built.device(), kLongestDevice);

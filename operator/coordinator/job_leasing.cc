@@ -42,6 +42,25 @@ std::string Leasing::WhyUnlike(const topology::v1::Built& built) const {
   return coordinator::WhyUnlike(built, is_planned ? &dispatcher_->ledger().options() : nullptr);
 }
 
+// It does not go by the reason of the refusal: other data may also give a model another size.
+void Leasing::OnRefused(const Registrant& registrant, const topology::v1::Built& built) {
+  if (unfit_ || !dispatcher_ || built.has_script() != config_.scripted) return;
+  const progress::LedgerOptions& plan = dispatcher_->ledger().options();
+  const auto other = std::ranges::find_if(registrants_.by_id, [&](const auto& each) {
+    const Registrant& worker = each.second;
+    return worker.id != registrant.id && worker.built && !worker.rules.leaving &&
+           worker.standing != Standing::kDeparted;
+  });
+  if (other == registrants_.by_id.end() || !HasOtherData(built, plan)) return;
+  unfit_ = {registrant.rules.pod, "DifferentData",
+            fmt::format("its training set has {} samples, but that of pod {} has {}. All workers "
+                        "need the same data, and it must be complete before they read it. The job "
+                        "has used {} samples, so its checkpoints are valid only if that is right",
+                        built.samples(), other->second.rules.pod, plan.samples_per_epoch,
+                        plan.samples_per_epoch)};
+  SetGranting(false, Time{});
+}
+
 bool Leasing::HasWorkers() const {
   return registrants_.members > 0 || std::ranges::any_of(registrants_.by_id, [](const auto& each) {
            return each.second.built;

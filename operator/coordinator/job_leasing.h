@@ -33,6 +33,9 @@ class Leasing {
 
   // Why a worker with this model and data cannot take part; empty if it can.
   std::string WhyUnlike(const topology::v1::Built& built) const;
+  // For a worker that WhyUnlike refuses. If it has other data than a worker that stays, nobody can
+  // tell whose is complete, so the job fails: see Snapshot::unfit.
+  void OnRefused(const Registrant& registrant, const topology::v1::Built& built);
   // Returns true if this has restored the recorded progress. If the job has no members and cannot
   // continue from the worker's checkpoint, it fails: see Snapshot::unfit. REQUIRES: WhyUnlike is
   // empty.

@@ -122,11 +122,16 @@ progress::LedgerOptions PlanOf(const JobConfig& config, const topology::v1::Buil
 
 std::string WhyUnlike(const topology::v1::Built& built, const progress::LedgerOptions* plan) {
   if (std::string why = WhyOutOfBounds(built); !why.empty() || plan == nullptr) return why;
-  if (built.samples() != plan->samples_per_epoch && !CanCut(built, plan->batching())) {
+  if (HasOtherData(built, *plan)) {
     return fmt::format("the training set has {} samples, the job's has {}", built.samples(),
                        plan->samples_per_epoch);
   }
   return built.has_script() ? WhyOtherScript(built, *plan) : "";
+}
+
+bool HasOtherData(const topology::v1::Built& built, const progress::LedgerOptions& plan) {
+  return WhyOutOfBounds(built).empty() && built.samples() != plan.samples_per_epoch &&
+         !CanCut(built, plan.batching());
 }
 
 topology::v1::Batching ToProto(const api::Batching& batching) {

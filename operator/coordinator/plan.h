@@ -19,6 +19,10 @@ progress::LedgerOptions PlanOf(const JobConfig& config, const topology::v1::Buil
 // its first worker.
 std::string WhyUnlike(const topology::v1::Built& built, const progress::LedgerOptions* plan);
 
+// Whether a worker's training set has another length than the job's, by more than rounding to whole
+// batches explains. False if its numbers are not valid.
+bool HasOtherData(const topology::v1::Built& built, const progress::LedgerOptions& plan);
+
 topology::v1::Batching ToProto(const api::Batching& batching);
 api::Batching FromProto(const topology::v1::Batching& batching);
 

@@ -22,8 +22,10 @@ class Test(RunTest):
         self.succeeds("die before saving", LOADERS="2")  # processes, which must not outlive it
         self.assertEqual(self.saved(), ["saved"])
 
-    def test_a_member_with_another_data_set_is_refused(self):
-        self.succeeds("other data", members=1)
+    def test_a_job_whose_workers_have_different_data_fails(self):
+        report = self.run_script("faulty.py", "--workers", "2", "--set", "script.worldSize=1", status=1,
+                                 FAULTS="other data", MEMBERS="1")
+        self.assertEqual((report["state"], report["reason"]), ("Failed", "DifferentData"))
         logs = "".join(log.read_text() for log in self.folder.glob("checkpoints/*/logs/*"))
         self.assertRegex(logs, r"Refused: the training set has \d+ samples, the job's has \d+")
 

@@ -157,6 +157,37 @@ TEST_F(JobTest, RefusesAScriptWhereABuiltInModelTrains) {
             "this worker runs a script, but the job's spec.training names a built-in model");
 }
 
+TEST_F(JobTest, FailsIfTwoWorkersHaveDataOfDifferentLengths) {
+  for (const int64_t samples : {46, 1000}) {
+    for (const bool same_model : {true, false}) {
+      Make({.uid = "u1", .spec_json = "{}", .batch_size = 10, .data_epochs = 2});
+      ASSERT_TRUE(Tell(Register("a"), BuiltMessage(100)).ok());
+      WorkerMessage other = BuiltMessage(samples);
+      if (!same_model) other.mutable_built()->set_layout_hash(other.built().layout_hash() + 1);
+      EXPECT_FALSE(Tell(Register("b"), other).ok());
+      const Snapshot::Unfit unfit = job_->Observe().unfit.value();
+      EXPECT_EQ(unfit.reason, "DifferentData");
+      EXPECT_EQ(unfit.pod, "b");
+      EXPECT_THAT(unfit.message, testing::HasSubstr(std::to_string(samples) +
+                                                    " samples, but that of pod a has 100."));
+    }
+  }
+}
+
+TEST_F(JobTest, OtherRefusalsDoNotFailIt) {
+  const Worker first = Register("a");
+  ASSERT_TRUE(Tell(first, BuiltMessage(100)).ok());
+  WorkerMessage other_model = BuiltMessage(100);
+  other_model.mutable_built()->set_layout_hash(other_model.built().layout_hash() + 1);
+  EXPECT_FALSE(Tell(Register("b"), other_model).ok());
+  EXPECT_FALSE(Tell(Register("c"), BuiltMessage(-1)).ok());
+  WorkerMessage leave;
+  leave.mutable_leave();
+  ASSERT_TRUE(Tell(first, leave).ok());
+  EXPECT_FALSE(Tell(Register("d"), BuiltMessage(200)).ok()) << "the user has changed the data";
+  EXPECT_FALSE(job_->Observe().unfit);
+}
+
 TEST_F(JobTest, RefusesATrainingSetThatCannotBeCounted) {
   for (const int64_t samples : {int64_t{-1}, int64_t{0}, int64_t{1}, int64_t{1'000'000'001},
                                 std::numeric_limits<int64_t>::max()}) {
