@@ -48,7 +48,8 @@ if(NOT GRAPEVINE_SANITIZE)  # workers would train for minutes, and lives take lo
 
   # Alone: a scheduler would give nodes to the pods of others too.
   grapevine_cluster_test(programs_room_test SOURCES cluster_fixture.cc operator_process.cc pod_token.cc room_test.cc
-    DEPS api operator_kube cli_local fmt::fmt)
+      placement_test.cc
+    DEPS api operator_kube cli_local operator_training_job fmt::fmt)
 
   foreach(name cluster takeover chart security room)
     target_compile_definitions(programs_${name}_test PRIVATE GRAPEVINE_BINARY="$<TARGET_FILE:grapevine>"

@@ -139,12 +139,21 @@ bool DecidesOnZones(const json& spec) {
          std::ranges::any_of(api::Child(spec, "topologySpreadConstraints"), by_zone);
 }
 
-// Clouds charge for traffic between zones. A scheduler compares the weight only with those of other
-// pod affinities and anti-affinities, so the lowest one lets those of the template prevail.
-void PreferOneZone(const api::TrainingJob& job, json& spec) {
-  if (DecidesOnZones(spec)) return;
+const json& NodePreferences(const json& spec) {
+  return api::Child(api::Child(api::Child(spec, "affinity"), "nodeAffinity"), kPreferred);
+}
+
+// Clouds charge for traffic between zones. The lowest weight lets the template's preferences among
+// pods prevail. But a scheduler scales those and the preferences among nodes separately, so any
+// weight here would cancel one of these. A term also attracts the pods that it selects, so it
+// selects only those that have it.
+void PreferOneZone(const api::TrainingJob& job, json& labels, json& spec) {
+  constexpr char kLabel[] = "grapevine.dev/prefers-zone-of";
+  labels.erase(kLabel);  // the template may be a copy of a pod
+  if (DecidesOnZones(spec) || !NodePreferences(spec).empty()) return;
+  labels[kLabel] = job.metadata.uid;
   const json term = {{"topologyKey", "topology.kubernetes.io/zone"},
-                     {"labelSelector", {{"matchLabels", {{api::kJobUidLabel, job.metadata.uid}}}}}};
+                     {"labelSelector", {{"matchLabels", {{kLabel, job.metadata.uid}}}}}};
   List(Mapping(Mapping(spec, "affinity"), "podAffinity"), kPreferred)
       .push_back({{"weight", 1}, {"podAffinityTerm", term}});
 }
@@ -186,7 +195,8 @@ void KeepBeside(const json& selector, json& spec) {
       .push_back({{"topologyKey", kHostname}, {"labelSelector", selector}});
 }
 
-// Only a preference, since the job may have no other node.
+// Only a preference, since the job may have no other node. The template may prefer just these
+// nodes, so the term is repeated until it weighs over twice as much as all of the template's.
 void AvoidNodes(const std::set<std::string>& nodes, json& spec) {
   constexpr int kHighestWeight = 100;
   json fields = json::array();
@@ -194,8 +204,14 @@ void AvoidNodes(const std::set<std::string>& nodes, json& spec) {
     fields.push_back(
         {{"key", "metadata.name"}, {"operator", "NotIn"}, {"values", json::array({node})}});
   }
-  List(Mapping(Mapping(spec, "affinity"), "nodeAffinity"), kPreferred)
-      .push_back({{"weight", kHighestWeight}, {"preference", {{"matchFields", fields}}}});
+  json& terms = List(Mapping(Mapping(spec, "affinity"), "nodeAffinity"), kPreferred);
+  int64_t own = 0;
+  for (const json& term : terms) {
+    own += std::clamp<int64_t>(api::Integer(term, "weight"), 0, kHighestWeight);
+  }
+  for (int64_t weight = 0; weight <= 2 * own; weight += kHighestWeight) {
+    terms.push_back({{"weight", kHighestWeight}, {"preference", {{"matchFields", fields}}}});
+  }
 }
 
 constexpr char kTokenVolume[] = "grapevine-token";
@@ -406,13 +422,14 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
     spec["subdomain"] = ServiceName(job.metadata.name);
     // The node's own DNS does not know the coordinator's name.
     if (IsOnHostNetwork(spec)) spec.emplace("dnsPolicy", "ClusterFirstWithHostNet");
-    PreferOneZone(job, spec);  // before KeepBeside, whose affinity is not the template's
-    if (!pod.one_node_claim.empty()) KeepBeside(PodsWithClaim(job, pod.one_node_claim), spec);
     metadata["annotations"].erase(kAvoidsNodesAnnotation);  // the template may be a copy of a pod
     if (!pod.avoided_nodes.empty()) {
       AvoidNodes(pod.avoided_nodes, spec);
       metadata["annotations"][kAvoidsNodesAnnotation] = "true";
     }
+    // After AvoidNodes, to which it yields; before KeepBeside, whose affinity is not the template's.
+    PreferOneZone(job, labels, spec);
+    if (!pod.one_node_claim.empty()) KeepBeside(PodsWithClaim(job, pod.one_node_claim), spec);
     if (job.spec.scripted) {
       AddSharedMemory(spec, containers[0]);
       json& variables = List(containers[0], "env");  // to the front: the template may say otherwise

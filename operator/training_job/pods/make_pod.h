@@ -47,8 +47,8 @@ struct WorkerLaunch {
 // worker's metrics are at the port named "metrics". A script gets as much shared memory as the
 // container may have, since its data loaders pass batches through it. A pod that must run beside
 // others gets an affinity to them, unless the template has its own rules for pods on one node. Pods
-// prefer the zone of the job's other pods, unless the template says otherwise. The operator's image
-// is only scheduled on nodes that can run it. restartPolicy is Never: a worker that ends is
+// prefer the zone of the job's other pods, unless the template says otherwise or they prefer
+// certain nodes. The operator's image is only scheduled on nodes that can run it. restartPolicy is Never: a worker that ends is
 // replaced by another incarnation. Pure. REQUIRES: the job has the pod's group.
 nlohmann::json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
                              const WorkerLaunch& launch);

@@ -617,8 +617,8 @@ spec:
                       description: >-
                         Pod template of the workers, at most 64 KiB. Changing it replaces the pods one at a time. All
                         pods share the PersistentVolumeClaims that it names; if one is ReadWriteOnce, they are scheduled
-                        on the same node. The pods prefer one zone, unless the template has a podAffinity, or a
-                        podAntiAffinity or spread constraint over zones.
+                        on the same node. The pods prefer one zone, unless the template has a podAffinity, a
+                        preferred nodeAffinity, or a podAntiAffinity or spread constraint over zones.
                       properties:
                         metadata:
                           type: object

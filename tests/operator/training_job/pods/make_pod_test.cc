@@ -78,12 +78,12 @@ TEST(MakeWorkerPod, PrefersTheZoneOfItsJobsPodsOnlyInACluster) {
   api::TrainingJob job;
   job.metadata.uid = "u";
   const json pod = MakeWorkerPod(job, {0, 0}, kOnCluster);
-  EXPECT_EQ(pod["metadata"]["labels"][api::kJobUidLabel], "u");
+  EXPECT_EQ(pod["metadata"]["labels"]["grapevine.dev/prefers-zone-of"], "u");
   EXPECT_EQ(pod["spec"]["affinity"], json::parse(R"(
     {"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [
       {"weight": 1, "podAffinityTerm": {
         "topologyKey": "topology.kubernetes.io/zone",
-        "labelSelector": {"matchLabels": {"grapevine.dev/job-uid": "u"}}}}]}})"));
+        "labelSelector": {"matchLabels": {"grapevine.dev/prefers-zone-of": "u"}}}}]}})"));
   EXPECT_FALSE(SpecOf(json::object(), {.coordinator_address = "h"}).contains("affinity"));
 }
 
@@ -109,7 +109,24 @@ TEST(MakeWorkerPod, LeavesZonesToATemplateThatHasRulesForThem) {
   }
   check("affinity: {podAffinity: {}}", false);
   check("affinity: {nodeAffinity: {}}", true);
+  check("affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{}]}}", false);
   check("{affinity: {podAntiAffinity: 3}, topologySpreadConstraints: [4]}", true);
+}
+
+TEST(MakeWorkerPod, NoOtherPreferenceDrawsAPodToANodeThatItAvoids) {
+  constexpr char kPreferred[] = "preferredDuringSchedulingIgnoredDuringExecution";
+  api::TrainingJob job;
+  json pod = MakeWorkerPod(job, {.avoided_nodes = {"broken"}}, kOnCluster);
+  EXPECT_FALSE(pod["spec"]["affinity"].contains("podAffinity"));
+  EXPECT_FALSE(pod["metadata"]["labels"].contains("grapevine.dev/prefers-zone-of"));
+  job.spec.workers.pod_template["spec"]["affinity"]["nodeAffinity"][kPreferred] =
+      json::parse(R"([{"weight": 100}, {"weight": 30}])");
+  pod = MakeWorkerPod(job, {.avoided_nodes = {"broken"}}, kOnCluster);
+  int against = 0;
+  for (const json& term : pod["spec"]["affinity"]["nodeAffinity"][kPreferred]) {
+    if (term.contains("preference")) against += term["weight"].get<int>();
+  }
+  EXPECT_EQ(against, 300);
 }
 
 TEST(MakeWorkerPod, NamesTheContainerOfTheWorker) {
