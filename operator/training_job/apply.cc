@@ -154,6 +154,14 @@ absl::Status DeletePod(controller::ApiClient& client, const std::string& name_sp
   return absl::IsNotFound(status) || absl::IsAborted(status) ? absl::OkStatus() : status;
 }
 
+absl::Status PatchPod(controller::ApiClient& client, const std::string& name_space,
+                      const PodToPatch& pod) {
+  json patch = {{"metadata", pod.metadata}};
+  patch["metadata"]["uid"] = pod.uid;
+  const absl::Status status = client.Patch(kPods, name_space, pod.name, patch).status();
+  return absl::IsNotFound(status) ? absl::OkStatus() : status;
+}
+
 absl::Status EndPod(controller::ApiClient& client, const std::string& name_space,
                     const PodToDelete& pod) {
   return SetDeadline(client, name_space, pod.name, {{"uid", pod.uid}});

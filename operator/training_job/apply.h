@@ -36,6 +36,10 @@ inline constexpr size_t kMostAtOnce = 16;
 absl::Status DeletePod(controller::ApiClient& client, const std::string& name_space,
                        const PodToDelete& pod);
 
+// Succeeds if the pod is gone.
+absl::Status PatchPod(controller::ApiClient& client, const std::string& name_space,
+                      const PodToPatch& pod);
+
 // Ends all containers of a pod by a deadline in the past, but keeps the pod and its logs.
 absl::Status EndPod(controller::ApiClient& client, const std::string& name_space,
                     const PodToDelete& pod);

@@ -13,6 +13,7 @@
 #include "operator/graph/planner.h"
 #include "operator/membership/roster.h"
 #include "operator/training_job/pods/pod_group.h"
+#include "operator/training_job/pods/pod_reader.h"
 #include "operator/training_job/policy/completion.h"
 #include "operator/training_job/policy/elasticity.h"
 #include "operator/training_job/policy/failure_policy.h"
@@ -266,6 +267,19 @@ void DecideLingeringPods(const Observed& observed, Decision& decision) {
   }
 }
 
+void DecideStartedPods(const Observed& observed, Decision& decision) {
+  std::map<std::string_view, std::string_view> with_model;  // uids by name
+  for (const coordinator::RegistrantView& view : observed.coordinator.registrants) {
+    if (view.rules.member && view.has_model) with_model[view.rules.pod] = view.pod_uid;
+  }
+  for (const WorkerPod& pod : observed.pods) {
+    const auto worker = with_model.find(pod.name);
+    if (pod.starting && pod.active() && worker != with_model.end() && worker->second == pod.uid) {
+      decision.patch.push_back({pod.name, pod.uid, {{"labels", {{kStartingLabel, nullptr}}}}});
+    }
+  }
+}
+
 // A refused pod has no logs, and the last few tell why.
 void DecideRefusedPods(const Observed& observed, Decision& decision) {
   std::map<GroupSlot, int> refused;
@@ -479,6 +493,7 @@ Decision Decide(const Observed& observed) {
                                      !standing.returning;
   DecideLostPods(observed, decision);
   DecideLingeringPods(observed, decision);
+  DecideStartedPods(observed, decision);
   DecideRefusedPods(observed, decision);
   DecideUnhealthyPods(observed, decision);
   if (!NewReplacements(observed).empty()) LookAgain(decision, kWritten);

@@ -7,6 +7,7 @@
 
 #include "api/communication_graph.h"
 #include "api/training_job.h"
+#include "nlohmann/json.hpp"
 #include "operator/coordinator/directives.h"
 #include "operator/training_job/observed.h"
 
@@ -32,6 +33,12 @@ struct PodToDelete {
   bool keep_log = false;     // if its log would go with it, only end it: see EndReplacedPod
 };
 
+struct PodToPatch {
+  std::string name;
+  std::string uid;          // precondition
+  nlohmann::json metadata;  // a merge patch
+};
+
 struct JobEvent {
   bool warning = false;
   std::string reason;  // CamelCase
@@ -43,6 +50,7 @@ struct Decision {
   std::vector<PodToCreate> create;
   std::vector<PodToDelete> remove;
   std::vector<PodToDelete> end;  // end their containers; keep the pods for logs and counts
+  std::vector<PodToPatch> patch;
   coordinator::Directives directives;
   bool repair_graph = false;  // call graph::Repair once this is published
   api::TrainingJobStatus status;

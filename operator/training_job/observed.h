@@ -62,11 +62,12 @@ struct WorkerPod {
   int32_t incarnation = 0;
   State state = State::kPending;  // of the worker: other containers may still run, or fail
   bool assigned = false;          // to a node
-  bool ready = false;
-  bool lingers = false;       // the worker has ended, another container has not
-  bool disrupted = false;     // the cluster took or refused it, or its node is lost
-  bool avoids_nodes = false;  // see node_preference.h
-  bool queued = false;        // Kueue admits it
+  bool ready = false;             // by its kubelet, and not starting
+  bool starting = false;          // see kStartingLabel
+  bool lingers = false;           // the worker has ended, another container has not
+  bool disrupted = false;         // the cluster took or refused it, or its node is lost
+  bool avoids_nodes = false;      // see node_preference.h
+  bool queued = false;            // Kueue admits it
   int64_t deletion_cost = 0;
   std::string created;                         // RFC 3339
   std::optional<api::WallTime> running_since;  // of the worker's container, while it runs

@@ -291,6 +291,9 @@ absl::Status TrainingJobReconciler::ChangePods(const Observed& observed, Decisio
   for (const api::WorkerGroup& group : api::GroupsOf(observed.job.spec)) {
     status.Update(CreateGroup(observed, group.name, decision, memory));
   }
+  for (const PodToPatch& pod : decision.patch) {
+    status.Update(PatchPod(*parts_.client, job.name_space, pod));
+  }
   return status;
 }
 

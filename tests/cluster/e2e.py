@@ -11,7 +11,7 @@ import time
 import unittest
 
 from cluster_test import ClusterTest
-from faults_test import DrainTest, LeaversTest, MistakesTest, OperatorTest
+from faults_test import DrainTest, LeaversTest, MistakesTest, OperatorTest, PlacementTest, StartTest
 from jobs import install, uninstall
 from kube import get
 from life_test import LifeTest, ReleaseTest
@@ -20,8 +20,8 @@ from script_test import ScriptTest
 from security_test import SecurityTest
 from submit_test import SubmitTest
 
-TESTS = [ClusterTest, LifeTest, ScriptTest, SubmitTest, LeaversTest, DrainTest, MistakesTest, SecurityTest,
-         MonitoringTest, OperatorTest, ReleaseTest]
+TESTS = [ClusterTest, LifeTest, ScriptTest, SubmitTest, StartTest, PlacementTest, LeaversTest, DrainTest, MistakesTest,
+         SecurityTest, MonitoringTest, OperatorTest, ReleaseTest]
 
 
 def show(*command):

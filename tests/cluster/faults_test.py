@@ -6,11 +6,19 @@ import re
 import time
 
 from jobs import MODEST, SYSTEM, JobTest, with_shell, without_image
-from kube import claim, container, delete_pod, eventually, get, kubectl, volumes
+from kube import PATIENCE, claim, container, delete_pod, eventually, get, kubectl, volumes
 
 FOREVER = {"epochs": 100_000}
 TOOLS = {"name": "tools", "mountPath": "/tools"}
 VIEW = re.compile(r"^(\S+) .*graph version (\d+)", re.MULTILINE)
+
+
+def after(command):
+    """A template whose worker starts after this command of a shell."""
+    tools = container("cp", "/busybox", "/tools/busybox", name="tools", volumeMounts=[TOOLS])
+    worker = {"name": "worker", "resources": MODEST, "volumeMounts": [TOOLS],
+              "command": ["/tools/busybox", "sh", "-c", f"{command}; exec /usr/bin/grapevine-worker"]}
+    return {"spec": {"initContainers": [tools], "containers": [worker], "volumes": [{"name": "tools", "emptyDir": {}}]}}
 
 
 class LeaversTest(JobTest):
@@ -63,6 +71,45 @@ class LeaversTest(JobTest):
         return datetime.datetime.fromisoformat(later[0]).timestamp()
 
 
+class StartTest(JobTest):
+    def test_a_pod_that_prepares_is_ready_for_kueue_but_not_counted_by_the_budget(self):
+        self.start("preparing", training=FOREVER, workers={"replicas": 1, "minReplicas": 1, "template": after(
+            "until [ -e /tools/go ]; do /tools/busybox sleep 0.2; done")})
+
+        def counted(pods):
+            status = get("poddisruptionbudget", "preparing", "-n", self.namespace).get("status", {})
+            self.assertIn("observedGeneration", status)
+            self.assertEqual(status["currentHealthy"], pods)
+
+        eventually(lambda: self.assertTrue(self.pods("preparing")))
+        kubectl("wait", "-n", self.namespace, "--for=condition=Ready", "pod/preparing-0-0", f"--timeout={PATIENCE}s")
+        eventually(lambda: counted(0))
+        kubectl("exec", "-n", self.namespace, "preparing-0-0", "-c", "worker", "--", "/tools/busybox", "touch",
+                "/tools/go")
+        eventually(lambda: counted(1))
+
+
+class PlacementTest(JobTest):
+    def test_the_zone_of_the_other_pods_does_not_outweigh_a_templates_node_preference(self):
+        zone = "topology.kubernetes.io/zone"
+        first, second = nodes = [each["metadata"]["name"] for each in get("nodes")["items"]]
+        for node in nodes:
+            self.addCleanup(kubectl, "label", "node", node, f"{zone}-")
+            kubectl("label", "node", node, f"{zone}={node}")
+        worker = {"name": "worker", "resources": MODEST}
+        term = {"weight": 1, "preference": {"matchExpressions": [{"key": zone, "operator": "In", "values": [second]}]}}
+        affinity = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [term]}}
+        fixed = {"replicas": 2, "minReplicas": 1, "template": {"spec": {"nodeSelector": {zone: first}}}}
+        self.start("placed", training=FOREVER, workers=fixed, workerGroups=[
+            {"name": "other", "replicas": 0, "template": {"spec": {"containers": [worker], "affinity": affinity}}}])
+        self.await_members("placed", 2)
+        kubectl("-n", self.namespace, "patch", "trainingjob", "placed", "--type=json", "-p",
+                '[{"op": "replace", "path": "/spec/workerGroups/0/replicas", "value": 4}]')
+        self.await_members("placed", 6)
+        self.assertEqual(sorted(pod["spec"]["nodeName"] for pod in self.pods("placed")),
+                         sorted(2 * [first] + 4 * [second]))
+
+
 class DrainTest(JobTest):
     def test_a_node_is_drained_and_comes_back(self):
         self.start("drained", training=FOREVER, workers={"replicas": 4, "minReplicas": 1})
@@ -75,11 +122,8 @@ class DrainTest(JobTest):
         self.assertGreater(workers["disrupted"], 0)
 
     def test_node_after_node_is_drained_although_workers_need_long_to_start(self):
-        tools = container("cp", "/busybox", "/tools/busybox", name="tools", volumeMounts=[TOOLS])
-        worker = {"name": "worker", "resources": MODEST, "volumeMounts": [TOOLS],
-                  "command": ["/tools/busybox", "sh", "-c", "/tools/busybox sleep 20; exec /usr/bin/grapevine-worker"]}
-        self.start("slow", training=FOREVER, workers={"replicas": 2, "minReplicas": 1, "template": {"spec": {
-            "initContainers": [tools], "containers": [worker], "volumes": [{"name": "tools", "emptyDir": {}}]}}})
+        self.start("slow", training=FOREVER,
+                   workers={"replicas": 2, "minReplicas": 1, "template": after("/tools/busybox sleep 20")})
         self.await_members("slow", 2)
         eventually(lambda: self.assertGreater(self.progress("slow", "samples"), 0))
         for node in (each["metadata"]["name"] for each in get("nodes")["items"]):

@@ -45,10 +45,6 @@ PartCounts Worker::CountsOf(const JobParts& job) const {
   return {job.trainer->counts(), job.driver->counts(), transport_.traffic()};
 }
 
-bool Worker::HasModel(const JobParts& job) const {
-  return admitted_ && (job.script_trainer == nullptr || job.script_trainer->has_model());
-}
-
 JobPartsOptions Worker::PartsOptions() {
   return {.threads = options_.threads,
           .gpu = options_.gpu,
@@ -447,7 +443,8 @@ void Worker::FillReport(proto::Report& report) {
   if (!job_) return;
   worker::FillReport(CountsOf(*job_), baseline_, report);
   job_->FillActivity(report);
-  report.set_has_model(HasModel(*job_));
+  report.set_has_model(admitted_ &&
+                       (job_->script_trainer == nullptr || job_->script_trainer->has_model()));
   if (job_->script_trainer != nullptr) FillScriptReport(*job_->script_trainer, report);
   job_->transfer.Fill(report);
   *report.mutable_partners() = job_->partners.Take();
@@ -474,7 +471,6 @@ metrics::WorkerCounts Worker::Counts() const {
   metrics::WorkerCounts counts;
   counts.traffic = transport_.traffic();
   if (const auto job = CurrentJob()) {
-    counts.has_model = HasModel(*job);
     counts.trainer = job->trainer->counts();
     counts.gossip = job->driver->counts();
     if (job->compute) counts.device = job->compute->memory();

@@ -101,7 +101,6 @@ class Worker final : public control::Parts {
   void SetJob(std::shared_ptr<JobParts> job);
   std::shared_ptr<JobParts> CurrentJob() const;
   PartCounts CountsOf(const JobParts& job) const;
-  bool HasModel(const JobParts& job) const;
   JobPartsOptions PartsOptions();
   void BuildParts(const topology::v1::Assign& assign,
                   absl::StatusOr<std::shared_ptr<const script::ScriptModel>> script);

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "api/exchange_histogram.h"
-#include "api/readiness.h"
 
 namespace grapevine::worker::metrics {
 namespace {
@@ -97,7 +96,7 @@ double EstimatedSum(const api::ExchangeBuckets& buckets) {
 }
 
 std::vector<MetricFamily> Describe(const WorkerCounts& counts) {
-  const auto& [trainer, gossip, traffic, evaluation, device, has_model] = counts;
+  const auto& [trainer, gossip, traffic, evaluation, device] = counts;
   const auto number = [](auto value) { return static_cast<double>(value); };
   const auto known = [](bool is_known, double value) {
     return is_known ? value : std::numeric_limits<double>::quiet_NaN();
@@ -162,13 +161,7 @@ class Counts final : public prometheus::Collectable {
 
 absl::StatusOr<std::unique_ptr<WorkerMetrics>> WorkerMetrics::Serve(
     const std::string& address, std::function<WorkerCounts()> read) {
-  const auto readiness = [read](const HttpRequest& request) -> HttpAnswer {
-    if (request.path != api::kReadyPath) return {.status = 404, .body = "metrics are at /metrics"};
-    if (read().has_model) return {.body = "ready"};
-    return {.status = 503, .body = "the worker does not have the job's model yet"};
-  };
-  auto exposer =
-      MetricsExposer::Serve(address, {std::make_shared<Counts>(std::move(read))}, readiness);
+  auto exposer = MetricsExposer::Serve(address, {std::make_shared<Counts>(std::move(read))});
   if (!exposer.ok()) return exposer.status();
   return std::unique_ptr<WorkerMetrics>(new WorkerMetrics(*std::move(exposer)));
 }

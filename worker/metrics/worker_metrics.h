@@ -21,7 +21,6 @@ struct WorkerCounts {
   transport::Traffic traffic;
   train::Evaluation evaluation;  // this worker's last one; without samples before the first
   train::DeviceMemory device;
-  bool has_model = false;  // of the job: see api::kReadyPath
 };
 
 // Serves the metrics at http://<address>/metrics. Nothing is recorded here: a scrape reads the

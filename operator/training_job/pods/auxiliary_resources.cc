@@ -6,6 +6,7 @@
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
 #include "operator/training_job/pods/make_pod.h"
+#include "operator/training_job/pods/pod_reader.h"
 
 namespace grapevine::training_job {
 namespace {
@@ -71,10 +72,12 @@ AuxiliaryResources MakeAuxiliaryResources(const api::TrainingJob& job, bool over
       {"clusterIP", "None"}, {"selector", selector}, {"publishNotReadyAddresses", true}};
   if (over || job.spec.suspend) return resources;
   json budget = OwnedObject(job, "policy/v1", "PodDisruptionBudget", name);
-  budget["spec"] = {{"minAvailable", PodsThatStay(job.spec)},
-                    {"selector", {{"matchLabels", selector}}},
-                    // A pod that is not ready trains nothing.
-                    {"unhealthyPodEvictionPolicy", "AlwaysAllow"}};
+  const json has_model = {{"key", kStartingLabel}, {"operator", "DoesNotExist"}};
+  budget["spec"] = {
+      {"minAvailable", PodsThatStay(job.spec)},
+      {"selector", {{"matchLabels", selector}, {"matchExpressions", json::array({has_model})}}},
+      // A pod that is not ready trains nothing.
+      {"unhealthyPodEvictionPolicy", "AlwaysAllow"}};
   resources.disruption_budget = std::move(budget);
   return resources;
 }

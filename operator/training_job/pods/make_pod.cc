@@ -8,7 +8,6 @@
 #include "api/identity.h"
 #include "api/labels.h"
 #include "api/object_fields.h"
-#include "api/readiness.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "fmt/format.h"
@@ -80,22 +79,9 @@ void ReportLogOnError(json& container) {
 
 bool IsOnHostNetwork(const json& spec) { return api::Child(spec, "hostNetwork") == true; }
 
-// A disruption budget counts the pods that are Ready, so a pod must not be before its worker has
-// the model. A template may move the metrics, and the probe would then never succeed.
-void AddReadinessProbe(json& container) {
-  constexpr int kPeriodSeconds = 2;
-  constexpr int kTimeoutSeconds = 10;  // the worker may have little CPU
-  if (!api::Entry(container, "env", "name", kMetricsVariable).is_null()) return;
-  container.emplace("readinessProbe",
-                    json{{"httpGet", {{"path", api::kReadyPath}, {"port", kMetricsPortName}}},
-                         {"periodSeconds", kPeriodSeconds},
-                         {"timeoutSeconds", kTimeoutSeconds}});
-}
-
 // Not on the node's own network, where all workers would need the same port.
 void NameMetricsPort(const json& spec, json& container) {
   if (IsOnHostNetwork(spec)) return;
-  AddReadinessProbe(container);
   json& ports = List(container, "ports");
   json port = kWorkerMetricsPort;
   const auto named = std::find_if(ports.begin(), ports.end(), [](const json& each) {
@@ -414,6 +400,7 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
     std::ranges::for_each(List(spec, "initContainers"), ReportLogOnError);
   }
   if (launch.pod_network) {
+    labels[kStartingLabel] = "true";
     AddTolerations(spec);
     // Without their own TLS, the job may rely on that of the mesh.
     if (job.spec.exchange.encryption == api::Encryption::kMutualTls) KeepOutOfMesh(metadata);
@@ -427,7 +414,8 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
       AvoidNodes(pod.avoided_nodes, spec);
       metadata["annotations"][kAvoidsNodesAnnotation] = "true";
     }
-    // After AvoidNodes, to which it yields; before KeepBeside, whose affinity is not the template's.
+    // After AvoidNodes, to which it yields; before KeepBeside, whose affinity is not the
+    // template's.
     PreferOneZone(job, labels, spec);
     if (!pod.one_node_claim.empty()) KeepBeside(PodsWithClaim(job, pod.one_node_claim), spec);
     if (job.spec.scripted) {

@@ -336,7 +336,8 @@ std::optional<WorkerPod> ReadWorkerPod(const json& object, const std::string& jo
       .incarnation = static_cast<int32_t>(*incarnation),
       .state = StateOf(metadata, object),
       .assigned = !api::Text(spec, "nodeName").empty(),
-      .ready = HasCondition(status, "Ready"),
+      .ready = HasCondition(status, "Ready") && !metadata.labels.contains(kStartingLabel),
+      .starting = metadata.labels.contains(kStartingLabel),
       .lingers = Lingers(object),
       .disrupted = IsDisrupted(status),
       .avoids_nodes = metadata.annotations.contains(kAvoidsNodesAnnotation),
@@ -371,8 +372,9 @@ void TrimWorkerPod(json& pod) {
     api::Keep(*metadata, {"name", "namespace", "uid", "resourceVersion", "creationTimestamp",
                           "deletionTimestamp", "labels", "annotations", "ownerReferences"});
     if (json* labels = api::Inner(*metadata, "labels")) {
-      api::Keep(*labels, {api::kJobNameLabel, api::kJobUidLabel, api::kWorkerGroupLabel,
-                          api::kSlotLabel, api::kIncarnationLabel, api::kQueueNameLabel});
+      api::Keep(*labels,
+                {api::kJobNameLabel, api::kJobUidLabel, api::kWorkerGroupLabel, api::kSlotLabel,
+                 api::kIncarnationLabel, api::kQueueNameLabel, kStartingLabel});
     }
     if (json* annotations = api::Inner(*metadata, "annotations")) {
       api::Keep(*annotations,

@@ -16,6 +16,10 @@ inline constexpr char kWorkerContainerAnnotation[] = "grapevine.dev/worker-conta
 inline constexpr char kReplacedAtAnnotation[] = "grapevine.dev/replaced-at";
 // "true" if the operator has given the pod a preference against some nodes.
 inline constexpr char kAvoidsNodesAnnotation[] = "grapevine.dev/avoids-nodes";
+// A label of a pod in a cluster, until its worker has the model. The disruption budget does not
+// count such a pod. A readiness probe cannot say this: Kueue evicts pods that are not Ready in
+// time.
+inline constexpr char kStartingLabel[] = "grapevine.dev/starting";
 
 // The activeDeadlineSeconds that the operator sets to end a pod but keep its object: see EndPod.
 inline constexpr int kEndPodSeconds = 1;

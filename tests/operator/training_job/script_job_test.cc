@@ -46,6 +46,18 @@ TEST(ScriptJob, OneScriptsWeightsAreTheFirstAndTheOthersCopyThem) {
   EXPECT_THAT(rig.problems, IsEmpty());
 }
 
+TEST(ScriptJob, APodIsStartingUntilItsWorkerHasTheModel) {
+  JobRig rig(2, 10'000, /*scripted=*/true);
+  for (auto& [name, pod] : rig.pods) pod.starting = true;
+  rig.workers[1]->paused = true;
+  rig.Reconcile();
+  EXPECT_THAT(rig.last.patch, IsEmpty());
+  rig.Run(3s);
+  ASSERT_THAT(rig.last.patch, SizeIs(1));
+  EXPECT_EQ(rig.last.patch[0].name, "digits-0-0");
+  EXPECT_EQ(rig.last.patch[0].metadata.dump(), R"({"labels":{"grapevine.dev/starting":null}})");
+}
+
 TEST(ScriptJob, IsOverOnceTheScriptThatHasTheResultHasEnded) {
   JobRig rig(3, 2, /*scripted=*/true);
   ASSERT_TRUE(rig.RunUntil(20s, [&] { return Finalizer(rig) != nullptr; }));

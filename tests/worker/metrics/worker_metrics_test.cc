@@ -39,16 +39,6 @@ TEST(WorkerMetrics, FromTheStartWhatIsCountedIsZeroAndWhatIsUnknownIsNotANumber)
   }
 }
 
-TEST(WorkerMetrics, TheWorkerIsReadyOnceItHasTheModel) {
-  std::atomic<bool> has_model = false;
-  const auto metrics =
-      WorkerMetrics::Serve("127.0.0.1:0", [&] { return WorkerCounts{.has_model = has_model}; });
-  ASSERT_TRUE(metrics.ok());
-  EXPECT_THAT(Scrape((*metrics)->port(), "/ready"), testing::StartsWith("HTTP/1.1 503"));
-  has_model = true;
-  EXPECT_THAT(Scrape((*metrics)->port(), "/ready"), testing::StartsWith("HTTP/1.1 200"));
-}
-
 TEST(WorkerMetrics, AScrapeShowsTheCountsOfTheMoment) {
   WorkerCounts counts;
   const auto metrics = WorkerMetrics::Serve("127.0.0.1:0", [&] { return counts; });

@@ -25,12 +25,6 @@ spec:
       {{- with $.Values.networkPolicy.metricsFrom }}
       from:
         {{- toYaml . | nindent 8 }}
-    # In Istio's ambient mode, the kubelet's probes come from these addresses.
-    - ports:
-        - port: metrics
-      from:
-        - ipBlock: {cidr: 169.254.7.127/32}
-        - ipBlock: {cidr: "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128"}
       {{- end }}
 {{- end }}
 {{- end }}

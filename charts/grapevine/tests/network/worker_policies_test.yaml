@@ -32,14 +32,6 @@ tests:
       - equal: {path: metadata.namespace, value: lab}
         documentIndex: 1
       - equal: {path: "spec.ingress[1].from", value: [{podSelector: {}}]}
-  - it: probes in Istio's ambient mode, also if readers are named
-    set: {networkPolicy: {metricsFrom: [{podSelector: {}}]}}
-    asserts:
-      - equal:
-          path: spec.ingress[2]
-          value:
-            ports: [{port: metrics}]
-            from: [{ipBlock: {cidr: 169.254.7.127/32}}, {ipBlock: {cidr: "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128"}}]
   - it: anybody
     set: {networkPolicy: {enabled: false}}
     asserts:

@@ -52,6 +52,8 @@ TEST(AuxiliaryResources, AreTheJobsAndFindItsPods) {
     EXPECT_EQ(object["metadata"]["name"], "digits");
   }
   const json& labels = pod["metadata"]["labels"];
+  EXPECT_EQ((*resources.disruption_budget)["spec"]["selector"]["matchExpressions"],
+            json::parse(R"([{"key": "grapevine.dev/starting", "operator": "DoesNotExist"}])"));
   for (const json& selector : {(*resources.disruption_budget)["spec"]["selector"]["matchLabels"],
                                resources.service["spec"]["selector"]}) {
     for (const auto& [key, value] : selector.items())

@@ -29,15 +29,11 @@ TEST(MakeWorkerPod, OnItsNodesNetworkItAsksTheClustersDns) {
   EXPECT_EQ(SpecOf({{"hostNetwork", true}, {"dnsPolicy", "None"}})["dnsPolicy"], "None");
 }
 
-TEST(MakeWorkerPod, IsReadyOnceItsWorkerHasTheModelUnlessTheTemplateSaysOtherwise) {
-  const auto probe = [](const json& container, bool host_network = false) {
-    const json spec = {{"containers", json::array({container})}, {"hostNetwork", host_network}};
-    return SpecOf(spec)["containers"][0].value("readinessProbe", json());
-  };
-  EXPECT_EQ(probe(json::object())["httpGet"], (json{{"path", "/ready"}, {"port", "metrics"}}));
-  EXPECT_EQ(probe({{"readinessProbe", "own"}}), "own");
-  EXPECT_TRUE(probe(json::parse(R"({"env": [{"name": "GRAPEVINE_METRICS"}]})")).is_null());
-  EXPECT_TRUE(probe(json::object(), /*host_network=*/true).is_null());
+// Kueue would evict a pod whose script prepares for longer than its waitForPodsReady allows.
+TEST(MakeWorkerPod, SaysThatItIsStartingByALabelAndNotByAProbe) {
+  const json pod = MakeWorkerPod({}, {0, 0}, kOnCluster);
+  EXPECT_FALSE(pod["spec"]["containers"][0].contains("readinessProbe"));
+  EXPECT_EQ(pod["metadata"]["labels"][kStartingLabel], "true");
 }
 
 TEST(MakeWorkerPod, StaysOutOfIstiosMeshIfItHasItsOwnTls) {
