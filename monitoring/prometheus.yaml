@@ -6,7 +6,7 @@
 #   a job          namespace and name of the job; the operator sets them, hence honor_labels
 #   a worker       namespace and pod, and the name of its job
 #
-# Prometheus needs `get list watch` on pods.
+# Prometheus needs `get list watch` on pods, and must be in the chart's networkPolicy.metricsFrom.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -138,20 +138,24 @@ podDisruptionBudget:
 networkPolicy:
   # Create them.
   enabled: true
-  # Who may reach the port named `metrics` of operators and workers, including the web UI. It is 8080, unless a job's
-  # pod template sets another one. Empty: everyone. Otherwise include Prometheus. Entries are NetworkPolicy peers:
+  # Who may read the metrics of operators and workers, which show the names and losses of all jobs. Their port is named
+  # `metrics`, and is 8080 unless a job's pod template sets another one. Entries are NetworkPolicy peers:
   # [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}].
+  # Empty: only `kubectl port-forward`, or everyone if monitoring.serviceMonitor or monitoring.podMonitor is enabled.
+  # After a change between these two, only new workers follow it.
   # If both the operator and workers are in a service mesh, include those workers too.
   metricsFrom: []
   # Additional namespaces for the workers' policy. They must exist. The policy is always created in watchNamespaces, or
   # in the release's namespace if that list is empty. Workers in other namespaces run without a policy.
   workerNamespaces: []
 
-# The read-only web UI that shows the jobs, on the operator's metrics port.
+# The read-only web UI. It shows the jobs of all watched namespaces, and has no login.
 page:
-  # Serve it, and create a ClusterIP Service for it. Anyone who can reach the port sees pod names and addresses.
-  # Metrics are served either way.
+  # Serve it for `kubectl port-forward`, and create a ClusterIP Service for it.
   enabled: true
+  # Who may also reach it through that Service, such as an authenticating proxy. Entries are NetworkPolicy peers, as in
+  # networkPolicy.metricsFrom. If there are any and no NetworkPolicy is enforced, every pod can reach it.
+  allowFrom: []
 
 # Objects for Prometheus and Grafana. All but the dashboards need the CRDs of the Prometheus operator.
 # By default kube-prometheus-stack only uses those with the label {release: ITS-RELEASE}; set it in additionalLabels.

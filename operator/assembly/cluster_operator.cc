@@ -77,7 +77,7 @@ ClusterOperator::ClusterOperator(controller::ApiClient* client, metrics::Operato
                 .name = kLeaseName,
                 .wall = [] { return std::chrono::system_clock::now(); }}),
       engine_(client, &clock_, metrics, EngineOptions()) {
-  if (!options_.page) return;
+  if (options_.page_address.empty()) return;
   web_ui_ = std::make_unique<web::WebUi>(web::WebUiOptions{
       .source = engine_.WebUiSource(), .elsewhere = [this] { return WhereJobsAre(); }});
 }
@@ -92,6 +92,7 @@ JobEngineOptions ClusterOperator::EngineOptions() {
       .cluster = {.worker_image = options_.worker_image,
                   .template_name_space = options_.lease_name_space,
                   .pod_network = true,
+                  .open_metrics = !web::IsLoopback(options_.metrics_address),
                   .watch_nodes = true,
                   .auxiliary_resources = true},
       .cache_sync = {.timeout = kSyncLimit, .cancelled = [this] { return IsPending(signals_); }},
@@ -138,17 +139,31 @@ absl::Status ClusterOperator::Lead() {
   return leader.Stop();
 }
 
+// It shows the jobs of all namespaces without a login, so it does not share the port of the
+// metrics.
+absl::Status ClusterOperator::ServeWebUi() {
+  if (!web_ui_) return absl::OkStatus();
+  auto server = HttpServer::Serve(options_.page_address, [this](const HttpRequest& request) {
+    return web_ui_->Answer(request);
+  });
+  if (!server.ok()) return server.status();
+  web_server_ = *std::move(server);
+  LogInfo("web UI on port {}", web_server_->port());
+  return absl::OkStatus();
+}
+
 std::vector<Part> ClusterOperator::OuterParts() {
   const auto nothing = [] { return absl::OkStatus(); };
   return {
       {"metrics",  // first: it reports on all other parts
-       [this] {
-         HttpServer::Answer page;
-         if (web_ui_) page = [this](const auto& request) { return web_ui_->Answer(request); };
-         return metrics_->Serve(options_.metrics_address, std::move(page));
-       },
+       [this] { return metrics_->Serve(options_.metrics_address); },
        [this] {
          metrics_->StopServing();
+         return absl::OkStatus();
+       }},
+      {"web UI", [this] { return ServeWebUi(); },
+       [this] {
+         web_server_.reset();
          return absl::OkStatus();
        }},
       {"health",
@@ -237,7 +252,7 @@ std::string ClusterOperator::WhereJobsAre() const {
   if (leads_ || pod.empty()) return "The operator is starting.";
   std::string leads = fmt::format("This operator is on standby. The leader is {}.", pod);
   if (options_.pod.name.empty()) return leads;
-  return fmt::format("{}\nkubectl port-forward --namespace {} pod/{} 8080", leads,
+  return fmt::format("{}\nkubectl port-forward --namespace {} pod/{} 8080:page", leads,
                      options_.pod.name_space, pod);
 }
 

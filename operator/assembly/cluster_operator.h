@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "base/clock.h"
+#include "base/http_server.h"
 #include "base/supervisor.h"
 #include "operator/assembly/job_engine.h"
 #include "operator/controller/api_client.h"
@@ -32,12 +33,12 @@ struct ClusterOperatorOptions {
   std::string topology_listen;        // host:port, as are all addresses here
   std::string topology_address;  // where pods reach it; empty: this pod's IP, or where it listens
   std::string worker_image;      // for pods whose template names none
-  std::string metrics_address;
+  std::string metrics_address;   // if it is a loopback address, so are those of the workers
   std::string health_address;
   bool leader_elect = true;
   std::string lease_name_space;  // the operator's own; the authority's Secret is there too
   int threads = 1;               // that reconcile jobs
-  bool page = true;              // whether the port of the metrics serves the web UI
+  std::string page_address;      // of the web UI; empty: it is not served
   PodIdentity pod;
 };
 
@@ -61,6 +62,7 @@ class ClusterOperator {
   std::vector<Part> LeaderParts();
   JobEngineOptions EngineOptions();
   absl::Status Lead();
+  absl::Status ServeWebUi();
   absl::Status BearLabel();
   absl::Status DropLabel();
   absl::Status Label(const std::string& pod, bool leader);
@@ -81,6 +83,7 @@ class ClusterOperator {
   std::unique_ptr<controller::EventRecorder> events_;
   JobEngine engine_;
   std::unique_ptr<web::WebUi> web_ui_;  // null if it is not served
+  std::unique_ptr<HttpServer> web_server_;
   std::unique_ptr<health::HealthServer> health_;
 };
 

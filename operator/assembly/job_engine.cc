@@ -265,7 +265,8 @@ bool JobEngine::WaitForSync(controller::Informer& cache, Time deadline) const {
 void JobEngine::StartController() {
   training_job::WorkerLaunch launch{.coordinator_address = topology_address(),
                                     .image = options_.cluster.worker_image,
-                                    .pod_network = options_.cluster.pod_network};
+                                    .pod_network = options_.cluster.pod_network,
+                                    .open_metrics = options_.cluster.open_metrics};
   if (authority_) launch.trusted = [this] { return authority_->trusted(); };
   reconciler_ = std::make_unique<training_job::TrainingJobReconciler>(
       training_job::ReconcilerParts{.client = client_,

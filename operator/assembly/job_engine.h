@@ -43,6 +43,7 @@ struct JobEngineOptions {
     std::string worker_image;          // for pods whose template names none
     std::string template_name_space;   // has PodTemplates for jobs of all namespaces; empty: none
     bool pod_network = false;          // each pod has its own IP address
+    bool open_metrics = false;         // see training_job::WorkerLaunch
     bool watch_nodes = false;          // replace the pods of lost nodes
     bool auxiliary_resources = false;  // create a disruption budget, a Service and a PodGroup
   };

@@ -48,7 +48,7 @@ int Operate(const OperateOptions& options, const sigset_t& signals) {
                            .leader_elect = options.leader_elect,
                            .lease_name_space = lease_name_space,
                            .threads = options.threads,
-                           .page = options.page,
+                           .page_address = options.page ? options.page_address : "",
                            .pod = pod});
   sample = [&cluster] { return cluster.Sample(); };
   const absl::Status status = cluster.Run();

@@ -21,7 +21,8 @@ struct OperateOptions {
   // Namespace of the Lease and of the authority's Secret; empty: this pod's, or the kubeconfig's.
   std::string lease_name_space;
   int threads = 4;   // that reconcile jobs
-  bool page = true;  // whether the port of the metrics serves the web UI
+  bool page = true;  // whether it serves the web UI
+  std::string page_address = "127.0.0.1:8082";
 };
 
 // Runs the TrainingJobs of a cluster until one of `signals` comes or its lease is lost. Returns the

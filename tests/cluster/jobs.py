@@ -7,7 +7,7 @@ import time
 import unittest
 import urllib.request
 
-from kube import HARDENED, PATIENCE, RESTRICTED, apply, container, eventually, get, host_port, kubectl, run
+from kube import HARDENED, PATIENCE, RESTRICTED, apply, container, eventually, forwarded, get, kubectl, run
 
 SYSTEM = "grapevine-system"
 TEAMS = ("team-a", "team-b")
@@ -24,6 +24,18 @@ def install():
     run("helm", "install", "grapevine", "charts/grapevine", "--namespace", SYSTEM, "--set",
         f"networkPolicy.workerNamespaces={{{','.join(TEAMS)}}}", "--wait", "--timeout", f"{PATIENCE}s")
     return time.monotonic() - start
+
+
+def open_metrics(peers):
+    """To these NetworkPolicy peers, for the workers that start from now on."""
+    run("helm", "upgrade", "grapevine", "charts/grapevine", "--namespace", SYSTEM, "--reuse-values", "--set-json",
+        f"networkPolicy.metricsFrom={json.dumps(peers)}", "--wait", "--timeout", f"{PATIENCE}s")
+
+    def old_operators_are_gone():
+        pods = get("pods", "-n", SYSTEM, "-l", "app.kubernetes.io/component=operator")["items"]
+        assert len({pod["metadata"]["labels"]["pod-template-hash"] for pod in pods}) == 1
+
+    eventually(old_operators_are_gone)
 
 
 def uninstall():
@@ -134,10 +146,19 @@ def without_image():
     return {"spec": {"containers": [{"name": "worker", "image": "localhost/nobody:1", "securityContext": HARDENED}]}}
 
 
+def read(namespace, target, path):
+    """What port 8080 of a pod or Service answers through `kubectl port-forward`."""
+    with forwarded(namespace, target, 8080) as port:
+        try:
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=5) as answer:
+                return answer.read().decode()
+        except OSError as error:
+            raise AssertionError(f"{target} does not answer") from error
+
+
 def metric(pod, name, **labels):
     """Of a worker, as Prometheus reads it; 0 where it has none yet."""
-    with urllib.request.urlopen(f"http://{host_port(pod, 8080)}/metrics", timeout=5) as answer:
-        text = answer.read().decode()
+    text = read(pod["metadata"]["namespace"], f"pod/{pod['metadata']['name']}", "/metrics")
     wanted = "".join(rf'(?=[^}}]*{label}="{value}")' for label, value in labels.items())
     found = re.search(rf"^{name}(?:{{{wanted}[^}}]*}})? (\S+)$", text, re.MULTILINE)
     return float(found[1]) if found else 0.0

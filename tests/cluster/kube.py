@@ -1,6 +1,7 @@
 """What the tests on a cluster ask of it: by kubectl and Helm as a user would, and by HTTP where milliseconds count."""
 
 import atexit
+import contextlib
 import functools
 import json
 import os
@@ -67,6 +68,19 @@ def delete_pod(namespace, name, **options):
     asked = time.time()
     urllib.request.urlopen(request, timeout=10).close()
     return asked
+
+
+@contextlib.contextmanager
+def forwarded(namespace, target, port):
+    """A port of this machine that leads into a running pod."""
+    with subprocess.Popen(["kubectl", "port-forward", "-n", namespace, target, f":{port}"], text=True,
+                          stdout=subprocess.PIPE) as forwarding:
+        try:
+            here = re.search(r"127\.0\.0\.1:(\d+)", forwarding.stdout.readline())
+            assert here, f"kubectl does not forward to {target}"
+            yield int(here[1])
+        finally:
+            forwarding.kill()
 
 
 def host_port(pod, port):

@@ -6,7 +6,6 @@ import re
 import shutil
 import time
 import unittest
-import urllib.error
 
 from jobs import SYSTEM, JobTest, install, metric, uninstall
 from kube import PATIENCE, ROOT, claim, eventually, get, kubectl, run, volumes
@@ -23,11 +22,7 @@ class LifeTest(JobTest):
         self.addCleanup(kubectl, "delete", "-n", self.namespace, "-f", "examples/digits.yaml")
 
         def exchanged():
-            try:
-                done = [metric(pod, "grapevine_worker_exchanges_total", result="completed")
-                        for pod in self.pods("digits")]
-            except (KeyError, urllib.error.URLError) as early:
-                raise AssertionError("no worker yet") from early
+            done = [metric(pod, "grapevine_worker_exchanges_total", result="completed") for pod in self.pods("digits")]
             self.assertGreater(sum(done), 0)
 
         eventually(exchanged)

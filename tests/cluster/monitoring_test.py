@@ -4,7 +4,7 @@ import re
 import sys
 import time
 
-from jobs import SYSTEM, JobTest, without_image
+from jobs import SYSTEM, JobTest, open_metrics, without_image
 from kube import PATIENCE, RESTRICTED, ROOT, apply, container, eventually, get, host_port, kubectl
 
 sys.path.append(str(ROOT / "tests" / "monitoring"))
@@ -55,6 +55,8 @@ class MonitoringTest(JobTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
+        cls.addClassCleanup(open_metrics, [])
+        open_metrics([{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": NAMESPACE}}}])
         apply(*prometheus())
         kubectl("wait", "-n", NAMESPACE, "--for=condition=Ready", "pod/prometheus", f"--timeout={PATIENCE}s")
         cls.prometheus = Asked(f"http://{host_port(get('pod', 'prometheus', '-n', NAMESPACE), 9090)}")

@@ -2,13 +2,11 @@
 
 import contextlib
 import functools
-import re
 import socket
 import ssl
-import subprocess
 
-from jobs import TEAMS, JobTest
-from kube import PATIENCE, apply, eventually, kubectl, pod
+from jobs import SYSTEM, TEAMS, JobTest, read
+from kube import PATIENCE, apply, eventually, forwarded, get, host_port, kubectl, pod
 
 SETTINGS = bytes([4, 0, 0, 0, 0, 0])  # of a frame's head: what each end of HTTP/2 says first
 HTTP2 = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes(3) + SETTINGS
@@ -36,6 +34,30 @@ class SecurityTest(JobTest):
                 with self.assertRaises(AssertionError):
                     connect()
 
+    def test_only_port_forwarding_shows_a_job(self):
+        # With this label the workers' policy lets it through, as if none were enforced.
+        client = pod("reader", "node-0", "sleep", "infinity")
+        client["metadata"].update(namespace=self.namespace, labels={"grapevine.dev/job-name": "none"})
+        apply(client)
+        self.addCleanup(kubectl, "delete", "pod", "reader", "-n", self.namespace, "--now")
+        kubectl("wait", "-n", self.namespace, "--for=condition=Ready", "pod/reader", f"--timeout={PATIENCE}s")
+
+        def fetch(target, port, path):
+            return kubectl("exec", "-n", self.namespace, "reader", "--", "/busybox", "timeout", "5", "/busybox", "wget",
+                           "-qO-", f"http://{host_port(target, port)}{path}")
+
+        (leader,) = get("pods", "-n", SYSTEM, "-l", "grapevine.dev/leader=true")["items"]
+        eventually(lambda: self.assertEqual(self.pods("guarded")[0]["status"]["phase"], "Running"))
+        worker = self.pods("guarded")[0]
+        eventually(lambda: fetch(leader, 8081, "/healthz"))
+        for closed in ((leader, 8080, "/metrics"), (leader, 8080, "/api/jobs"), (leader, 8082, "/api/jobs"),
+                       (worker, 8080, "/metrics")):
+            with self.subTest(closed[1:]):
+                self.assertRaises(AssertionError, fetch, *closed)
+        self.assertIn("guarded", read(SYSTEM, "service/grapevine", "/api/jobs"))
+        self.assertIn("guarded", read(SYSTEM, f"pod/{leader['metadata']['name']}", "/metrics"))
+        self.assertIn("grapevine_worker_loss", read(self.namespace, f"pod/{worker['metadata']['name']}", "/metrics"))
+
     def test_the_exchange_port_speaks_to_members_alone(self):
         context = ssl.create_default_context()
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -62,12 +84,6 @@ class SecurityTest(JobTest):
         # A worker may join before the API server knows that its pod runs, and kubectl forwards to no pending pod.
         kubectl("wait", "-n", self.namespace, "--for=jsonpath={.status.phase}=Running", f"pod/{member['pod']}",
                 f"--timeout={PATIENCE}s")
-        forwarding = subprocess.Popen(["kubectl", "port-forward", "-n", self.namespace, f"pod/{member['pod']}",
-                                       f":{port}"], text=True, stdout=subprocess.PIPE)
-        try:
-            here = re.search(r"127\.0\.0\.1:(\d+)", forwarding.stdout.readline())
-            with socket.create_connection(("127.0.0.1", int(here[1])), timeout=10) as link:
-                yield link
-        finally:
-            forwarding.kill()
-            forwarding.wait()
+        with forwarded(self.namespace, f"pod/{member['pod']}", port) as here, \
+                socket.create_connection(("127.0.0.1", here), timeout=10) as link:
+            yield link

@@ -37,7 +37,8 @@ VARIABLES = {
     "GRAPEVINE_ADVERTISE": (SetBy.USER, "Host at which other workers reach this one. Default in a pod: its IP address. "
                             "`grapevine join` sets it to `none` on a node that accepts no connections."),
     "GRAPEVINE_METRICS": (SetBy.USER, "`HOST:PORT` at which the worker serves Prometheus metrics. Default in a pod: "
-                          "its port named `metrics`; with `hostNetwork` or without Kubernetes, `127.0.0.1:0`."),
+                          "its port named `metrics`, on the loopback address unless the chart opens it; with "
+                          "`hostNetwork` or without Kubernetes, `127.0.0.1:0`."),
     "GRAPEVINE_CUDNN_HEURISTICS": (SetBy.USER, "If it is set, a built-in model takes cuDNN's first choice of kernel "
                                    "for each convolution, instead of timing several."),
     "GRAPEVINE_SMALL_STAGING": (SetBy.USER, "Unless it is `0` or empty, a script keeps the small "

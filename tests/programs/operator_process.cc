@@ -23,9 +23,10 @@ OperatorProcess::OperatorProcess(const std::string& kubeconfig, const std::strin
                                  const std::string& name, const std::vector<std::string>& options,
                                  const std::vector<std::string>& environment)
     : log_(folder + "/" + name + ".log") {
-  Command command{.arguments = {GRAPEVINE_BINARY, "operator", "--kubeconfig", kubeconfig,
-                                "--metrics", "127.0.0.1:0", "--health", "127.0.0.1:0"},
-                  .environment = cluster::EnvironmentWith(environment)};
+  Command command{
+      .arguments = {GRAPEVINE_BINARY, "operator", "--kubeconfig", kubeconfig, "--metrics",
+                    "127.0.0.1:0", "--health", "127.0.0.1:0", "--page-address", "127.0.0.1:0"},
+      .environment = cluster::EnvironmentWith(environment)};
   command.arguments.insert(command.arguments.end(), options.begin(), options.end());
   const int log = open(log_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   auto child = ChildProcess::Start(command, log);
@@ -52,9 +53,9 @@ bool OperatorProcess::WaitForLog(const std::string& text) {
 
 std::string OperatorProcess::Log() const { return ReadFile(log_); }
 
-int OperatorProcess::MetricsPort() const {
+int OperatorProcess::PortOf(const std::string& server) const {
   const std::string log = Log();
-  const std::string before = "metrics on port ";
+  const std::string before = server + " on port ";
   const size_t at = log.find(before);
   return at == std::string::npos ? 0 : std::stoi(log.substr(at + before.size()));
 }

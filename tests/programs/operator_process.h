@@ -23,13 +23,16 @@ class OperatorProcess {
   std::string Log() const;
 
   // Once the log says it.
-  int MetricsPort() const;
+  int MetricsPort() const { return PortOf("metrics"); }
+  int WebUiPort() const { return PortOf("web UI"); }
   int pid() const { return child_->pid(); }
   void Signal(int signal) { child_->Signal(signal); }
   // Waits for its end.
   ExitStatus Wait();
 
  private:
+  int PortOf(const std::string& server) const;
+
   const std::string log_;
   std::optional<ChildProcess> child_;
   std::optional<ExitStatus> exit_;

@@ -251,9 +251,10 @@ TEST_F(TakeoverTest, WorkersTrainOnWhateverBecomesOfTheirLeaders) {
 
   // After each change of leaders the new one changes the graph.
   auto second = StartOperator("second");
-  EXPECT_THAT(metrics::Scrape(first->MetricsPort(), "/api/jobs"), HasSubstr(job_));
+  EXPECT_THAT(metrics::Scrape(first->WebUiPort(), "/api/jobs"), HasSubstr(job_));
+  EXPECT_THAT(metrics::Scrape(first->MetricsPort(), "/api/jobs"), HasSubstr("HTTP/1.1 404"));
   EXPECT_TRUE(WaitUntil([&] {  // once it has read the lease
-    return metrics::Scrape(second->MetricsPort(), "/api/jobs").find("The leader is ") !=
+    return metrics::Scrape(second->WebUiPort(), "/api/jobs").find("The leader is ") !=
            std::string::npos;
   }));
   ASSERT_NO_FATAL_FAILURE(HandOver(*first, SIGTERM, *second));

@@ -22,7 +22,6 @@ namespace {
 using nlohmann::json;
 
 constexpr char kMetricsPortName[] = "metrics";
-constexpr char kMetricsVariable[] = "GRAPEVINE_METRICS";
 constexpr int kWorkerMetricsPort = 8080;  // of a template that names no other
 
 json FromField(const char* name, const char* path) {
@@ -80,7 +79,7 @@ void ReportLogOnError(json& container) {
 bool IsOnHostNetwork(const json& spec) { return api::Child(spec, "hostNetwork") == true; }
 
 // Not on the node's own network, where all workers would need the same port.
-void NameMetricsPort(const json& spec, json& container) {
+void NameMetricsPort(const json& spec, bool open, json& container) {
   if (IsOnHostNetwork(spec)) return;
   json& ports = List(container, "ports");
   json port = kWorkerMetricsPort;
@@ -93,8 +92,8 @@ void NameMetricsPort(const json& spec, json& container) {
     ports.push_back({{"name", kMetricsPortName}, {"containerPort", port}});
   }
   json& variables = container["env"];
-  variables.insert(variables.begin(), json({{"name", kMetricsVariable},
-                                            {"value", fmt::format("0.0.0.0:{}", port.dump())}}));
+  const std::string address = fmt::format("{}:{}", open ? "0.0.0.0" : "127.0.0.1", port.dump());
+  variables.insert(variables.begin(), json({{"name", "GRAPEVINE_METRICS"}, {"value", address}}));
 }
 
 // Istio's sidecar does not know the workers' ports, and in its strict mode it rejects their
@@ -438,7 +437,7 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
     List(containers[0], "env").push_back({{"name", "GRAPEVINE_FROM"}, {"value", file}});
   }
   AddEnvironment(spec, job.metadata.name, launch, containers[0]);
-  if (launch.pod_network) NameMetricsPort(spec, containers[0]);
+  if (launch.pod_network) NameMetricsPort(spec, launch.open_metrics, containers[0]);
   if (launch.trusted) {
     List(containers[0], "env")
         .push_back({{"name", "GRAPEVINE_TRUSTED"}, {"value", launch.trusted()}});

@@ -34,6 +34,7 @@ struct WorkerLaunch {
   // True if pods run on a cluster's nodes and have their own addresses, by which peers reach them.
   // Otherwise they share this machine and its address.
   bool pod_network = false;
+  bool open_metrics = false;  // other pods may read the workers' metrics, which show their losses
   // Returns the certificates (PEM) that workers trust at the coordinator's port; called for each
   // pod. Empty: links are not encrypted, whatever jobs say.
   std::function<std::string()> trusted;
@@ -48,8 +49,9 @@ struct WorkerLaunch {
 // container may have, since its data loaders pass batches through it. A pod that must run beside
 // others gets an affinity to them, unless the template has its own rules for pods on one node. Pods
 // prefer the zone of the job's other pods, unless the template says otherwise or they prefer
-// certain nodes. The operator's image is only scheduled on nodes that can run it. restartPolicy is Never: a worker that ends is
-// replaced by another incarnation. Pure. REQUIRES: the job has the pod's group.
+// certain nodes. The operator's image is only scheduled on nodes that can run it. restartPolicy is
+// Never: a worker that ends is replaced by another incarnation. Pure. REQUIRES: the job has the
+// pod's group.
 nlohmann::json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
                              const WorkerLaunch& launch);
 

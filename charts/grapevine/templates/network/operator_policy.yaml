@@ -27,4 +27,10 @@ spec:
       from:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- with .Values.page.allowFrom }}
+    - ports:
+        - port: page
+      from:
+        {{- toYaml . | nindent 8 }}
+    {{- end }}
 {{- end }}

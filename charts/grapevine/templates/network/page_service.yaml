@@ -1,4 +1,5 @@
-{{- /* The web UI's Service. Only the leader has the state of the jobs. */}}
+{{- /* The web UI's Service. Only the leader has the state of the jobs. Without page.allowFrom, it only tells
+       `kubectl port-forward` which pod that is. */}}
 {{- if .Values.page.enabled }}
 apiVersion: v1
 kind: Service
@@ -13,5 +14,5 @@ spec:
     {{- include "grapevine.selectorLabels" . | nindent 4 }}
     grapevine.dev/leader: "true"
   ports:
-    - {name: page, port: 8080, targetPort: metrics, appProtocol: http}
+    - {name: page, port: 8080, targetPort: page, appProtocol: http}
 {{- end }}

@@ -76,6 +76,11 @@ spec:
             - --log-format={{ .Values.logFormat }}
             {{- if not .Values.page.enabled }}
             - --page=false
+            {{- else if .Values.page.allowFrom }}
+            - --page-address=0.0.0.0:8082
+            {{- end }}
+            {{- if not (include "grapevine.metricsAreOpen" .) }}
+            - --metrics=127.0.0.1:8080
             {{- end }}
           env:
             {{- with .Values.extraEnv }}
@@ -91,6 +96,7 @@ spec:
             - {name: topology, containerPort: 7070}
             - {name: metrics, containerPort: 8080}
             - {name: health, containerPort: 8081}
+            - {name: page, containerPort: 8082}
           # Allow 30 s for startup; after that, three failed probes restart the container.
           startupProbe:
             httpGet: {path: /healthz, port: health}

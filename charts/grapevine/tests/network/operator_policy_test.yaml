@@ -17,6 +17,12 @@ tests:
       networkPolicy: {metricsFrom: [{namespaceSelector: {matchLabels: {name: monitoring}}}]}
     asserts:
       - equal: {path: "spec.ingress[1].from", value: [{namespaceSelector: {matchLabels: {name: monitoring}}}]}
+  - it: the web UI, those that are named
+    set: {page: {allowFrom: [{podSelector: {matchLabels: {app: proxy}}}]}}
+    asserts:
+      - equal:
+          path: spec.ingress[2]
+          value: {ports: [{port: page}], from: [{podSelector: {matchLabels: {app: proxy}}}]}
   - it: anybody
     set: {networkPolicy: {enabled: false}}
     asserts:

@@ -13,7 +13,7 @@ tests:
             app.kubernetes.io/component: operator
             grapevine.dev/leader: "true"
       - equal: {path: "spec.ports[0].port", value: 8080}
-      - equal: {path: "spec.ports[0].targetPort", value: metrics}
+      - equal: {path: "spec.ports[0].targetPort", value: page}
       - notExists: {path: spec.type}
   - it: is not scraped a second time
     asserts:

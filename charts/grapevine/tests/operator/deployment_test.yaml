@@ -15,6 +15,24 @@ tests:
             - --worker-image=grapevine-worker:1.2.3
             - --threads=4
             - --log-format=text
+            - --metrics=127.0.0.1:8080
+  - it: opens the web UI to those that are named, but not the metrics
+    set: {page: {allowFrom: [{podSelector: {}}]}}
+    asserts:
+      - contains: {path: "spec.template.spec.containers[0].args", content: "--page-address=0.0.0.0:8082"}
+      - contains: {path: "spec.template.spec.containers[0].args", content: "--metrics=127.0.0.1:8080"}
+  - it: opens the metrics to those that are named, but not the web UI
+    set: {networkPolicy: {metricsFrom: [{podSelector: {}}]}}
+    asserts:
+      - lengthEqual: {path: "spec.template.spec.containers[0].args", count: 5}
+  - it: opens the metrics for a ServiceMonitor
+    set: {monitoring: {serviceMonitor: {enabled: true}}}
+    asserts:
+      - notContains: {path: "spec.template.spec.containers[0].args", content: "--metrics=127.0.0.1:8080"}
+  - it: opens the metrics for a PodMonitor
+    set: {monitoring: {podMonitor: {enabled: true}}}
+    asserts:
+      - notContains: {path: "spec.template.spec.containers[0].args", content: "--metrics=127.0.0.1:8080"}
   - it: has it serve no page
     set: {page: {enabled: false}}
     asserts:

@@ -216,7 +216,7 @@ TEST(MakeWorkerPod, ATemplateWithoutAnImageGetsTheOperatorsAndNoOtherIsTouched) 
 
 TEST(MakeWorkerPod, OnAPodNetworkTheMetricsAreAtANamedPort) {
   api::TrainingJob job;
-  const WorkerLaunch launch{.coordinator_address = "h", .image = "i", .pod_network = true};
+  WorkerLaunch launch{.coordinator_address = "h", .image = "i", .pod_network = true};
   const auto worker = [&](const WorkerLaunch& how) {
     return MakeWorkerPod(job, {0, 0}, how)["spec"]["containers"][0];
   };
@@ -229,6 +229,8 @@ TEST(MakeWorkerPod, OnAPodNetworkTheMetricsAreAtANamedPort) {
     return found;
   };
   const json ports = {{{"name", "metrics"}, {"containerPort", 8080}}};
+  EXPECT_EQ(address(), "127.0.0.1:8080");
+  launch.open_metrics = true;
   EXPECT_EQ(address(), "0.0.0.0:8080");
   EXPECT_EQ(worker(launch)["ports"], ports);
   EXPECT_FALSE(worker({.coordinator_address = "h"}).contains("ports"));
