@@ -405,11 +405,14 @@ CLI::App* AddOperator(CLI::App& app, assembly::OperateOptions& options) {
       ->capture_default_str();
   operate
       ->add_option("--metrics", options.metrics,
-                   "HOST:PORT on which to serve the Prometheus metrics.")
+                   "HOST:PORT on which to serve the Prometheus metrics. If it is a loopback "
+                   "address, workers also serve theirs only on one.")
+      ->capture_default_str();
+  operate->add_option("--page", options.page, "true or false: whether to serve the web UI.")
       ->capture_default_str();
   operate
-      ->add_option("--page", options.page,
-                   "true or false: whether to serve the web UI on the port of --metrics.")
+      ->add_option("--page-address", options.page_address,
+                   "HOST:PORT on which to serve the web UI, which shows all jobs without a login.")
       ->capture_default_str();
   operate
       ->add_option("--health", options.health, "HOST:PORT on which to serve /healthz and /readyz.")
