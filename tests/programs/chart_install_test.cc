@@ -104,8 +104,10 @@ class ChartInstallTest : public ::testing::Test {
     Kubectl({"create"}, pod.dump());
     std::vector<std::string> options;
     for (const std::string each : pod["spec"]["containers"][0]["args"]) {
-      // There are no Services here.
-      if (each != "operator" && !each.starts_with("--topology-address=")) options.push_back(each);
+      // There are no Services here, and all pods share this machine's ports.
+      const bool is_address =
+          each.starts_with("--topology-address=") || each.starts_with("--metrics=");
+      if (each != "operator" && !is_address) options.push_back(each);
     }
     options.push_back("--topology=127.0.0.1:0");
     auto grapevine = std::make_unique<OperatorProcess>(
