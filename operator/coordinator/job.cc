@@ -19,7 +19,6 @@ namespace {
 constexpr size_t kLongestMessage = 4096;
 constexpr size_t kLongestDevice = 200;
 constexpr size_t kLongestUnfrozen = 32 << 10;
-constexpr char kJobIsOver[] = "the job is over";
 
 }  // namespace
 
@@ -87,7 +86,7 @@ absl::StatusOr<MemberId> Job::OnRegister(const topology::v1::Register& registrat
     registrant.rules.holds = membership::Holds::kState;
   }
   if (stage_ == Stage::kDone) {
-    Send(registrant, StopMessage(kJobIsOver));
+    Send(registrant, StopMessage(stop_reason_));
     return id;
   }
   SendAssign(registrant, registration, config_, unfrozen_);
@@ -125,7 +124,7 @@ absl::Status Job::Resume(Registrant& member, const topology::v1::Register& regis
 // Requests may have been lost with the old stream, so they are sent again. The worker recognises
 // the ids of those that it has done.
 void Job::SendPending(Registrant& member) {
-  if (stage_ == Stage::kDone) return Send(member, StopMessage(kJobIsOver));
+  if (stage_ == Stage::kDone) return Send(member, StopMessage(stop_reason_));
   if (stage_ == Stage::kFinishing) views_.SendFinish(member);
   ending_.SendPending(member.id);
   evaluations_.SendPending(member.id);
@@ -301,6 +300,7 @@ void Job::SendCurves() {
 
 void Job::StopEveryone(const std::string& reason) {
   stage_ = Stage::kDone;
+  stop_reason_ = reason;
   SendCurves();
   for (auto& [id, registrant] : registrants_.by_id) Send(registrant, StopMessage(reason));
 }
@@ -360,10 +360,7 @@ uint64_t Job::Apply(const Directives& directives, const Clock& clock) {
   }
   for (const membership::Assignment& assignment : directives.assign) Assign(assignment);
   for (MemberId id : directives.stop_members) {
-    if (Registrant* registrant = registrants_.Find(id)) {
-      ending_.ReleaseScript(registrant->rules.pod);
-      Send(*registrant, StopMessage("the job needs no new workers"));
-    }
+    if (Registrant* registrant = registrants_.Find(id)) ending_.StopLateWorker(*registrant);
   }
   if (directives.grant_leases) leasing_.SetGranting(*directives.grant_leases, now);
   if (directives.recall_leases && leasing_.RecallAll(now)) saving_.ResetTries();
@@ -495,7 +492,7 @@ void Job::Assign(const membership::Assignment& assignment) {
 
 void Job::Finish(Time now) {
   stage_ = Stage::kFinishing;
-  ending_.Begin(now);
+  ending_.Begin(now, /*cut_short=*/leasing_.ledger() && !leasing_.ledger()->Finished());
   saving_.ResetTries();
   views_.PlanFinalAverage();
   broadcast_.SendToAll(now);  // so that a script knows how much was trained, also after a stop

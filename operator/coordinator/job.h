@@ -104,6 +104,7 @@ class Job {
 
   JobConfig config_;
   Stage stage_ = Stage::kTraining;
+  std::string stop_reason_;  // in kDone
   Registrants registrants_;
   std::optional<Time> had_members_at_;  // the last Tick with members, or the takeover
   std::string unfrozen_;                // see topology::v1::Assign

@@ -4,9 +4,11 @@
 #include <limits>
 #include <utility>
 
+#include "api/leave_reason.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "fmt/format.h"
+#include "operator/coordinator/registration.h"
 
 namespace grapevine::coordinator {
 namespace {
@@ -47,8 +49,14 @@ HubMessage IdleMessage() {
 
 }  // namespace
 
+void Ending::Begin(Time now, bool cut_short) {
+  state_.finish_since = now;
+  state_.cut_short = cut_short;
+}
+
 void Ending::Cancel() {
   state_.finish_since.reset();
+  state_.cut_short = false;
   state_.idle = false;
   state_.meeting.reset();
   received_.clear();
@@ -86,13 +94,22 @@ void Ending::OnRegister(const topology::v1::Register& registration) {
   if (config_.scripted) state_.scripts[registration.pod()] = {.pod_uid = registration.pod_uid()};
 }
 
+EndState::Script* Ending::ScriptOf(const Registrant& registrant) {
+  const auto script = state_.scripts.find(registrant.rules.pod);
+  const bool found = script != state_.scripts.end() && script->second.pod_uid == registrant.pod_uid;
+  return found ? &script->second : nullptr;
+}
+
 void Ending::OnLeave(const Registrant& registrant, bool script_left) {
-  const std::string& pod = registrant.rules.pod;
-  if (script_left) ReleaseScript(pod);
-  const auto script = state_.scripts.find(pod);
-  if (script != state_.scripts.end() && script->second.pod_uid == registrant.pod_uid) {
-    script->second.leave_reason = registrant.rules.leaving;
+  if (EndState::Script* script = ScriptOf(registrant)) {
+    script->leave_reason = registrant.rules.leaving;
+    script->released |= script_left;
   }
+}
+
+void Ending::StopLateWorker(Registrant& registrant) {
+  if (EndState::Script* script = ScriptOf(registrant)) script->released = true;
+  Send(registrant, StopMessage(state_.cut_short ? api::kJobStops : api::kNoNewWorkers));
 }
 
 void Ending::OnDeparted(const Registrant& member) {

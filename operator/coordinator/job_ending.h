@@ -35,7 +35,7 @@ class Ending {
   const EndState& state() const { return state_; }
   const std::optional<Evaluation>& result() const { return result_; }  // the last successful one
 
-  void Begin(Time now) { state_.finish_since = now; }
+  void Begin(Time now, bool cut_short);
   void Cancel();  // training goes on
   // Notes whether the member has the final average. REQUIRES: Begin was called.
   bool OnReport(Registrant& member, const topology::v1::Report& report, int64_t parameters,
@@ -45,7 +45,7 @@ class Ending {
   void OnRegister(const topology::v1::Register& registration);
   void OnLeave(const Registrant& registrant, bool script_left);
   void OnDeparted(const Registrant& member);
-  void ReleaseScript(const std::string& pod) { state_.scripts_released.insert(pod); }
+  void StopLateWorker(Registrant& registrant);
   void AskToFinalize(const Directives::ToMember& asked, Time now);
   bool OnFinalized(const Registrant& registrant, const topology::v1::Finalized& finalized,
                    Time now);
@@ -76,6 +76,7 @@ class Ending {
     std::vector<MemberId> asked;
   };
 
+  EndState::Script* ScriptOf(const Registrant& registrant);  // null for none
   // Notes whether weights move since Begin. `bytes`: the member's total, as it reports it.
   void NoteReceived(MemberId member, int64_t bytes, int64_t parameters, Time now);
   // REQUIRES: offer_, which ends if nobody is left to ask.

@@ -64,8 +64,9 @@ inline void Postpone(std::optional<Pending>& request, Duration pause) {
 // The end of training.
 struct EndState {
   std::optional<Time> finish_since;
-  Time weights_moved_at{};              // see Ending::NoteReceived
-  bool idle = false;                    // exchanges have stopped
+  bool cut_short = false;   // samples were left then, so scripts may take it for an interrupt
+  Time weights_moved_at{};  // see Ending::NoteReceived
+  bool idle = false;        // exchanges have stopped
   std::optional<api::Meeting> meeting;  // since Directives::settled
   std::optional<Pending> finalize;      // until evaluation and checkpoint are done
   struct Final {
@@ -81,11 +82,10 @@ struct EndState {
   std::optional<Final> final_result;
   int32_t finalize_errors = 0;  // including missing answers; final_result has the last one
   std::set<std::string> script_finalizers;  // pods whose script was told that training is over
-  // Pods whose script may end before the job does: it called leave(), or was told to stop.
-  std::set<std::string> scripts_released;
   struct Script {
     std::string pod_uid;
     std::optional<std::string> leave_reason;  // nullopt: its worker has not sent Leave
+    bool released = false;  // it may end before the job does: it has left, or was told to stop
   };
   std::map<std::string, Script> scripts;  // that have registered with this coordinator, by pod
 };

@@ -280,6 +280,14 @@ void DecideStartedPods(const Observed& observed, Decision& decision) {
   }
 }
 
+void DecideExcusedPods(const Observed& observed, Decision& decision) {
+  for (const WorkerPod& pod : observed.pods) {
+    if (pod.excuse != WorkerPod::Excuse::kKnown) continue;
+    decision.patch.push_back(
+        {pod.name, pod.uid, {{"annotations", {{kEndedInOrderAnnotation, "true"}}}}});
+  }
+}
+
 // A refused pod has no logs, and the last few tell why.
 void DecideRefusedPods(const Observed& observed, Decision& decision) {
   std::map<GroupSlot, int> refused;
@@ -420,8 +428,8 @@ Decision CleanUp(const Observed& observed) {
   DecideUnhealthyPods(observed, decision);
   if (!observed.coordinator.stopped) {
     decision.directives.stop = api::IsTrue(observed.job.status.conditions, api::kSucceeded)
-                                   ? "the job has succeeded"
-                                   : "the job has failed";
+                                   ? api::kJobSucceeded
+                                   : api::kJobFailed;
   }
   const auto completed = api::ParseWallTime(observed.job.status.completion_time);
   const Duration since = completed ? Duration(observed.wall - *completed) : Duration(kStopGrace);
@@ -494,6 +502,7 @@ Decision Decide(const Observed& observed) {
   DecideLostPods(observed, decision);
   DecideLingeringPods(observed, decision);
   DecideStartedPods(observed, decision);
+  DecideExcusedPods(observed, decision);
   DecideRefusedPods(observed, decision);
   DecideUnhealthyPods(observed, decision);
   if (!NewReplacements(observed).empty()) LookAgain(decision, kWritten);

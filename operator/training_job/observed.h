@@ -55,6 +55,14 @@ struct WorkerPod {
     kGone,
   };
 
+  // Whether its script has exited with another status than 0 only because its worker has left or
+  // the job was stopped. The state is then kSucceeded: see MarkScriptEnds.
+  enum class Excuse : uint8_t {
+    kNone,
+    kKnown,     // to this leader
+    kRecorded,  // by kEndedInOrderAnnotation
+  };
+
   std::string name;
   std::string uid;    // empty: created by us a moment ago, the cache does not show it yet
   std::string group;  // empty: of spec.workers
@@ -66,6 +74,7 @@ struct WorkerPod {
   bool starting = false;          // see kStartingLabel
   bool lingers = false;           // the worker has ended, another container has not
   bool disrupted = false;         // the cluster took or refused it, or its node is lost
+  bool killed = false;            // by SIGKILL, or by its kubelet for exceeding a limit
   bool avoids_nodes = false;      // see node_preference.h
   bool queued = false;            // Kueue admits it
   int64_t deletion_cost = 0;
@@ -78,6 +87,7 @@ struct WorkerPod {
   // Why it ended, in words, without details that differ between pods (times, members): "exit code
   // 1: loss not finite". Empty until then, and if it succeeded.
   std::string cause;
+  Excuse excuse = Excuse::kNone;
 
   PodProblem problem;  // of one that is pending, or that a kubelet refused
   std::string node;    // empty: none yet

@@ -209,7 +209,7 @@ Observed ViewReconciler::Observe(api::TrainingJob job, JobMemory& memory) {
   // Read after the snapshot, so that no report is later than `now`.
   observed.now = parts_.clock->Now();
   observed.wall = parts_.wall();
-  MarkHiddenFailures(observed);
+  MarkScriptEnds(observed);
   for (const auto& [group, pause] : memory.pauses) {
     const auto refusal = pause.At(observed.job.metadata.generation, observed.now);
     if (refusal) observed.refusals[group] = *refusal;

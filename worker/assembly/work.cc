@@ -9,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "api/leave_reason.h"
 #include "base/last_message.h"
 #include "fmt/format.h"
 #include "worker/assembly/environment.h"
@@ -45,7 +46,18 @@ std::shared_ptr<script::MappedFile> ShareLastMessage() {
   return memory;
 }
 
-// Tells the script that there will be no more answers. `how`: "over", "refused" or "failed".
+// What the script makes of it: an exception for the first two, else its exit status.
+const char* HowStopped(const Worker& worker, const script::ScriptLink& script) {
+  if (worker.failed()) return "failed";
+  if (worker.refused()) return "refused";
+  // The job judges such a script by its exit status.
+  if (script.farewell().reason == api::kScriptCalledLeave) return "over";
+  const std::string& reason = worker.stop_reason();
+  if (reason == api::kJobSucceeded || reason == api::kNoNewWorkers) return "over";
+  return reason == api::kJobFailed || reason == api::kJobStops ? "interrupted" : "removed";
+}
+
+// Tells the script that there will be no more answers. `how`: see HowStopped.
 void Dismiss(script::ScriptLink& script, const char* how, const std::string& reason) {
   script.Send({{"kind", "stopped"}, {"how", how}, {"reason", reason}});
 }
@@ -167,10 +179,7 @@ absl::StatusOr<int> WorkIn(const Environment& environment, const std::string& pr
           client);
   }
   client.Stop(clock.Now() + kLeaveLimit);
-  if (script != nullptr) {
-    const char* how = worker.failed() ? "failed" : worker.refused() ? "refused" : "over";
-    Dismiss(*script, how, worker.stop_reason());
-  }
+  if (script != nullptr) Dismiss(*script, HowStopped(worker, *script), worker.stop_reason());
   worker.Shutdown(clock.Now() + kLeaveLimit);
   return worker.refused() ? 1 : 0;
 }

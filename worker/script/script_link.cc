@@ -142,7 +142,7 @@ void ScriptLink::Receive() {
     return;
   }
   const std::string kind = api::Text(message.body, "kind");
-  const std::string reason = api::Text(message.body, "reason");
+  const bool runs_on = api::Child(message.body, "runs_on") == true;
   const bool can_save = kind == "ending" || api::Child(message.body, "can_save") == true;
   if (kind == "raised" || kind == "ending") raised_ = api::Text(message.body, "error");
   exits_ |= kind == "exit" || kind == "ending";
@@ -151,9 +151,9 @@ void ScriptLink::Receive() {
   if (kind != "leave" && kind != "ending") return;
   Deliver();  // they also say which batches were done
   Farewell farewell =
-      kind == "ending"
-          ? FarewellAtExit()
-          : Farewell{.left = true, .reason = reason.empty() ? "its script leaves the job" : reason};
+      kind == "ending" ? FarewellAtExit()
+                       : Farewell{.left = true,
+                                  .reason = runs_on ? api::kScriptCalledLeave : api::kScriptLeaves};
   farewell.can_save = can_save;
   EndWith(std::move(farewell));
 }

@@ -70,8 +70,8 @@ namespace grapevine::script {
 //   finalize         sidecar  is_chief, chief_state, term                   finalized
 //   finalized        script   loss, accuracy, metrics                       saved
 //   went_back        sidecar  the job goes back, and this script cannot
-//   leave            script   done; reason, for the job's event; can_save:  stopped
-//                             it answers `state` until then
+//   leave            script   done; runs_on: it does not exit for that;     stopped
+//                             can_save: it answers `state` until then
 //   ending           script   done, error; it answers `state` until then    stopped
 //   raised           script   error: what ends the script
 //   exit             script   it exits by itself, so it was not killed

@@ -375,6 +375,7 @@ json MakeWorkerPod(const api::TrainingJob& job, const PodToCreate& pod,
       api::GroupsAsWritten(job.spec)[static_cast<size_t>(group - groups.begin())];
   Mapping(metadata, "annotations")[api::kTemplateHashAnnotation] =
       TemplateHash(written.pod_template, written.template_from);
+  metadata["annotations"].erase(kEndedInOrderAnnotation);  // the template may be a copy of a pod
   metadata["ownerReferences"] = json::array({OwnerReference(job)});
   json& spec = Mapping(object, "spec");
   spec["restartPolicy"] = "Never";

@@ -297,6 +297,13 @@ std::string DescribeExit(int64_t code) {
   return fmt::format("exit code {}", code);
 }
 
+bool WasKilled(const json& pod) {
+  constexpr int kOfSigkill = 137;
+  const json& end = Terminated(pod);
+  return !ReasonOf(pod).empty() || api::Text(end, "reason") == "OOMKilled" ||
+         api::Child(end, "exitCode") == kOfSigkill;
+}
+
 std::string CauseOf(const json& pod) {
   const json& terminated = Terminated(pod);
   std::string cause;
@@ -358,7 +365,13 @@ std::optional<WorkerPod> ReadWorkerPod(const json& object, const std::string& jo
   const std::string version = api::Text(api::Child(object, "metadata"), "resourceVersion");
   pod.version = std::strtoull(version.c_str(), nullptr, 10);
   if (pod.state == WorkerPod::State::kPending) pod.problem = ReadPodProblem(status);
+  if (pod.state == WorkerPod::State::kFailed &&
+      metadata.annotations.contains(kEndedInOrderAnnotation)) {
+    pod.state = WorkerPod::State::kSucceeded;
+    pod.excuse = WorkerPod::Excuse::kRecorded;
+  }
   if (pod.state == WorkerPod::State::kFailed) {
+    pod.killed = WasKilled(object);
     pod.cause = CauseOf(object);
     if (IsRefused(status)) pod.problem = ReadRefusal(status);
   }
@@ -377,9 +390,9 @@ void TrimWorkerPod(json& pod) {
                  api::kIncarnationLabel, api::kQueueNameLabel, kStartingLabel});
     }
     if (json* annotations = api::Inner(*metadata, "annotations")) {
-      api::Keep(*annotations,
-                {api::kPodDeletionCostAnnotation, api::kTemplateHashAnnotation,
-                 kWorkerContainerAnnotation, kReplacedAtAnnotation, kAvoidsNodesAnnotation});
+      api::Keep(*annotations, {api::kPodDeletionCostAnnotation, api::kTemplateHashAnnotation,
+                               kWorkerContainerAnnotation, kReplacedAtAnnotation,
+                               kAvoidsNodesAnnotation, kEndedInOrderAnnotation});
     }
     if (json* owners = api::Inner(*metadata, "ownerReferences")) {
       for (json& owner : *owners) api::Keep(owner, {"uid", "controller"});

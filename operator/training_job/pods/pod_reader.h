@@ -16,6 +16,8 @@ inline constexpr char kWorkerContainerAnnotation[] = "grapevine.dev/worker-conta
 inline constexpr char kReplacedAtAnnotation[] = "grapevine.dev/replaced-at";
 // "true" if the operator has given the pod a preference against some nodes.
 inline constexpr char kAvoidsNodesAnnotation[] = "grapevine.dev/avoids-nodes";
+// "true" if the pod's exit status is no failure. Only the leader of that time has heard why.
+inline constexpr char kEndedInOrderAnnotation[] = "grapevine.dev/ended-in-order";
 // A label of a pod in a cluster, until its worker has the model. The disruption budget does not
 // count such a pod. A readiness probe cannot say this: Kueue evicts pods that are not Ready in
 // time.

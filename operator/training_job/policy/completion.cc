@@ -169,7 +169,10 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
   const bool script_runs_on = ScriptRunsOn(observed);
   if (const auto result = FinalResult(observed); result && !script_runs_on) {
     const std::string unsaved = Unsaved(observed, *result);
-    const bool complete = AllIsTrained(observed);
+    // The last batches may have been done only after a script had been told of a stop.
+    const bool interrupted = observed.job.spec.scripted &&
+                             FindPod(observed, result->pod)->excuse != WorkerPod::Excuse::kNone;
+    const bool complete = AllIsTrained(observed) && !interrupted;
     const std::string message =
         (complete ? "training is complete" : "stopped by the user") + unsaved;
     if (!unsaved.empty() && NeedsFinalCheckpoint(observed)) {

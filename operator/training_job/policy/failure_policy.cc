@@ -143,42 +143,74 @@ bool EndedUnderThisLeader(const Observed& observed, const WorkerPod& pod) {
   return end && observed.wall - *end < led - kUnderstood;
 }
 
+using Script = coordinator::EndState::Script;
+
+// Null if the pod's script has not registered with this coordinator.
+const Script* ScriptOf(const Observed& observed, const WorkerPod& pod) {
+  const auto& scripts = observed.coordinator.ending.scripts;
+  const auto script = scripts.find(pod.name);
+  return script != scripts.end() && script->second.pod_uid == pod.uid ? &script->second : nullptr;
+}
+
 std::string FindEndedEarly(const Observed& observed) {
   if (!observed.job.spec.scripted || StopRequested(observed) || FinalResult(observed)) return "";
   for (const WorkerPod& pod : observed.pods) {
-    if (pod.state == WorkerPod::State::kSucceeded && !pod.disrupted &&
-        !observed.coordinator.ending.scripts_released.contains(pod.name) &&
-        EndedUnderThisLeader(observed, pod)) {
-      return pod.name;
+    if (pod.state != WorkerPod::State::kSucceeded || pod.disrupted ||
+        pod.excuse != WorkerPod::Excuse::kNone) {
+      continue;
     }
+    const Script* script = ScriptOf(observed, pod);
+    if (!(script && script->released) && EndedUnderThisLeader(observed, pod)) return pod.name;
   }
   return "";
 }
 
-// How the script of a pod that exited with 0 has failed; empty if it has not, or that is unknown.
-std::string HiddenFailure(const Observed& observed, const WorkerPod& pod) {
-  const coordinator::EndState& ending = observed.coordinator.ending;
-  if (ending.scripts_released.contains(pod.name)) return "";
-  const auto script = ending.scripts.find(pod.name);
-  if (script == ending.scripts.end() || script->second.pod_uid != pod.uid) {
-    // Other scripts have connected, so the command is right.
-    const auto& result = observed.job.status.result;
-    const bool failed = observed.coordinator.had_registrants &&
-                        EndedUnderThisLeader(observed, pod) && !(result && result->pod == pod.name);
-    return failed ? "its script ended before it connected to the job" : "";
-  }
-  // A script that exits by itself waits until its sidecar has sent Leave.
-  const std::string reason =
-      script->second.leave_reason.value_or("its script was killed or has failed");
-  return reason == api::kScriptEnded ? "" : reason;
+bool HasResult(const Observed& observed, const WorkerPod& pod) {
+  const auto& known = observed.coordinator.ending.final_result;
+  const auto& written = observed.job.status.result;
+  return known ? known->pod == pod.name : written && written->pod == pod.name;
 }
 
-bool ExitedAfterStop(const Observed& observed, const WorkerPod& pod) {
-  const coordinator::EndState& ending = observed.coordinator.ending;
-  const auto script = ending.scripts.find(pod.name);
-  return StopRequested(observed) && !observed.coordinator.samples_used_up && ending.final_result &&
-         ending.final_result->pod == pod.name && script != ending.scripts.end() &&
-         script->second.leave_reason == api::kScriptEnded;
+bool WasMadeToExit(const Script& script) {
+  return script.released && script.leave_reason != api::kScriptCalledLeave;
+}
+
+// How the script of a pod that exited with 0 has failed; empty if it has not, or that is unknown.
+std::string HiddenFailure(const Observed& observed, const WorkerPod& pod) {
+  const Script* script = ScriptOf(observed, pod);
+  if (script == nullptr) {
+    // Other scripts have connected, so the command is right.
+    const bool failed = observed.coordinator.had_registrants &&
+                        EndedUnderThisLeader(observed, pod) && !HasResult(observed, pod);
+    return failed ? "its script ended before it connected to the job" : "";
+  }
+  if (WasMadeToExit(*script) && HasResult(observed, pod)) return "its script had to leave the job";
+  // A script that exits by itself waits until its sidecar has sent Leave.
+  if (script->released || script->leave_reason == api::kScriptEnded) return "";
+  return script->leave_reason.value_or("its script was killed or has failed");
+}
+
+bool HasExcuse(const Observed& observed, const WorkerPod& pod) {
+  const Script* script = ScriptOf(observed, pod);
+  if (script == nullptr || pod.killed) return false;
+  if (!HasResult(observed, pod)) return WasMadeToExit(*script);
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  return StopRequested(observed) && script->leave_reason == api::kScriptEnded &&
+         (coordinator.ending.cut_short || !coordinator.samples_used_up);
+}
+
+// A sidecar that has outlived its pod's first process keeps its stream open, so this has a limit.
+bool LeaveMayCome(const Observed& observed, const WorkerPod& pod) {
+  constexpr Duration kLimit = 5s;
+  const Script* script = ScriptOf(observed, pod);
+  const auto end = api::ParseWallTime(pod.finished);
+  if (script == nullptr || script->released || script->leave_reason || pod.killed || !end) {
+    return false;
+  }
+  return std::chrono::abs(observed.wall - *end) < kLimit &&
+         std::ranges::any_of(
+             observed.coordinator.registrants,
+             [&](const auto& view) { return view.connected && view.rules.pod == pod.name; });
 }
 
 // The pod may be gone, so its name tells its group: see PodName.
@@ -212,17 +244,23 @@ int32_t KnownRestarts(const Observed& observed) {
 
 }  // namespace
 
-void MarkHiddenFailures(Observed& observed) {
+void MarkScriptEnds(Observed& observed) {
   if (!observed.job.spec.scripted) return;
   for (WorkerPod& pod : observed.pods) {
-    if (pod.state == WorkerPod::State::kFailed && ExitedAfterStop(observed, pod)) {
-      pod.state = WorkerPod::State::kSucceeded;
+    if (!pod.finished_by_itself() || pod.disrupted || pod.excuse != WorkerPod::Excuse::kNone) {
+      continue;
     }
-    if (pod.state != WorkerPod::State::kSucceeded || pod.disrupted) continue;
-    const std::string failure = HiddenFailure(observed, pod);
-    if (failure.empty()) continue;
-    pod.state = WorkerPod::State::kFailed;
-    pod.cause = kHiddenFailure + failure;
+    if (LeaveMayCome(observed, pod)) {
+      pod.state = WorkerPod::State::kRunning;
+    } else if (pod.state == WorkerPod::State::kFailed) {
+      if (!HasExcuse(observed, pod)) continue;
+      pod.state = WorkerPod::State::kSucceeded;
+      pod.excuse = WorkerPod::Excuse::kKnown;
+      pod.cause.clear();
+    } else if (const std::string failure = HiddenFailure(observed, pod); !failure.empty()) {
+      pod.state = WorkerPod::State::kFailed;
+      pod.cause = kHiddenFailure + failure;
+    }
   }
 }
 

@@ -37,8 +37,8 @@ struct Failures {
 // fall. The pod of an unhealthy worker counts although the operator ends it, also after
 // `finish`.
 //
-// A script that ends without an error has not failed. Either it called leave(), or it never called
-// finish(); then another try would end the same way.
+// A script that ends without an error has not failed. Either it has left the job, or it never
+// called finish(); then another try would end the same way.
 //
 // A slot gets its next pod at once, unless its last two or more pods each lived less than
 // kShortLife (scripts: kShortLifeOfScript). Then it waits for 1 s, twice as long each time, and at
@@ -46,11 +46,20 @@ struct Failures {
 // creation, also refused ones that are deleted by now. Pure.
 Failures JudgeFailures(const Observed& observed);
 
-// Marks pods as failed that exited with 0 although their script was killed or raised an error. A
-// wrapper such as `python train.py | tee log` hides the script's exit status.
+// Corrects the states of a script's pods by what their sidecars have told the coordinator. An exit
+// status tells less: a wrapper such as `python train.py | tee log` hides it, and torchrun changes
+// it.
 //
-// Marks the pod with the result of a stopped job as succeeded if its script exited by itself. It
-// has got a KeyboardInterrupt, which scripts answer with any exit status. Pure.
-void MarkHiddenFailures(Observed& observed);
+//   the pod      its script                                              is marked as
+//   -----------  ------------------------------------------------------  -------------------
+//   exit 0       was killed or has raised an error                       failed
+//   any status   had the result, and was made to exit before its end     failed
+//   other exit   was made to exit, since it left or the job stopped it   succeeded, excused
+//   other exit   has the result of a stopped job, and exited by itself   succeeded, excused
+//   just ended   has a sidecar whose last message may still come         running
+//
+// A script with the result of a stopped job gets a KeyboardInterrupt, which it may answer with any
+// exit status. Pure.
+void MarkScriptEnds(Observed& observed);
 
 }  // namespace grapevine::training_job

@@ -42,7 +42,9 @@ TEST_F(JobTest, StopsWorkersThatRegisterAfterItsEnd) {
   const Worker early = Register("a");
   job_->StopEveryone("it is over");
   EXPECT_EQ(early.Last(HubMessage::kStop).stop().reason(), "it is over");
-  EXPECT_THAT(Register("b").kinds(), ElementsAre(HubMessage::kStop));
+  const Worker late = Register("b");
+  EXPECT_THAT(late.kinds(), ElementsAre(HubMessage::kStop));
+  EXPECT_EQ(late.Last(HubMessage::kStop).stop().reason(), "it is over");
 }
 
 TEST_F(JobTest, TakesNoReasonThatNoConditionCouldHave) {

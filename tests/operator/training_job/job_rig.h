@@ -31,6 +31,7 @@ class FakeWorker final : public simulation::InProcessWorker {
     if (message.has_evaluate()) ++evaluations;
     if (message.has_write_checkpoint()) checkpoints.push_back(message.write_checkpoint());
     if (message.has_idle()) idle = true;
+    if (message.has_stop()) stop_reason = message.stop().reason();
     if (message.has_finalize()) finalizes.push_back(message.finalize());
     if (message.has_evaluate_slice()) slices.push_back(message.evaluate_slice());
   }
@@ -43,6 +44,7 @@ class FakeWorker final : public simulation::InProcessWorker {
   int evaluations = 0;
   std::vector<proto::WriteCheckpoint> checkpoints;
   bool idle = false;
+  std::string stop_reason;
   std::vector<proto::Finalize> finalizes;
   std::vector<proto::EvaluateSlice> slices;
 };
@@ -84,7 +86,7 @@ class JobRig {
     observed.gives_way_to = gives_way_to;
     for (const auto& worker : unhealthy) observed.coordinator.unhealthy.push_back(worker);
     for (auto& [name, pod] : pods) observed.pods.push_back(pod);
-    MarkHiddenFailures(observed);
+    MarkScriptEnds(observed);
     return observed;
   }
 

@@ -232,6 +232,114 @@ TEST(ScriptJob, AScriptThatLeavesIsReplaced) {
   EXPECT_EQ(rig.job.status.workers.restarts, 0);
 }
 
+void SayThatItLeaves(JobRig& rig, FakeWorker& worker, const char* reason = api::kScriptLeaves) {
+  proto::WorkerMessage leave;
+  leave.mutable_leave()->set_script_left(true);
+  leave.mutable_leave()->set_reason(reason);
+  worker.Say(rig.coordinator, leave);
+}
+
+// The operator sees the end of its pod, while its stream is still open.
+WorkerPod& ExitWithError(JobRig& rig, FakeWorker& worker) {
+  worker.paused = true;
+  WorkerPod& pod = rig.pods.at(worker.pod().name);
+  pod.state = kFailed;
+  pod.cause = "exit code 1: rank 0 ended with exit code 143";
+  pod.finished = api::FormatWallTime(rig.wall);
+  rig.Reconcile();
+  return pod;
+}
+
+TEST(ScriptJob, AScriptThatIsMadeToExitHasNotFailedWhicheverIsSeenFirst) {
+  for (const bool pod_first : {false, true}) {
+    JobRig rig(2, 10'000, /*scripted=*/true);
+    rig.job.spec.failure_policy.max_restarts = 0;
+    ASSERT_TRUE(rig.RunUntil(5s, [&] { return rig.Members().size() == 2; }));
+    FakeWorker& leaver = *rig.workers[0];
+    if (pod_first) ExitWithError(rig, leaver);
+    rig.Run(1s);
+    SayThatItLeaves(rig, leaver);
+    if (!pod_first) ExitWithError(rig, leaver);
+    rig.Run(10s);
+    EXPECT_THAT(rig.Members(), SizeIs(2)) << pod_first;
+    EXPECT_EQ(rig.job.status.workers.restarts, 0);
+    EXPECT_EQ(JudgeFailures(rig.Observe()).last, "");
+    EXPECT_EQ(rig.Stats().lost, 0);
+    ASSERT_THAT(rig.last.patch, SizeIs(1)) << "for the next leader";
+    EXPECT_EQ(rig.last.patch[0].name, leaver.pod().name);
+  }
+}
+
+TEST(ScriptJob, AScriptHasFailedIfItFailsAfterLeaveOrIsKilledOrItsSidecarSaysNothing) {
+  const auto restarts = [](const auto& end) {
+    JobRig rig(2, 10'000, /*scripted=*/true);
+    EXPECT_TRUE(rig.RunUntil(5s, [&] { return rig.Members().size() == 2; }));
+    end(rig, *rig.workers[0]);
+    rig.Run(100ms);
+    return rig.job.status.workers.restarts;
+  };
+  EXPECT_EQ(1, restarts([](JobRig& rig, FakeWorker& worker) {
+              SayThatItLeaves(rig, worker, api::kScriptCalledLeave);
+              ExitWithError(rig, worker);
+            }));
+  EXPECT_EQ(1, restarts([](JobRig& rig, FakeWorker& worker) {
+              SayThatItLeaves(rig, worker);
+              ExitWithError(rig, worker).killed = true;
+              rig.Reconcile();
+            }));
+  EXPECT_EQ(1, restarts([](JobRig& rig, FakeWorker& worker) {
+              ExitWithError(rig, worker);
+              rig.Kill(worker);
+            }));
+  EXPECT_EQ(1, restarts([](JobRig& rig, FakeWorker& worker) {
+              ExitWithError(rig, worker);
+              worker.paused = false;  // the sidecar lives on
+              rig.Run(8s);
+            }));
+}
+
+TEST(ScriptJob, TheResultOfAScriptThatIsMadeToExitIsVoid) {
+  for (const WorkerPod::State how : {kFailed, WorkerPod::State::kSucceeded}) {
+    JobRig rig(2, 2, /*scripted=*/true);
+    ASSERT_TRUE(rig.RunUntil(20s, [&] { return Finalizer(rig) != nullptr; }));
+    FakeWorker* const first = Finalizer(rig);
+    SayThatItLeaves(rig, *first);
+    rig.Kill(*first);
+    rig.pods.at(first->pod().name).state = how;
+    ASSERT_TRUE(rig.RunUntil(5s, [&] { return Finalizer(rig) && Finalizer(rig) != first; }));
+    EXPECT_FALSE(Succeeded(rig));
+  }
+}
+
+TEST(ScriptJob, AScriptThatComesTooLateIsToldWhetherTheJobIsCompleteAndHasNotFailed) {
+  for (const bool stops : {false, true}) {
+    JobRig rig(2, stops ? 10'000 : 2, /*scripted=*/true);
+    FakeWorker& late = *rig.workers[1];
+    late.ignored = {proto::HubMessage::kStart};
+    ASSERT_TRUE(rig.RunUntil(5s, [&] { return rig.Members().size() == 1; }));
+    if (stops) rig.job.metadata.annotations[api::kStopRequestedAnnotation] = "true";
+    ASSERT_TRUE(rig.RunUntil(20s, [&] { return late.stopped(); }));
+    EXPECT_EQ(late.stop_reason, stops ? api::kJobStops : api::kNoNewWorkers);
+    ExitWithError(rig, late);
+    EXPECT_EQ(JudgeFailures(rig.Observe()).last, "");
+  }
+}
+
+TEST(ScriptJob, IsStoppedIfItsScriptWasInterruptedJustBeforeTheLastBatchesWereDone) {
+  Observed observed = JobOf(1);
+  observed.job.spec.scripted = true;
+  observed.job.metadata.annotations[api::kStopRequestedAnnotation] = "true";
+  observed.pods = {{.name = "job-0-0", .uid = "p", .state = kFailed}};
+  observed.coordinator.samples_used_up = true;
+  coordinator::EndState& ending = observed.coordinator.ending;
+  ending.cut_short = true;
+  ending.final_result = {.pod = "job-0-0"};
+  ending.scripts["job-0-0"] = {.pod_uid = "p", .leave_reason = api::kScriptEnded};
+  MarkScriptEnds(observed);
+  EXPECT_TRUE(FinalResult(observed));
+  EXPECT_EQ(JudgeEnding(observed, JudgeFailures(observed)).value().reason, "Stopped");
+}
+
 TEST(ScriptJob, ANewLeaderDoesNotJudgeScriptsThatEndedBeforeIt) {
   Observed observed;
   observed.job.metadata = {.name = "job", .uid = "u"};

@@ -50,6 +50,14 @@ TEST(ScriptLink, TellsAScriptThatLeavesFromOneThatDies) {
   EXPECT_EQ(death.reason, "its script was killed or has crashed");
 }
 
+TEST(ScriptLink, TellsAScriptThatHasCalledLeaveFromOneThatIsMadeToExit) {
+  ImitatedScript exits, runs_on;
+  exits.Send({{"kind", "leave"}});
+  runs_on.Send({{"kind", "leave"}, {"runs_on", true}});
+  EXPECT_EQ(exits.Farewell().reason, "its script leaves the job");
+  EXPECT_EQ(runs_on.Farewell().reason, "its script has called leave()");
+}
+
 TEST(ScriptLink, ReportsANormalExitEvenIfTheScriptHasUnreadMessages) {
   ImitatedScript script;
   script.link->Do([&] {

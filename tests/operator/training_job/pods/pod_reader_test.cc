@@ -44,6 +44,27 @@ WorkerPod Read(json pod) {
   return *trimmed;
 }
 
+TEST(ReadWorkerPod, KnowsWhatAnEarlierLeaderHasExcusedAndWhatNoLeaderMay) {
+  json pod = PodWith("Failed", Ended(143), Ended(0));
+  EXPECT_FALSE(Read(pod).killed);
+  json evicted = pod;
+  evicted["status"]["reason"] = "Evicted";
+  EXPECT_TRUE(Read(evicted).killed);
+  EXPECT_TRUE(Read(PodWith("Failed", Ended(137), Ended(0))).killed);
+  pod["metadata"]["annotations"][kEndedInOrderAnnotation] = "true";
+  EXPECT_EQ(Read(pod).state, WorkerPod::State::kSucceeded);
+  EXPECT_EQ(Read(pod).excuse, WorkerPod::Excuse::kRecorded);
+}
+
+TEST(ReadWorkerPod, APodIsNotReadyWhileItIsStarting) {
+  json pod = PodWith("Running", Running(), Running());
+  pod["status"]["conditions"] = json::parse(R"([{"type": "Ready", "status": "True"}])");
+  EXPECT_TRUE(Read(pod).starting);
+  EXPECT_FALSE(Read(pod).ready);
+  pod["metadata"]["labels"].erase(kStartingLabel);
+  EXPECT_TRUE(Read(pod).ready);
+}
+
 TEST(ReadWorkerPod, TheWorkersOwnContainerDecidesWhetherItHasFailed) {
   using State = WorkerPod::State;
   EXPECT_EQ(Read(PodWith("Running", Running(), Running())).state, State::kRunning);

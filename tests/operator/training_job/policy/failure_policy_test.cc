@@ -77,7 +77,7 @@ TEST(FailurePolicy, AFailedStartNeedsEachOfItsConditions) {
   const auto behind_a_wrapper = [](Observed& o) {
     o.pods[1].state = WorkerPod::State::kSucceeded;
     o.coordinator.had_registrants = true;
-    MarkHiddenFailures(o);
+    MarkScriptEnds(o);
     EXPECT_EQ(o.pods[1].state, WorkerPod::State::kFailed);
   };
   EXPECT_EQ(after(behind_a_wrapper), "");
@@ -94,7 +94,7 @@ TEST(FailurePolicy, TheScriptWithTheResultOfAStoppedJobMayExitWithAnyStatus) {
     ending.final_result = {.pod = pod.name};
     ending.scripts[pod.name] = {.pod_uid = pod.uid, .leave_reason = api::kScriptEnded};
     change(observed);
-    MarkHiddenFailures(observed);
+    MarkScriptEnds(observed);
     return FinalResult(observed).has_value();
   };
   EXPECT_TRUE(has_result([](Observed&) {}));
