@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "api/object_fields.h"
+#include "cli/output/script_error.h"
 #include "fmt/format.h"
 
 namespace grapevine::local {
@@ -134,6 +136,13 @@ json ExitedStatus(const json& pod, const ExitStatus& exit, const std::string& la
   }
   return StatusWith(pod, exit.code == 0 ? "Succeeded" : "Failed", false,
                     {{"terminated", std::move(terminated)}}, finished);
+}
+
+bool HasFailed(const json& status) {
+  const auto path = "/containerStatuses/0/state/terminated"_json_pointer;
+  const json ended = status.contains(path) ? status[path] : json();
+  return api::Text(status, "phase") == "Failed" &&
+         !output::WasInterrupted(api::Integer(ended, "exitCode"), api::Text(ended, "message"));
 }
 
 json NotStartedStatus(const json& pod, const absl::Status& why, api::WallTime now) {

@@ -29,4 +29,7 @@ nlohmann::json ExitedStatus(const nlohmann::json& pod, const ExitStatus& exit,
 nlohmann::json NotStartedStatus(const nlohmann::json& pod, const absl::Status& why,
                                 api::WallTime now);
 
+// Whether such a status is that of a process that has failed, and was not only interrupted.
+bool HasFailed(const nlohmann::json& status);
+
 }  // namespace grapevine::local

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "cli/local/pod_process.h"
 #include "cli/output/line_buffer.h"
+#include "cli/output/script_error.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
 
@@ -304,7 +305,7 @@ void ProcessKubelet::Reap() {
     Request key;
     std::string uid;
     ExitStatus exit;
-    bool crashed;
+    bool was_asked;
   };
   std::vector<Exited> all;
   {
@@ -315,17 +316,18 @@ void ProcessKubelet::Reap() {
       if (!exit) continue;
       process.child.reset();
       process.output.reset();
-      if (options_.script_output != nullptr) {
-        options_.script_output->OnExit(key.name, HasError(*exit) && !process.kill_at);
-      }
-      const bool was_asked = process.kill_at || exit->code == 128 + SIGTERM;
-      all.push_back({key, process.uid, *exit, exit->code != 0 && !was_asked});
+      all.push_back({key, process.uid, *exit, process.kill_at.has_value()});
     }
   }
   for (const Exited& each : all) {
-    if (each.crashed && options_.on_crash) options_.on_crash(each.key.name, each.exit);
     const std::string last_output =
         HasError(each.exit) ? EndOfLog(options_.log_directory, each.key.name) : "";
+    const bool crashed = each.exit.code != 0 && !each.was_asked &&
+                         !output::WasInterrupted(each.exit.code, last_output);
+    if (options_.script_output != nullptr) {
+      options_.script_output->OnExit(each.key.name, crashed && HasError(each.exit));
+    }
+    if (crashed && options_.on_crash) options_.on_crash(each.key.name, each.exit);
     WriteStatus(each.key, each.uid,
                 [&](const json& now) { return ExitedStatus(now, each.exit, last_output, Now()); });
     MarkDirty(each.key);

@@ -16,6 +16,7 @@
 #include "base/tcp_address.h"
 #include "base/text.h"
 #include "cli/files/object_name.h"
+#include "cli/local/pod_process.h"
 #include "cli/nodes/message_checks.h"
 #include "cli/output/messages.h"
 #include "fmt/format.h"
@@ -215,9 +216,8 @@ absl::Status NodeRegistry::TakeStatusLocked(Node& node, const std::string& text,
   const auto started = node.started.find(UidOf(pod));
   const bool soon =
       started != node.started.end() && node.last_call - started->second < kEarlyFailure;
-  const int failures = phase == "Running"          ? node.failures
-                       : phase == "Failed" && soon ? node.failures + 1
-                                                   : 0;
+  const bool failed_soon = soon && local::HasFailed(*status);
+  const int failures = phase == "Running" ? node.failures : failed_soon ? node.failures + 1 : 0;
   if (phase == "Failed" && failures >= kMaxFailures && !IsAloneLocked()) {
     return absl::FailedPreconditionError(
         fmt::format("{} of its workers in a row failed soon after starting, the last with {}",

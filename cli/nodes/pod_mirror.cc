@@ -5,6 +5,7 @@
 
 #include "api/object_fields.h"
 #include "base/json_dump.h"
+#include "cli/local/pod_process.h"
 #include "cli/nodes/message_checks.h"
 #include "fmt/format.h"
 #include "operator/controller/object_store.h"
@@ -56,7 +57,8 @@ std::vector<std::string> PodMirror::Follow(const v1::Orders& orders) {
       Delete(pod, 0);
     } else if (order->deleted()) {
       Delete(pod, kOwnGrace);
-    } else if (order->phase() != phases_[order->uid()] && order->phase() != "Succeeded") {
+    } else if (order->phase() != phases_[order->uid()] && order->phase() != "Succeeded" &&
+               (order->phase() != "Failed" || local::HasFailed(api::Child(pod, "status")))) {
       news.push_back(fmt::format("worker {} has {}", controller::KeyOf(pod).name,
                                  order->phase() == "Failed" ? "failed" : "started"));
     }

@@ -83,6 +83,22 @@ bool StartsTraceback(std::string_view line) {
   return line.contains("Traceback (most recent call last):");
 }
 
+bool ReportsInterruptedRank(std::string_view text) {
+  constexpr std::string_view kReport = "failed (exitcode: ";
+  const size_t report = text.rfind(kReport);
+  if (report == text.npos) return false;
+  text.remove_prefix(report + kReport.size());
+  // torchrun sends SIGTERM to the other ranks, and may take one of them for the first.
+  return text.starts_with("130)") || text.starts_with("143)") || text.starts_with("-15)");
+}
+
+bool WasInterrupted(int64_t status, std::string_view output) {
+  // The last two are from launchers such as `accelerate launch`.
+  return status == 130 || status == 143 || ReportsInterruptedRank(output) ||
+         output.ends_with("non-zero exit status 130.\n") ||
+         output.ends_with("non-zero exit status 143.\n");
+}
+
 std::string ErrorKey(std::string_view line) {
   std::string key = WithoutEscapes(line);
   std::erase_if(key, [](char c) { return c >= '0' && c <= '9'; });

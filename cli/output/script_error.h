@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,6 +21,13 @@ ScriptError FindError(const std::vector<std::string>& lines);
 std::string ErrorInLog(const std::string& path);
 
 bool StartsTraceback(std::string_view line);
+
+// Whether `text` has the first line of torchrun's report on a rank that was interrupted, and of no
+// later report. That is no error: the rank's job was stopped, or its worker has left.
+bool ReportsInterruptedRank(std::string_view text);
+
+// Whether a script was interrupted, by its worker's exit status and the end of its output.
+bool WasInterrupted(int64_t status, std::string_view output);
 
 // `line` without what may differ between workers with the same error: the rank and other numbers.
 std::string ErrorKey(std::string_view line);

@@ -91,7 +91,10 @@ void ScriptOutput::Read(Worker& worker, Time now, bool to_end) {
   std::vector<std::string> texts =
       worker.buffer.Add(to_end ? worker.log.ReadToEnd() : worker.log.Read());
   if (to_end) std::ranges::move(worker.buffer.Flush(), std::back_inserter(texts));
-  for (std::string& text : texts) worker.lines.push_back({std::move(text), now});
+  for (std::string& text : texts) {
+    worker.interrupted |= ReportsInterruptedRank(text);
+    if (!worker.interrupted) worker.lines.push_back({std::move(text), now});
+  }
 }
 
 void ScriptOutput::Follow(const std::string& chief, Time now) {

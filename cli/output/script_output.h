@@ -65,7 +65,8 @@ class ScriptOutput {
     std::deque<Line> lines;  // the last ones
     size_t next = 0;         // of `lines`, the first that ShowLines has not looked at
     std::optional<Time> ended;
-    bool has_error = false;  // that ShowError has not looked at
+    bool has_error = false;    // that ShowError has not looked at
+    bool interrupted = false;  // the rest of its output is torchrun's report on that
   };
 
   std::vector<std::string> Advance(const std::string& chief, Time now, bool last);

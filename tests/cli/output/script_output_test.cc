@@ -2,6 +2,7 @@
 
 #include <fstream>
 
+#include "cli/output/script_error.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/temporary_folder.h"
@@ -175,6 +176,19 @@ TEST_F(ScriptOutputTest, UnderAccelerateTheErrorIsThatOfTheChildProcess) {
 TEST_F(ScriptOutputTest, WithoutATracebackTheErrorIsTheLastLines) {
   Fail("b", "usage: a.py\na.py: error: no --data\n");
   EXPECT_EQ(Shown("a"), HeadingOf("b") + "usage: a.py\na.py: error: no --data\n");
+}
+
+TEST_F(ScriptOutputTest, LeavesOutTorchrunsReportOnlyOnAnInterruptedRank) {
+  const auto report = [](const std::string& code) {
+    return "E0110 api.py:1007] failed (exitcode: " + code + ") local_rank: 0 (pid: 7)\n" +
+           Traceback("ChildFailedError:");
+  };
+  Write("a", "saved\n" + report("130"));
+  EXPECT_EQ(Shown("a"), "saved\n");
+  for (const char* code : {"130", "143", "-15"}) EXPECT_TRUE(WasInterrupted(1, report(code)));
+  for (const char* code : {"1", "-9", "13"}) {
+    EXPECT_FALSE(WasInterrupted(1, report("130") + report(code)));
+  }
 }
 
 class AllOutputTest : public ScriptOutputTest {
