@@ -179,9 +179,7 @@ std::optional<Ending> JudgeEnding(const Observed& observed, const Failures& fail
       return Ending{false, api::kNotSaved, message};
     }
     if (!complete) return Ending{false, "Stopped", message};
-    if (FindDivergence(observed, /*over=*/true) == kFinalLossNotFinite) {
-      return Ending{false, api::kDiverged, message};
-    }
+    if (HasEndedDiverged(observed)) return Ending{false, api::kDiverged, message};
     return Ending{true, unsaved.empty() ? "Completed" : api::kNotSaved, message};
   }
   if (coordinator.ending.finalize_errors >= kMostFinalizeErrors) {

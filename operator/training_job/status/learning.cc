@@ -16,6 +16,11 @@ constexpr double kDivergedFactor = 10;
 constexpr char kRemedies[] =
     "training has diverged or makes no progress; a lower learningRate, a number for "
     "maxGradientNorm, learningRateScaling Sqrt or a longer warm-up may help";
+constexpr char kFinalLossNotFinite[] =
+    "training has diverged: the final loss is not a finite number";
+constexpr char kEndedGuessing[] =
+    "training has diverged: updates were too large or not finite, and the final model is no better "
+    "than guessing; try a lower learningRate, a number for maxGradientNorm or a longer warm-up";
 constexpr double kEarlyShare = 0.25;  // of the job's samples
 constexpr char kRampRemedy[] = "; if the script has no warm-up, set script.learningRateRamp=true";
 
@@ -45,13 +50,29 @@ bool RampMayHelp(const Observed& observed) {
              kEarlyShare * static_cast<double>(coordinator.samples_total);
 }
 
-// Whether the training itself has shown signs of divergence.
+// Whether the training itself has shown signs of divergence. A script's large updates may be meant.
 bool HadBadUpdates(const Observed& observed) {
-  const auto not_finite = [](const auto& worker) { return worker.reason == api::kNotFinite; };
+  const auto is_sign = [&](const api::UnhealthyWorker& worker) {
+    return worker.reason == api::kNotFinite ||
+           (worker.reason == api::kUpdateRejected && !observed.job.spec.scripted);
+  };
   return !observed.coordinator.diverged.empty() ||
          api::IsTrue(observed.job.status.conditions, api::kDiverged) ||
-         std::ranges::any_of(observed.coordinator.unhealthy, not_finite) ||
-         std::ranges::any_of(observed.job.status.unhealthy_workers, not_finite);
+         std::ranges::any_of(observed.coordinator.unhealthy, is_sign) ||
+         std::ranges::any_of(observed.job.status.unhealthy_workers, is_sign);
+}
+
+// Of a built-in model; false while it has no result.
+bool FinalModelGuesses(const Observed& observed) {
+  const coordinator::Snapshot& coordinator = observed.coordinator;
+  const auto& result = coordinator.ending.final_result;
+  if (!result || !result->error.empty()) return false;
+  if (!result->loss || !std::isfinite(*result->loss)) return true;
+  // An overconfident model has the loss of guessing too, but it is right more often.
+  const int32_t classes = api::ClassesOf(observed.job.spec.training.dataset);
+  const bool guesses = result->accuracy.value_or(0) * classes < kMostByGuessing;
+  const double factor = coordinator.guessing_for || guesses ? 1 : kDivergedFactor;
+  return *result->loss >= factor * GuessingLoss(observed.job.spec);
 }
 
 }  // namespace
@@ -64,29 +85,21 @@ double GuessingLoss(const api::TrainingJobSpec& spec) {
 
 std::optional<std::string> JudgeLearning(const Observed& observed) {
   if (observed.job.spec.scripted) return std::nullopt;
-  const coordinator::Snapshot& coordinator = observed.coordinator;
-  const api::Training& training = observed.job.spec.training;
-  const int32_t classes = api::ClassesOf(training.dataset);
-  bool guessing = PatienceIsOver(observed);
-  if (const auto& result = coordinator.ending.final_result; result && result->error.empty()) {
-    if (!result->loss || !std::isfinite(*result->loss)) {
-      return fmt::format("the final loss is not a finite number: {}", kRemedies);
-    }
-    // An overconfident model has the loss of guessing too, but it is right more often.
-    const bool guesses = result->accuracy.value_or(0) * classes < kMostByGuessing;
-    const double factor = coordinator.guessing_for || guesses ? 1 : kDivergedFactor;
-    guessing |= *result->loss >= factor * GuessingLoss(observed.job.spec);
+  const auto& result = observed.coordinator.ending.final_result;
+  if (result && result->error.empty() && (!result->loss || !std::isfinite(*result->loss))) {
+    return fmt::format("the final loss is not a finite number: {}", kRemedies);
   }
-  if (!guessing) return std::nullopt;
+  if (!PatienceIsOver(observed) && !FinalModelGuesses(observed)) return std::nullopt;
+  const int32_t classes = api::ClassesOf(observed.job.spec.training.dataset);
   return fmt::format("the loss is no better than guessing among {} classes ({:.2f}): {}", classes,
                      std::log(classes), kRemedies);
 }
 
 std::optional<std::string> FindDivergence(const Observed& observed, bool over) {
   const auto& result = observed.coordinator.ending.final_result;
-  if (observed.job.spec.scripted && result && result->loss && !std::isfinite(*result->loss) &&
-      HadBadUpdates(observed)) {
-    return kFinalLossNotFinite;
+  if (result && HadBadUpdates(observed)) {
+    if (result->loss && !std::isfinite(*result->loss)) return kFinalLossNotFinite;
+    if (!observed.job.spec.scripted && FinalModelGuesses(observed)) return kEndedGuessing;
   }
   const api::Condition* was = api::FindCondition(observed.job.status.conditions, api::kDiverged);
   if (was != nullptr && was->message == kFinalLossNotFinite) {
@@ -102,6 +115,11 @@ std::optional<std::string> FindDivergence(const Observed& observed, bool over) {
   const bool names_ramp =
       was != nullptr ? was->message.ends_with(kRampRemedy) : RampMayHelp(observed);
   return "training has diverged: " + cause + (names_ramp ? kRampRemedy : "");
+}
+
+bool HasEndedDiverged(const Observed& observed) {
+  const std::optional<std::string> cause = FindDivergence(observed, /*over=*/true);
+  return cause == kFinalLossNotFinite || cause == kEndedGuessing;
 }
 
 }  // namespace grapevine::training_job

@@ -23,15 +23,15 @@ double GuessingLoss(const api::TrainingJobSpec& spec);
 // the accuracy or the training loss is bad too. Pure.
 std::optional<std::string> JudgeLearning(const Observed& observed);
 
-// A warning if the coordinator says that the job has diverged, or if a script's final loss is not
-// finite after updates that were not finite or too large. What an earlier leader has written into
-// the condition Diverged stays, since nobody else knows it. Until the job ends (`over`), the text
-// stays that of the condition. Pure.
+// A warning if the job has diverged. What an earlier leader has written into the condition Diverged
+// stays, since nobody else knows it. Until the job ends (`over`), the text stays that of the
+// condition. Pure.
 std::optional<std::string> FindDivergence(const Observed& observed, bool over);
 
-// What FindDivergence returns for a script's final loss. Other signs of divergence are less
-// certain, so only this one fails the job.
-inline constexpr char kFinalLossNotFinite[] =
-    "training has diverged: the final loss is not a finite number";
+// Whether the job fails for it. That takes two things, since a healthy job may show either:
+// updates that were not finite or too large, and a final model that is of no use. For a script,
+// that is one whose loss is not finite; for a built-in model, also one that is no better than
+// guessing. Pure.
+bool HasEndedDiverged(const Observed& observed);
 
 }  // namespace grapevine::training_job

@@ -236,6 +236,31 @@ TEST(Divergence, FailsAScriptsJobOnlyIfItsUpdatesAndItsFinalLossWereNotFinite) {
   EXPECT_EQ(EndOfScript(observed), "Succeeded Diverged");
 }
 
+TEST(Divergence, FailsABuiltInModelOnlyIfItHadBadUpdatesAndEndsNoBetterThanGuessing) {
+  const auto end = [](double loss, double accuracy, const api::UnhealthyWorker& worker,
+                      const std::string& diverged = "") {
+    Observed observed = ScriptWithResult(loss);
+    observed.job.spec.scripted = false;
+    observed.coordinator.ending.final_result->accuracy = accuracy;
+    observed.coordinator.unhealthy = {worker};
+    observed.coordinator.diverged = diverged;
+    return EndOfScript(observed);
+  };
+  const api::UnhealthyWorker stalled{.reason = api::kStalled};
+  for (const char* reason : {api::kUpdateRejected, api::kNotFinite}) {
+    const api::UnhealthyWorker bad{.reason = reason, .state = api::kRecovered};
+    EXPECT_EQ(end(2.4, 0.1, bad), "Failed Diverged");
+    EXPECT_EQ(end(1e9, 0.2, bad), "Failed Diverged");
+    EXPECT_EQ(end(kNotANumber, 0.1, bad), "Failed Diverged");
+    EXPECT_EQ(end(0.1, 0.97, bad), "Succeeded Completed");
+    EXPECT_EQ(end(2.4, 0.9, bad), "Succeeded Completed") << "it is only overconfident";
+    EXPECT_EQ(end(2.4, 0.1, {.reason = reason, .state = api::kReplaced}), "Failed Diverged");
+  }
+  EXPECT_EQ(end(2.4, 0.1, stalled), "Succeeded NotLearning") << "as after a few steps";
+  EXPECT_EQ(end(2.4, 0.1, stalled, "all updates are large"), "Failed Diverged");
+  EXPECT_EQ(end(0.1, 0.97, stalled, "all updates are large"), "Succeeded Diverged");
+}
+
 TEST(Divergence, OfTheFinalLossIsKnownToANewLeaderUntilThereIsAnotherResult) {
   Observed observed = ScriptWithResult(kNotANumber);
   observed.job.status.conditions = {
