@@ -1,6 +1,7 @@
 #include "api/checkpoint_file.h"
 
 #include <filesystem>
+#include <regex>
 
 #include "fmt/format.h"
 
@@ -10,10 +11,12 @@ std::string CheckpointName(int64_t samples) {
   return fmt::format("{:015}{}", samples, kCheckpointExtension);
 }
 
-bool IsNumbered(const std::string& checkpoint) {
-  const std::string name = std::filesystem::path(checkpoint).filename();
-  const size_t digits = name.find_first_not_of("0123456789");
-  return digits > 0 && digits == name.find('.');
+std::optional<int64_t> SamplesInName(const std::string& file) {
+  static const std::regex kName(R"((\d{15})\.safetensors(\.[0-9a-f]{16}\.safetensors)?)");
+  const std::string name = std::filesystem::path(file).filename();
+  std::smatch found;
+  if (!std::regex_match(name, found, kName)) return std::nullopt;
+  return std::stoll(found[1]);
 }
 
 std::string CheckpointFile(const std::string& path, const std::string& job_uid, int64_t samples) {

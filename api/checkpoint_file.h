@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace grapevine::api {
@@ -11,8 +12,9 @@ inline constexpr char kFrozenFolder[] = "frozen";  // likewise
 
 // <samples>.safetensors. The samples have leading zeros, so that sorting by name sorts by progress.
 std::string CheckpointName(int64_t samples);
-// Whether a job has given a file this name. A copy that it makes may have more after the number.
-bool IsNumbered(const std::string& checkpoint);
+// The samples in the name of `file`; nullopt unless a job gives such names. On a volume without
+// rename, it also makes copies with the name <that name>.<16 hexadecimal digits>.safetensors.
+std::optional<int64_t> SamplesInName(const std::string& file);
 // <path>/<job uid>/<that name>
 std::string CheckpointFile(const std::string& path, const std::string& job_uid, int64_t samples);
 

@@ -50,7 +50,7 @@ absl::StatusOr<std::vector<std::string>> RunFolder::Checkpoints() const {
   std::erase_if(*files,
                 [](const auto& file) { return file.extension() != api::kCheckpointExtension; });
   std::ranges::sort(*files, {}, [](const std::filesystem::path& file) {
-    return std::pair(api::IsNumbered(file), file);
+    return std::pair(api::SamplesInName(file), file);
   });
   return std::vector<std::string>(files->begin(), files->end());
 }

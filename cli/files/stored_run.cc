@@ -140,9 +140,9 @@ StoredRun ReadRun(const RunFolder& folder) {
   if (checkpoints.ok()) run.checkpoints = *std::move(checkpoints);
   // Other programs name folders by UIDs too. One that cannot be read is judged by its name.
   std::error_code ignored;
-  const bool looks_like_run = std::ranges::any_of(run.checkpoints, api::IsNumbered) ||
-                              absl::IsUnavailable(run.problem) ||
-                              fs::exists(folder.lock_file(), ignored);
+  const bool looks_like_run =
+      (!run.checkpoints.empty() && api::SamplesInName(run.checkpoints.back())) ||
+      absl::IsUnavailable(run.problem) || fs::exists(folder.lock_file(), ignored);
   run.is_own_folder =
       fs::exists(folder.record_file(), ignored) || (IsUid(folder.uid()) && looks_like_run);
   run.running = IsRunning(folder, run.record);
