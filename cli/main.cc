@@ -263,9 +263,14 @@ Actions AddRunCommands(CLI::App& app, StoredRunOptions& options) {
                    "The file to write or replace. Its name ends in .safetensors.")
       ->required()
       ->check(NotEmpty);
-  CLI::App* remove = add("delete", "Delete runs with their checkpoints and logs.",
+  CLI::App* remove = add("delete", "Delete runs with their checkpoints and logs. Other files stay.",
                          [&] { return commands::Delete(options.runs, options.yes); });
-  remove->add_option("runs", options.runs, kRunHelp)->required()->check(NotEmpty);
+  remove
+      ->add_option("runs", options.runs,
+                   "A run's whole name or UID, or the path of its folder, with a slash. "
+                   "FOLDER/NAME is a run that is not in ./checkpoints.")
+      ->required()
+      ->check(NotEmpty);
   remove->add_flag("-y,--yes", options.yes, "Do not ask. Default: ask on the terminal.");
   return actions;
 }

@@ -18,7 +18,7 @@
 #include "base/text.h"
 #include "cli/commands/run_text.h"
 #include "cli/files/job_file.h"
-#include "cli/files/run_lock.h"
+#include "cli/files/run_deletion.h"
 #include "cli/files/run_request.h"
 #include "cli/files/stored_run.h"
 #include "cli/output/log_reader.h"
@@ -55,11 +55,7 @@ absl::StatusOr<files::StoredRun> FindRunning(const std::string& name) {
       fmt::format("{} is not running; its state is {}", run->Title(), run->record.state));
 }
 
-absl::Status CheckDeletable(const files::StoredRun& run) {
-  if (!run.named_file.empty() || !run.is_own_folder) {
-    return absl::InvalidArgumentError(fmt::format(
-        "{} is not a run's folder", run.named_file.empty() ? run.folder.path() : run.named_file));
-  }
+absl::Status CheckNotRunning(const files::StoredRun& run) {
   return run.running ? absl::FailedPreconditionError(run.StillRunning()) : absl::OkStatus();
 }
 
@@ -74,7 +70,8 @@ absl::Status Confirm(const std::vector<files::StoredRun>& runs) {
       Remark("warning: it has no record, so it may be that of a job that runs on Kubernetes");
     }
   }
-  std::cerr << fmt::format("Delete {} with all files? [y/N] ", Counted(std::ssize(runs), "run"));
+  std::cerr << fmt::format("Delete {} with checkpoints and logs? [y/N] ",
+                           Counted(std::ssize(runs), "run"));
   std::string answer;
   std::getline(std::cin, answer);
   absl::AsciiStrToLower(&answer);
@@ -84,28 +81,29 @@ absl::Status Confirm(const std::vector<files::StoredRun>& runs) {
 
 absl::Status Remove(const files::RunFolder& folder) {
   const files::StoredRun run = files::ReadRun(folder);  // it may have been resumed meanwhile
-  if (absl::Status status = CheckDeletable(run); !status.ok()) return status;
-  // The lock keeps it from being resumed while its checkpoints go. It is released before the folder
-  // goes, since NFS cannot remove one with an open file.
-  std::error_code error;
-  if (const auto lock = files::RunLock::Acquire(folder); lock.ok()) {
-    for (const std::string& checkpoint : run.checkpoints) fs::remove(checkpoint, error);
-  } else {
-    return lock.status();
+  if (absl::Status status = CheckNotRunning(run); !status.ok()) return status;
+  const absl::StatusOr<files::KeptFiles> kept = files::DeleteRun(run);
+  if (!kept.ok()) return kept.status();
+  Print(Printable("deleted " + run.Title()) + "\n");
+  for (const std::string& path : kept->foreign) {
+    Print(Printable("kept " + path) + ": the run has not written it\n");
   }
-  fs::remove_all(folder.path(), error);
-  if (!error) return absl::OkStatus();
-  return absl::UnavailableError(
-      fmt::format("cannot delete {}: {}", folder.path(), error.message()));
+  for (const std::string& path : kept->needed) {
+    Print(Printable("kept " + path) + ": a kept checkpoint needs it\n");
+  }
+  return absl::OkStatus();
 }
 
 // A job takes each safetensors file there for a checkpoint, or for a part of one.
 bool IsInRunFolder(const fs::path& file) {
   constexpr int kDeepest = 3;  // from/frozen/FILE
-  std::error_code error;
-  fs::path folder = fs::canonical(file.parent_path(), error);
-  for (int depth = 0; !error && depth < kDeepest; ++depth, folder = folder.parent_path()) {
-    if (files::ReadRun(files::RunFolder(folder)).is_own_folder) return true;
+  std::error_code ignored;
+  // Either a link or its target may have the run's UID as its name.
+  for (fs::path folder :
+       {fs::canonical(file.parent_path(), ignored), file.lexically_normal().parent_path()}) {
+    for (int depth = 0; depth < kDeepest; ++depth, folder = folder.parent_path()) {
+      if (files::ReadRun(files::RunFolder(folder)).is_own_folder) return true;
+    }
   }
   return false;
 }
@@ -215,9 +213,10 @@ absl::Status Export(const std::string& run, const std::string& file, const std::
 absl::Status Delete(const std::vector<std::string>& runs, bool confirmed) {
   std::vector<files::StoredRun> all;
   for (const std::string& run : runs) {
-    absl::StatusOr<files::StoredRun> found = Find(run);
+    absl::StatusOr<files::StoredRun> found =
+        files::FindExactRun(run, files::kDefaultCheckpointPath);
     if (!found.ok()) return found.status();
-    if (absl::Status status = CheckDeletable(*found); !status.ok()) return status;
+    if (absl::Status status = CheckNotRunning(*found); !status.ok()) return status;
     const auto is_same = [&found](const files::StoredRun& other) {
       std::error_code ignored;
       return fs::equivalent(other.folder.path(), found->folder.path(), ignored);
@@ -228,7 +227,6 @@ absl::Status Delete(const std::vector<std::string>& runs, bool confirmed) {
     return status;
   for (const files::StoredRun& run : all) {
     if (absl::Status status = Remove(run.folder); !status.ok()) return status;
-    Print(Printable("deleted " + run.Title()) + "\n");
   }
   return absl::OkStatus();
 }

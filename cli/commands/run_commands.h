@@ -6,7 +6,7 @@
 #include "absl/status/status.h"
 
 // The commands for runs that `grapevine run` has started; their --help explains each. They print
-// their results. `run` is as for files::FindRun.
+// their results. `run` is as for files::FindRun, and in Delete as for files::FindExactRun.
 namespace grapevine::commands {
 
 absl::Status List(const std::string& checkpoints, bool as_json);

@@ -22,8 +22,9 @@ bool OthersCanRead(const std::string& file) {
 absl::Status ReplaceFile(const std::string& file, std::string_view text, bool is_secret) {
   std::error_code ignored;  // the file then cannot be made
   std::filesystem::create_directories(std::filesystem::path(file).parent_path(), ignored);
-  std::string draft = file + ".XXXXXX";
-  const int fd = mkostemp(draft.data(), O_CLOEXEC);
+  constexpr std::string_view kSuffix = ".draft";  // by which run_deletion.cc knows the file
+  std::string draft = fmt::format("{}.XXXXXX{}", file, kSuffix);
+  const int fd = mkostemps(draft.data(), kSuffix.size(), O_CLOEXEC);
   const bool would_leak = fd >= 0 && is_secret && OthersCanRead(draft);
   bool written = fd >= 0 && !would_leak;
   while (written && !text.empty()) {

@@ -44,6 +44,13 @@ absl::StatusOr<bool> CanResume(const RunFolder& folder) {
 
 }  // namespace
 
+bool IsUid(std::string_view name) {
+  constexpr std::string_view kForm = "00000000-0000-0000-0000-000000000000";
+  return std::ranges::equal(name, kForm, [](char found, char form) {
+    return form == '-' ? found == '-' : absl::ascii_isxdigit(found);
+  });
+}
+
 absl::StatusOr<std::vector<std::string>> RunFolder::Checkpoints() const {
   absl::StatusOr<std::vector<std::filesystem::path>> files = ListFolder(path_);
   if (!files.ok()) return files.status();

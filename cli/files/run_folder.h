@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -10,8 +11,12 @@
 
 namespace grapevine::files {
 
+// Whether `name` has the form of a job's UID. A folder with another name is never a run's.
+bool IsUid(std::string_view name);
+
 // The folder of one job, <checkpoint path>/<uid>, with its checkpoints and logs. A job without
-// checkpoints has one in the system's temporary folder. Immutable.
+// checkpoints has one in the system's temporary folder. run_deletion.cc lists all files that a run
+// writes there. Immutable.
 class RunFolder {
  public:
   // Creates the folder and logs(), unless they exist. InvalidArgument if that fails, and

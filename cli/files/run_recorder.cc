@@ -28,7 +28,7 @@ std::map<std::string, RunFolder> NamesBeside(const RunFolder& own) {
   if (!entries.ok()) return names;
   for (const std::filesystem::path& entry : *entries) {
     const RunFolder folder(entry);
-    if (folder.uid() == own.uid()) continue;
+    if (folder.uid() == own.uid() || !IsUid(folder.uid())) continue;
     if (const auto record = ReadRunRecord(folder); record.ok()) names[record->name] = folder;
   }
   return names;

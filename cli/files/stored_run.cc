@@ -28,13 +28,6 @@ constexpr size_t kShortestPrefix = 4;
 constexpr size_t kMostSuggested = 5;
 constexpr Duration kLongestSilence = 12 * RunRecorder::kPeriod;
 
-bool IsUid(std::string_view name) {
-  constexpr std::string_view kForm = "00000000-0000-0000-0000-000000000000";
-  return std::ranges::equal(name, kForm, [](char found, char form) {
-    return form == '-' ? found == '-' : absl::ascii_isxdigit(found);
-  });
-}
-
 // Some cluster file systems have no locks, or only locks that other nodes do not see.
 bool IsRunning(const RunFolder& folder, const RunRecord& record) {
   const RunLock::State lock = RunLock::StateOf(folder);
@@ -53,7 +46,12 @@ std::string LastChangeOf(const std::string& path) {
 
 absl::StatusOr<StoredRun> RunAtPath(const std::string& path) {
   std::error_code error;
-  const fs::path found = fs::canonical(path, error);
+  fs::path found = fs::canonical(path, error);
+  // A run's folder may be a link to a folder with another name.
+  if (const fs::path given = (fs::path(path) / "").parent_path();
+      !error && IsUid(given.filename().string())) {
+    found = fs::canonical(("." / given).parent_path(), error) / given.filename();
+  }
   if (error) return VolumeReadError(error.value(), "cannot read " + path);
   const bool is_file = found.extension() == api::kCheckpointExtension;
   StoredRun run = ReadRun(RunFolder(is_file ? found.parent_path() : found));
@@ -85,9 +83,9 @@ absl::StatusOr<StoredRun> RunInFolder(const std::string& name, const std::string
   if (!runs.ok() && !absl::IsNotFound(runs.status())) return runs.status();
   if (!runs.ok() || runs->empty()) {
     return absl::NotFoundError(
-        fmt::format("there are no runs in {}; go to the folder in which the run was started, or "
-                    "give its path, as in PROJECT/checkpoints/NAME",
-                    checkpoints));
+        fmt::format("there {} in {}; go to the folder in which the run was started, or give its "
+                    "path, as in PROJECT/checkpoints/NAME",
+                    name.empty() ? "are no runs" : "is no run " + name, checkpoints));
   }
   if (name.empty()) {
     // Without a record, the time may be that of a copy.
@@ -144,7 +142,7 @@ StoredRun ReadRun(const RunFolder& folder) {
       (!run.checkpoints.empty() && api::SamplesInName(run.checkpoints.back())) ||
       absl::IsUnavailable(run.problem) || fs::exists(folder.lock_file(), ignored);
   run.is_own_folder =
-      fs::exists(folder.record_file(), ignored) || (IsUid(folder.uid()) && looks_like_run);
+      IsUid(folder.uid()) && (looks_like_run || fs::exists(folder.record_file(), ignored));
   run.running = IsRunning(folder, run.record);
   if (!record.ok()) {
     run.record.started = LastChangeOf(folder.path());
@@ -168,9 +166,7 @@ absl::StatusOr<std::vector<StoredRun>> ListRuns(const std::string& checkpoints) 
   std::vector<StoredRun> runs;
   for (const fs::path& entry : *entries) {
     const RunFolder folder(entry);
-    std::error_code ignored;
-    // A link, such as `latest`, would show its run twice.
-    if (!IsUid(folder.uid()) && fs::is_symlink(entry, ignored)) continue;
+    if (!IsUid(folder.uid())) continue;
     StoredRun run = ReadRun(folder);
     if (run.is_own_folder) runs.push_back(std::move(run));
   }
@@ -191,6 +187,25 @@ absl::StatusOr<StoredRun> FindRun(const std::string& run, const std::string& che
   if (!absl::IsNotFound(found.status()) || !exists) return found;
   absl::StatusOr<StoredRun> at_path = RunAtPath(run);
   return at_path.ok() ? at_path : found;
+}
+
+absl::StatusOr<StoredRun> FindExactRun(const std::string& run, const std::string& checkpoints) {
+  const bool may_be_path = run.contains('/') || IsUid(run);
+  auto found = may_be_path ? FindRun(run, checkpoints) : RunInFolder(run, checkpoints);
+  if (!found.ok()) return found;
+  if (!found->named_file.empty() || !found->is_own_folder) {
+    return absl::InvalidArgumentError(run + " is not a run's folder");
+  }
+  const std::string name = fs::path(run).filename();
+  std::error_code ignored;
+  if (name == found->folder.uid() || (!name.empty() && name == found->record.name) ||
+      (may_be_path && fs::equivalent(run, found->folder.path(), ignored))) {
+    return found;
+  }
+  return absl::NotFoundError(
+      fmt::format("there is no run {} in {}; delete needs a whole name or UID, and this is only "
+                  "the beginning of {}",
+                  name, found->folder.parent(), found->folder.uid()));
 }
 
 std::string ArgumentFor(const RunFolder& folder, const std::string& name) {

@@ -23,7 +23,7 @@ struct StoredRun {
   absl::Status problem;  // why the record or the folder cannot be read; Ok if there is no record
   bool running = false;  // its process still lives
   std::vector<std::string> checkpoints;  // files, oldest first
-  // False for a folder that a user has copied checkpoints to, and that may have other files.
+  // False for a folder that a user has copied checkpoints or a record to.
   bool is_own_folder = true;
   std::string named_file;  // the checkpoint by whose path it was found; empty: none
 
@@ -48,6 +48,10 @@ absl::StatusOr<std::vector<StoredRun>> ListRuns(const std::string& checkpoints);
 // of its checkpoints; or FOLDER/NAME for a run that is not in `checkpoints`. Empty: the run that
 // was started last. NotFound has the nearest name, and InvalidArgument the runs that all match.
 absl::StatusOr<StoredRun> FindRun(const std::string& run, const std::string& checkpoints);
+
+// For deleting: `run` is a whole name or id, also after FOLDER/, or the path of a run's own folder.
+// A word without a slash is not tried as a path, unless it is an id.
+absl::StatusOr<StoredRun> FindExactRun(const std::string& run, const std::string& checkpoints);
 
 // What a user in the working folder types for a run, quoted for a shell.
 std::string ArgumentFor(const RunFolder& folder, const std::string& name);

@@ -40,7 +40,7 @@ class StoredRunsTest(unittest.TestCase):
 
     def call(self, *arguments, status=0, stdin=subprocess.DEVNULL):
         ended = subprocess.run([GRAPEVINE, *arguments], cwd=self.folder, stdin=stdin, capture_output=True, text=True,
-                               timeout=PATIENCE, env={**os.environ, "INHERITED": "a-password"})
+                               timeout=PATIENCE, env={**os.environ, "INHERITED": "a-password", "HOME": str(self.root)})
         self.assertEqual(ended.returncode, status, ended.stdout + ended.stderr)
         return ended.stderr if status else ended.stdout
 
@@ -218,6 +218,7 @@ class StoredRunsTest(unittest.TestCase):
         self.assertEqual(job.wait(PATIENCE), 130)
         self.assertIn("joined: checkpoint", self.call("logs"))
         self.assertEqual(self.show()["state"], "Stopped")
+        self.assertEqual(self.call("delete", "--yes", "digits-1"), "deleted digits-1\n")
 
     def test_export_writes_the_weights_without_their_momentum(self):
         def names(file):
@@ -247,7 +248,27 @@ class StoredRunsTest(unittest.TestCase):
             self.call("delete", "digits-1", status=status, stdin=theirs)
             self.assertEqual(len(list(self.folder.glob("checkpoints/*"))), left)
 
-    def test_the_folders_of_each_release_are_listed_and_exported(self):
+    def test_delete_leaves_copies_of_a_run_and_says_what_stays_in_its_folder(self):
+        self.call("run", "job.yaml", "--name", "first", "--listen", "127.0.0.1:0")
+        run = self.show()
+        folder = self.folder / run["path"]
+        for copy in ".", "first", "checkpoints/backup":
+            shutil.copytree(folder, self.folder / copy, dirs_exist_ok=True)
+        (self.folder / "latest").symlink_to(folder)
+        before = set(self.folder.rglob("*"))
+        for other in ".", "./", "first/", "checkpoints/backup", "latest", run["uid"][:4], run["uid"][:8]:
+            self.call("delete", "--yes", other, status=2)
+        self.assertEqual(set(self.folder.rglob("*")), before)
+
+        own = set(folder.rglob("*"))
+        best = shutil.copy(self.folder / run["checkpoints"][-1], folder / "best.safetensors")
+        self.assertEqual(self.call("delete", "--yes", "first"),
+                         f"deleted first\nkept {run["path"]}/best.safetensors: the run has not written it\n")
+        self.assertIn("there is no run first", self.call("delete", "--yes", "first", status=2))
+        self.assertEqual(set(self.folder.rglob("*")), before - own | {best})
+        self.call("export", best, "first/model.safetensors")
+
+    def test_the_folders_of_each_release_are_listed_exported_and_deleted(self):
         stored = sorted(ROOT.glob("tests/promises/stored/*/checkpoints/*"))
         for folder in stored:
             shutil.copytree(folder, self.folder / "checkpoints" / folder.name)
@@ -256,6 +277,8 @@ class StoredRunsTest(unittest.TestCase):
             self.assertIn("must be outside", self.call("export", stored[0].name, f"{other}/1.safetensors", status=2))
         self.assertEqual({each["uid"] for each in self.runs()}, {each.name for each in stored})
         self.assertIn("has no record of its command", self.call("resume", status=2))
+        self.call("delete", "--yes", *(each.name for each in stored))
+        self.assertEqual(list(self.folder.glob("checkpoints/*")), [])
 
     def test_a_wrong_command_gets_the_nearest_one(self):
         self.assertRegex(self.call("resum", status=2), r"did you mean resume\?\nThe commands are run, resume, list")

@@ -31,7 +31,7 @@ class Test(RunTest):
     def test_a_resumed_script_gets_the_same_weights_from_join_or_an_error(self):
         trained = torch.load(self.folder / "saved")
         uid = self.run_script("first_weights.py", "--from", "first", RATE="0.01", SEED="2")["uid"]
-        self.call("delete", "--yes", "first")
+        self.assertNotIn("kept", self.call("delete", "--yes", "first"))
         self.run_script("first_weights.py", "--resume", uid, RATE="0.01", SEED="3", STEPS="7")
         for each in self.folder.glob("before-*"):
             each.unlink()

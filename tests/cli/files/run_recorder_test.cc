@@ -12,8 +12,9 @@ namespace {
 
 class RunRecorderTest : public ::testing::Test {
  protected:
-  RunFolder Folder(const std::string& uid) const {
-    return RunFolder::Create(temporary_.path(), uid).value();
+  RunFolder Folder(const std::string& digit) const {
+    return RunFolder::Create(temporary_.path(), digit + "0000000-0000-0000-0000-000000000000")
+        .value();
   }
   // The run's name, or the error.
   std::string Begin(const std::string& uid, const std::string& name) const {
@@ -44,8 +45,14 @@ TEST_F(RunRecorderTest, ANameThatIsTakenIsRefused) {
   EXPECT_EQ(ReadRunRecord(Folder("b"))->name, "second");
 }
 
+TEST_F(RunRecorderTest, ACopyOfARecordTakesNoName) {
+  Begin("a", "first");
+  std::filesystem::rename(Folder("a").path(), temporary_.path() + "/copy");
+  EXPECT_EQ(Begin("b", "first"), "first");
+}
+
 TEST_F(RunRecorderTest, TheRecordOfALaterReleaseIsLeftUnchanged) {
-  const std::string file = temporary_.Write("a/grapevine-run.json", R"({"version": 2})");
+  const std::string file = temporary_.Write(Folder("a").record_file(), R"({"version": 2})");
   RunRecorder recorder(Folder("a"), /*is_new=*/false);
   EXPECT_TRUE(absl::IsInvalidArgument(recorder.Begin({}, "train")));
   recorder.Abandon();

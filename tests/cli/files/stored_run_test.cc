@@ -43,13 +43,37 @@ TEST_F(StoredRunTest, ARunIsFoundByNamePrefixOrPath) {
                                 first.parent() + "/first"}) {
     EXPECT_EQ(Found(run), "first") << run;
   }
-  temporary_.Write(Uid("99999999") + "/007.safetensors", "just copied");
+  temporary_.Write(Uid("99999999") + "/000000000000007.safetensors", "just copied");
   EXPECT_EQ(Found(""), "second");
   EXPECT_EQ(Found("abcd2"), "abcd2");
   EXPECT_THAT(Found("abcd"), testing::HasSubstr(Uid("abcd1111") + ", " + Uid("abcd2222")));
   EXPECT_THAT(Found("fff"), testing::EndsWith("the latest are 99999999, second, abcd2, first"));
   EXPECT_THAT(Found("frist"), testing::EndsWith("did you mean first?"));
   EXPECT_THAT(Found(temporary_.path()), testing::HasSubstr("is not a run's folder"));
+}
+
+TEST_F(StoredRunTest, OnlyAWholeNameUidOrPathIsExact) {
+  const RunFolder first = Store("abcd1111", {.name = "first"});
+  const RunFolder linked = Store("ffff2222", {.name = "linked"});
+  const std::string root = temporary_.path();
+  std::filesystem::rename(linked.path(), root + "/moved");
+  std::filesystem::create_symlink("moved", linked.path());
+  std::filesystem::create_symlink(first.uid(), root + "/latest");
+  const std::string checkpoint = temporary_.Write(first.uid() + "/000000000000007.safetensors", "");
+  std::filesystem::copy(first.path(), root + "/copy");
+  for (const std::string& run :
+       {std::string("first"), first.uid(), first.path(), first.path() + "/", first.path() + "/.",
+        root + "/first", root + "/latest"}) {
+    EXPECT_EQ(FindExactRun(run, root).value().record.name, "first") << run;
+  }
+  for (const std::string& run : {std::string("linked"), linked.path(), linked.path() + "/"}) {
+    EXPECT_EQ(FindExactRun(run, root).value().folder.uid(), linked.uid()) << run;
+  }
+  for (const std::string& run :
+       {std::string(), std::string("abcd"), std::string("abcd1111"), std::string("copy"),
+        root + "/abcd", root + "/copy", root, checkpoint}) {
+    EXPECT_FALSE(FindExactRun(run, root).ok()) << run;
+  }
 }
 
 TEST_F(StoredRunTest, OldAndDamagedRunsAreListedAndOtherFoldersAreNot) {
