@@ -87,11 +87,15 @@ TEST_F(RunVolume, ACheckpointMayTakeLongerToReadThanAWorkerMayBeSilent) {
 
 TEST_F(RunVolume, ADamagedCheckpointIsSkippedWithAWarning) {
   ASSERT_NO_FATAL_FAILURE(TrainOneEpoch());
-  const std::string newer = volume_.path() + "/" + uid_ + "/000000001000000.safetensors";
-  std::string bytes = ReadFile(checkpoint_);
+  const std::string older = ReadFile(checkpoint_);
+  const auto second = Start(nullptr, 2);
+  ASSERT_EQ(second->Wait(), 0) << second->Output();
+  const std::string newer = second->Report()["final_checkpoint"].get<std::string>();
+  std::string bytes = ReadFile(newer);
   bytes[bytes.size() / 2] ^= 1;
   for (const auto& [content, cause] : {std::pair(bytes.substr(0, 100), "it is incomplete"),
                                        std::pair(bytes, "does not match its checksum")}) {
+    std::ofstream(checkpoint_, std::ios::binary) << older;
     std::ofstream(newer, std::ios::binary) << content;
     const auto run = Start(nullptr, 1);
     ASSERT_EQ(run->Wait(), 0) << run->Output();

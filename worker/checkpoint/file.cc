@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <optional>
 #include <random>
+#include <regex>
 #include <utility>
 
 #include "base/log.h"
@@ -292,7 +293,13 @@ absl::Status CreateFolderOf(const std::string& path) {
 std::string TemporaryName(const std::string& path) {
   // Random, not a process id, which can coincide in containers.
   std::random_device random;
-  return fmt::format("{}.{:08x}{:08x}{}", path, random(), random(), kTemporaryExtension);
+  return fmt::format("{}.{:08x}{:08x}.tmp", path, random(), random());
+}
+
+std::string FinalName(const std::string& temporary) {
+  static const std::regex kEnding(R"(\.[0-9a-f]{16}\.tmp$)");
+  std::smatch found;
+  return std::regex_search(temporary, found, kEnding) ? found.prefix().str() : "";
 }
 
 absl::StatusOr<bool> CannotRename(const std::string& folder) {

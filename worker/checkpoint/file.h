@@ -13,8 +13,6 @@ namespace grapevine::checkpoint {
 
 // Reads and writes the files of a checkpoint volume. checkpoint.h describes the errors.
 
-inline constexpr char kTemporaryExtension[] = ".tmp";
-
 // A descriptor that is closed at the end of the scope. Thread-compatible.
 class File {
  public:
@@ -56,6 +54,8 @@ std::string FolderOf(const std::string& path);
 absl::Status CreateFolderOf(const std::string& path);
 // A name beside `path` that no other writer uses.
 std::string TemporaryName(const std::string& path);
+// The `path` of such a name; empty for any other.
+std::string FinalName(const std::string& temporary);
 
 // Whether files are written under their final names in this folder, so that a writer that dies
 // leaves an incomplete one.

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <filesystem>
 #include <system_error>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -23,10 +24,15 @@ namespace fs = std::filesystem;
 // A writer writes all the time, so a temporary file untouched for this long is abandoned.
 constexpr std::chrono::minutes kAbandonedAfter{10};
 
+// False for a user's copy, also if it has the name of another checkpoint.
+bool HasOwnName(const Found& found) {
+  return api::SamplesInName(found.file) == found.manifest.samples;
+}
+
 // The checkpoints in a job's folder.
 struct Inventory {
-  std::vector<Found> whole;  // the one with the most samples first
-  // The last of the others, and why it was skipped; empty if none was.
+  std::vector<Found> whole;  // the one with the most samples first, and before its copies
+  // Of the others: the last one that is named after its samples, and why that or any was skipped.
   std::string skipped_file;
   std::string skipped;
   bool skipped_complete = false;  // one of them was written to its end
@@ -55,25 +61,24 @@ absl::StatusOr<Inventory> TakeInventory(const fs::path& folder, const std::strin
       inventory.whole.push_back({file.string(), *std::move(manifest)});
       continue;
     }
+    const bool numbered = api::SamplesInName(file).has_value();
     // A file that is gone since the listing may have been replaced by a newer one.
     std::error_code ignored;
     const bool gone = absl::IsNotFound(manifest.status()) && !fs::is_symlink(file, ignored);
     if (gone || absl::IsUnavailable(manifest.status())) {
       LogWarn("cannot read a checkpoint: {}", why);
-      const char first = file.filename().string().front();
-      const bool numbered = first >= '0' && first <= '9';
       if (numbered) inventory.unknown = file.string();
       if (numbered || inventory.unknown.empty())
         inventory.unknown_error = absl::UnavailableError(why);
     } else {
       LogWarn("checkpoint ignored: {}", why);
-      inventory.skipped_file = file.string();
-      inventory.skipped = why;
+      if (numbered) inventory.skipped_file = file.string();
+      if (numbered || inventory.skipped_file.empty()) inventory.skipped = why;
       if (manifest.ok()) inventory.skipped_complete = true;
     }
   }
-  std::ranges::sort(inventory.whole, [](const Found& a, const Found& b) {
-    return std::pair(a.manifest.samples, a.file) > std::pair(b.manifest.samples, b.file);
+  std::ranges::sort(inventory.whole, std::greater(), [](const Found& found) {
+    return std::tuple(found.manifest.samples, HasOwnName(found), found.file);
   });
   return inventory;
 }
@@ -111,12 +116,19 @@ absl::Status CheckFrozen(const Found& found) {
   return TensorReader(FrozenPath(FolderOf(found.file), found.manifest.frozen)).contents().status();
 }
 
+// Whether it is the temporary file of a checkpoint or of frozen tensors.
+bool IsOwnTemporary(const fs::path& file) {
+  const fs::path name = FinalName(file);
+  return api::SamplesInName(name) ||
+         (name.extension() == api::kCheckpointExtension && IsFrozenName(name.stem().string()));
+}
+
 // `keep_complete`: a complete one may have the only copy of the model.
 void DeleteAbandoned(const fs::path& folder, bool keep_complete) {
   const auto files = ListFolder(folder);
   if (!files.ok()) return;
   for (const fs::path& file : *files) {
-    if (file.extension() != kTemporaryExtension) continue;
+    if (!IsOwnTemporary(file)) continue;
     std::error_code error;
     const auto written = fs::last_write_time(file, error);
     if (error || written + kAbandonedAfter >= fs::file_time_type::clock::now()) continue;
@@ -130,19 +142,24 @@ void EraseReserved(const fs::path& folder, std::set<std::string>& names) {
   const auto files = ListFolder(folder / api::kFrozenFolder);
   if (!files.ok()) return names.clear();
   for (const fs::path& file : *files) {
-    if (file.extension() == kTemporaryExtension) names.erase(FrozenNameOf(file.string()));
+    if (IsOwnTemporary(file)) names.erase(FrozenNameOf(file.string()));
   }
 }
 
-// Removes from `names` those that a checkpoint refers to. One that cannot be read may refer to any.
+// Removes from `names` those that a checkpoint refers to, or a copy with any name. A checkpoint
+// that cannot be read may refer to any.
 void EraseReferredTo(const fs::path& folder, std::set<std::string>& names) {
   const auto files = ListFolder(folder);
   if (!files.ok()) return names.clear();
   for (const fs::path& file : *files) {
-    if (file.extension() != api::kCheckpointExtension) continue;
+    if (names.empty()) return;
     const absl::StatusOr<Manifest> manifest = ReadManifest(file.string());
-    if (!manifest.ok()) return names.clear();
-    names.erase(manifest->frozen);
+    if (manifest.ok()) {
+      names.erase(manifest->frozen);
+    } else if (file.extension() == api::kCheckpointExtension ||
+               (absl::IsUnavailable(manifest.status()) && !IsReadDenied(manifest.status()))) {
+      names.clear();
+    }
   }
 }
 
@@ -183,6 +200,7 @@ void Retain(const std::string& path, const std::string& job_uid, int32_t keep,
     return;
   }
   std::vector<Found>& whole = inventory->whole;
+  std::erase_if(whole, std::not_fn(HasOwnName));
   const auto is_written = [&](const Found& found) {
     return fs::path(found.file).filename() == fs::path(written).filename();
   };

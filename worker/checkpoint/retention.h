@@ -15,7 +15,8 @@ struct Found {
   std::string skipped{};  // why a file that is named after more samples is not taken; empty: none
 };
 
-// The job's complete checkpoint with the most samples. Skips and logs broken, partial and foreign
+// The job's complete checkpoint with the most samples. That is a user's copy only if the job's own
+// file is gone or unusable. Skips and logs broken, partial and foreign
 // files, and those in `unreadable`, whose headers can be read but not their tensors.
 //
 // NotFound: the job has never completed a checkpoint. DataLoss: all of its checkpoints were
@@ -28,7 +29,8 @@ absl::StatusOr<Found> FindNewest(const std::string& path, const std::string& job
 // IsReadDenied only if the folder may not be listed, and not if it has a file that may not be read.
 absl::Status CheckNoneExists(const std::string& path, const std::string& job_uid);
 
-// Keeps `keep` (at least 1) complete checkpoints of the job and deletes the others. Keeps
+// Keeps `keep` (at least 1) complete checkpoints of the job and deletes the others. Considers only
+// files with the names that the job has given them, and no copies. Keeps
 // `written`, the latest (empty: none was), and then those with the most samples. Also deletes
 // temporary files that dead writers have left, and files of frozen tensors that no checkpoint
 // refers to or is about to. Neither deletes nor counts what it cannot read, those in

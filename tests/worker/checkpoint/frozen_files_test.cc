@@ -129,6 +129,20 @@ TEST_F(FrozenFilesTest, AFileIsKeptAsLongAsAKeptCheckpointRefersToIt) {
   EXPECT_THAT(Names(), ElementsAre(kSecond));
 }
 
+TEST_F(FrozenFilesTest, AFileIsKeptForAUsersCopyWithAnyName) {
+  ASSERT_TRUE(Save(1, kFirst, "first").ok());
+  ASSERT_TRUE(Save(2, kSecond, "second").ok());
+  fs::rename(At(1), Path("uid-1/best.safetensors"));
+  WriteBytes(Path("uid-1/notes.md"), "no checkpoint");
+  Keep(1);
+  fs::rename(Path("uid-1/best.safetensors"), Path("uid-1/best.bak"));
+  Keep(1);
+  EXPECT_THAT(Names(), ElementsAre(kFirst, kSecond));
+  fs::remove(Path("uid-1/best.bak"));
+  Keep(1);
+  EXPECT_THAT(Names(), ElementsAre(kSecond));
+}
+
 TEST_F(FrozenFilesTest, AFileIsKeptWhileAnotherWorkerIsAboutToReferToIt) {
   ASSERT_TRUE(Save(1, kFirst, "first", [&] { Keep(1); }).ok());
   ASSERT_TRUE(Save(2, kSecond, "second").ok());

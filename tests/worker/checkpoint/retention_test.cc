@@ -109,8 +109,8 @@ TEST_F(RetentionTest, FilesThatCannotBeLoadedDoNotPushOutTheOneThatCan) {
 
 TEST_F(RetentionTest, ClearsAwayWhatDeadWritersLeft) {
   const std::string whole = WriteAt(10);
-  const std::string fresh = whole + ".1.tmp";
-  const std::string old = whole + ".2.tmp";
+  const std::string fresh = TemporaryName(whole);
+  const std::string old = TemporaryName(whole);
   WriteBytes(fresh, "x");
   WriteBytes(old, "x");
   fs::last_write_time(old, fs::file_time_type::clock::now() - std::chrono::hours(1));
@@ -119,16 +119,53 @@ TEST_F(RetentionTest, ClearsAwayWhatDeadWritersLeft) {
   EXPECT_FALSE(fs::exists(old));
 }
 
+TEST_F(RetentionTest, AUsersFilesAreNeitherDeletedNorCounted) {
+  const std::string old = WriteAt(10);
+  std::set<std::string> kept = {"best.safetensors",
+                                "10.safetensors",
+                                "000000000000010.best.safetensors",
+                                "000000000000010.safetensors.best.safetensors",
+                                "000000000000001.safetensors",
+                                "999999999999999.safetensors",
+                                "000000000000010.safetensors.tmp",
+                                "model.safetensors.0123456789abcdef.tmp",
+                                "notes.tmp"};
+  for (const std::string& name : kept) {
+    fs::copy(old, Path("uid-1/" + name));
+    fs::last_write_time(Path("uid-1/" + name),
+                        fs::file_time_type::clock::now() - std::chrono::hours(1));
+  }
+  fs::copy(old, old + ".0123456789abcdef.safetensors");  // the job's own copy
+  fs::copy(WriteAt(20), Path("uid-1/later.safetensors"));
+  Retain(folder_.string(), "uid-1", 2, WriteAt(30));
+  kept.insert({"later.safetensors", api::CheckpointName(20), api::CheckpointName(30)});
+  EXPECT_EQ(Files(), kept);
+}
+
+TEST_F(RetentionTest, ACopyIsTakenOnlyIfItHasMoreSamplesThanTheJobsOwnFiles) {
+  WriteAt(10);
+  const std::string own = WriteAt(20);
+  const std::string best = Path("uid-1/best.safetensors");
+  fs::copy(own, best);
+  fs::copy(own, Path("uid-1/999999999999999.safetensors"));
+  WriteBytes(Path("uid-1/model.safetensors"), "no checkpoint");
+  EXPECT_EQ(FindNewest(folder_.string(), "uid-1")->file, own);
+  EXPECT_EQ(FindNewest(folder_.string(), "uid-1")->skipped, "");
+  fs::remove(own);
+  EXPECT_EQ(FindNewest(folder_.string(), "uid-1")->file, best);
+}
+
 TEST_F(RetentionTest, ACompleteTemporaryFileIsKeptUntilThereIsACheckpoint) {
-  const std::string complete = Path("uid-1/10.1.tmp");
-  const std::string partial = Path("uid-1/10.2.tmp");
-  fs::rename(WriteAt(10), complete);
+  const std::string whole = WriteAt(10);
+  const std::string complete = TemporaryName(whole);
+  const std::string partial = TemporaryName(whole);
+  fs::rename(whole, complete);
   WriteBytes(partial, "x");
   for (const std::string& file : {complete, partial}) {
     fs::last_write_time(file, fs::file_time_type::clock::now() - std::chrono::hours(1));
   }
   Retain(folder_.string(), "uid-1", 1, /*written=*/"");
-  EXPECT_EQ(Files(), (std::set<std::string>{"10.1.tmp"}));
+  EXPECT_EQ(Files(), (std::set<std::string>{fs::path(complete).filename()}));
   Retain(folder_.string(), "uid-1", 1, WriteAt(20));
   EXPECT_FALSE(fs::exists(complete));
 }
