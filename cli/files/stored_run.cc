@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <optional>
 #include <ranges>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -14,6 +16,7 @@
 #include "api/object_meta.h"
 #include "base/host_name.h"
 #include "base/volume_read.h"
+#include "cli/files/checkpoint_header.h"
 #include "cli/files/job_file.h"
 #include "cli/files/run_lock.h"
 #include "cli/files/run_recorder.h"
@@ -42,6 +45,22 @@ std::string LastChangeOf(const std::string& path) {
   std::error_code error;
   const fs::file_time_type changed = fs::last_write_time(path, error);
   return error ? "" : api::FormatMicroTime(std::chrono::file_clock::to_sys(changed));
+}
+
+// A damaged file counts by its name, so that it causes an error, and no older model is taken.
+// REQUIRES: the run has checkpoints.
+std::string NewestOf(const StoredRun& run) {
+  const auto rank = [&run](const std::string& file) {
+    const std::optional<int64_t> in_name = api::SamplesInName(file);
+    std::optional<int64_t> samples = in_name;
+    if (const auto header = ReadCheckpointHeader(file); header.ok()) {
+      const bool of_run =
+          run.is_own_folder ? header->job_uid == run.folder.uid() : !header->job_uid.empty();
+      samples = of_run ? std::optional(header->samples) : std::nullopt;
+    }
+    return std::tuple(samples, samples == in_name, file);
+  };
+  return std::get<std::string>(std::ranges::max(run.checkpoints | std::views::transform(rank)));
 }
 
 absl::StatusOr<StoredRun> RunAtPath(const std::string& path) {
@@ -120,7 +139,11 @@ std::string StoredRun::Title() const {
 absl::StatusOr<std::string> StoredRun::Checkpoint() const {
   if (!named_file.empty()) return named_file;
   if (checkpoints.empty()) return absl::NotFoundError(Title() + " has no checkpoint");
-  return checkpoints.back();
+  return NewestOf(*this);
+}
+
+bool StoredRun::MeansNewest() const {
+  return named_file.empty() || (!checkpoints.empty() && named_file == NewestOf(*this));
 }
 
 std::string StoredRun::StillRunning() const {

@@ -22,7 +22,7 @@ struct StoredRun {
   RunRecord record;
   absl::Status problem;  // why the record or the folder cannot be read; Ok if there is no record
   bool running = false;  // its process still lives
-  std::vector<std::string> checkpoints;  // files, oldest first
+  std::vector<std::string> checkpoints;  // see RunFolder::Checkpoints
   // False for a folder that a user has copied checkpoints or a record to.
   bool is_own_folder = true;
   std::string named_file;  // the checkpoint by whose path it was found; empty: none
@@ -30,12 +30,11 @@ struct StoredRun {
   // The name, or else the beginning of the id.
   std::string Title() const;
   std::string StillRunning() const;  // the message, with its remedies
-  // `named_file`, or else the newest one. NotFound if it has none.
+  // `named_file`, or else the newest one: that with the most samples, as a job chooses. Reads their
+  // headers. NotFound if it has none.
   absl::StatusOr<std::string> Checkpoint() const;
   // False if it was found by the path of a checkpoint that is not its newest.
-  bool MeansNewest() const {
-    return named_file.empty() || (!checkpoints.empty() && named_file == checkpoints.back());
-  }
+  bool MeansNewest() const;
 };
 
 StoredRun ReadRun(const RunFolder& folder);

@@ -113,6 +113,16 @@ class StoredRunsTest(unittest.TestCase):
         file.with_name("2026-best.safetensors").write_text("a user's file is never the newest one")
         self.call("export", "digits-1", "model.safetensors")
 
+    def test_a_renamed_checkpoint_is_exported_resumed_and_kept(self):
+        self.call("run", "job.yaml", "--set", "checkpoint.keep=2")
+        self.call("resume", "--set", "training.epochs=3")
+        best = (file := self.folder / self.show()["checkpoints"][-1]).rename(file.with_name("best.safetensors"))
+        self.assertIn("best.safetensors to model", self.call("export", "digits-1", "model.safetensors"))
+        self.call("resume", "--set", "training.epochs=4", "--set", "checkpoint.keep=1", "--report", "report.json")
+        report = json.loads((self.folder / "report.json").read_text())
+        self.assertEqual(report["per_member"][0]["samples"], report["samples"] // 4)
+        self.assertEqual(set(best.parent.glob("*.safetensors")), {best, pathlib.Path(report["final_checkpoint"])})
+
     def test_a_run_has_a_private_record_without_the_inherited_environment(self):
         git = ["git", "-C", self.folder, "-c", "user.name=test", "-c", "user.email=test@example.org"]
         for arguments in ["init", "-q"], ["add", "job.yaml"], ["commit", "-qm", "first", "--no-gpg-sign"]:

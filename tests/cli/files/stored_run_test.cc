@@ -8,6 +8,7 @@
 #include "cli/files/run_lock.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/cli/files/fake_checkpoint.h"
 #include "tests/temporary_folder.h"
 
 namespace grapevine::files {
@@ -74,6 +75,24 @@ TEST_F(StoredRunTest, OnlyAWholeNameUidOrPathIsExact) {
         root + "/abcd", root + "/copy", root, checkpoint}) {
     EXPECT_FALSE(FindExactRun(run, root).ok()) << run;
   }
+}
+
+TEST_F(StoredRunTest, TheNewestCheckpointHasTheMostSamplesAndIsNoCopyIfItCanBe) {
+  const RunFolder folder = Store("00000001", {});
+  const auto write = [&](const std::string& name, const std::string& content) {
+    return temporary_.Write(folder.uid() + "/" + name + ".safetensors", content);
+  };
+  write("000000000000010", FakeCheckpoint(folder.uid(), 10));
+  write("999999999999999", FakeCheckpoint(folder.uid(), 10));
+  write("000000000000090", FakeCheckpoint("another job", 90));
+  write("model", FakeCheckpoint("", 0));
+  const std::string renamed = write("best", FakeCheckpoint(folder.uid(), 20));
+  EXPECT_EQ(ReadRun(folder).Checkpoint().value(), renamed);
+  EXPECT_TRUE(FindRun(renamed, "")->MeansNewest());
+  const std::string own = write("000000000000020", FakeCheckpoint(folder.uid(), 20));
+  EXPECT_EQ(ReadRun(folder).Checkpoint().value(), own);
+  const std::string damaged = write("000000000000030", "");
+  EXPECT_EQ(ReadRun(folder).Checkpoint().value(), damaged);
 }
 
 TEST_F(StoredRunTest, OldAndDamagedRunsAreListedAndOtherFoldersAreNot) {
