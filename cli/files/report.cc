@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "api/training_job.h"
 #include "base/json_dump.h"
+#include "base/secret.h"
 #include "fmt/format.h"
 #include "operator/coordinator/last_evaluation.h"
 
@@ -21,7 +22,10 @@ namespace {
 
 using nlohmann::json;
 
-constexpr char kUnfinished[] = ".part";  // follows the report's name until it is whole
+// The report's name until it is whole. It is random, so that it is no file of the user.
+std::string UnfinishedName(const std::string& path) {
+  return fmt::format("{}.{}.part", path, RandomText(8));
+}
 
 json Number(std::optional<double> value) {
   return value && std::isfinite(*value) ? json(*value) : json(nullptr);
@@ -163,7 +167,7 @@ absl::Status CheckReportPath(const std::string& path) {
   if (std::filesystem::exists(found) && !std::filesystem::is_regular_file(found)) {
     return absl::InvalidArgumentError(fmt::format("--report must be a regular file, got {}", path));
   }
-  const std::string unfinished = path + kUnfinished;
+  const std::string unfinished = UnfinishedName(path);
   const bool writable = std::ofstream(unfinished, std::ios::trunc).good();
   const int reason = errno;
   if (!writable) {
@@ -175,11 +179,14 @@ absl::Status CheckReportPath(const std::string& path) {
 }
 
 absl::Status WriteReport(const std::string& path, const json& report) {
-  const std::string unfinished = path + kUnfinished;
+  const std::string unfinished = UnfinishedName(path);
   std::ofstream file(unfinished, std::ios::trunc);
   file << DumpJson(report, {.indent = 2, .ascii = true}) << '\n';
   file.close();
-  if (!file) return absl::UnavailableError(fmt::format("--report: cannot write {}", path));
+  if (!file) {
+    std::remove(unfinished.c_str());
+    return absl::UnavailableError(fmt::format("--report: cannot write {}", path));
+  }
   if (std::rename(unfinished.c_str(), path.c_str()) != 0) {
     return absl::UnavailableError(
         fmt::format("--report: cannot rename {} to {}", unfinished, path));

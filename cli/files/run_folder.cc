@@ -13,6 +13,7 @@
 #include "absl/strings/ascii.h"
 #include "api/checkpoint_file.h"
 #include "base/volume_read.h"
+#include "cli/files/checkpoint_header.h"
 #include "fmt/format.h"
 
 namespace grapevine::files {
@@ -31,6 +32,18 @@ std::error_code FlushFiles(const std::filesystem::path& folder) {
     fsync(fd);  // not all volumes can
     close(fd);
   }
+  return error;
+}
+
+std::error_code LinkOrCopy(const std::filesystem::path& from, const std::filesystem::path& to) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  if (fs::equivalent(from, to, error)) return {};
+  fs::create_directories(to.parent_path(), error);
+  if (!error) fs::remove(to, error);  // a killed start may have left a part
+  if (error) return error;
+  fs::create_hard_link(fs::canonical(from, error), to, error);
+  if (error) fs::copy_file(from, to, error);  // as on another volume
   return error;
 }
 
@@ -84,19 +97,15 @@ absl::Status RunFolder::KeepFirstWeights(const std::string& source) const {
   namespace fs = std::filesystem;
   const fs::path kept = FirstWeightsFile(source);
   std::error_code error;
-  const auto keep = [&error](const fs::path& from, const fs::path& to) {
-    constexpr auto kOptions = fs::copy_options::recursive | fs::copy_options::skip_existing;
-    fs::copy(from, to, kOptions | fs::copy_options::create_hard_links, error);
-    if (error) fs::copy(from, to, kOptions, error);  // as on another volume
-  };
   const fs::path file = fs::canonical(source, error);
-  if (!error) fs::remove_all(kept.parent_path(), error);  // a killed start may have left a part
-  if (!error) fs::create_directory(kept.parent_path(), error);
-  if (const fs::path frozen = file.parent_path() / api::kFrozenFolder;
+  // Workers explain what is wrong with a file that is no checkpoint.
+  const auto header = RetryWhileUnavailable([&] { return ReadCheckpointHeader(file); });
+  if (absl::IsUnavailable(header.status())) return header.status();
+  if (const fs::path frozen = header.ok() ? header->frozen_file : "";
       !error && fs::exists(frozen, error)) {
-    keep(frozen, kept.parent_path() / api::kFrozenFolder);
+    error = LinkOrCopy(frozen, kept.parent_path() / api::kFrozenFolder / frozen.filename());
   }
-  if (!error) keep(file, kept);
+  if (!error) error = LinkOrCopy(file, kept);
   if (!error) error = FlushFiles(kept.parent_path());
   if (!error && !(std::ofstream(kept.parent_path() / kSourceFile) << source << std::flush)) {
     error.assign(errno, std::generic_category());
@@ -104,15 +113,6 @@ absl::Status RunFolder::KeepFirstWeights(const std::string& source) const {
   if (!error) return absl::OkStatus();
   return absl::InvalidArgumentError(
       fmt::format("--from: cannot copy {} into the run's folder: {}", source, error.message()));
-}
-
-void RunFolder::RenameCurves(const std::string& name) const {
-  const std::filesystem::path curves = std::filesystem::path(path_) / api::kCurvesFolder;
-  const auto folders = ListFolder(curves);
-  std::error_code ignored;  // TensorBoard then shows two runs
-  if (folders.ok() && folders->size() == 1) {
-    std::filesystem::rename(folders->front(), curves / name, ignored);
-  }
 }
 
 absl::StatusOr<std::optional<std::string>> RunFolder::ReadHeadState() const {

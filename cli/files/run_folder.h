@@ -57,8 +57,6 @@ class RunFolder {
   // The `source` of the last KeepFirstWeights, if that has finished and the folder may be read;
   // otherwise empty. Unavailable if the volume keeps failing.
   absl::StatusOr<std::string> KeptSource() const;
-  // Gives the folder of its curves the run's new name.
-  void RenameCurves(const std::string& name) const;
   // Records the job's algorithm, and returns the one recorded before --resume; empty if none.
   std::string RecordAlgorithm(const std::string& algorithm) const;
   // Records and returns the world size of a script's job: that of its first start if it resumes,

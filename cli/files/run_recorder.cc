@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "api/checkpoint_file.h"
 #include "api/object_meta.h"
 #include "base/json_dump.h"
 #include "base/run_to_end.h"
@@ -75,6 +76,7 @@ absl::Status RunRecorder::Begin(RunRecord start, const std::string& job) {
     }
   }
   WriteNow().IgnoreError();
+  if (earlier_.ok()) RenameCurves(earlier_->name, record_.name);
   return absl::OkStatus();
 }
 
@@ -84,6 +86,7 @@ void RunRecorder::Abandon() {
     std::filesystem::remove_all(folder_.path(), ignored);
   } else if (earlier_.ok()) {
     Write(*earlier_).IgnoreError();
+    if (!record_.updated.empty()) RenameCurves(record_.name, earlier_->name);
   } else if (!record_.updated.empty() && !IsUnreadable()) {
     std::filesystem::remove(folder_.record_file(), ignored);
   }
@@ -104,6 +107,14 @@ absl::Status RunRecorder::End(const Outcome& outcome) {
     TakeBackChanges(*earlier_, record_);
   }
   return Update(outcome, record_.workers);
+}
+
+void RunRecorder::RenameCurves(const std::string& before, const std::string& name) const {
+  // An edited record may have any name.
+  if (!CheckRunName(before).ok() || !CheckRunName(name).ok()) return;
+  const std::filesystem::path curves = std::filesystem::path(folder_.path()) / api::kCurvesFolder;
+  std::error_code ignored;  // TensorBoard then shows two runs
+  std::filesystem::rename(curves / before, curves / name, ignored);
 }
 
 absl::Status RunRecorder::WriteNow() {

@@ -22,10 +22,10 @@ class RunRecorder {
   // The record that the folder had before this start.
   const absl::StatusOr<RunRecord>& earlier() const { return earlier_; }
 
-  // Names the run, and writes its first record. Without a name in `start`, a resumed run keeps its
-  // own, and another one gets `job` and a number. InvalidArgument if the name is taken, or if the
-  // folder's record is of a later release. A record that cannot be read or written is reported by
-  // Update.
+  // Names the run and the folder of its curves, and writes its first record. Without a name in
+  // `start`, a resumed run keeps its own, and another one gets `job` and a number. InvalidArgument
+  // if the name is taken, or if the folder's record is of a later release. A record that cannot be
+  // read or written is reported by Update.
   absl::Status Begin(RunRecord start, const std::string& job);
   // Undoes the start of a run that could not begin: removes a new folder, or restores the record.
   void Abandon();
@@ -39,6 +39,7 @@ class RunRecorder {
  private:
   // Whether the folder may have a record that could not be read, and so must not be replaced.
   bool IsUnreadable() const { return !is_new_ && absl::IsUnavailable(earlier_.status()); }
+  void RenameCurves(const std::string& before, const std::string& name) const;
   absl::Status Write(RunRecord record) const;
   absl::Status WriteNow();
   absl::Status FirstFailure(const absl::Status& status);

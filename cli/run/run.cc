@@ -453,7 +453,6 @@ int Run(const RunOptions& options, const sigset_t& signals) {
   const absl::Status begun =
       recorder.Begin(FirstRecord(options, *plan), plan->file.job.metadata.name);
   if (!begun.ok()) return abandon(begun);
-  plan->folder.RenameCurves(recorder.record().name);
   const auto listener = OpenListener(options, *plan);
   if (!listener.ok()) return abandon(listener.status());
   const auto stop_file = nodes::MakeStopFile(plan->folder);

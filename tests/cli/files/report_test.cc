@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "gtest/gtest.h"
+#include "tests/read_file.h"
 #include "tests/temporary_folder.h"
 
 namespace grapevine::files {
@@ -157,12 +158,20 @@ TEST(WriteReport, ReplacesTheFileOrSaysWhyNot) {
   EXPECT_NE(status.message().find("/nonexistent/report.json"), std::string::npos);
 }
 
+TEST(WriteReport, TouchesNoFileBesideTheReport) {
+  const TemporaryFolder folder;
+  const std::string path = folder.path() + "/report.json";
+  const std::string other = folder.Write("report.json.part", "notes");
+  ASSERT_TRUE(CheckReportPath(path).ok());
+  ASSERT_TRUE(WriteReport(path, {}).ok());
+  EXPECT_EQ(ReadFile(other), "notes");
+}
+
 TEST(CheckReportPath, RefusesWhatCannotBeWrittenAndLeavesNothingBehind) {
   const TemporaryFolder folder;
   const auto path = std::filesystem::path(folder.path()) / "report.json";
   EXPECT_TRUE(CheckReportPath(path).ok());
-  EXPECT_FALSE(std::filesystem::exists(path));
-  EXPECT_FALSE(std::filesystem::exists(path.string() + ".part"));
+  EXPECT_TRUE(std::filesystem::is_empty(folder.path()));
   for (const std::string bad : {"/nonexistent/report.json", "/dev/null", "/"}) {
     const absl::Status status = CheckReportPath(bad);
     EXPECT_TRUE(absl::IsInvalidArgument(status)) << bad;

@@ -7,6 +7,7 @@
 #include "base/volume_read.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/cli/files/fake_checkpoint.h"
 #include "tests/temporary_folder.h"
 
 namespace grapevine::files {
@@ -34,10 +35,13 @@ TEST_F(RunFolderTest, EachRunHasAUidAndAFolderForLogs) {
 TEST_F(RunFolderTest, KeepsTheFirstWeightsWithTheirFrozenTensorsFromAnyVolume) {
   for (const std::string volume : {checkpoints_.c_str(), "/dev/shm"}) {
     const auto folder = RunFolder::Create(checkpoints_, *ChooseUid("", checkpoints_));
+    const std::string trained = FakeCheckpoint("other", 10, "a");
+    const std::string notes = temporary_.Write(folder->path() + "/from/notes", "");
     std::string source;
     {
       const TemporaryFolder other(volume);
-      source = other.Write("10.safetensors", "trained");
+      source = other.Write("10.safetensors", trained);
+      other.Write("frozen/b.safetensors", "of another checkpoint");
       other.Write("frozen/a.safetensors", "frozen");
       std::filesystem::create_directories(folder->path() + "/from/frozen");
       std::ofstream(folder->FirstWeightsFile(source)) << "tra";  // of a start that was killed
@@ -46,12 +50,15 @@ TEST_F(RunFolderTest, KeepsTheFirstWeightsWithTheirFrozenTensorsFromAnyVolume) {
       ASSERT_EQ(folder->KeepFirstWeights(source), absl::OkStatus());
     }
     EXPECT_EQ(folder->KeptSource().value(), source);
-    EXPECT_EQ(ReadWholeFile(folder->FirstWeightsFile(source)).value(), "trained");
+    EXPECT_EQ(ReadWholeFile(folder->FirstWeightsFile(source)).value(), trained);
+    EXPECT_FALSE(std::filesystem::exists(folder->path() + "/from/frozen/b.safetensors"));
     EXPECT_EQ(ReadWholeFile(folder->path() + "/from/frozen/a.safetensors").value(), "frozen");
     EXPECT_FALSE(folder->HasCheckpoint().value());
     EXPECT_THAT(std::string(folder->KeepFirstWeights(source + "x").message()),
                 HasSubstr("No such file"));
-    EXPECT_EQ(ReadWholeFile(folder->FirstWeightsFile(source)).value(), "trained");
+    EXPECT_EQ(folder->KeepFirstWeights(folder->FirstWeightsFile(source)), absl::OkStatus());
+    EXPECT_EQ(ReadWholeFile(folder->FirstWeightsFile(source)).value(), trained);
+    EXPECT_TRUE(std::filesystem::exists(notes));
   }
 }
 

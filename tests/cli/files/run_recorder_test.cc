@@ -45,6 +45,20 @@ TEST_F(RunRecorderTest, ANameThatIsTakenIsRefused) {
   EXPECT_EQ(ReadRunRecord(Folder("b"))->name, "second");
 }
 
+TEST_F(RunRecorderTest, OnlyTheRunsOwnCurvesFollowItsName) {
+  const std::string curves = Folder("a").path() + "/curves/";
+  Begin("a", "first");
+  temporary_.Write(curves + "of-the-user/events", "");
+  Begin("a", "second");
+  EXPECT_TRUE(std::filesystem::exists(curves + "of-the-user"));
+  temporary_.Write(curves + "second/events", "");
+  RunRecorder recorder(Folder("a"), /*is_new=*/false);
+  ASSERT_TRUE(recorder.Begin({.name = "third"}, "train").ok());
+  EXPECT_TRUE(std::filesystem::exists(curves + "third"));
+  recorder.Abandon();
+  EXPECT_TRUE(std::filesystem::exists(curves + "second"));
+}
+
 TEST_F(RunRecorderTest, ACopyOfARecordTakesNoName) {
   Begin("a", "first");
   std::filesystem::rename(Folder("a").path(), temporary_.path() + "/copy");
