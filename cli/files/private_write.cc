@@ -14,11 +14,6 @@
 namespace grapevine::files {
 namespace {
 
-bool OthersCanRead(const std::string& file) {
-  struct stat found{};
-  return stat(file.c_str(), &found) != 0 || (found.st_mode & (S_IRGRP | S_IROTH)) != 0;
-}
-
 absl::Status ReplaceFile(const std::string& file, std::string_view text, bool is_secret) {
   std::error_code ignored;  // the file then cannot be made
   std::filesystem::create_directories(std::filesystem::path(file).parent_path(), ignored);
@@ -43,6 +38,11 @@ absl::Status ReplaceFile(const std::string& file, std::string_view text, bool is
 }
 
 }  // namespace
+
+bool OthersCanRead(const std::string& file) {
+  struct stat found{};
+  return stat(file.c_str(), &found) != 0 || (found.st_mode & (S_IRGRP | S_IROTH)) != 0;
+}
 
 absl::Status WritePrivately(const std::string& file, std::string_view text) {
   return ReplaceFile(file, text, /*is_secret=*/false);

@@ -1,8 +1,8 @@
 grapevine_protocol(machine.proto cli_nodes_proto cli_nodes_grpc_service)
 
 grapevine_library(cli_nodes
-  SOURCES credentials_folder.cc fingerprints.cc head_authority.cc head_state.cc join_credentials.cc listen_options.cc
-    message_checks.cc node_registry.cc pod_mirror.cc pod_setup.cc worker_files.cc
+  SOURCES credentials_folder.cc fingerprints.cc head_authority.cc head_state.cc head_state_file.cc join_credentials.cc
+    listen_options.cc message_checks.cc node_registry.cc pod_mirror.cc pod_setup.cc worker_files.cc
   DEPS api base cli_files cli_local cli_nodes_proto cli_output cli_slurm operator_authority operator_controller
   PRIVATE_DEPS base_tls absl::strings fmt::fmt)
 

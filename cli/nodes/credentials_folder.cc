@@ -53,7 +53,7 @@ absl::StatusOr<std::string> CredentialsFolder::Publish(const PublishedHead& head
   const absl::StatusOr<std::string> folder = Create();
   if (!folder.ok()) return folder.status();
   std::string file = fmt::format("{}/{}-{}", *folder, HashText(key, kKeyHashLength), head.uid);
-  absl::Status status = files::WritePrivately(file, ToArguments(head.credentials) + "\n");
+  absl::Status status = files::WriteSecret(file, ToArguments(head.credentials) + "\n");
   if (!status.ok()) return status;
   return file;
 }

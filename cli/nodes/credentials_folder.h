@@ -29,9 +29,10 @@ class CredentialsFolder {
   explicit CredentialsFolder(std::string home) : home_(std::move(home)) {}
   static CredentialsFolder OfThisUser();
 
+  std::string path() const { return home_ + "/.grapevine"; }
   // Creates the folder if it is missing, closes it to other users, and returns its path.
   absl::StatusOr<std::string> Create() const;
-  // Returns the file, which has the text of ToArguments.
+  // Returns the file, which has the text of ToArguments. PermissionDenied if others could read it.
   absl::StatusOr<std::string> Publish(const PublishedHead& head, std::string_view key) const;
   // Removes the head's files under all keys.
   void Withdraw(const PublishedHead& head) const;
@@ -44,7 +45,6 @@ class CredentialsFolder {
  private:
   struct Entry;
 
-  std::string path() const { return home_ + "/.grapevine"; }
   std::vector<Entry> List() const;
   std::vector<PublishedHead> Find(std::string_view key, std::string_view uid) const;
 

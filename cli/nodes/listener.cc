@@ -9,7 +9,6 @@
 #include "absl/strings/str_join.h"
 #include "base/secret.h"
 #include "base/tcp_address.h"
-#include "cli/files/private_write.h"
 #include "cli/local/host.h"
 #include "cli/nodes/credentials_folder.h"
 #include "cli/nodes/fingerprints.h"
@@ -32,6 +31,7 @@ constexpr Duration kClosePollPeriod = 20ms;
 
 Listener::Listener(ListenerOptions options)
     : options_(std::move(options)),
+      state_file_(options_.folder, CredentialsFolder::OfThisUser()),
       resumes_(options_.folder.resumes()),
       own_workers_(options_.own_workers) {}
 
@@ -52,10 +52,15 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(ListenerOptions options
 }
 
 absl::Status Listener::LoadState() {
-  const auto text = options_.folder.ReadHeadState();
+  const auto text = state_file_.Read();
   if (!text.ok() || !*text) return text.status();
   previous_ = ParseHeadState(**text);
-  if (!previous_) messages_.Put(output::kStateUnreadable(options_.folder.head_state_file()));
+  if (!previous_) {
+    messages_.Put(output::kStateUnreadable(options_.folder.head_state_file()));
+  } else if (previous_->token.empty()) {
+    messages_.Put(
+        output::Info("the job has a new token, since its folder cannot keep one private"));
+  }
   return absl::OkStatus();
 }
 
@@ -199,8 +204,13 @@ void Listener::Announce() {
                   .token = authority_.token};
   SaveState(/*with_nodes=*/true);
   const std::string file = WriteCredentials();
-  messages_.Put(output::kJoinHint(credentials_.address,
-                                  file.empty() ? options_.folder.head_state_file() : file));
+  if (file.empty() && saved_in_.empty()) {
+    messages_.Put(output::Warning(
+        "no file has the token, so only a terminal shows it; set HOME to a folder that can keep "
+        "files private"));
+  } else {
+    messages_.Put(output::kJoinHint(credentials_.address, file.empty() ? saved_in_ : file));
+  }
   if (!file.empty()) {
     messages_.Put(output::Info("with a shared home folder: grapevine join --run " +
                                options_.file.job.metadata.uid));
@@ -292,11 +302,12 @@ void Listener::SaveState(bool with_nodes) {
                         .nodes = has_nodes ? registry_->Save() : json(),
                         .graph = graph.ok() ? *std::move(graph) : json(),
                         .slurm_jobs = SlurmJobs()};
-  const absl::Status status =
-      files::WritePrivately(options_.folder.head_state_file(), SerializeHeadState(state));
+  const absl::StatusOr<std::string> file = state_file_.Write(state);
+  const absl::Status& status = file.status();
+  saved_in_ = file.value_or("");
   if (!status.ok() && !save_failed_) messages_.Put(output::Warning(std::string(status.message())));
   save_failed_ = !status.ok();
-  if (status.ok()) saved_versions_ = versions;
+  if (!absl::IsUnavailable(status)) saved_versions_ = versions;
 }
 
 void Listener::Close(files::JobResult result, Duration timeout) {
@@ -304,6 +315,7 @@ void Listener::Close(files::JobResult result, Duration timeout) {
   std::error_code ignored;
   std::filesystem::remove(description_.mark(), ignored);
   SaveState(/*with_nodes=*/false);
+  state_file_.Withdraw();
   registry_->Finish(result);
   const Time deadline = clock_->Now() + timeout;
   while (registry_->AnyActiveWithin(timeout) && clock_->Now() < deadline) {

@@ -14,6 +14,7 @@
 #include "cli/local/probe_port.h"
 #include "cli/nodes/head_authority.h"
 #include "cli/nodes/head_state.h"
+#include "cli/nodes/head_state_file.h"
 #include "cli/nodes/join_credentials.h"
 #include "cli/nodes/node_registry.h"
 #include "cli/nodes/pod_setup.h"
@@ -78,6 +79,7 @@ class Listener {
   controller::Request Key() const;
 
   const ListenerOptions options_;
+  const HeadStateFile state_file_;
   const bool resumes_;  // from a checkpoint
   std::atomic<bool> own_workers_;
   std::optional<HeadState> previous_;  // saved before --resume
@@ -94,6 +96,7 @@ class Listener {
   assembly::JobEngine* engine_ = nullptr;
   std::unique_ptr<NodeRegistry> registry_;
   std::string saved_versions_;  // of the registry and the graph, at the last SaveState
+  std::string saved_in_;        // the file that has the token; empty: none
   bool save_failed_ = false;
   std::string start_warning_;  // the last one of WarnIfTrainingCannotStart
   std::atomic<Time> next_token_warning_{};

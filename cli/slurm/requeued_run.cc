@@ -22,6 +22,7 @@
 #include "base/json_dump.h"
 #include "base/secret.h"
 #include "base/volume_read.h"
+#include "cli/files/private_write.h"
 #include "fmt/format.h"
 
 namespace grapevine::slurm {
@@ -69,12 +70,14 @@ std::string HashOfSetting(const std::string& name, const std::string& value) {
 }
 
 // AlreadyExists if there is such a file, and Unavailable for other errors. It needs no hard link,
-// which mounted buckets lack, so others may see the file before it is complete.
-absl::Status CreatePrivateFile(const std::string& path, const std::string& text) {
+// which mounted buckets lack, so others may see the file before it is complete. A secret is not
+// written where other users could read it.
+absl::Status CreatePrivateFile(const std::string& path, const std::string& text, bool is_secret) {
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  const bool would_leak = fd >= 0 && is_secret && files::OthersCanRead(path);
   if (fd >= 0) errno = ENOSPC;  // a short write sets none
-  bool written =
-      fd >= 0 && write(fd, text.data(), text.size()) == std::ssize(text) && fsync(fd) == 0;
+  bool written = fd >= 0 && !would_leak &&
+                 write(fd, text.data(), text.size()) == std::ssize(text) && fsync(fd) == 0;
   if (fd >= 0) written = close(fd) == 0 && written;
   if (written) return absl::OkStatus();
   const int error = errno;
@@ -85,7 +88,7 @@ absl::Status CreatePrivateFile(const std::string& path, const std::string& text)
 
 // Returns the file's key, which is `proposal` unless another step was faster. Empty after an error.
 std::string ReadOrCreateKey(const std::string& path, const std::string& proposal) {
-  const absl::Status created = CreatePrivateFile(path, proposal);
+  const absl::Status created = CreatePrivateFile(path, proposal, /*is_secret=*/true);
   if (!absl::IsAlreadyExists(created)) return created.ok() ? proposal : "";
   const auto read = [&]() -> absl::StatusOr<std::string> {
     std::string key = ReadWholeFile(path).value_or("");
@@ -316,7 +319,8 @@ absl::Status RecordSlurmRun(const SlurmRun& run, const files::RunFolder& folder)
                  {"name", run.name},
                  {"variables", run.settings}};
   if (!run.key.empty()) record[FieldOfKey(run.key)] = HashesOfVariables(run, run.key);
-  return CreatePrivateFile(RecordFile(folder.path(), run.job, run.restarts), DumpJson(record));
+  return CreatePrivateFile(RecordFile(folder.path(), run.job, run.restarts), DumpJson(record),
+                           /*is_secret=*/false);
 }
 
 absl::StatusOr<EarlierRun> ClaimEarlierRun(const SlurmRun& run, const std::string& checkpoints) {

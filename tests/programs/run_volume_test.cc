@@ -1,5 +1,6 @@
 // `grapevine run` with checkpoints on a volume that fails.
 
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -22,13 +23,15 @@ using ::testing::Not;
 class RunVolume : public testing::Test {
  protected:
   // Resumes the first run's job, if there was one. preloaded_volume.cc describes `fault`.
-  std::unique_ptr<RunProcess> Start(const char* fault, int epochs) const {
+  std::unique_ptr<RunProcess> Start(const char* fault, int epochs,
+                                    const std::vector<std::string>& options = {}) const {
     std::vector<std::string> arguments{GRAPEVINE_SOURCE_DIR "/examples/digits.yaml", "--workers=1"};
     for (const std::string& field :
          {"checkpoint.path=" + volume_.path(), "training.epochs=" + std::to_string(epochs),
           std::string("checkpoint.keep=1"), std::string("failurePolicy.maxRestarts=0")}) {
       arguments.insert(arguments.end(), {"--set", field});
     }
+    arguments.append_range(options);
     if (!uid_.empty()) arguments.insert(arguments.end(), {"--resume", uid_});
     if (fault != nullptr) {
       setenv("LD_PRELOAD", GRAPEVINE_PRELOADED_VOLUME, 1);
@@ -108,6 +111,35 @@ TEST_F(RunVolume, ARenameThatLosesTheDataLosesNoCheckpoint) {
   ASSERT_NO_FATAL_FAILURE(TrainOneEpoch("rename"));
   EXPECT_TRUE(std::filesystem::exists(volume_.path() + "/" + uid_ + "/.cannot-rename"));
   ExpectToResume("rename");
+}
+
+TEST_F(RunVolume, AHeadLeavesNoSecretWhereOthersCanReadItAndKeepsItsTokenAfterACrash) {
+  const TemporaryFolder home;
+  const std::string own_home = std::getenv("HOME");
+  const auto start = [&](int epochs) {
+    setenv("HOME", home.path().c_str(), 1);
+    auto run = Start("public", epochs, {"--listen", "127.0.0.1:0"});
+    setenv("HOME", own_home.c_str(), 1);
+    EXPECT_TRUE(run->WaitForOutput(") joined")) << run->Output();
+    return run;
+  };
+  const auto token = [&] {
+    uid_ = std::filesystem::directory_iterator(volume_.path())->path().filename();
+    const std::string state = ReadFile(home.path() + "/.grapevine/" + uid_ + ".machines.json");
+    return nlohmann::json::parse(state)["token"].get<std::string>();
+  };
+  start(100'000);  // and is killed
+  const std::string first = token();
+  const auto resumed = start(100'000);
+  EXPECT_EQ(token(), first);
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(volume_.path())) {
+    if (entry.is_directory()) continue;
+    EXPECT_THAT(ReadFile(entry.path()), Not(testing::ContainsRegex(first + "|\"Secret\"")))
+        << entry.path();
+  }
+  resumed->Signal(SIGINT);
+  EXPECT_EQ(resumed->Wait(), 130) << resumed->Output();
+  EXPECT_FALSE(std::filesystem::exists(home.path() + "/.grapevine/" + uid_ + ".machines.json"));
 }
 
 TEST_F(RunVolume, AFolderThatMayOnlyBeWrittenWorksWithAWarning) {

@@ -59,6 +59,12 @@ int FinishWriting(std::string_view call, int fd) {
   return fault.error;
 }
 
+// Returns `result`, which is that of the stat.
+int ShowMode(const VolumeFault& fault, int result, struct stat* status) {
+  if (result == 0 && fault.ignores_modes) status->st_mode |= S_IRGRP | S_IROTH;
+  return result;
+}
+
 mode_t ModeArgument(int flags, va_list arguments) {
   const bool creates = (flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE;
   return creates ? va_arg(arguments, mode_t) : 0;
@@ -78,6 +84,7 @@ using grapevine::Fails;
 using grapevine::FaultOf;
 using grapevine::FinishWriting;
 using grapevine::PathOfDescriptor;
+using grapevine::ShowMode;
 
 extern "C" {
 
@@ -102,11 +109,13 @@ dirent* readdir(DIR* folder) {
 }
 
 int stat(const char* path, struct stat* status) noexcept {
-  return Fails("stat", path) ? -1 : REAL(stat)(path, status);
+  const auto fault = FaultOf("stat", path);
+  return fault.error != 0 ? -1 : ShowMode(fault, REAL(stat)(path, status), status);
 }
 
 int fstat(int fd, struct stat* status) noexcept {
-  return Fails("stat", PathOfDescriptor(fd)) ? -1 : REAL(fstat)(fd, status);
+  const auto fault = FaultOf("stat", PathOfDescriptor(fd));
+  return fault.error != 0 ? -1 : ShowMode(fault, REAL(fstat)(fd, status), status);
 }
 
 ssize_t read(int fd, void* memory, size_t bytes) {

@@ -14,6 +14,7 @@ struct VolumeFault {
   // one. A fsync or close that fails cuts a file that was being written.
   bool loses_data = false;
   bool spares_writers = false;  // an open for writing succeeds
+  bool ignores_modes = false;   // a stat says that all users may read the file
 };
 
 // `call`: open, list, readdir, stat, read, write, fsync, close, rename, unlink or mkdir. `path` of
