@@ -157,7 +157,9 @@ void AddRunOptions(CLI::App* run, cli::RunOptions& options) {
              "--listen", [&options](const std::string& address) { options.listen = address; },
              "[HOST:]PORT: make this node the head, which other nodes connect to with grapevine "
              "join. Without a host, it listens on all addresses; without a value, on a free port. "
-             "Default: no other node can join.")
+             "A script's job then needs --set script.worldSize=N, with the number of workers on "
+             "all "
+             "nodes, unless they are tasks of the same srun. Default: no other node can join.")
           ->expected(0, 1);
   run->add_option("--ports", options.ports, kPortsHelp)->needs(listen);
 }

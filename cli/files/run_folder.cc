@@ -172,11 +172,12 @@ std::string RunFolder::RecordAlgorithm(const std::string& algorithm) const {
   return before;
 }
 
-absl::StatusOr<int> RunFolder::RecordWorldSize(std::optional<int> asked, int workers) const {
+absl::StatusOr<int> RunFolder::RecordWorldSize(std::optional<int> asked,
+                                               std::optional<int> workers) const {
   const std::string path = path_ + "/world-size";
   int first = 0;
-  if (resumes_) std::ifstream(path) >> first;
-  if (first > 0 && asked.value_or(first) != first) {
+  std::ifstream(path) >> first;
+  if (resumes_ && first > 0 && asked.value_or(first) != first) {
     return absl::InvalidArgumentError(fmt::format(
         "spec.script.worldSize must be {}, as at the job's first start, got {}; to change only the "
         "number of workers, use --workers",
@@ -184,8 +185,14 @@ absl::StatusOr<int> RunFolder::RecordWorldSize(std::optional<int> asked, int wor
   }
   // Without the file it is a folder of an earlier release, or a copy. Workers check the checkpoint.
   if (resumes_) return first > 0 ? first : asked.value_or(1);
-  std::ofstream(path) << asked.value_or(workers) << '\n';
-  return asked.value_or(workers);
+  const int size = asked.value_or(workers.value_or(first));
+  if (size <= 0) {
+    return absl::InvalidArgumentError(
+        "--listen requires the script's world size, which decides its steps and schedules; pass "
+        "--set script.worldSize=N, where N is the number of workers on all nodes together");
+  }
+  std::ofstream(path) << size << '\n';
+  return size;
 }
 
 absl::StatusOr<std::string> MakeProfileFolder(const std::string& path) {

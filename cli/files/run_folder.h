@@ -60,8 +60,10 @@ class RunFolder {
   // Records the job's algorithm, and returns the one recorded before --resume; empty if none.
   std::string RecordAlgorithm(const std::string& algorithm) const;
   // Records and returns the world size of a script's job: that of its first start if it resumes,
-  // else `asked`, else `workers`. InvalidArgument if `asked` differs from the first.
-  absl::StatusOr<int> RecordWorldSize(std::optional<int> asked, int workers) const;
+  // else `asked`, else `workers`, else that of an earlier start. `workers` is nullopt if it is not
+  // known how many will join. InvalidArgument if there is none, or if `asked` differs from the
+  // first.
+  absl::StatusOr<int> RecordWorldSize(std::optional<int> asked, std::optional<int> workers) const;
 
  private:
   std::string path_;

@@ -189,15 +189,24 @@ absl::StatusOr<std::string> FirstWeights(const std::string& from, const std::str
   return std::filesystem::absolute(*file, ignored).string();
 }
 
+// The workers on all nodes; nullopt if the command line and Slurm do not say how many will join.
 // The other tasks of `srun` are taken to have as many GPUs as this one.
-absl::Status FixWorldSize(const RunOptions& options, Plan& plan) {
-  api::TrainingJobSpec& spec = plan.file.job.spec;
+std::optional<int> WorkersOfJob(const RunOptions& options, const Plan& plan) {
+  const api::TrainingJobSpec& spec = plan.file.job.spec;
+  const int own = plan.own_workers ? api::AllReplicas(spec) : 0;
+  if (!options.listen) return std::clamp<int>(own, 1, api::kMaxReplicas);
   const int for_gpus = nodes::WorkersForGpus(plan.pods, spec.workers.pod_template);
   const int of_task = options.job.workers > 0 ? *options.job.workers : std::max(1, for_gpus);
-  const int others = options.listen ? (options.task.tasks - 1) * of_task : 0;
-  const int workers = std::max(1, (plan.own_workers ? api::AllReplicas(spec) : 0) + others);
-  const auto size = plan.folder.RecordWorldSize(spec.script.world_size,
-                                                std::min<int>(workers, api::kMaxReplicas));
+  const int all = own + (options.task.tasks - 1) * of_task;
+  if (!options.task.in_step || all == 0) return std::nullopt;
+  return std::min<int>(all, api::kMaxReplicas);
+}
+
+absl::Status FixWorldSize(const RunOptions& options, Plan& plan) {
+  api::TrainingJobSpec& spec = plan.file.job.spec;
+  if (!spec.scripted) return absl::OkStatus();
+  const auto size =
+      plan.folder.RecordWorldSize(spec.script.world_size, WorkersOfJob(options, plan));
   if (!size.ok()) return size.status();
   spec.script.world_size = *size;
   plan.file.object["spec"]["script"]["worldSize"] = *size;
@@ -251,9 +260,6 @@ absl::StatusOr<Plan> MakePlan(const RunOptions& options) {
   plan.first_weights =
       options.from.empty() ? std::string() : FirstWeights(options.from, spec.checkpoint.path);
   if (absl::Status status = OpenFolder(options, plan); !status.ok()) return status;
-  if (spec.scripted) {
-    if (absl::Status status = FixWorldSize(options, plan); !status.ok()) return status;
-  }
   for (const std::string& warning : plan.file.warnings) {
     plan.messages.push_back(output::Warning(warning));
   }
@@ -448,6 +454,8 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     recorder.Abandon();
     return Fail(why);
   };
+  if (const absl::Status status = FixWorldSize(options, *plan); !status.ok())
+    return abandon(status);
   const absl::StatusOr<std::string> first_weights = FixFirstWeights(recorder, *plan);
   if (!first_weights.ok()) return abandon(first_weights.status());
   const absl::Status begun =

@@ -69,6 +69,7 @@ Task ReadTask(const std::function<const char*(const char*)>& variable) {
   return Task{
       .rank = tasks > 1 ? number("SLURM_PROCID") : 0,
       .tasks = tasks,
+      .in_step = number("SLURM_STEP_NUM_TASKS") > 0,
       .local_rank = number("SLURM_LOCALID") % local_tasks,
       .local_tasks = local_tasks,
       // The id of an array's last job also means the whole array.
@@ -90,7 +91,10 @@ Task ReadTask(const std::function<const char*(const char*)>& variable) {
 Task OwnTask() {
   Task task = ReadTask([](const char* name) { return std::getenv(name); });
   // The shells of the other tasks have no input, and have exited.
-  if (task.rank == 0 && IsInShellOfSrun()) task.local_tasks = 1;
+  if (task.rank == 0 && IsInShellOfSrun()) {
+    task.in_step = false;
+    task.local_tasks = 1;
+  }
   return task;
 }
 

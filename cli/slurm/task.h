@@ -14,6 +14,7 @@ namespace grapevine::slurm {
 struct Task {
   int rank = 0;             // among the tasks of its `srun`
   int tasks = 1;            // also 1 in a batch script
+  bool in_step = false;     // `srun` has started this command in each of these tasks
   int local_rank = 0;       // among those of them that are on this node
   int local_tasks = 1;      // their number
   std::string job;          // as scontrol takes it

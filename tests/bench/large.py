@@ -202,7 +202,7 @@ def run_on_two_nodes(options: argparse.Namespace) -> None:
     head, other = (network.machine(name, pathlib.Path(name).resolve()) for name in ("head", "other"))
     for node in (head, other):
         lab.sh(f"tc -n {node.name} qdisc add dev eth0 root tbf rate {options.megabits}mbit burst 256kb latency 100ms")
-    run = head.start(*job(options, "--listen", "0.0.0.0:7070", "--workers", "1"))
+    run = head.start(*job(options, "--listen", "0.0.0.0:7070", "--workers", "1", "--set", "script.worldSize=2"))
     run.says("to add a machine")
     joined = other.start("grapevine", "join", *head.invitation(), "--workers", "1")
     run.says(r"\d+ \S+ joined", times=2)

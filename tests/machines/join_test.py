@@ -107,7 +107,7 @@ class JoinTest(LabTest):
 
         second = self.machine("second")
         self.give_script(self.first)
-        run = self.run_job("7070", "--ports", "7071-7079", "--", "python", "train.py")
+        run = self.run_job("7070", "--ports", "7071-7079", "--set", "script.worldSize=2", "--", "python", "train.py")
         address, option, token = self.first.invitation()
         self.assertIn("found no head that you started", refusal(1))
         self.assertIn("Connection refused", refusal(1, "10.0.0.1:7069", option, token))
@@ -128,7 +128,7 @@ class JoinTest(LabTest):
         broken = self.machine("broken")
         self.give_script(self.first, broken)
         (broken.folder / "torch.py").write_text("raise ImportError('no torch here')")
-        run = self.run_job("--", "python", "train.py")
+        run = self.run_job("--set", "script.worldSize=1", "--", "python", "train.py")
         run.says(r"\(train-0-0\) joined")
         joined = self.join(broken)
         joined.ends_with(1)
@@ -156,7 +156,7 @@ class JoinTest(LabTest):
         machines = [self.machine("lab"), self.machine("home", behind_router=True),
                     self.machine("laptop", behind_router=True)]
         self.give_script(self.first, *machines)
-        run = self.run_job("--", "python", "train.py")
+        run = self.run_job("--set", "script.worldSize=4", "--", "python", "train.py")
         lab, home, laptop = map(self.join, machines)
         run.says(r"member \d+ \S+ joined", times=4)
         self.assertEqual(run.said().count("it only dials out"), 2)

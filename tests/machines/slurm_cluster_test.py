@@ -154,7 +154,8 @@ class SlurmTest(LabTest):
             with self.subTest(f"{options} {flags}"):
                 workers = self.workers_of(options, f"run {flags} -- sh note.sh", len(expected.split()))
                 self.assertEqual(workers, expected)
-        self.head.start("grapevine", "run", "--listen", "--workers", "0", "--", "sh", "note.sh")
+        self.head.start("grapevine", "run", "--listen", "--workers", "0", "--set", "script.worldSize=4",
+                        "--", "sh", "note.sh")
         self.assertEqual(self.workers_of("-w n1 -n4 --gres=gpu:4", "join", 4), one_each)
 
     def test_a_task_with_too_few_gpus_for_a_worker_names_the_cause(self):
@@ -250,7 +251,7 @@ srun grapevine run --report second.json -- sh -c 'test -e hang && exec sleep 600
     def test_two_runs_from_one_folder_keep_their_members(self):
         with_cluster = 'sbatch() { echo "$(command sbatch "$@");lab"; }\n'  # SLURM_CLUSTERS needs slurmdbd
         for name in ("a", "b"):
-            recipe = ARRAY.replace("1-4", "1-2").replace("train.py", f"train.py {name}")
+            recipe = ARRAY.replace("1-4", "1-2").replace("Size=4", "Size=2").replace("train.py", f"train.py {name}")
             self.call("bash", "-ec", with_cluster + recipe)
         self.await_output(r"member \d+ \S+ joined", times=4)
         self.call("sbatch", "--partition=urgent", "--nodelist=n2,n3", "--nodes=2", "--gres=gpu:2", "--wrap=true")

@@ -176,7 +176,7 @@ TEST_F(RunOutput, ANodeWaitsForAHeadThatHasNotStarted) {
       "$grapevine join --wait >node_out 2>&1 & "
       "until grep -qs 'waiting for the run' node_out; do kill -0 $! || exit; sleep 0.1; done; "
       "$grapevine run --workers 0 --listen 127.0.0.1:0 --set failurePolicy.maxRestarts=0 "
-      "-- sh fail >out 2>err; wait $!",
+      "--set script.worldSize=1 -- sh fail >out 2>err; wait $!",
       1);
   EXPECT_THAT(File("node_out"), HasSubstr("joined sh at 127.0.0.1:"));
 }
@@ -184,7 +184,7 @@ TEST_F(RunOutput, ANodeWaitsForAHeadThatHasNotStarted) {
 TEST_F(RunOutput, ANodeShowsTheOutputOfItsOwnWorkers) {
   Shell(
       "$grapevine run --workers 0 --listen 127.0.0.1:0 --set failurePolicy.maxRestarts=0 "
-      "-- sh fail >out 2>err & "
+      "--set script.worldSize=2 -- sh fail >out 2>err & "
       "until grep -qs 'to add a machine' out; do kill -0 $! || exit; sleep 0.1; done; "
       "$grapevine join --workers 2 >node_out 2>node_err; wait $!",
       1);

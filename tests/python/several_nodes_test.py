@@ -33,6 +33,8 @@ for _ in grapevine.epochs(1):
             pathlib.Path("trained", os.environ["GRAPEVINE_POD"]).touch()
 grapevine.finish()
 """
+IDLE = ("sh", "-c", "env; exec sleep 600")
+TWO = ("--set", "script.worldSize=2")
 USER_NAMESPACE = ("unshare", "--user", "--map-root-user")
 CONTAINER = (*USER_NAMESPACE, "--pid", "--fork", "--mount-proc",
              "sh", "-ec", 'mount -t tmpfs none "$TMPDIR"; "$@"; exit', "sh")
@@ -98,7 +100,7 @@ class NodesTest(RunTest):
 
     def idle_head(self, *arguments, **variables):
         """Its workers only print their environment."""
-        return self.start_head("--workers", "0", *arguments, "--", "sh", "-c", "env; exec sleep 600", **variables)
+        return self.start_head("--workers", "0", *TWO, *arguments, "--", *IDLE, **variables)
 
     def assert_joins(self, head, node):
         self.assertEqual(node.prints(r"joined \S+ at (\S+)")[1], head.address)
@@ -122,6 +124,30 @@ class FirstWeightsTest(NodesTest):
         self.assertEqual(node.prints(r"GRAPEVINE_FROM=(\S+)")[1], file)
         node.interrupt()
         head.interrupt()
+
+
+class WorldSizeTest(NodesTest):
+    def world_size(self, head):
+        head.kill()
+        return int((self.folder / "checkpoints" / head.uid / "world-size").read_text())
+
+    def test_a_head_that_cannot_know_it_is_refused_and_leaves_no_run(self):
+        batch_script = {"SLURM_JOB_ID": "7", "SLURM_NTASKS": "4"}
+        for workers, variables in ("4", {}), ("4", batch_script), ("0", {**batch_script, "SLURM_STEP_NUM_TASKS": "1"}):
+            head = self.start("run", "--listen", "127.0.0.1:0", "--workers", workers, "--", *IDLE, **variables)
+            head.exits_with(2)
+            self.assertIn("pass --set script.worldSize=N", head.output())
+            self.assertEqual(list(self.folder.glob("checkpoints/*")), [])
+
+    def test_srun_gives_the_workers_of_all_its_tasks(self):
+        for tasks in 1, 4:
+            head = self.start_head("--workers", "2", "--", *IDLE, SLURM_JOB_ID="7", SLURM_STEP_NUM_TASKS=str(tasks))
+            self.assertEqual(self.world_size(head), 2 * tasks)
+
+    def test_a_resumed_head_keeps_it_also_without_a_checkpoint(self):
+        first = self.start_head("--workers", "1", "--set", "script.worldSize=16", "--", *IDLE)
+        self.assertEqual(self.world_size(first), 16)
+        self.assertEqual(self.world_size(self.start_head("--workers", "1", "--resume", first.uid, "--", *IDLE)), 16)
 
 
 class ChoiceOfHeadTest(NodesTest):
@@ -157,7 +183,7 @@ class ChoiceOfHeadTest(NodesTest):
         self.start("join", "--run", "7").exits_with(1)
 
         resumed = self.start("run", "--listen", "127.0.0.2:0", "--workers", "0", "--resume", crashed.uid,
-                             "--", "sh", "-c", "env; exec sleep 600", SLURM_JOB_ID="9")
+                             "--", *IDLE, SLURM_JOB_ID="9")
         resumed.address = resumed.prints(r"grapevine join (\S+) --token")[1]
         node.prints(f"joined sh at {resumed.address}")
         for name in ("7", "9"):
@@ -259,7 +285,7 @@ class ContainerTest(NodesTest):
                 continue
 
     def test_workers_stay_for_the_final_checkpoint_when_all_get_sigterm(self):
-        head = self.start_head("--workers", "2", "--report", "report.json",
+        head = self.start_head("--workers", "2", *TWO, "--report", "report.json",
                                "--", *USER_NAMESPACE, sys.executable, "train.py", SLURM_JOB_ID="7")
         self.wait_for_training(head)
         scripts = list(self.scripts())
@@ -275,7 +301,7 @@ class ContainerTest(NodesTest):
         self.assertNotIn("cannot open a direct link", self.logs())
 
     def test_workers_of_both_nodes_authenticate_and_leave_no_token(self):
-        head = self.start_head("--workers", "1", "--report", "report.json",
+        head = self.start_head("--workers", "1", *TWO, "--report", "report.json",
                                "--", *CONTAINER, sys.executable, "train.py")
         node = self.start("join", head.address, GRAPEVINE_JOIN_TOKEN=head.token)
         self.wait_for_training(head)

@@ -139,6 +139,14 @@ TEST_F(RunFolderTest, AFolderForProfilesIsMadeUnlessItIsThere) {
   }
 }
 
+TEST_F(RunFolderTest, AnUnknownNumberOfWorkersNeedsAGivenOrStoredWorldSize) {
+  const RunFolder folder = *RunFolder::Create(checkpoints_, "uid");
+  EXPECT_THAT(std::string(folder.RecordWorldSize(std::nullopt, std::nullopt).status().message()),
+              HasSubstr("pass --set script.worldSize=N"));
+  EXPECT_EQ(folder.RecordWorldSize(16, std::nullopt).value(), 16);
+  EXPECT_EQ(folder.RecordWorldSize(std::nullopt, std::nullopt).value(), 16);
+}
+
 TEST_F(RunFolderTest, AResumedJobKeepsItsWorldSize) {
   const auto record = [&](std::optional<int> asked, int workers) {
     return RunFolder::Create(checkpoints_, "uid")->RecordWorldSize(asked, workers);

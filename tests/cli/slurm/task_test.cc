@@ -18,6 +18,7 @@ TEST(Slurm, ABatchScriptIsOneTask) {
   const auto task = TaskIn({{"SLURM_JOB_ID", "7"}, {"SLURM_NTASKS", "4"}, {"SLURM_PROCID", "x"}});
   EXPECT_EQ(task.tasks, 1);
   EXPECT_EQ(task.rank, 0);
+  EXPECT_FALSE(task.in_step);
 }
 
 TEST(Slurm, AJobOfAnArrayIsNamedByItsIndex) {
