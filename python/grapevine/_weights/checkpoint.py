@@ -1,7 +1,9 @@
 """Loads the model of a job's checkpoint, outside of that job. worker/checkpoint/checkpoint.h describes the files."""
 from __future__ import annotations
 
+import contextlib
 import ctypes
+import json
 import mmap
 import pathlib
 import re
@@ -18,6 +20,7 @@ from .tensors import model_tensors, some_of
 
 _FORMATS = [f"grapevine checkpoint {number}" for number in (2, 3, 4)]
 _CHECKSUMS = "__checksums__"  # see worker/checkpoint/checksums.h
+_MAX_HEADER_BYTES = 16 << 20
 
 
 def _read(path: pathlib.Path, data: mmap.mmap | None = None) -> tuple[dict[str, str], dict[str, torch.Tensor]]:
@@ -57,10 +60,23 @@ def _read_frozen(checkpoint: pathlib.Path, name: str) -> dict[str, torch.Tensor]
                 "the job write whole files with --set checkpoint.selfContained=true")
 
 
+def _rank(file: pathlib.Path) -> tuple[int, bool, pathlib.Path]:
+    """The samples, or -1 for a file that is no checkpoint of the folder's job; and whether the job has named it."""
+    name = re.fullmatch(r"(\d{15})\.safetensors(\.[0-9a-f]{16}\.safetensors)?", file.name)
+    samples = in_name = int(name[1]) if name else -1  # a damaged file counts by its name, and so causes an error
+    with contextlib.suppress(OSError, KeyError, TypeError, ValueError), open(file, "rb") as stream:
+        length = min(int.from_bytes(stream.read(8), "little"), _MAX_HEADER_BYTES)
+        metadata = json.loads(stream.read(length))["__metadata__"]
+        is_foreign = re.fullmatch("[-0-9a-f]{36}", file.parent.name) and metadata["jobUid"] != file.parent.name
+        samples = -1 if is_foreign else int(json.loads(metadata["progress"])["samples"])
+    return samples, samples == in_name, file
+
+
 def _newest_in(folder: pathlib.Path) -> pathlib.Path:
-    if not (files := [each for each in folder.glob("*.safetensors") if each.name.partition(".")[0].isdecimal()]):
+    """The one from which a job resumes."""
+    if not (ranks := [rank for rank in map(_rank, folder.glob("*.safetensors")) if rank[0] >= 0]):
         raise Error(f"{folder} has no checkpoint; give a run's folder, checkpoints/UID, or a file in it")
-    return max(files)
+    return max(ranks)[2]
 
 
 def load(models: list[torch.nn.Module], path: pathlib.Path, data: mmap.mmap | None = None) -> None:
