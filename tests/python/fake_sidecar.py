@@ -22,8 +22,8 @@ from grapevine._weights.state import read_state
 STOPPED = {"kind": "stopped", "how": "over", "reason": "the job needs no new members"}
 _PLAN = {"members": 3, "plan": {"every": 10**6, "wait": 0, "exchange_steps": 0, "lr_scale": "none"}}
 # What the chief of a hand-written loop publishes at its start.
-CHIEF_STATE = {"epochs": 0, "number": 1, "turn": 0, "takes_turns": False, "carry": {}, "large": {}, "plateaus": {},
-               "order": None}
+CHIEF_STATE = {"epochs": 0, "number": 1, "turn": 0, "takes_turns": False, "carry": {}, "large": {}, "order": None,
+               "after": 0, "position": -1, "changes": {}}
 
 
 def batches(*done, chief=True, state=None):

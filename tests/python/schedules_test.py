@@ -10,6 +10,7 @@ from torch.optim import lr_scheduler
 import grapevine
 from fake_sidecar import SidecarTest, batches, donate, end
 from grapevine import _job
+from grapevine._job.decisions import Decisions
 from grapevine._job.schedules import EpochSchedules, Schedules
 
 
@@ -232,7 +233,7 @@ class Test(SidecarTest):
                     super().step()
 
         with self.job():
-            scheduler, schedules = Warmup(self.optimizer, 1), Schedules()
+            scheduler, schedules = Warmup(self.optimizer, 1), Schedules(Decisions([]))
             schedules.add(scheduler, lambda: 5)
             scheduler.step()  # a framework's own call
             self.assertEqual(scheduler.last_epoch, 0)

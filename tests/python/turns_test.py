@@ -125,63 +125,6 @@ class Test(SidecarTest):
         self.assertEqual(self.waits([{**each, "chief_evaluates": False} for each in in_turn(0, 5, 40)]), (0, []))
         self.assertEqual(self.waits(in_turn(1, 5, 30), wait_for_turns=False), (0, []))
 
-    def test_all_workers_lower_the_rate_as_the_chiefs_plateau_scheduler_does_and_a_successor_continues_it(self):
-        def plateau(*losses):
-            self.setUp()
-            scheduler, losses = torch.optim.lr_scheduler.ReduceLROnPlateau(self.optimizer, "min", 0.5, 1), iter(losses)
-            return lambda: scheduler.step(next(losses))
-
-        with self.job(batches(0, 10, 20, 30), end(40)[:1]) as first:
-            self.assertEqual(self.train(plateau(1, 2, 2, 2)), [1, 1, 1, 0.5])
-        with self.job(batches(0, 1, chief=False, state=first.published[-1]), batches(10, 11, 20), end(30)[:1],
-                      member=2):
-            self.assertEqual(self.train(plateau(0, 2, 2)), [0.5, 0.5, 0.5, 0.5, 0.25])
-
-    def test_a_subclass_returns_its_result_in_all_workers_and_a_successor_does_not_repeat_its_warm_up(self):
-        class WarmUp(torch.optim.lr_scheduler.ReduceLROnPlateau):
-            def step(self, loss):
-                super().step(loss)
-                self.optimizer.param_groups[0]["lr"] += self.last_epoch <= 2
-                return "stepped"
-
-        def train():
-            self.setUp()
-            scheduler = WarmUp(self.optimizer)
-            return self.train(lambda: self.assertEqual(scheduler.step(1), "stepped"))
-
-        with self.job(batches(0, 10), end(20)[:1]) as first:
-            self.assertEqual(train(), [1, 2])
-        with self.job(batches(0, 10, chief=False), batches(20, chief=False, state=first.published[-1]),
-                      batches(30, 40), end(50)[:1], member=2):
-            self.assertEqual(train(), [1, 1, 3, 3, 3])
-
-    def test_a_successor_keeps_its_settings_and_needs_no_metric_before_it_is_the_chief(self):
-        class Own(torch.optim.lr_scheduler.ReduceLROnPlateau):
-            pass
-
-        def train(*losses, **settings):
-            self.setUp()
-            scheduler, left = Own(self.optimizer, **settings), iter(losses)
-            return self.train(lambda: scheduler.step(next(left)))
-
-        with self.job(batches(0, 10), end(20)[:1]) as first:
-            train(1, 1)
-        with self.job(batches(0, 10, chief=False), batches(20, chief=False, state=first.published[-1]),
-                      batches(30, 40), end(50)[:1], member=2):
-            self.assertEqual(train(None, None, None, 1, 1, patience=0, factor=0.5), [1, 1, 1, 1, 0.5])
-
-    def test_workers_follow_a_plateau_scheduler_that_warms_up_from_zero(self):
-        class WarmUp(torch.optim.lr_scheduler.ReduceLROnPlateau):
-            def step(self, loss):
-                self.optimizer.param_groups[0]["lr"] += 0.25
-
-        self.optimizer.param_groups[0]["lr"] = 0.0
-        with self.job(batches(0, 10), end(20)[:1]) as chief:
-            self.train(lambda: WarmUp(self.optimizer).step(1))
-        self.optimizer.param_groups[0]["lr"] = 0.0
-        with self.job(batches(25, chief=False, state=chief.published[-1]), end(30, chief=False)[:1], member=2):
-            self.assertEqual(self.train(), [0.5])
-
     def test_a_compiled_model_is_not_compiled_again_for_each_validation(self):
         def backend(graph, _):
             graphs.append(graph)

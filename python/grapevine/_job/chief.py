@@ -32,17 +32,21 @@ class Chief:
         connection, role = self._connection, self._connection.role
         if self.active and self._term != role.term:  # another worker may have had the role meanwhile
             self._change_role(False)
-        if not self.active and connection.chief_state != self._text:
-            self._text = connection.chief_state
-            state = json.loads(self._text)
-            self._published = round(state["epochs"] * self._clock.steps.per_epoch)
-            self.load_state(state)
+        self.read()
         active = role.is_named
         if active and not (self.active or self._text or self._clock.over):
             active = connection.group.agree(role.may_be_first())
         if active != self.active:
             self._change_role(active)
         self.publish()
+
+    def read(self) -> None:
+        """Loads the chief's state, if that is new."""
+        if not self.active and self._connection.chief_state != self._text:
+            self._text = self._connection.chief_state
+            state = json.loads(self._text)
+            self._published = round(state["epochs"] * self._clock.steps.per_epoch)
+            self.load_state(state)
 
     def _change_role(self, active: bool) -> None:
         self.set_role(active)

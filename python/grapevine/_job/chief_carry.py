@@ -1,6 +1,7 @@
-"""The `carry` objects that only the chief changes, such as one with the best result so far, in the other workers."""
+"""What only the chief changes in the `carry` objects, such as the best result so far, in the other workers."""
 from __future__ import annotations
 
+import copy
 import json
 from collections.abc import Callable
 from typing import Any, NamedTuple
@@ -11,29 +12,53 @@ from .._checks import is_scheduler
 from .._compat import shards
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import BUFFER_COPIES, Memory, Message
-from .._weights.encoding import bytes_of, unpack
+from .._weights.encoding import bytes_of, pack, unpack
 from .._weights.frozen import checksum
+from .._weights.health import tensors_in
 from .._weights.state import read_state, write_state
 from .._weights.tensors import TYPES
 from . import carry as carried
+from .decisions import Publication
 
 
-def _fingerprint(carry: Any) -> int:
+def _fingerprint(value: Any) -> int:
     """Of this rank's part. It is comparable only within this process."""
     tensors: dict[str, torch.Tensor] = {}
-    tree = json.dumps(carried.packed(carry, tensors))
+    tree = json.dumps(pack(value, "", tensors, lambda *_: None))
     return hash((tree, *((each.shape, checksum(each)) for each in tensors.values() if shards.is_plain(each))))
 
 
-def _as_text(carry: Any, room: int) -> str | None:
-    """The object's state as JSON. None if its tensors alone need more characters."""
+def _fingerprints(state: Any) -> dict[str, int]:
+    """Of each entry of a dict. Any other state is one entry."""
+    return {str(key): _fingerprint(each) for key, each in (state if isinstance(state, dict) else {"": state}).items()}
+
+
+class _Changes:
+    """Finds the entries of an object's state that this worker's script changes."""
+
+    def __init__(self, carry: Any) -> None:
+        self._carry = carry
+        self._before = _fingerprints(carried.state_of(carry))
+        self.known: set[str] = set()
+
+    def find(self) -> set[str]:
+        now = _fingerprints(carried.state_of(self._carry))
+        self.known |= {key for key in now.keys() | self._before.keys() if now.get(key) != self._before.get(key)}
+        self._before = now
+        return self.known
+
+    def note_load(self) -> None:
+        self._before = _fingerprints(carried.state_of(self._carry))
+
+
+def _as_tree(carry: Any, room: int) -> list[Any] | None:
+    """The object's state for JSON. None if its tensors alone need more characters."""
     tensors: dict[str, torch.Tensor] = {}
     tree = carried.packed(carry, tensors)
     size = sum(2 * each.numel() * each.element_size() + 2 * len(name) for name, each in tensors.items())
     if size > room or any(shards.is_sharded(each) or not shards.is_plain(each) for each in tensors.values()):
         return None
-    return json.dumps([tree, {name: [TYPES[each.dtype], each.shape, bytes_of(each).hex()]
-                              for name, each in tensors.items()}])
+    return [tree, {name: [TYPES[each.dtype], each.shape, bytes_of(each).hex()] for name, each in tensors.items()}]
 
 
 class _Inherited(NamedTuple):
@@ -42,13 +67,14 @@ class _Inherited(NamedTuple):
     state: Any
     name: str
     tensors: dict[str, torch.Tensor]
+    changed: set[str] | None = None  # the entries, of a small object
 
 
-def _from_text(name: str, tree: Any, entries: dict[str, list[Any]]) -> _Inherited:
+def _from_tree(name: str, changed: set[str], tree: Any, entries: dict[str, list[Any]]) -> _Inherited:
     types = {text: dtype for dtype, text in TYPES.items()}
     tensors = {key: torch.frombuffer(bytearray.fromhex(data), dtype=types[dtype]).view(shape) if data
                else torch.empty(shape, dtype=types[dtype]) for key, (dtype, shape, data) in entries.items()}
-    return _Inherited(unpack(tree, tensors), name, tensors)
+    return _Inherited(unpack(tree, tensors), name, tensors, changed)
 
 
 class Publications:
@@ -65,67 +91,88 @@ class Publications:
 
 
 class ChiefCarry:
-    """A successor loads the chief's state of each object that its own script has not changed.
+    """A worker takes the chief's value of each entry of a state that the chief's script changes and its own does not.
+
+    It does so once it has got as far as the chief was, since its script may be about to make the same change. A
+    successor of the chief, and a checkpoint, get the values at once.
 
     Small objects are in what the chief publishes. Of a large one, that only says when it has changed, and each worker
-    that has not changed its own then copies it from the chief. A moving average of the weights causes no copy.
+    that has changed none of its entries then copies it from the chief. A moving average of the weights causes no copy.
     """
 
     def __init__(self, connection: Connection, carry: list[Any], publications: Publications,
                  has_stepped: Callable[[], bool]) -> None:
         self._connection, self._has, self._has_stepped = connection, publications, has_stepped
         self._carry = carry
-        self._objects = {str(at): each for at, each in enumerate(carry) if not is_scheduler(each)}
-        self._unchanged: dict[str, int] = {}  # fingerprints, since this worker got the objects or gave up the role
-        self._inherited: dict[str, _Inherited] = {}
+        self._objects = {str(at): each for at, each in enumerate(carry)}
+        self._own = {at: _Changes(each) for at, each in self._objects.items()}  # since it got them or gave up the role
+        self._of_chiefs: dict[str, list[str]] = {}  # the entries that they have changed
+        self._inherited: dict[str, _Inherited] = {}  # the newest states, until they are loaded
         self._large: dict[str, int] = {}  # the publication in which each has changed last; 0: in none
         self._published: dict[str, int] = {}  # their fingerprints at that time, if this worker knows them
         self._followed = self._asked = 0  # the last publication that it has got, and whose large objects it asked for
+        self._reached = 0  # the last one that it has got as far as
+        self._adopts: dict[str, _Inherited] = {}  # its small objects, until this worker has made a step
+        self._loaded = 0, -1.0  # the publication that was in the last state that it has loaded, and its position
         self._is_copying = False
         connection.on("carry_state", self._supply)
         connection.on("carry", self._receive)
 
-    def note_loaded(self) -> None:
+    def note_loaded(self, position: float) -> None:
         """A donor's state or a checkpoint, which may be older than what this worker has from the chief."""
         if self._has.small >= self._followed:
             self._inherited = {}
+        self._loaded, self._adopts = (self._has.small, position), {}
         self.note_not_chief()
 
     def note_not_chief(self) -> None:
-        self._unchanged = {at: _fingerprint(each) for at, each in self._objects.items()}
-        self._published = dict(self._unchanged)
+        self._own = {at: _Changes(each) for at, each in self._objects.items()}
+        self._published = {at: _fingerprint(carried.state_of(each)) for at, each in self._objects.items()}
 
     def publish(self, room: int) -> dict[str, Any]:
         """The part of the chief's state that `follow` needs. `room`: in characters."""
         self._has.small = self._has.large = number = max(self._has.small, self._followed) + 1
         room -= len(json.dumps(dict.fromkeys(self._objects, number)))
-        texts = {at: text for at, each in self._objects.items() if (text := _as_text(each, room)) is not None}
+        texts = {at: json.dumps([sorted({*self._of_chiefs.get(at, ()), *self._own[at].find()}), tree])
+                 for at, each in self._objects.items() if (tree := _as_tree(each, room)) is not None}
         small = {}
-        for at, text in sorted(texts.items(), key=lambda each: len(each[1])):
+        for at, text in sorted(texts.items(), key=lambda each: (is_scheduler(self._objects[each[0]]), len(each[1]))):
             if len(text) <= room:
                 small[at], room = json.loads(text), room - len(text)
                 self._published.pop(at, None)
         self._large = {at: number if self._has_changed(at) else self._large.get(at, 0)
-                       for at in self._objects if at not in small}
+                       for at, each in self._objects.items() if at not in small and not is_scheduler(each)}
         return {"number": number, "carry": small, "large": self._large}
 
     def _has_changed(self, at: str) -> bool:
-        before, self._published[at] = self._published.get(at), _fingerprint(self._objects[at])
+        before, self._published[at] = self._published.get(at), _fingerprint(carried.state_of(self._objects[at]))
         return before != self._published[at]
 
-    def follow(self, state: dict[str, Any]) -> None:
+    def _small(self, state: Publication) -> dict[str, _Inherited]:
+        return {at: _from_tree(carried.name_of(self._objects[at]), set(changed), *tree)
+                for at, (changed, tree) in state["carry"].items() if changed}
+
+    def follow(self, state: Publication) -> None:
         self._large, self._followed = state["large"], state["number"]
+        self._of_chiefs = {at: changed for at, (changed, _) in state["carry"].items()}
         if state["number"] > self._has.small:
             self._has.small = state["number"]
-            self._inherited |= {at: _from_text(carried.name_of(self._objects[at]), *each)
-                                for at, each in state["carry"].items()}
+            # A scheduler's state belongs to the optimiser's rates, so it waits until those follow.
+            self._inherited |= {at: each for at, each in self._small(state).items()
+                                if not is_scheduler(self._objects[at])}
+
+    def adopt(self, reached: list[Publication]) -> None:
+        """Call it between steps, with the publications that this worker has got as far as since the last call."""
+        for state in reached:
+            if "number" in state and state["number"] > self._loaded[0] and state["after"] >= self._loaded[1]:
+                self._reached, self._adopts = state["number"], self._small(state)
+        while self._adopts and self._has_stepped():
+            self._load(*self._adopts.popitem())
+        for at in self._large.keys() & self._inherited.keys() if self._has.large <= self._reached else ():
+            self._load(at, self._inherited.pop(at))
 
     def _is_unchanged(self, at: str) -> bool:
-        if at in self._unchanged and _fingerprint(self._objects[at]) != self._unchanged[at]:
-            del self._unchanged[at]
-        if at not in self._unchanged:
-            self._inherited.pop(at, None)
-        return at in self._unchanged
+        return not (self._own[at].known or self._own[at].find())
 
     def _outdated(self) -> list[str]:
         """Before its first step, a worker cannot tell which ones its script changes."""
@@ -162,12 +209,31 @@ class ChiefCarry:
                 self._inherited |= {at: _Inherited(state, at, tensors) for at, state in states.items()
                                     if at in self._large}
 
-    def _find(self, at: str) -> _Inherited | None:
-        return self._inherited[at] if at in self._inherited and self._is_unchanged(at) else None
+    def _merged(self, at: str, of_chief: _Inherited | None) -> _Inherited | None:
+        """The state that this worker's object should have. None if it has that already."""
+        if of_chief is None or of_chief.changed is None:
+            return of_chief if of_chief is not None and self._is_unchanged(at) else None
+        own, keys = carried.state_of(self._objects[at]), of_chief.changed - self._own[at].find()
+        before, after = _fingerprints(own), _fingerprints(of_chief.state)
+        if all(before.get(key) == after.get(key) for key in keys):
+            return None
+        if not (isinstance(own, dict) and isinstance(of_chief.state, dict)):
+            return of_chief
+        state = copy.copy(own)
+        for key in [each for each in own if str(each) in keys and each not in of_chief.state]:
+            del state[key]
+        state.update({key: each for key, each in of_chief.state.items() if str(key) in keys})
+        return of_chief._replace(state=state, tensors=tensors_in(state, of_chief.name))
+
+    def _load(self, at: str, of_chief: _Inherited) -> None:
+        if (found := self._merged(at, of_chief)) is not None:
+            carried.load(self._objects[at], found.state, found.name, found.tensors)
+            self._own[at].note_load()
+            self._published.pop(at, None)
 
     def state_of(self, at: int) -> Any:
         """Of an object of `carry`, for a state: any worker may supply that."""
-        found = self._find(str(at))
+        found = self._merged(str(at), self._inherited.get(str(at)))
         return carried.state_of(self._carry[at]) if found is None else found.state
 
     def take_over(self) -> None:
@@ -175,8 +241,7 @@ class ChiefCarry:
             self._connection.warn("CarryTooLarge", "the chief was lost before other workers had copied its last change "
                                   f"to the {type(self._objects[at]).__name__} passed to join(), so the job continues "
                                   "with an earlier state of that")
-        for at, each in self._objects.items():
-            if (found := self._find(at)) is not None:
-                carried.load(each, *found)
-                self._published.pop(at, None)
+        for at, each in self._inherited.items():
+            self._load(at, each)
+        self._loaded = self._followed - 1, self._loaded[1]  # an earlier publication has older values
         self._inherited, self._has.large = {}, self._has.small

@@ -16,6 +16,7 @@ from .script_chief import ScriptChief
 from .transfer import StateTransfer
 
 _LONG_WAIT = 0.5  # seconds; a shorter one may only be for news of the chief
+_LATER = 1e-9  # epochs; the code between two epochs follows the last step of one, and precedes the first of the next
 
 
 class EpochLoop:
@@ -45,6 +46,7 @@ class EpochLoop:
         self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         schedules.on_batch_step = lambda scheduler: epoch_schedules.forget(scheduler, self._state.schedulers or [])
+        batches.after_pass, chief.position = self._after_pass, self._position
         if connection.settings.get("wait_for_turns", True):
             batches.is_held = self._waits_for_chief
 
@@ -99,11 +101,13 @@ class EpochLoop:
                                       "an epoch, so its next epoch has the batches that were left, and a limit "
                                       "of batches holds for each worker; for shorter epochs use "
                                       "grapevine.share(loader, length), and to stop leave the loop over epochs too")
+            self.chief.decisions.begin()
             if state.loaded_schedulers is not None and (not went_back or epoch == batches.epoch):
                 schedules.undo_last_step(state.loaded_schedulers)
             state.loaded_schedulers = None
             batches.begin_epoch(last := max(epoch, due))
             schedules.skip(due, last)
+            self.chief.decisions.end(last + _LATER)
             state.schedulers = schedules.snapshot(last)
             yield last
         schedules.skip(last + 1, batches.done_by_job() // batches.plan.batches)
@@ -146,6 +150,8 @@ class EpochLoop:
         finally:
             self._batches.needs_batch = self._batches.extra = False
         self._schedules.end_pass()
+        self._watch()
+        chief.reach(self._position())
         self._has_passed = self._batches.passes > self._passes
         self._left_pass = (self._batches.training and self._has_passed
                            and self._batches.in_this_pass < self._batches.room(self._batches.epoch))
@@ -166,8 +172,24 @@ class EpochLoop:
         if self._clock.interrupted:  # the job that resumes has a turn for the rest of this epoch
             self._state.turn = min(chief.turn, self._clock.reported // self._clock.steps.per_epoch)
 
+    def _position(self, steps_back: int = 0) -> float:
+        """Of the code that the script is in: see `Decisions`."""
+        batches, start = self._batches, self._clock.epoch_start
+        if batches.in_pass or batches.goes_on:
+            in_epoch = self.chief.position_of(max(self.step, start + 1) - steps_back)
+            return min(max(in_epoch, batches.epoch + 2 * _LATER), batches.epoch + 1)
+        return batches.epoch + (1 + _LATER if batches.passes > self._passes else 2 * _LATER)
+
+    def _watch(self) -> None:
+        self.chief.watch(self._position(), is_exact=not (self._batches.in_pass or self._batches.goes_on))
+
+    def _after_pass(self) -> None:
+        self._schedules.after_pass()
+        self.chief.decisions.begin()
+
     def turn(self) -> bool:
         self._asked = True
+        self._watch()
         batches = self._batches
         has_left = self.has_left_at_share() and not (batches.has_last or batches.over)
         is_early = (batches.goes_on or has_left) and self.epoch == batches.epoch or self._is_unfinished(self.epoch)
@@ -194,6 +216,7 @@ class EpochLoop:
 
     def end_iteration(self) -> None:
         """The script comes for its next batch."""
+        self.chief.reach(self._position(steps_back=1))
         if self._order is not None and self._connection.had_peers:
             self._order.check(self.epoch)
 

@@ -10,14 +10,12 @@ import math
 from collections.abc import Callable, Iterator
 from typing import Any
 
-import torch
 from torch.optim.lr_scheduler import ChainedScheduler, LambdaLR
 
 from .._checks import is_scheduler
 from .._data.batches import Batches
-from .._optimizers.schedule_free import PROGRESS
 from .._types import Refused
-from .._weights.state import settings_for
+from .._weights.state import settings_for, settings_of
 from .._weights.tensors import some_of
 from . import carry as carried
 from .schedules import replay
@@ -46,14 +44,6 @@ def _differing(own: Texts, recorded: Texts) -> list[str]:
     return [name for name, text in own.items() if recorded.get(name, text) != text]
 
 
-def _settings(group: dict[str, Any]) -> dict[str, Any]:
-    """Without lists and large tensors, which describe the parameters or are state."""
-    values = {name: each.item() if isinstance(each, torch.Tensor) and each.numel() == 1 else each
-              for name, each in group.items() if name not in PROGRESS}
-    return {name: copy.copy(each) for name, each in values.items()
-            if isinstance(each, (type(None), int, float, str)) or name == "betas"}
-
-
 def _rates(optimizer: Any) -> str:
     return _text([group.get("lr") for group in optimizer.param_groups])
 
@@ -73,7 +63,7 @@ class Given:
     def __init__(self, optimizers: list[Any], carry: list[Any], batches: Batches,
                  warn: Callable[[str, str], None]) -> None:
         self._optimizers, self._carry, self._batches, self._warn = optimizers, carry, batches, warn
-        self._groups = [list(map(_settings, each.param_groups)) for each in optimizers]
+        self._groups = [list(map(settings_of, each.param_groups)) for each in optimizers]
         # By optimiser, the places of its schedules in `carry`; and the states of those.
         self._schedules = [[at for at, each in enumerate(carry) if carried.is_schedule(each)
                             and each.optimizer.param_groups is optimizer.param_groups] for optimizer in optimizers]
@@ -200,7 +190,7 @@ class Given:
 
     def _warn_of_held(self, own: Record, recorded: Record, with_rates: bool) -> None:
         """Only of values that training has not changed: the others differ because the script begins elsewhere."""
-        found = [(texts, before, _texts(_settings(group)))
+        found = [(texts, before, _texts(settings_of(group)))
                  for optimizer, mine, other in zip(self._optimizers, own["optimizers"], recorded["optimizers"],
                                                    strict=True)
                  for group, texts, before in zip(optimizer.param_groups, mine["groups"], other["groups"], strict=False)]

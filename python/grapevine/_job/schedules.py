@@ -4,22 +4,22 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import copy
-import inspect
 import warnings
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from torch.optim.lr_scheduler import OneCycleLR, ReduceLROnPlateau
+from torch.optim.lr_scheduler import OneCycleLR
 
 from .._checks import is_scheduler
-from .._compat import changed, parameter_names
+from .._compat import changed
 from .._compat.torch import intercept_scheduler_steps
 from .._compat.wrappers import unwrap
 from .._data.batches import Batches
 from .._optimizers.schedule_free import PROGRESS
-from .._weights.state import decode, encode, settings_for
+from .._weights.state import settings_for
 from . import carry as carried
 from .clock import Clock
+from .decisions import Decisions
 
 _REPLAYING = contextvars.ContextVar("replaying", default=False)
 
@@ -48,7 +48,8 @@ def replay(scheduler: Any, due: int) -> None:
 class Schedules:
     """Schedulers that follow the job. However often their `step()` is called, they make only the steps that are due."""
 
-    def __init__(self) -> None:
+    def __init__(self, decisions: Decisions) -> None:
+        self.decisions = decisions
         self._added: dict[int, tuple[Any, Callable[[], int], Callable[[], Any] | None]] = {}  # by the scheduler's id()
         self._results: dict[int, Any] = {}  # of the last step of each; a subclass may return its rate
         self._following = False
@@ -64,9 +65,10 @@ class Schedules:
     def follow(self, only: Any = None) -> None:
         self._following = True
         try:
-            for scheduler, due, step in self._added.values():
-                if only is None or only is scheduler:
-                    follow(scheduler, due(), step)
+            with self.decisions.paused():
+                for scheduler, due, step in self._added.values():
+                    if only is None or only is scheduler:
+                        follow(scheduler, due(), step)
         finally:
             self._following = False
 
@@ -78,86 +80,6 @@ class Schedules:
     def _takes_step(self, scheduler: Any) -> bool:
         """Whether this object does what the script's call of `step()` is meant to do."""
         return id(scheduler) in self._added
-
-
-def _progress_of(plateau: Any) -> dict[str, Any]:
-    """Its numbers, except the settings, which the script may have changed when a job resumes."""
-    settings = {"mode_worse", "default_min_lr"}
-    for kind in type(plateau).__mro__:
-        if inspect.isfunction(constructor := vars(kind).get("__init__")):
-            settings.update(parameter_names(constructor))
-    return {name: each for name, each in vars(plateau).items()
-            if name in ("best", "last_epoch") or isinstance(each, (int, float)) and name not in settings}
-
-
-class Plateaus:
-    """Only the chief steps a ReduceLROnPlateau. The other workers multiply their rates by the same factors."""
-
-    def __init__(self, optimizers: list[Any]) -> None:
-        self._optimizers = optimizers
-        self.is_chief: Callable[[], bool] = lambda: True
-        self.on_step: Callable[[], None] = lambda: None
-        self._states: dict[str, Any] = {}  # by the optimiser's number: its scheduler's state, rates and factors
-        self._newer: set[str] = set()  # of these, those whose scheduler here does not have its state
-        self._stepping = False
-
-    def step(self, scheduler: Any, step: Callable[[], Any]) -> Any:
-        optimizer = unwrap(scheduler.optimizer)
-        number = next((str(at) for at, each in enumerate(self._optimizers) if each is optimizer), None)
-        if number is None or self._stepping:  # a subclass calls its base class
-            return step()
-        before = [float(group["lr"]) for group in optimizer.param_groups]
-        if number in self._newer:
-            self._newer.remove(number)
-            scheduler.load_state_dict({**scheduler.state_dict(), **decode(self._states[number]["progress"]),
-                                       "_last_lr": before})
-        if not self.is_chief() and type(scheduler) is ReduceLROnPlateau:
-            return None
-        progress = _progress_of(scheduler)
-        self._stepping = True
-        try:
-            result = step()
-        except TypeError:  # the metric may be None in other workers
-            if self.is_chief():
-                raise
-            result = None
-        finally:
-            self._stepping = False
-        if not self.is_chief():  # a subclass may return something, or do more than set the rates
-            vars(scheduler).update(progress, _last_lr=before)
-            for group, rate in zip(optimizer.param_groups, before, strict=True):
-                group.update(settings_for(group, {"lr": rate}))
-            return result
-        factors = zip(self._factors(number), before, optimizer.param_groups, strict=True)
-        self._states[number] = {"progress": encode(_progress_of(scheduler)),
-                                "rates": [float(group["lr"]) for group in optimizer.param_groups],
-                                "factors": [each * float(group["lr"]) / rate if rate else each
-                                            for each, rate, group in factors]}
-        self.on_step()
-        return result
-
-    def follow(self, states: dict[str, Any]) -> None:
-        """`states`: the chief's `state_dict`."""
-        for number, state in states.items():
-            groups = self._optimizers[int(number)].param_groups
-            if state == self._states.get(number):
-                continue
-            for group, own, factor, rate in zip(groups, self._factors(number), state["factors"], state["rates"],
-                                                strict=True):
-                now = float(group["lr"])  # no factor leads away from 0, as in a warm-up
-                group.update(settings_for(group, {"lr": now * (factor / own) if now and own else rate}))
-        self.load_state_dict({**self._states, **states})
-
-    def _factors(self, number: str) -> list[float]:
-        ones = [1.0] * len(self._optimizers[int(number)].param_groups)
-        return list(self._states.get(number, {}).get("factors", ones))
-
-    def state_dict(self) -> dict[str, Any]:
-        return self._states
-
-    def load_state_dict(self, states: dict[str, Any]) -> None:
-        """With the optimisers' state, whose rates have these factors already."""
-        self._states, self._newer = copy.deepcopy(states), set(states)
 
 
 class Start:
@@ -220,10 +142,10 @@ class Start:
 class LoopSchedules(Schedules):
     """For a hand-written loop, which may keep its schedulers anywhere: adds those that it steps between batches."""
 
-    def __init__(self, batches: Batches, clock: Clock, optimizers: list[Any], start: Start, plateaus: Plateaus) -> None:
-        super().__init__()
+    def __init__(self, batches: Batches, clock: Clock, optimizers: list[Any], start: Start,
+                 decisions: Decisions) -> None:
+        super().__init__(decisions)
         self._batches, self._clock, self._optimizers, self.start = batches, clock, optimizers, start
-        self._plateaus = plateaus
         self.repeats = False  # the script is in an epoch that its schedulers have counted already
         self.on_batch_step: Callable[[Any], None] = lambda _: None  # gets a scheduler that follows the batches
         # Of a scheduler, if others are stepped between batches.
@@ -240,13 +162,15 @@ class LoopSchedules(Schedules):
         self._new: list[Any] = []  # such schedulers, until the end of their first epoch
         # For those that begin in a later pass: the job's batches before its epoch, and this worker's before it.
         self._counted_from: dict[int, tuple[int, int]] = {}
-        batches.after_pass = lambda: self._keep_rates() if batches.goes_on else self._complete_epoch()
 
     def finish(self) -> None:
         """Follows the last batches of other workers, except with schedulers that the script has stopped stepping."""
         for key, (scheduler, _, _) in self._added.items():
             if self._batches.taken <= self._idle_after[key]:
                 self.follow(scheduler)
+
+    def after_pass(self) -> None:
+        self._keep_rates() if self._batches.goes_on else self._complete_epoch()
 
     def _complete_epoch(self) -> None:
         """The job may have more batches in it. But a script never steps a warm-up of this epoch again."""
@@ -273,8 +197,8 @@ class LoopSchedules(Schedules):
             group.update(settings_for(group, {"lr": rate}))
 
     def _intercept(self, scheduler: Any, step: Callable[[], Any], has_arguments: bool) -> Any:
-        if isinstance(scheduler, ReduceLROnPlateau):
-            return None if self._batches.goes_on and not self.repeats else self._plateaus.step(scheduler, step)
+        if not is_scheduler(scheduler) and self._batches.goes_on and not self.repeats:
+            return None  # it gets a metric, of which the epoch's last pass has one too
         if self._batches.in_pass or self._following or not self._added or not is_scheduler(scheduler):
             return super()._intercept(scheduler, step, has_arguments)
         with self.around_epoch_step(scheduler):

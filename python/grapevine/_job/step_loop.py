@@ -52,6 +52,7 @@ class StepLoop:
                 self._step = self._next_step()
                 yield self._step
                 batches.note_step()  # also without an optimiser's step, as while a replay buffer is filled
+                self.chief.reach(self.chief.position())
                 self.chief.publish()
                 self._check_read(size)
                 self._on_step()

@@ -29,6 +29,7 @@ from .._weights.replica import Replica
 from . import note_first_batch
 from .chief_carry import ChiefCarry, Publications
 from .clock import Clock, Steps
+from .decisions import Decisions
 from .ending import Ending
 from .epoch_loop import EpochLoop
 from .gpus import check_assigned_gpus, check_gpu_is_usable, device_name
@@ -38,7 +39,7 @@ from .loop_checks import AccumulationCheck, FirstInputs, OtherOptimizers
 from .new_schedulers import NewSchedulers
 from .recovery import Recovery
 from .saves import Saves
-from .schedules import EpochSchedules, LoopSchedules, Plateaus, Start
+from .schedules import EpochSchedules, LoopSchedules, Start
 from .script_chief import ScriptChief
 from .settings import Data, DataCheck
 from .step_loop import StepLoop, plan_steps
@@ -66,6 +67,7 @@ class Worker:
         self._has_batches = False  # from `loader` or `share`
         self._clock: Clock | None = None  # from `begin` on
         self._schedules: LoopSchedules | None = None
+        self.decisions = Decisions([])  # from `register` on
         self._loop: EpochLoop | StepLoop | None = None  # None under a framework
         self._accumulation: AccumulationCheck | None = None
         self._buffers = ChiefBuffers(self.connection)
@@ -101,6 +103,7 @@ class Worker:
         shards.check(models)
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
+        self.decisions = Decisions(optimizers)
         self._log = torch_compat.never_compiled(self._log)
         self._hooks = StepHooks(optimizers, self._before_step, self._after_step, self._rate_factor,
                                 self._with_gradients, self.connection.warn)
@@ -125,12 +128,14 @@ class Worker:
 
     def _before_step(self, optimizer: torch.optim.Optimizer) -> None:
         if not is_capturing():
+            self.decisions.pause()
             self.replica.before_step(optimizer)
 
     def _after_step(self, optimizer: torch.optim.Optimizer) -> None:
         if is_capturing():
             return
         self.replica.after_step(optimizer)
+        self.decisions.resume()
         self._count_step()
 
     def stepped(self) -> None:
@@ -202,7 +207,8 @@ class Worker:
             shards.check_data_parallel(replica.models)
         self._buffers.begin(replica.models, replica.buffers)
         same_data = DataCheck(connection, plan.batch_size, Data(*self.batches.selection, torch.initial_seed()))
-        self.transfer.extras = dict(settings=same_data, limits=replica.limits, unfrozen=replica.unfreezing, **extras)
+        self.transfer.extras = dict(settings=same_data, limits=replica.limits, unfrozen=replica.unfreezing,
+                                    decisions=self.decisions, **extras)
         if self.batches.order is not None:
             self.batches.order.note_carry(self.transfer.carry)
         self.recovery.note_healthy()
@@ -232,7 +238,8 @@ class Worker:
         by_epoch = EpochSchedules(self.transfer.carry, start)
         self._accumulation, self._step_is_used = AccumulationCheck(batches, accumulate, warn), max_steps is not None
         clock = Clock(batches, steps, -1)
-        with self._around_loop(count, clock, epoch_schedules=by_epoch) as (chief, schedules):
+        with self._around_loop(count, clock, lambda step: step / steps.per_epoch,
+                               epoch_schedules=by_epoch) as (chief, schedules):
             self._loop = EpochLoop(self.connection, self.replica, batches, self.transfer, clock, chief, schedules,
                                    by_epoch)
             schedules.around_epoch_step = by_epoch.around_step
@@ -258,7 +265,9 @@ class Worker:
         batches = self.batches
         checks.check_first_epoch(self.replica.began, self.joined, has_batches=True)
         clock = Clock(batches, plan_steps(batches, count, start, accumulate), -1)
-        with self._around_loop(-(-batches.plan.total // batches.plan.batches), clock) as (chief, _):
+        samples = batches.plan.samples_at_once * clock.steps.accumulated  # its length may change when the job resumes
+        with self._around_loop(-(-batches.plan.total // batches.plan.batches), clock,
+                               lambda step: step * samples) as (chief, _):
             # With a world size of 1, workers that choose their data by the step begin alike, and then differ.
             finds_own_data = not self._has_batches and batches.world > 1
             inputs = FirstInputs(self.connection, self.replica.models if finds_own_data else [])
@@ -276,21 +285,21 @@ class Worker:
         return due
 
     @contextlib.contextmanager
-    def _around_loop(self, epochs: int, clock: Clock, **extras: Any) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
+    def _around_loop(self, epochs: int, clock: Clock, position_of: Callable[[int], float],
+                     **extras: Any) -> Iterator[tuple[ScriptChief, LoopSchedules]]:
         self._handled = sys.exc_info()[1]
-        start, plateaus = Start(self.batches, self.transfer.carry), Plateaus(self.replica.optimizers)
+        start = Start(self.batches, self.transfer.carry)
         new = NewSchedulers(self.connection, self.batches, self.replica.optimizers)
         publications = Publications()
         carry = ChiefCarry(self.connection, self.transfer.carry, publications, lambda: self.replica.steps > 0)
         self.transfer.carried = carry.state_of
-        self.begin(epochs, clock, {"start": start, "plateaus": plateaus, "new_schedulers": new,
-                                   "publications": publications, **extras})
+        self.begin(epochs, clock, {"start": start, "new_schedulers": new, "publications": publications, **extras})
         wrappers.set_scheduler_steps(self.batches.world * self.batches.ranks.size)
         torch_compat.before_new_schedulers(new.before_new)
         torch_compat.before_loads(self.replica.loads.before_load)
-        self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, plateaus)
+        self._schedules = LoopSchedules(self.batches, clock, self.replica.optimizers, start, self.decisions)
         self._schedules.is_made_in_loop = new.includes
-        yield ScriptChief(self.connection, clock, carry, plateaus), self._schedules
+        yield ScriptChief(self.connection, clock, carry, self.decisions, position_of), self._schedules
         self._schedules.finish()
 
     def turn(self) -> bool:

@@ -78,12 +78,12 @@ class Loop(Clock):
         """
         self.worker = worker = connect()
         super().__init__(worker.batches, steps, start)
-        self.schedules, self.last_chief = Schedules(), LastChief(worker.connection)
         total = steps.batches_for(steps.total)
         worker.batches.set_plan(plan_of(loader, batch_size, steps.batches, together)._replace(
             total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch))
         lease_in_place(worker.batches, loader)
         worker.register([*models, *_further_parameters(models, optimizers)], optimizers, carry, options)
+        self.schedules, self.last_chief = Schedules(worker.decisions), LastChief(worker.connection)
         worker.begin(-(-total // steps.batches), self, {**extras, "chief": self.last_chief})
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:

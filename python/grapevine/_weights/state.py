@@ -14,6 +14,7 @@ from torch.nn.utils import prune
 
 from .._compat import mapped, shards
 from .._compat.torch import own_tensors
+from .._optimizers.schedule_free import PROGRESS
 from .._sidecar.group import Group
 from .._sidecar.protocol import Memory
 from .._types import Error
@@ -224,6 +225,14 @@ def _uncast(own: Any, loaded: Any, dtype: torch.dtype, saved_type: str | None) -
     elif type(own) in (list, tuple) and type(loaded) is type(own) and len(own) == len(loaded):
         return type(own)(_uncast(mine, other, dtype, saved_type) for mine, other in zip(own, loaded, strict=True))
     return own
+
+
+def settings_of(group: dict[str, Any]) -> dict[str, Any]:
+    """Of a parameter group; without lists and large tensors, which describe the parameters or are state."""
+    values = {name: each.item() if isinstance(each, torch.Tensor) and each.numel() == 1 else each
+              for name, each in group.items() if name not in PROGRESS}
+    return {name: copy.copy(each) for name, each in values.items()
+            if isinstance(each, (type(None), int, float, str)) or name == "betas"}
 
 
 def settings_for(own: dict[str, Any], other: dict[str, Any]) -> dict[str, Any]:
