@@ -29,27 +29,27 @@ launcher.register({ranks})
 os.write(1, b"ready\\n")
 while not select.select([0], [], [], 0.1)[0]: pass
 """
-# The fork server and the loader's process get SIGTERM, as from torchrun or Slurm. The script prints what it reads.
+# The fork server and the loader's process get SIGTERM, as at a shutdown. The script prints what it reads.
 FORK_SERVER = """import multiprocessing, os, signal, time, torch
 from grapevine._data.signals import shield_all_loaders
 class Parents(torch.utils.data.Dataset):
     def __len__(self): return 20
     def __getitem__(self, index):
         os.kill(os.getppid(), signal.SIGTERM)
-        if "SLURM_JOB_ID" in os.environ: os.kill(os.getpid(), signal.SIGTERM)
-        return os.getppid(), os.getpgrp()
+        os.kill(os.getpid(), signal.SIGTERM)
+        return os.getppid()
 def sleep(started):
     started.set()
     time.sleep(600)
 if __name__ == "__main__":
     multiprocessing.set_start_method("forkserver")
     shield_all_loaders()
-    servers, groups = zip(*torch.utils.data.DataLoader(Parents(), None, num_workers=1))
+    servers = list(torch.utils.data.DataLoader(Parents(), None, num_workers=1))
     other = multiprocessing.Process(target=sleep, args=(started := multiprocessing.Event(),))
     other.start(), started.wait(), other.terminate(), other.join()
     early = multiprocessing.Process(target=sleep, args=(started,))
     early.start(), early.terminate(), early.join()
-    print(len(servers), len(set(servers) - {os.getpid()}), os.getpgrp() in groups, other.exitcode, early.exitcode)
+    print(len(servers), len(set(servers) - {os.getpid()}), other.exitcode, early.exitcode)
 """
 
 
@@ -159,10 +159,7 @@ class Test(SidecarTest):
 
     def test_a_loader_of_the_fork_server_survives_sigterm_and_other_processes_can_be_terminated(self):
         write("train.py", FORK_SERVER)
-        for variable, in_group in (("TORCHELASTIC_RUN_ID", False), ("SLURM_JOB_ID", True)):
-            with self.subTest(variable):
-                said = self.run_it("train.py", environment={**self.inside, variable: "7"})
-                self.assertEqual(said, f"20 1 {in_group} {-signal.SIGTERM} {-signal.SIGTERM}")
+        self.assertEqual(self.run_it("train.py"), f"20 1 {-signal.SIGTERM} {-signal.SIGTERM}")
 
     def test_the_status_is_refused_in_a_loaders_process_that_does_not_know_it(self):
         write("train.py", "import grapevine, torch\n"

@@ -15,7 +15,7 @@ import grapevine
 from fake_sidecar import SidecarTest, batches, end
 
 
-class SignalledBySlurm(torch.utils.data.Dataset):
+class Signalled(torch.utils.data.Dataset):
     """Its process gets a SIGTERM that is not from the script."""
 
     offset = 0
@@ -95,6 +95,18 @@ class Test(SidecarTest):
     def test_a_script_supplies_its_state_after_an_exception(self):
         self.assertEqual(self.weight_in_last_state(lambda optimizer: (optimizer.step(), 1 / 0), ZeroDivisionError), -1)
 
+    def test_it_does_so_although_a_loaders_process_is_killed_meanwhile(self):
+        def on_child(*_):
+            raise RuntimeError("DataLoader worker is killed")
+
+        def body(optimizer):
+            optimizer.step()
+            optimizer.register_state_dict_pre_hook(lambda _: signal.raise_signal(signal.SIGCHLD))
+            self.addCleanup(signal.signal, signal.SIGCHLD, signal.signal(signal.SIGCHLD, on_child))
+            raise InterruptedError
+
+        self.assertEqual(self.weight_in_last_state(body, InterruptedError), -1)
+
     def test_the_batch_in_which_it_has_failed_is_not_done(self):
         model = torch.nn.Linear(1, 1)
         with self.job(batches(0)) as sidecar:
@@ -134,10 +146,10 @@ class Test(SidecarTest):
         self.assertIsNone(sidecar.left)
         self.assertIsNotNone(sidecar.result)
 
-    def test_the_processes_of_a_validation_loader_survive_the_signal_of_slurm(self):
+    def test_the_processes_of_a_validation_loader_survive_a_signal_that_is_not_the_scripts(self):
         multiprocessing.set_forkserver_preload(["grapevine"])  # as the wheel's grapevine.pth does
-        validation = torch.utils.data.DataLoader(SignalledBySlurm(), num_workers=1, worker_init_fn=set_offset)
-        with mock.patch.dict(os.environ, SLURM_JOB_ID="7"), self.job(batches(0), end(40)):
+        validation = torch.utils.data.DataLoader(Signalled(), num_workers=1, worker_init_fn=set_offset)
+        with self.job(batches(0), end(40)):
             model = torch.nn.Linear(1, 1)
             optimizer = torch.optim.SGD(model.parameters())
             grapevine.join(model, optimizer)

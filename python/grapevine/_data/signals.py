@@ -1,7 +1,7 @@
 """Shields a DataLoader's processes from the SIGTERM that is meant for the script.
 
-torchrun sends it to the whole process group, and Slurm to every process of a step. A loader's process that died of it
-would make the script fail before it can leave the job.
+torchrun sends it to the whole process group, and Slurm and a shutdown to every process. A loader's process that died of
+it would make the script fail before it can leave the job. So such a process exits only for the script's own SIGTERM.
 """
 from __future__ import annotations
 
@@ -14,42 +14,39 @@ from typing import Any
 
 from torch.utils.data import DataLoader
 
-from .._compat import patch
-from .._sidecar.process import under_torchrun
+from .._compat import changed, patch
 
 
 def shield_all_loaders() -> None:
-    """For loaders that this package never gets, such as those of validation sets."""
-    if under_torchrun():
-        os.register_at_fork(after_in_child=os.setpgrp)
-    elif "SLURM_JOB_ID" not in os.environ:
-        return
+    """Also those that this package never gets, such as those of validation sets."""
     iterate = DataLoader.__iter__
 
     def iterate_shielded(loader: DataLoader[Any]) -> Any:
-        own = loader.worker_init_fn
-        if loader.num_workers == 0 or getattr(own, "func", None) is _start_process:
+        if loader.num_workers == 0:
             return iterate(loader)
-        loader.worker_init_fn = functools.partial(_start_process, os.getpid(), own)
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # which the processes begin with
         try:
-            return iterate(loader)
+            with changed(loader, worker_init_fn=_shielded(loader.worker_init_fn)):  # frameworks copy the script's
+                return iterate(loader)
         finally:
-            loader.worker_init_fn = own  # frameworks copy it to the loaders that they make
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
     patch(DataLoader, "__iter__", iterate_shielded)
 
 
 def shield(loader: Any) -> None:
-    if loader.num_workers > 0 and (under_torchrun() or "SLURM_JOB_ID" in os.environ):
-        patch(loader, "worker_init_fn", functools.partial(_start_process, os.getpid(), loader.worker_init_fn))
+    """For a subclass that starts its processes by itself."""
+    if loader.num_workers > 0:
+        patch(loader, "worker_init_fn", _shielded(loader.worker_init_fn))
+
+
+def _shielded(own: Callable[[int], None] | None) -> Callable[[int], None] | None:
+    return own if getattr(own, "func", None) is _start_process else functools.partial(_start_process, os.getpid(), own)
 
 
 def _start_process(script: int, own: Callable[[int], None] | None, number: int) -> None:
-    if under_torchrun():
-        os.setpgrp()
-    if "SLURM_JOB_ID" in os.environ:
-        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # also for the threads that follow
-        threading.Thread(target=_exit_on_sigterm_from, args=(script,), daemon=True).start()
+    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # also for the threads that follow
+    threading.Thread(target=_exit_on_sigterm_from, args=(script,), daemon=True).start()
     if own is not None:
         own(number)
 

@@ -85,6 +85,8 @@ class Leaving:
             self._supply_state()
 
     def _supply_state(self) -> None:
+        with contextlib.suppress(ValueError):  # only the main thread can do that
+            signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # PyTorch's handler raises if a loader's process is killed
         try:
             self._recovery.note_over()
             self._group.wait_until_stopped()

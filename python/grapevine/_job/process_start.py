@@ -31,7 +31,7 @@ def _seed(module: str, seed: int) -> None:
 
 
 def outlive_sigterm() -> None:
-    """Keeps multiprocessing's fork server running when torchrun or Slurm send SIGTERM to all processes of a worker.
+    """Keeps multiprocessing's fork server running when all processes of a worker get SIGTERM.
 
     It starts the processes of a DataLoader, which exit when it does. The script would fail before it can leave the job.
     Those processes get the signal once they have started, and only in their main thread.
