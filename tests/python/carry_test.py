@@ -226,6 +226,23 @@ class JobTest(SidecarTest):
                     state = _job.current().transfer.save(with_weights=True)
         self.assertEqual(model.seen, {0, 1})
 
+    def test_an_object_may_ask_for_the_status_while_a_checkpoint_is_made(self):
+        class Asks(Holder):
+            def state_dict(self):
+                return {"value": grapevine.status().step}
+
+        def send(message, files=()):
+            if message["kind"] == "next" and not message["wait"]:  # the sidecar asks before it answers
+                sidecar._answers.append({"kind": "state", "whole": True})
+            type(sidecar).send(sidecar, message, files)
+
+        with self.job(batches(0, 1, 2), end(3)[:1]) as sidecar:
+            sidecar.send = send
+            grapevine.join(self.model, self.optimizer, Asks())
+            for _ in grapevine.steps(3):
+                self.optimizer.step()
+        self.assertEqual({objects["carry"][0]["value"] for objects, _ in sidecar.supplied}, {0, 1, 2})
+
     def test_join_refuses_what_would_not_come_back(self):
         class Local(typing.NamedTuple):
             step: int

@@ -26,6 +26,10 @@ class Uninterrupted:
         self._depth = 0
         self._deferred: Callable[[], None] | None = None
 
+    @property
+    def is_entered(self) -> bool:
+        return self._depth > 0
+
     def call_when_safe(self, action: Callable[[], None]) -> None:
         """For signal handlers: calls it now, or when the context is left without an error."""
         if self._depth:
@@ -141,8 +145,8 @@ class Connection:
         # A backward pass has a thread for each GPU. The thread that trains waits for them.
         if not ModuleTracker().is_bw:
             self.check_thread()
-        with self._asking:
-            return self.group.ask({"kind": "status"})
+        with self._asking:  # a handler may call the script, as for the state of its objects
+            return (self.group.ask_only if self.uninterrupted.is_entered else self.group.ask)({"kind": "status"})
 
     def check_thread(self) -> None:
         """Rejects all threads but the first that calls this: one could take the answer that another waits for."""

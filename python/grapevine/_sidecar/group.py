@@ -40,6 +40,7 @@ class Group(abc.ABC):
         self.ranks = ranks
         self._receive = receive
         self._stopped: Message | None = None  # the sidecar's last message
+        self._unhandled: deque[Message] = deque()  # that have come before an answer: see `ask_only`
 
     @abc.abstractmethod
     def send_at_once(self, message: Message, files: Sequence[int] = ()) -> None:
@@ -105,6 +106,13 @@ class Group(abc.ABC):
         self.send(message)
         return self.wait_for(answer or message["kind"])
 
+    def ask_only(self, message: Message) -> Message:
+        """Like `ask`, for a call from within a handler. All other messages wait until that has returned."""
+        self.send(message)
+        while (found := self._stopped or self._read(None)) is None or found["kind"] not in (message["kind"], "stopped"):
+            self._unhandled += [found] if found is not None else []
+        return self._handle(found)
+
     def wait_for(self, kind: str) -> Message:
         """Waits for a message of this kind, and returns it after `receive` has handled it."""
         while True:
@@ -124,15 +132,18 @@ class Group(abc.ABC):
     def wait_until_stopped(self) -> None:
         """Receives messages until the sidecar's last one."""
         while self._stopped is None:
-            if (message := self._read(None)) is not None and message["kind"] == "stopped":
+            if (message := self._next(None)) is not None and message["kind"] == "stopped":
                 self._stopped = message
             elif message is not None:
                 self._receive(message)
 
+    def _next(self, seconds: float | None) -> Message | None:
+        return self._stopped or (self._unhandled.popleft() if self._unhandled else self._read(seconds))
+
     def _take(self, seconds: float | None) -> Message | None:
-        message = self._stopped or self._read(seconds)
-        if message is None:
-            return None
+        return None if (message := self._next(seconds)) is None else self._handle(message)
+
+    def _handle(self, message: Message) -> Message:
         if message["kind"] != "stopped":
             self._receive(message)
             return message
