@@ -10,6 +10,7 @@ from torch.nn.utils import parametrizations, parametrize, prune, spectral_norm
 import grapevine
 from exchanging_sidecar import ExchangeTest, flat, network, step, worker
 from fake_sidecar import batches, end
+from grapevine._weights.state import read_state
 
 
 class Test(ExchangeTest):
@@ -30,6 +31,21 @@ class Test(ExchangeTest):
                 after_step()
             worker().replica.check()
         return sidecar
+
+    def test_a_state_has_the_tensors_of_8_bits_that_safetensors_knows_and_another_type_is_refused(self):
+        kinds = [f"float8_{name}" for name in ("e4m3fn", "e5m2", "e4m3fnuz", "e5m2fnuz", "e8m0fnu")]
+        for name in kinds:
+            self.model.register_buffer(name, torch.ones(2, dtype=getattr(torch, name)))
+        optimizer = torch.optim.SGD(self.model.parameters())
+        with self.job(batches(0), end(1)[:1]):
+            grapevine.join(self.model, optimizer)
+            for _ in grapevine.steps(1):
+                tensors = read_state(worker().transfer.save(with_weights=True).map)[1]
+        self.assertEqual({name: tensors[name].float().tolist() for name in kinds}, dict.fromkeys(kinds, [1, 1]))
+        self.model.register_buffer("codes", torch.empty(2, dtype=torch.float4_e2m1fn_x2))
+        with self.job(), self.assertRaisesRegex(grapevine.Unsupported, "cannot hold codes, .* torch.float4_e2m1fn_x2"):
+            grapevine.join(self.model, optimizer)
+            next(grapevine.steps(1))
 
     def test_a_buffer_is_averaged_only_if_the_job_says_so(self):
         self.trained()

@@ -24,9 +24,10 @@ absl::Status Invalid(const std::string& what) { return absl::InvalidArgumentErro
 // Bytes of one element; 0 for an unknown type.
 uint64_t BytesOf(std::string_view type) {
   static constexpr std::pair<std::string_view, uint64_t> kTypes[] = {
-      {"F32", 4}, {"F64", 8}, {"F16", 2},     {"BF16", 2},   {"I64", 8}, {"I32", 4},
-      {"I16", 2}, {"I8", 1},  {"U8", 1},      {"BOOL", 1},   {"C64", 8}, {"U64", 8},
-      {"U32", 4}, {"U16", 2}, {"F8_E4M3", 1}, {"F8_E5M2", 1}};
+      {"F32", 4},     {"F64", 8},         {"F16", 2},         {"BF16", 2},   {"I64", 8},
+      {"I32", 4},     {"I16", 2},         {"I8", 1},          {"U8", 1},     {"BOOL", 1},
+      {"C64", 8},     {"U64", 8},         {"U32", 4},         {"U16", 2},    {"F8_E4M3", 1},
+      {"F8_E5M2", 1}, {"F8_E4M3FNUZ", 1}, {"F8_E5M2FNUZ", 1}, {"F8_E8M0", 1}};
   const auto* const found =
       std::ranges::find(kTypes, type, &std::pair<std::string_view, uint64_t>::first);
   return found == std::end(kTypes) ? 0 : found->second;

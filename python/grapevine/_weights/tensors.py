@@ -16,7 +16,8 @@ TYPES = {
     torch.float64: "F64", torch.float32: "F32", torch.float16: "F16", torch.bfloat16: "BF16", torch.int64: "I64",
     torch.int32: "I32", torch.int16: "I16", torch.int8: "I8", torch.uint8: "U8", torch.bool: "BOOL",
     torch.complex64: "C64", torch.uint64: "U64", torch.uint32: "U32", torch.uint16: "U16",
-    torch.float8_e4m3fn: "F8_E4M3", torch.float8_e5m2: "F8_E5M2",
+    torch.float8_e4m3fn: "F8_E4M3", torch.float8_e5m2: "F8_E5M2", torch.float8_e4m3fnuz: "F8_E4M3FNUZ",
+    torch.float8_e5m2fnuz: "F8_E5M2FNUZ", torch.float8_e8m0fnu: "F8_E8M0",
 }
 
 
@@ -158,10 +159,12 @@ def slots(models: list[torch.nn.Module], frozen: bool = False, buffers: BufferRu
 
 
 def model_tensors(models: list[torch.nn.Module]) -> Iterator[tuple[str, torch.Tensor]]:
-    """The tensors in `state_dict` that can be saved, under the names that `slots` uses. Sparse ones cannot."""
+    """The tensors in `state_dict`, under the names that `slots` uses; without sparse ones, which cannot be saved."""
     for number, model in enumerate(models):
         prefix = f"{number}." if len(models) > 1 else ""
         for name, value in model.state_dict().items():
             if isinstance(value, torch.Tensor) and value.layout == torch.strided:
-                if (tensor := value if value.dtype in TYPES else as_real(value)).dtype in TYPES:
-                    yield prefix + plain_name(name), tensor
+                if (tensor := value if value.dtype in TYPES else as_real(value)).dtype not in TYPES:
+                    raise Unsupported(f"a checkpoint cannot hold {prefix + name}, which has the type {value.dtype}; "
+                                      "keep it in another type, such as uint8, or outside of the model's state_dict")
+                yield prefix + plain_name(name), tensor
