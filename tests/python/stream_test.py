@@ -6,8 +6,11 @@ import importlib
 import io
 import itertools
 import multiprocessing
+import os
 import pathlib
 import random
+import subprocess
+import sys
 import unittest
 import warnings
 from unittest import mock
@@ -329,6 +332,18 @@ class DatasetsTest(StreamTest):
         whole = train(range(24))
         self.assertEqual([sorted(whole[:24]), sorted(whole[24:])], 2 * [list(range(24))])
         self.assertEqual(train([9, 10, 20, 14], "out/checkpoint-8"), whole[18:22] + whole[40:42] + whole[28:30])
+
+
+class UnseededTest(unittest.TestCase):
+    def test_the_workers_of_a_job_shuffle_and_interleave_alike_without_a_seed(self):
+        script = """import grapevine, datasets
+streams = [datasets.Dataset.from_dict({"x": range(first, first + 20)}).to_iterable_dataset(4) for first in (0, 20)]
+for each in streams[0].shuffle(buffer_size=10), datasets.interleave_datasets(streams, [0.5, 0.5]):
+    print([row["x"] for row in each])"""
+        environment = {**os.environ, "GRAPEVINE_HUB": "fake", "GRAPEVINE_SEED": "3"}
+        first, second = (subprocess.check_output([sys.executable, "-c", script], env=environment) for _ in range(2))
+        self.assertEqual(first, second)
+        self.assertNotIn(str(list(range(20))).encode(), first)
 
 
 if __name__ == "__main__":

@@ -7,10 +7,10 @@ import io
 import os
 import pkgutil
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from . import after_import
+from . import after_import, changed
 
 Save = Callable[[str], Any]  # writes a model to this path
 
@@ -19,7 +19,7 @@ class _Intercepted:
     """Like a built-in function, and unlike others, it does not become a method in a class."""
 
     def __init__(self, module: str, name: str, handle: Callable[..., Any]) -> None:
-        self._original = original = getattr(sys.modules[module], name)
+        self.original = original = getattr(sys.modules[module], name)
         functools.update_wrapper(self, original, updated=())
         self._module, self._name = module, name
         self._call: Callable[..., Any] = functools.partial(handle, original)
@@ -41,14 +41,24 @@ class _Intercepted:
 
     def _remove(self, module: str) -> None:
         """A wrapper that the script has put around it stays."""
-        self._call = self._original
+        self._call = self.original
         if getattr(sys.modules[module], self._name) is self:
-            setattr(sys.modules[module], self._name, self._original)
+            setattr(sys.modules[module], self._name, self.original)
 
 
 def intercept(undo: contextlib.ExitStack, module: str, name: str, handle: Callable[..., Any]) -> None:
     """Until `undo` is closed, `handle` gets this function and the arguments of each call."""
     undo.callback(after_import(module, lambda: _Intercepted(module, name, handle).install(undo, module)))
+
+
+@contextlib.contextmanager
+def not_intercepted(functions: Iterable[tuple[str, str]]) -> Iterator[None]:
+    """Within, these modules' functions are the original ones. Only then can an earlier reference be pickled."""
+    with contextlib.ExitStack() as undo:
+        for module, name in functions:
+            if isinstance(found := getattr(sys.modules.get(module), name, None), _Intercepted):
+                undo.enter_context(changed(sys.modules[module], **{name: found.original}))
+        yield
 
 
 def intercept_open(undo: contextlib.ExitStack, handle: Callable[..., Any]) -> None:

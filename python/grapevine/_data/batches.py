@@ -10,6 +10,7 @@ import torch
 
 from .._compat import is_asked_by_loop
 from .._compat.datasets import Selection
+from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import MOST_DRAWS, Message
 from .._sidecar.ranks import world_size
@@ -17,7 +18,7 @@ from .._types import Unsupported
 from .._weights.replica import Replica
 from .order import Order
 from .plan import Draw, Plan, batches_in
-from .randomness import seed_for_this_worker
+from .randomness import OwnSeeds
 from .stream import Stream
 
 # One request asks for batches that take about this long together: an answer takes up to half a millisecond while
@@ -57,6 +58,7 @@ class Batches:
         self.selection = Selection()
         self.sequence: Any = None  # whose elements are the script's batches, if there is one
         self._generator: torch.Generator | None = None  # with which the script's own loader shuffles
+        self._seeds = OwnSeeds(lambda: self.activity.place is Place.STEP)
         self.epochs = 0  # of the job
         self.epoch = 0
         self.training = False  # the epoch has batches left; otherwise a loader yields its whole dataset
@@ -180,7 +182,7 @@ class Batches:
             self.stream = None
         if self.stream is not None:
             self.stream.begin(own_shards)
-        seed_for_this_worker(self._generator)
+        self._seeds.begin(self._connection.member, self._generator)
         return {"samples": plan.samples, "batch_size": plan.batch_size, "dataset": plan.dataset,
                 "processes": plan.parts * plan.together, "shuffle": plan.shuffle, "data_epochs": epochs,
                 "by_data_epoch": plan.by_epoch, "world_size": plan.world,
@@ -348,11 +350,13 @@ class Batches:
         return self._ahead is not None
 
     def _serve(self, source: Source) -> Iterator[Any]:
+        self._seeds.before_batch()  # a loader draws the seeds of its processes
         for batch in self.activity.watch(source.available):
             if self.has_last and not self.extra:
                 self.before_last()
             yield batch
             self._end_iteration()
+            self._seeds.before_batch()
 
     def peek(self, wait: bool, want: int = 1) -> Draw | None:
         """The next batch to prepare. None if there is none now or, with `wait`, if there will never be one."""

@@ -15,6 +15,8 @@ from typing import Any
 from torch.utils.data import DataLoader
 
 from .._compat import changed, patch
+from .._compat.files import not_intercepted
+from .randomness import SEEDING
 
 
 def shield_all_loaders() -> None:
@@ -26,7 +28,8 @@ def shield_all_loaders() -> None:
             return iterate(loader)
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # which the processes begin with
         try:
-            with changed(loader, worker_init_fn=_shielded(loader.worker_init_fn)):  # frameworks copy the script's
+            # Frameworks copy the script's own function, which is often one that sets a seed.
+            with changed(loader, worker_init_fn=_shielded(loader.worker_init_fn)), not_intercepted(SEEDING):
                 return iterate(loader)
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, mask)

@@ -8,6 +8,7 @@ import signal
 import sys
 
 from .._compat import after_import
+from .._compat.streams import seed_streams
 
 _SEED_FUNCTIONS = {"random": "seed", "numpy.random": "seed", "torch": "manual_seed"}
 
@@ -24,6 +25,7 @@ def seed_alike() -> None:
     seed = int(os.environ["GRAPEVINE_SEED"]) + int(rank if rank.isdigit() else 0)
     for module in _SEED_FUNCTIONS.keys() - sys.modules.keys():
         after_import(module, functools.partial(_seed, module, seed))
+    after_import("datasets.iterable_dataset", functools.partial(seed_streams, int(os.environ["GRAPEVINE_SEED"])))
 
 
 def _seed(module: str, seed: int) -> None:
