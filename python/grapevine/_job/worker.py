@@ -32,6 +32,7 @@ from .clock import Clock, Steps
 from .decisions import Decisions
 from .ending import Ending
 from .epoch_loop import EpochLoop
+from .gathers import Gathers
 from .gpus import check_assigned_gpus, check_gpu_is_usable, device_name
 from .initial_weights import InitialWeights
 from .leaving import Leaving
@@ -71,6 +72,7 @@ class Worker:
         self._loop: EpochLoop | StepLoop | None = None  # None under a framework
         self._accumulation: AccumulationCheck | None = None
         self._buffers = ChiefBuffers(self.connection)
+        self._gathers = Gathers(self.connection.activity)
         self._step_is_used = False  # by a loop over epochs
         self._averaged = False  # the last turn or iteration has begun with the final average
         self._stopped_at: int | None = None  # the step at which this script has ended the job early
@@ -156,6 +158,7 @@ class Worker:
 
     def _end_iteration(self) -> None:
         self._hooks.forget_failed_steps()
+        self._gathers.end_iteration()
         self.replica.end_iteration()
         if not self.batches.over:
             self._buffers.follow()
@@ -203,6 +206,8 @@ class Worker:
         connection.wait_for_id()
         replica.take_settings()
         check_assigned_gpus(connection.warn)
+        if self.batches.world > 1 and not connection.settings.get("gather_within_worker"):
+            self._gathers.watch()
         if plan.dataset and plan.parts > 1:
             shards.check_data_parallel(replica.models)
         self._buffers.begin(replica.models, replica.buffers)
