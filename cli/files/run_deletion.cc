@@ -27,7 +27,7 @@ constexpr const char* kWrittenFiles[] = {
     R"(\d{15}\.safetensors\.[\da-f]{16}\.tmp)",
     R"((from/)?frozen/[\da-f]{16}\.safetensors(\.[\da-f]{16}\.(tmp|safetensors))?)",
     R"(curves/[^/]+/events\.out\.tfevents\.\d+\.\d{6})",
-    R"(started/[-\da-f]{36}\.\d+)"};
+    R"(started/(lock|([-\da-f]{36}|prepared)\.\d+))"};
 constexpr char kWrittenFolders[] = "logs|frozen|from|from/frozen|curves|started";
 
 // `name` is relative to the run's folder, here and below.

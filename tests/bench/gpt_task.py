@@ -13,6 +13,7 @@ import torch.nn.functional as F
 from torch import nn
 
 import gpt_text
+from grapevine._job import note_loop
 
 DEVICE = "cuda" if torch.cuda.is_available() else "cpu"
 HEAD_WIDTH = 64
@@ -123,6 +124,7 @@ class Task:
 
 def wait_for_all(processes: int) -> None:
     """Until so many have called it in the current folder, so that none trains alone while another imports PyTorch."""
+    note_loop()  # the others may run the top of the script
     pathlib.Path(f"ready-{os.getpid()}").touch()
     while len(list(pathlib.Path().glob("ready-*"))) < processes and not os.path.exists("failed"):
         time.sleep(0.01)

@@ -24,6 +24,7 @@ import torch
 from torch.distributed import PrefixStore, TCPStore  # type: ignore[attr-defined]
 
 import grapevine
+from grapevine._job import note_loop
 from learning_gpt import BATCH, RATE, Learner, Training, held_out_loss, rate_factor
 
 TOO_LONG = 1000
@@ -93,6 +94,7 @@ class Worker:
         self.learner.schedules = [torch.optim.lr_scheduler.LambdaLR(self.optimizer, factor)]
 
     def wait_for_start_up(self) -> None:
+        note_loop()  # the others may run the top of the script
         record(f"started-{self.slot}", self.name)
         wait_until(lambda: all(os.path.islink(f"started-{slot}") for slot in range(self.plan.workers)))
 

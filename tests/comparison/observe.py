@@ -154,6 +154,7 @@ def join_late():
     connect = _job._connect
 
     def late():
+        _job.note_loop()  # the others may run the top of the script
         while not (RECORDS / "join").exists():
             time.sleep(0.02)
         return connect()

@@ -1,4 +1,4 @@
-"""Intercepts the calls by which a script changes files. It imports no other library."""
+"""Intercepts the calls by which a script reads and changes files. It imports no other library."""
 from __future__ import annotations
 
 import contextlib
@@ -23,8 +23,9 @@ class _Intercepted:
         functools.update_wrapper(self, original, updated=())
         self._module, self._name = module, name
         self._call: Callable[..., Any] = functools.partial(handle, original)
-        if original in os.supports_dir_fd:  # shutil asks that when it is imported
-            os.supports_dir_fd.add(self)
+        for functions in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
+            if original in functions:  # shutil asks that when it is imported
+                functions.add(self)
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         return self._call(*args, **kwargs)

@@ -10,11 +10,13 @@ from .._types import Unsupported
 if TYPE_CHECKING:
     from .._standalone import Standalone
     from .late_start import LateStart
+    from .preparation import Preparation
     from .worker import Worker
 
 automatic = False  # `python -m grapevine` has started this process or an ancestor, so every Trainer gets a callback
 _current: Standalone | Worker | None = None
 _late_start: LateStart | None = None
+_preparation: Preparation | None = None
 
 
 def _in_job() -> bool:
@@ -50,8 +52,8 @@ def keeps_files() -> bool:
 
 
 def prepare_script() -> None:
-    """Before it runs. See process_start.py and late_start.py."""
-    global _late_start
+    """Before it runs. See process_start.py, preparation.py and late_start.py."""
+    global _late_start, _preparation
     if "GRAPEVINE_HUB" not in os.environ:
         return
     from .process_start import outlive_sigterm, seed_alike
@@ -62,8 +64,15 @@ def prepare_script() -> None:
         seed_alike()
     if (_in_job() or in_fork_server) and "GRAPEVINE_JOB_FOLDER" in os.environ and keeps_files():
         from .late_start import LateStart  # only now: it imports `random`, which is seeded at its import
+        from .preparation import Preparation
 
         _late_start = LateStart(in_fork_server)
+        _preparation = None if in_fork_server else Preparation()
+
+
+def note_loop() -> None:
+    if _preparation is not None:
+        _preparation.end()
 
 
 def note_first_batch() -> None:

@@ -53,7 +53,7 @@ class Marks(NamedTuple):
     own_batch: int | None  # the first batch in this pod
 
 
-def _folder() -> str:
+def marks_folder() -> str:
     return os.path.join(os.environ["GRAPEVINE_JOB_FOLDER"], "started")
 
 
@@ -63,15 +63,17 @@ def process_age() -> int:
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) - ticks * 10**9 // os.sysconf("SC_CLK_TCK")
 
 
-def add_mark() -> None:
+def add_mark(name: str = "") -> None:
+    """`name`: in place of the pod's UID, for a process that has had no batch yet."""
     with contextlib.suppress(KeyError, OSError):  # the job has no storage, or this node cannot write to it
-        os.makedirs(_folder(), exist_ok=True)
-        open(os.path.join(_folder(), f"{os.environ['GRAPEVINE_POD_UID']}.{process_age()}"), "a").close()
+        name = name or os.environ["GRAPEVINE_POD_UID"]
+        os.makedirs(marks_folder(), exist_ok=True)
+        open(os.path.join(marks_folder(), f"{name}.{process_age()}"), "a").close()
 
 
 def read_marks() -> Marks:
     starts, own = [], []
-    with contextlib.suppress(KeyError, OSError), os.scandir(_folder()) as entries:
+    with contextlib.suppress(KeyError, OSError), os.scandir(marks_folder()) as entries:
         for each in entries:
             pod, _, age = each.name.rpartition(".")
             if age.isdecimal():

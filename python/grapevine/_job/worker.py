@@ -26,7 +26,7 @@ from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
 from .._weights.chief_buffers import ChiefBuffers
 from .._weights.replica import Replica
-from . import note_first_batch
+from . import note_first_batch, note_loop
 from .chief_carry import ChiefCarry, Publications
 from .clock import Clock, Steps
 from .decisions import Decisions
@@ -203,6 +203,7 @@ class Worker:
         if ranks() != connection.group.ranks:
             raise Unsupported("call torch.distributed.init_process_group() before the first call of grapevine")
         connection.check_thread()
+        note_loop()
         connection.wait_for_id()
         replica.take_settings()
         check_assigned_gpus(connection.warn)

@@ -24,6 +24,7 @@ from .._compat.transformers import (
 )
 from .._compat.wrappers import unwrap
 from .._data.loader import shorten
+from .._job import note_loop
 from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
 from .._job.worker import Worker
@@ -327,6 +328,7 @@ def share_loader(args: TrainingArguments, loader: Any) -> int:
 
 def _join_search() -> None:
     """Returns on the first worker of each group only: the trials of the others may even have other models or epochs."""
+    note_loop()
     connection = connect().connection
     if os.environ["GRAPEVINE_POD"].split("-")[-2] != "0":
         connection.group.wait_for("stopped")  # which exits

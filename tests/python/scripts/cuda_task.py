@@ -7,6 +7,7 @@ import time
 import torch
 
 import grapevine
+from grapevine._job import note_loop
 
 BATCH, EPOCHS, RATE = 20, 4, 0.2
 
@@ -38,6 +39,7 @@ class Network(torch.nn.Module):
 
 def wait_for_the_other_worker():
     """Until both have imported their libraries, so that neither trains alone."""
+    note_loop()  # the others may run the top of the script
     folder = pathlib.Path(os.environ["TRAINED"])
     (folder / os.environ["GRAPEVINE_POD"]).touch()
     while len(list(folder.iterdir())) < 2:

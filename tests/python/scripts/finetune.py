@@ -50,6 +50,7 @@ if "CALLBACK" in os.environ:
 
     trainer.add_callback(grapevine.transformers.GossipCallback())
 while os.environ.get("KIND") == "plain" and not any(others.TRAINED.iterdir()):
+    others.note_loop()
     time.sleep(0.1)  # the worker with several ranks is to be the chief
 if "PATIENCE" in os.environ:
     trainer.add_callback(transformers.EarlyStoppingCallback(int(os.environ["PATIENCE"])))

@@ -9,6 +9,7 @@ import time
 import torch
 
 import grapevine
+from grapevine._job import note_loop
 
 HOW, STEPPED = os.environ["HOW"], pathlib.Path("stepped")
 is_late = grapevine.status().member == 2
@@ -22,6 +23,7 @@ model.register_buffer("flag", torch.tensor(False))
 model.norm = torch.nn.BatchNorm1d(1)
 optimizer = torch.optim.SGD(model.parameters(), lr=1, momentum=0.5)
 grapevine.join(model, optimizer)
+note_loop()  # the others may run the top of the script
 while is_late and not STEPPED.exists():
     time.sleep(0.05)
 for own, _ in enumerate(grapevine.steps(1000)):

@@ -4,6 +4,8 @@ import os
 import pathlib
 import time
 
+from grapevine._job import note_loop
+
 TRAINED = pathlib.Path(os.environ["TRAINED"])
 
 
@@ -17,6 +19,7 @@ def _one_has_joined():
 
 def join_in_order(members, is_first):
     """To be called before a worker joins. All get that far, then the first one joins, and then the others."""
+    note_loop()  # the others may run the top of the script
     if os.environ.get("LOCAL_RANK", "0") != "0":
         return
     (TRAINED.parent / f"started-{os.getpid()}").touch()

@@ -10,6 +10,7 @@ import time
 import torch
 
 import grapevine
+from grapevine._job import note_loop
 
 GATHERED = 4
 
@@ -23,6 +24,7 @@ rest = torch.optim.SGD(model["rest"].parameters(), lr=0.001)
 schedule = torch.optim.lr_scheduler.OneCycleLR(rest, 0.001, total_steps=len(loader) // GATHERED)  # refuses more
 grapevine.join(model, [count, rest], schedule, lr_scale="none", every=40)
 
+note_loop()  # the others may run the top of the script
 folder = pathlib.Path(os.environ["SAVED"]).parent
 (folder / f"here.{os.getpid()}").touch()
 while len(list(folder.glob("here.*"))) < 2:
