@@ -186,6 +186,7 @@ void LeaseDispatcher::OnReport(MemberId member, const topology::v1::Report& repo
   for (const topology::v1::LeaseProgress& lease : report.leases()) {
     Credit(member, lease.lease(), lease.batches_done(), now);
   }
+  if (!report.untrained().empty()) ledger_.Reopen(ReadRanges(report.untrained()));
   int64_t& steps = steps_[member];
   if (report.steps() != steps) hung_.erase(member);
   steps = report.steps();

@@ -117,7 +117,8 @@ progress::LedgerOptions PlanOf(const JobConfig& config, const topology::v1::Buil
           .batches_before = InBatchesOf(batching, built, script.batches_before()),
           .by_data_epoch = script.by_data_epoch(),
           .near_data_epoch = !script.by_data_epoch(),
-          .step_batches = batching.step_batches};
+          .step_batches = batching.step_batches,
+          .accumulated = std::clamp<int64_t>(script.accumulated(), 1, batching.batches())};
 }
 
 std::string WhyUnlike(const topology::v1::Built& built, const progress::LedgerOptions* plan) {

@@ -282,6 +282,17 @@ absl::StatusOr<int64_t> Ledger::Return(MemberId member, LeaseId lease, int64_t b
   return samples;
 }
 
+void Ledger::Reopen(const std::vector<BatchRange>& ranges) {
+  if (Finished()) return;
+  for (const Interval batches : ToIntervals(ranges).value_or(std::vector<Interval>())) {
+    for (const Interval part : done_.Within(batches)) {
+      done_.Remove(part);
+      free_.Add(part);
+      samples_done_ -= SamplesIn(part);
+    }
+  }
+}
+
 void Ledger::Release(MemberId member) {
   for (const LeaseId id : std::set<LeaseId>(HeldBy(member).leases)) {
     const auto lease = leases_.find(id);

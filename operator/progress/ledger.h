@@ -55,6 +55,7 @@ struct LedgerOptions {
   // Members stay near the same data epoch, since what they do may depend on its number.
   bool near_data_epoch = false;
   int64_t step_batches = 1;  // see api::Batching
+  int64_t accumulated = 1;   // such steps for one of the optimiser
 
   api::Batching batching() const { return {samples_per_epoch, batch_size, step_batches}; }
 };
@@ -118,6 +119,10 @@ class Ledger {
   // owns the lease. Same results as Report().
   absl::StatusOr<int64_t> Return(MemberId member, LeaseId lease, int64_t batches_done,
                                  int64_t first_unused, Time now);
+
+  // Frees those of these batches that are done, unless the job is finished. A member that
+  // accumulates gradients reports batches before their step, and may end without making that.
+  void Reopen(const std::vector<BatchRange>& ranges);
 
   // The stream ended or the grace period is over: frees all unreported batches of `member`.
   void Release(MemberId member);

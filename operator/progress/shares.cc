@@ -29,11 +29,15 @@ Interval Shares::BatchesOf(int64_t data_epoch) const {
 }
 
 // Finds the first share from this data epoch on that is not empty. That of a data epoch which has
-// begun ends where a whole one would.
+// begun ends where a whole one would. If a whole share has whole steps of the optimiser, so has
+// this one: gradients that are left at the end of the job would be lost.
 void Shares::BeginAt(int64_t data_epoch, Share& share) const {
-  const int64_t step = ledger_.options().step_batches / members_;
+  const LedgerOptions& job = ledger_.options();
   for (; share.left == 0 && BatchesOf(data_epoch).size() > 0; ++data_epoch) {
     const Interval all = BatchesOf(data_epoch);
+    const int64_t together =
+        all.size() / job.step_batches % job.accumulated == 0 ? job.accumulated : 1;
+    const int64_t step = job.step_batches / members_ * together;
     int64_t free = 0;
     for (const Interval part : divided_.Within(all)) free += part.size();
     const int64_t whole = free / (step * members_) * step;

@@ -80,6 +80,12 @@ void FillScriptReport(script::ScriptTrainer& script, proto::Report& report) {
   report.set_unfrozen(notices.unfrozen());
   report.set_inputs(notices.inputs());
   report.set_stops_early(script.stops_early());
+  for (const api::BatchRange& range : script.TakeUntrained()) {
+    proto::BatchRange& told = *report.add_untrained();
+    told.set_data_epoch(range.data_epoch);
+    told.set_first_batch(range.first_batch);
+    told.set_end_batch(range.end_batch);
+  }
   if (script.activity().role().is_chief) report.set_summary(notices.summary());
   if (const auto result = notices.later_result())
     *report.mutable_later_result() = Describe(*result);

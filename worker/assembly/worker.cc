@@ -124,6 +124,7 @@ void Worker::BuildParts(const proto::Assign& assign,
     if (job->script) {
       built.mutable_script()->set_batch_size(job->script->batch_size);
       built.mutable_script()->set_step_samples(job->script->step_samples());
+      built.mutable_script()->set_accumulated(job->script->accumulated);
       built.mutable_script()->set_data_epochs(job->script->epochs);
       built.mutable_script()->set_batches(job->script->batches);
       built.mutable_script()->set_batches_before(job->script->batches_before);

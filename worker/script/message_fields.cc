@@ -25,6 +25,7 @@ ScriptReport ReportIn(const nlohmann::json& any) {
                     .length = NumberField(any, "step_length")},
           .done = api::Integer(any, "done"),
           .skipped = api::Integer(any, "skipped"),
+          .untrained = api::Integer(any, "untrained"),
           .resets = api::Integer(any, "resets"),
           .training_changed = api::Child(any, "training_changed") == true,
           .step_seconds = NumberField(any, "step_seconds"),

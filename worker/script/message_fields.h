@@ -19,6 +19,7 @@ namespace grapevine::script {
 struct ScriptReport {
   Steps steps;
   int64_t done = 0, skipped = 0;  // batches
+  int64_t untrained = 0;          // of the last done ones; the script ends without their step
   int64_t resets = 0;             // of the optimisers
   bool training_changed = false;  // see train::UpdateGuard::Restart
   std::optional<double> step_seconds, loss, learning_rate;

@@ -8,7 +8,8 @@
 namespace grapevine::script {
 namespace {
 
-constexpr size_t kOrdersKept = 2;  // the next epoch opens while the last one ends
+constexpr size_t kOrdersKept = 2;   // the next epoch opens while the last one ends
+constexpr size_t kDoneKept = 4096;  // more than a script accumulates
 
 }  // namespace
 
@@ -118,13 +119,25 @@ ScriptBatches::Work ScriptBatches::WorkOf(int64_t count) const {
 ScriptBatches::Work ScriptBatches::Done(int64_t count) {
   const Work work = WorkOf(count);
   for (; count > 0 && !started_.empty(); --count) {
-    const Batch batch = std::move(started_.front());
+    if (done_.size() == kDoneKept) done_.pop_front();
+    done_.push_back(std::move(started_.front()));
     started_.pop_front();
-    for (const Piece& piece : batch) {
+    for (const Piece& piece : done_.back()) {
       if (piece.last) leases_.Done(piece.draw);
     }
   }
   return work;
+}
+
+std::vector<api::BatchRange> ScriptBatches::TakeLastDone(int64_t count) {
+  std::vector<api::BatchRange> ranges;
+  for (; count > 0 && !done_.empty(); --count, done_.pop_back()) {
+    for (const Piece& piece : done_.back()) {
+      const train::Draw& draw = piece.draw;
+      if (piece.last && draw.leased()) ranges.push_back({draw.epoch, draw.batch, draw.batch + 1});
+    }
+  }
+  return ranges;
 }
 
 ScriptBatches::Work ScriptBatches::Skip() {

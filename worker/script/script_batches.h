@@ -49,6 +49,8 @@ class ScriptBatches {
   Work WorkOf(int64_t count) const;
   // Marks them as done.
   Work Done(int64_t count);
+  // The job's batches in the last `count` that are done. Each is returned only once.
+  std::vector<api::BatchRange> TakeLastDone(int64_t count);
   // Counts all that are leased as done, though nobody trains on them.
   Work Skip();
 
@@ -78,6 +80,7 @@ class ScriptBatches {
   std::deque<Piece> uncut_;  // taken from the leases, and in no batch yet
   std::deque<Batch> drawn_;
   std::deque<Batch> started_;
+  std::deque<Batch> done_;                          // the last ones
   std::map<int64_t, std::vector<int32_t>> orders_;  // by epoch, those in use
 };
 

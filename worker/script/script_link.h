@@ -66,7 +66,8 @@ namespace grapevine::script {
 //   load             sidecar  memory: such a state; weights_of: its path,   loaded
 //                             if it is another job's
 //   status           script                                                 status: see the options
-//   finish           script   done; as `weights`                            finalize, on one member
+//   finish           script   done; as `weights`; untrained: the last done  finalize, on one member
+//                             ones have no step, also in leave and ending
 //   finalize         sidecar  is_chief, chief_state, term                   finalized
 //   finalized        script   loss, accuracy, metrics                       saved
 //   went_back        sidecar  the job goes back, and this script cannot

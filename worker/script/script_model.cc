@@ -113,6 +113,7 @@ absl::StatusOr<std::shared_ptr<const ScriptModel>> ReadScriptModel(const Message
     absl::Status status = ReadCount(text, "world_size", 1, model->world_size);
     if (!status.ok()) return status;
   }
+  model->accumulated = api::Integer(text, "accumulated");
   model->coded = api::Integer(text, "coded");
   if (model->coded % wire::kChunkElements != 0 ||
       static_cast<size_t>(model->coded) > model->layout.trained_size) {

@@ -27,6 +27,7 @@ struct ScriptModel {
   int64_t dataset_samples = 0;    // that batches are drawn from; 0: the script draws by itself
   int64_t batch_size = 0;         // of one process
   int64_t processes = 1;          // batches in a draw: for each rank, and in a row
+  int64_t accumulated = 0;        // draws for an optimiser's step; 0 is 1
   int64_t world_size = 1;
   int64_t epochs = 0;
   int64_t batches = 0;         // of the whole job; 0: all of its epochs

@@ -180,6 +180,11 @@ train::TrainerCounts ScriptTrainer::counts() const {
   return exchange_.AddCounts(progress_meter_.counts);
 }
 
+std::vector<api::BatchRange> ScriptTrainer::TakeUntrained() {
+  MutexLock lock(mutex_);
+  return std::exchange(untrained_, {});
+}
+
 void ScriptTrainer::LoadOwnStart() {
   link_.Do([this] {
     if (!state_.has_begun()) store_.Load(model_->weights());
@@ -327,6 +332,7 @@ void ScriptTrainer::NoteReport(const ScriptReport& report) {
         {.begun = *std::exchange(steps_began_, now), .ended = now, .steps = report.steps.count});
   }
   MutexLock lock(mutex_);
+  std::ranges::copy(batches_.TakeLastDone(report.untrained), std::back_inserter(untrained_));
   train::TrainerCounts& counts = progress_meter_.counts;
   counts.steps += report.steps.count;
   counts.skipped_steps += report.resets;

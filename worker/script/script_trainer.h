@@ -80,6 +80,8 @@ class ScriptTrainer final : public train::Trainer {
   std::string chief_message() const { return chief_.published(); }
   // Whether the script waits for the job to end before its last batch.
   bool stops_early() const { return stops_early_; }
+  // See topology::v1::Report::untrained. Call it before LeaseQueue::Progress.
+  std::vector<api::BatchRange> TakeUntrained();
   bool has_model() const { return has_model_; }  // the script has asked for its first batch
   // Gives the script the weights in the store, and takes back what it makes of them. Happens once
   // the script has called finish(), however long that takes.
@@ -173,6 +175,7 @@ class ScriptTrainer final : public train::Trainer {
 
   mutable Mutex mutex_;
   std::optional<double> stopped_at_ ABSL_GUARDED_BY(mutex_);
+  std::vector<api::BatchRange> untrained_ ABSL_GUARDED_BY(mutex_);
   train::ProgressMeter progress_meter_ ABSL_GUARDED_BY(mutex_);
 };
 

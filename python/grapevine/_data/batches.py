@@ -80,7 +80,8 @@ class Batches:
         self.shares_short_steps = False  # the script makes one where `ends_short_step` says so
         self.done = 0  # draws of the sidecar that are done and not reported yet
         self._unstepped = 0  # the same, of those without a step. They count only if the script goes on.
-        self._skipped = 0  # the same, of those that the script's own checkpoint has had
+        self.untrained = 0  # draws that count as done although their step is still to come
+        self._skipped = 0  # like `done`, of those that the script's own checkpoint has had
         self.needs_batch = False  # the script's epoch gets an extra batch if the job has none for it
         self.extra = False  # it has got that batch, which does not count as progress
         self.last = Draw(0, 0, False, [])  # that was delivered
@@ -168,8 +169,11 @@ class Batches:
         self.stream = stream
         return stream
 
-    def begin(self, epochs: int) -> Message:
-        """Seeds the samplers and random generators. Returns the description of the data for the job."""
+    def begin(self, epochs: int, accumulated: int) -> Message:
+        """Seeds the samplers and random generators. Returns the description of the data for the job.
+
+        `accumulated`: the batches of a step. A framework also makes a step for those that are left in an epoch.
+        """
         plan, self.epochs = self.plan, epochs
         if plan.parts > self.ranks.size:
             raise Unsupported(f"the sampler's num_replicas must be at most this worker's {self.ranks.size} ranks, got "
@@ -186,6 +190,7 @@ class Batches:
         return {"samples": plan.samples, "batch_size": plan.batch_size, "dataset": plan.dataset,
                 "processes": plan.parts * plan.together, "shuffle": plan.shuffle, "data_epochs": epochs,
                 "by_data_epoch": plan.by_epoch, "world_size": plan.world,
+                "accumulated": 1 if plan.by_epoch else accumulated,
                 "batches": plan.of_all_parts(plan.total), "batches_before": plan.of_all_parts(plan.before)}
 
     def skip_to(self, epoch: int) -> None:
@@ -365,6 +370,7 @@ class Batches:
         if not self._drawn and not self.over:
             self._ask(want, wait=False)
         if wait and not self._drawn:
+            self.untrained += self._completed
             self._count_delivered()  # even if the script still accumulates their gradients: others may wait for them
             with self._connection.uninterrupted:
                 self._replica.sync.note_wait()
@@ -426,6 +432,7 @@ class Batches:
     def note_step(self) -> None:
         self._since_message, self._ahead = self._since_message + self._delivered, None
         self._count_delivered()
+        self.done, self._unstepped, self.untrained = self.done + self._unstepped, 0, 0
         if not self.has_stepped:
             self.steps, self.stepped_behind_pass = self.steps + 1, not self.in_pass
         self._taken_by_step = self.taken
@@ -443,7 +450,7 @@ class Batches:
             self.before_early_stop()
             self._report({"kind": "next", "skip": True})
             self._group.wait_for("next")
-        self._report({"kind": "finish"})
+        self._report({"kind": "finish", "untrained": (self.untrained + self._unstepped) * self.interrupted})
 
     def _count_delivered(self) -> None:
         self.done, self._delivered, self._completed = self.done + self._completed, 0, 0
@@ -473,6 +480,7 @@ class Batches:
     def _report(self, message: Message) -> None:
         with self._connection.uninterrupted:  # a worker that leaves reports exactly the batches that were not sent
             done, skipped = self.done + self._unstepped, self._skipped
+            self.untrained += self._unstepped
             self.done = self._unstepped = self._skipped = 0
             self._group.send({**message, "done": done, "skipped": skipped, **self._replica.report()})
 

@@ -67,7 +67,7 @@ class Leaving:
             with self._connection.uninterrupted:
                 self._replica.sync.flush()
         self._replica.numbers.end()
-        self._group.send_at_once({"kind": "leave", "done": self._batches.done, "can_save": self._can_save})
+        self._group.send_at_once({"kind": "leave", **self._done(), "can_save": self._can_save})
         if self._can_save:
             self._supply_state()
 
@@ -81,8 +81,11 @@ class Leaving:
         if self._group.gather_at_exit(any(shards.is_sharded(each) for _, each in model_tensors(self._replica.models))):
             with contextlib.suppress(RuntimeError):  # from a broken GPU
                 self._replica.numbers.end()
-            self._group.send_at_once({"kind": "ending", "done": self._batches.done, "error": last_error()})
+            self._group.send_at_once({"kind": "ending", **self._done(), "error": last_error()})
             self._supply_state()
+
+    def _done(self) -> dict[str, int]:
+        return {"done": self._batches.done, "untrained": 0 if self._ending.finished else self._batches.untrained}
 
     def _supply_state(self) -> None:
         with contextlib.suppress(ValueError):  # only the main thread can do that

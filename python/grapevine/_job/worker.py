@@ -218,7 +218,7 @@ class Worker:
         if self.batches.order is not None:
             self.batches.order.note_carry(self.transfer.carry)
         self.recovery.note_healthy()
-        data = {**self.batches.begin(epochs), "frozen": self.transfer.find_frozen(),
+        data = {**self.batches.begin(epochs, clock.steps.accumulated), "frozen": self.transfer.find_frozen(),
                 "device": device_name(replica.models, connection.group.ranks.size)}
         replica.begin(plan.batch_size * plan.parts * plan.together, data, self.batches.left_in_job,
                       lambda: clock.in_own_epoch)

@@ -29,6 +29,23 @@ TEST(TakeoverTest, AnUnfinishedLeaseGoesOnWhereItWas) {
   EXPECT_THAT(next.ranges.front(), (BatchRange{0, 0, 4}));
 }
 
+TEST(ReopenTest, DoneBatchesBecomeFreeAndTheOthersStay) {
+  Ledger ledger(kOptions);
+  ASSERT_TRUE(ledger.Adopt(Claim(57, 3, {{0, 0, 8}}), 5).ok());
+  ledger.Reopen({{0, 3, 7}});
+  ledger.Reopen({{7, 0, 1}});  // not in the job
+  EXPECT_EQ(ledger.samples_done(), 30);
+  EXPECT_EQ(*ledger.Report(3, 57, 8, kNow), 30);
+  EXPECT_THAT(ledger.Grant(1, 1)->ranges.front(), (BatchRange{0, 3, 5}));
+}
+
+TEST(ReopenTest, AFinishedJobStaysFinished) {
+  Ledger ledger(kOptions);
+  ledger.Reset(20);
+  ledger.Reopen({{1, 9, 10}});
+  EXPECT_TRUE(ledger.Finished());
+}
+
 TEST(TakeoverTest, AFinishedLeaseCountsAndIsNotOut) {
   Ledger ledger(kOptions);
   EXPECT_EQ(*ledger.Adopt(Claim(57, 3, {{0, 4, 8}}), 4), false);

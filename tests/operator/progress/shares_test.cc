@@ -64,6 +64,24 @@ TEST(SharesTest, AMemberLeadsByFewLeasesAndAFreedBatchEndsTheDivision) {
   EXPECT_FALSE(shares.Holds({1, 2}));
 }
 
+TEST(SharesTest, TheRestOfAnEpochIsDividedIntoWholeStepsOfTheOptimizer) {
+  Ledger ledger({.samples_per_epoch = 40,
+                 .batch_size = 1,
+                 .data_epochs = 1,
+                 .batches_before = 20,
+                 .step_batches = 2,
+                 .accumulated = 4});
+  Shares shares(ledger, {1, 2});
+  std::map<MemberId, int64_t> batches;
+  for (MemberId member = 1; !ledger.Finished(); member = 3 - member) {
+    if (const std::optional<Lease> lease = shares.Grant(member)) {
+      batches[member] += lease->batches();
+      ASSERT_TRUE(ledger.Report(member, lease->id, lease->batches(), Time{}).ok());
+    }
+  }
+  EXPECT_EQ(batches, (std::map<MemberId, int64_t>{{1, 12}, {2, 8}}));
+}
+
 TEST(SharesTest, NoMemberLeadsWhatAnotherHasDoneByMoreThanAPartOfTheJob) {
   Ledger ledger({.samples_per_epoch = 40, .batch_size = 1, .data_epochs = 5, .step_batches = 2});
   Shares shares(ledger, {1, 2});

@@ -48,6 +48,14 @@ TEST_F(ScriptBatchesTest, CountsWhatIsDoneInTurn) {
   EXPECT_FALSE(batches_.working());
 }
 
+TEST_F(ScriptBatchesTest, NamesTheLastBatchesThatAreDoneOnce) {
+  ASSERT_TRUE(leases_.Add(1, {{.data_epoch = 4, .first_batch = 0, .end_batch = 3}}).ok());
+  batches_.Answer({.start = 3, .want = 3});
+  batches_.Done(2);
+  EXPECT_THAT(batches_.TakeLastDone(1), ElementsAre(api::BatchRange{4, 1, 2}));
+  EXPECT_THAT(batches_.TakeLastDone(5), ElementsAre(api::BatchRange{4, 0, 1}));
+}
+
 TEST_F(ScriptBatchesTest, SkipsWhatIsLeft) {
   ASSERT_TRUE(leases_.Add(1, {{.data_epoch = 0, .first_batch = 0, .end_batch = 3}}).ok());
   batches_.Answer({.start = 1, .want = 2});
