@@ -134,6 +134,7 @@ void MakeScriptTrainer(const JobPartsOptions& options, script::ScriptStore& stor
           .on_hand_over = std::bind_front(&gossip::Driver::HandOver, job.driver.get()),
           .on_edit = std::bind_front(&gossip::Driver::BeginEdit, job.driver.get()),
           .on_last_step = [driver = job.driver.get()] { driver->NoteLastStep(); },
+          .on_signal = std::bind_front(&gossip::Driver::AnnouncePart, job.driver.get()),
           .status =
               [&job] {
                 const gossip::GossipCounts now = job.driver->counts();

@@ -374,6 +374,10 @@ void Driver::NoteLastStep() {
   thread_->Post([this] { thread_->pacer().NoteLastStep(); });
 }
 
+void Driver::AnnouncePart() {
+  thread_->Post([this] { thread_->Happened(LeaveAnnounced{}); });
+}
+
 void Driver::Part() {
   NoteLastStep();
   thread_->Post([this] { thread_->Happened(LeaveBegun{}); });

@@ -104,6 +104,8 @@ class Driver {
   // This member leaves the job soon: exchanges its model once more, so that others learn of its
   // last steps. counts().parted then tells that it has completed, or the average of Finish instead.
   void Part();
+  // Part follows after the current step. A neighbour that leaves too waits for that.
+  void AnnouncePart();
 
   // For after Finish, once the models are equal: begins and accepts no exchange until SetIdentity.
   // Streams stay open and state is still served. `done` is called on the gossip thread once the

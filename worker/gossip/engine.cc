@@ -104,21 +104,21 @@ bool Engine::ExchangesFirst() const {
 
 void Engine::AskForOffer(Time now, Effects& effects) {
   const auto pick = sampler_.Pick(now, false, [this](MemberId peer) {
-    return accepted_.contains(peer) && (leaves_since_ || !Repeats(peer));
+    return accepted_.contains(peer) && (parting_.has_begun() || !Repeats(peer));
   });
   const MemberId* const peer = std::get_if<MemberId>(&pick);
   if (peer == nullptr) return;
   Send(*peer, Kind::kAccept, {.exchange = accepted_.at(*peer)}, effects);
-  effects.list.back().header.leaves = leaves_since_.has_value();
+  effects.list.back().header.leaves = parting_.has_begun();
 }
 
 bool Engine::MayPairWith(Time now, MemberId peer) const {
-  return finishing_ || leaves_since_ || pairing_.Allows(now, peer);
+  return finishing_ || parting_.has_begun() || pairing_.Allows(now, peer);
 }
 
 // A member that leaves or finishes cannot wait. Its offers have no edit.
 bool Engine::MayMix(const Header& offer) const {
-  return finishing_ || leaves_since_ ||
+  return finishing_ || parting_.has_begun() ||
          edits_.MayMixWith({.passed = offer.passed_step, .edited = offer.edited_step});
 }
 
@@ -227,13 +227,19 @@ void Engine::On(Time now, const Resting& event, Effects& effects) {
 
 void Engine::On(Time, const ExchangesHeld& event, Effects&) { held_ = event.on; }
 
-void Engine::On(Time now, const LeaveBegun&, Effects& effects) {
-  leaves_since_ = now;
+void Engine::TellOfLeaving(bool has_steps_left, Effects& effects) {
   for (const Neighbour& neighbour : view_.neighbours) {
     if (round_) break;  // Ready has another meaning there
-    Send(neighbour.member, Kind::kReady, {.exchange = {.active = member_}}, effects);
+    Send(neighbour.member, Kind::kReady, {.exchange = {member_, has_steps_left}}, effects);
     effects.list.back().header.leaves = true;
   }
+}
+
+void Engine::On(Time, const LeaveAnnounced&, Effects& effects) { TellOfLeaving(true, effects); }
+
+void Engine::On(Time now, const LeaveBegun&, Effects& effects) {
+  parting_.Begin(now);
+  TellOfLeaving(false, effects);
   if (view_.side == Side::kPassive && !exchange_) AskForOffer(now, effects);
 }
 
@@ -253,7 +259,11 @@ void Engine::On(Time, const StopBegun&, Effects&) { stopping_ = true; }
 void Engine::On(Time now, const FrameArrived& event, Effects& effects) {
   const Kind kind = event.header.kind;
   if (kind == Kind::kReady) {
-    if (!round_ && event.header.leaves) pairing_.OnLeaves(event.peer);
+    if (!round_ && event.header.leaves) {
+      if (event.header.exchange.counter != 0) return parting_.OnAnnounced(event.peer, now);
+      parting_.OnLastStep(event.peer, now);
+      pairing_.OnLeaves(event.peer);
+    }
     return round_ ? round_->OnReady(now, event.peer, event.header, effects)
                   : sampler_.OnFree(event.peer);
   }
@@ -454,7 +464,7 @@ void Engine::Close(Time now, Cause cause, Effects& effects) {
     const View view = *std::exchange(next_view_, std::nullopt);
     ApplyView(now, view, effects);
   }
-  const bool wants = (leaves_since_ && !counts_.parted) || (hand_over_.asks() && !stopped());
+  const bool wants = (parting_.has_begun() && !counts_.parted) || (hand_over_.asks() && !stopped());
   if (wants && view_.side == Side::kPassive) AskForOffer(now, effects);
 }
 
@@ -465,14 +475,10 @@ void Engine::NotePairing(Time now, const Exchange& exchange, Effects& effects) {
 }
 
 void Engine::NoteParting(const Exchange& exchange) {
-  if (counts_.parted) return;
   const wire::Range mixed = exchange.MixedRange();
-  parting_.emplace(mixed.offset, mixed.offset + mixed.elements);
-  size_t covered = 0;
-  for (const auto& [first, end] : parting_) {
-    if (first <= covered) covered = std::max(covered, end);
-  }
-  counts_.parted = covered == grid_.elements;
+  counts_.parted |=
+      parting_.OnCompleted(exchange.begun_at(), mixed.offset, mixed.offset + mixed.elements,
+                           view_.neighbours) == grid_.elements;
 }
 
 void Engine::NoteRound(Time now, const Exchange& exchange, Effects& effects) {
@@ -494,7 +500,7 @@ void Engine::NotePeer(Time now, Cause cause, const Exchange& exchange) {
     case Exchange::Outcome::kCompleted: {
       if (const auto way = ways_.find(peer); way != ways_.end()) way->second.connects = false;
       sampler_.OnCompleted(peer, now - exchange.begun_at());
-      if (leaves_since_ && exchange.begun_at() >= *leaves_since_) NoteParting(exchange);
+      NoteParting(exchange);
       awaits_until_.reset();
       hand_over_.OnCompleted(peer, exchange.begun_at());
       askers_.erase(peer);
@@ -528,13 +534,14 @@ Duration Engine::TimeoutFor(MemberId peer) const {
 }
 
 bool Engine::IsUrgent() const {
-  return finishing_ || held_ || stopped() || leaves_since_ || next_view_ || pairing_.HasLeaver();
+  return finishing_ || held_ || stopped() || parting_.has_begun() || next_view_ ||
+         pairing_.HasLeaver();
 }
 
 bool Engine::WantsExchange() const {
   if (round_ && !finishing_) return round_->WantsExchange();
   return (starved_ && !rare_) || finishing_ || debt_ >= 1 || hand_over_.wanted() ||
-         fitter_.in_the_middle() || !askers_.empty() || (leaves_since_ && !counts_.parted);
+         fitter_.in_the_middle() || !askers_.empty() || (parting_.has_begun() && !counts_.parted);
 }
 
 bool Engine::MayOffer() const {
@@ -565,7 +572,7 @@ Time Engine::TryOffer(Time now, Effects& effects) {
       .momentum = round_ && !whole && round_->SharesMomentum(peer),
       .period = policy_.Period(sampler_.step_took()),
       .trained = trained_,
-      .edits = finishing_ || leaves_since_ ? EditOrder{.passed = UINT32_MAX} : edits_};
+      .edits = finishing_ || parting_.has_begun() ? EditOrder{.passed = UINT32_MAX} : edits_};
   const auto answer = takes_small_chunks_.find(peer);
   const bool asked = answer != takes_small_chunks_.end();
   const std::optional<Duration> round_trip = round_trip_(peer);

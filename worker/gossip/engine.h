@@ -16,6 +16,7 @@
 #include "worker/gossip/hand_over.h"
 #include "worker/gossip/link_fitter.h"
 #include "worker/gossip/pairing.h"
+#include "worker/gossip/parting.h"
 #include "worker/gossip/peer_sampler.h"
 #include "worker/gossip/round.h"
 #include "worker/gossip/view.h"
@@ -98,6 +99,7 @@ class Engine {
   void On(Time now, const Starved& event, Effects& effects);
   void On(Time now, const Resting& event, Effects& effects);
   void On(Time now, const ExchangesHeld& event, Effects& effects);
+  void On(Time now, const LeaveAnnounced& event, Effects& effects);
   void On(Time now, const LeaveBegun& event, Effects& effects);
   void On(Time now, const FinishBegun& event, Effects& effects);
   void On(Time now, const IdleBegun& event, Effects& effects);
@@ -126,6 +128,7 @@ class Engine {
   void Close(Time now, Cause cause, Effects& effects);
   void NotePairing(Time now, const Exchange& exchange, Effects& effects);
   void NoteParting(const Exchange& exchange);
+  void TellOfLeaving(bool has_steps_left, Effects& effects);
   void NoteRound(Time now, const Exchange& exchange, Effects& effects);
   void NotePeer(Time now, Cause cause, const Exchange& exchange);
 
@@ -169,10 +172,9 @@ class Engine {
   FreshParts parts_;
   EditOrder edits_;
   double next_share_ = 1;  // see HandedOver
-  std::optional<Time> leaves_since_;
-  std::set<std::pair<size_t, size_t>> parting_;  // first and end of the parts exchanged since then
-  std::map<MemberId, ExchangeId> accepted_;      // the last exchange with each active neighbour
-  std::set<MemberId> askers_;                    // passive neighbours that have asked for an offer
+  Parting parting_;
+  std::map<MemberId, ExchangeId> accepted_;  // the last exchange with each active neighbour
+  std::set<MemberId> askers_;                // passive neighbours that have asked for an offer
   View view_;
   std::optional<View> next_view_;  // waits for the end of the exchange
   PeerSampler sampler_;

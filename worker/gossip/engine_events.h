@@ -37,6 +37,7 @@ struct Resting {  // while on, neighbours do not wait for steps of this member
 struct ExchangesHeld {  // while on, begins and accepts no exchange
   bool on = false;
 };
+struct LeaveAnnounced {};  // LeaveBegun follows after the current step
 struct LeaveBegun {};  // the model is exchanged once more, so that others learn of the last steps
 struct FinishBegun {};
 struct IdleBegun {};  // after finish: no new exchange under this identity
@@ -73,8 +74,8 @@ struct Tick {};  // only time has passed
 
 using GossipEvent =
     std::variant<IdentityChanged, ViewChanged, PolicyChanged, StepsMade, HandedOver, EditBegun,
-                 Starved, Resting, ExchangesHeld, LeaveBegun, FinishBegun, IdleBegun, StopBegun,
-                 FrameArrived, AverageMoved, ChunkMixed, ChunkSpoilt, ExchangeBarred, PeerReached,
-                 PeerProgressed, PeerLost, PeerRejected, Tick>;
+                 Starved, Resting, ExchangesHeld, LeaveAnnounced, LeaveBegun, FinishBegun,
+                 IdleBegun, StopBegun, FrameArrived, AverageMoved, ChunkMixed, ChunkSpoilt,
+                 ExchangeBarred, PeerReached, PeerProgressed, PeerLost, PeerRejected, Tick>;
 
 }  // namespace grapevine::gossip

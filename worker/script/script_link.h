@@ -71,6 +71,7 @@ namespace grapevine::script {
 //   finalize         sidecar  is_chief, chief_state, term                   finalized
 //   finalized        script   loss, accuracy, metrics                       saved
 //   went_back        sidecar  the job goes back, and this script cannot
+//   signalled        script   it has got SIGTERM, so `leave` may follow
 //   leave            script   done; runs_on: it does not exit for that;     stopped
 //                             can_save: it answers `state` until then
 //   ending           script   done, error; it answers `state` until then    stopped

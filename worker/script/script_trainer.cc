@@ -71,7 +71,7 @@ void ScriptTrainer::Stop() {
 
 void ScriptTrainer::Pause() {
   link_.Do([this] {
-    state_.OnPause();
+    if (!left_) state_.OnPause();  // else the script may yet take the changes of its last exchange
     exchange_.FinishPasses();
   });
   MutexLock lock(mutex_);
@@ -288,6 +288,8 @@ void ScriptTrainer::On(const Message& message) {
     OnFinalized(ResultIn(body));
   } else if (kind == "closed") {
     states_.Stop();
+  } else if (kind == "signalled") {
+    options_.on_signal();
   } else if (kind == "leave" || kind == "ending") {
     left_ = true;
     states_.Ask();

@@ -34,6 +34,7 @@ struct ScriptTrainerOptions {
   std::function<void(uint32_t)> on_edit = [](uint32_t) {};
   // The script has called finish(), and all of its work is in the store. Each Finish repeats it.
   std::function<void()> on_last_step = [] {};
+  std::function<void()> on_signal = [] {};  // the script leaves after its current step
   // What the script's status() shows about exchanges and its member id.
   std::function<nlohmann::json()> status = [] { return nlohmann::json::object(); };
   // See gossip::Driver::CopyCarry.

@@ -127,6 +127,7 @@ struct Header {
   bool last = false;
   // Accept that asks for another Offer, or Ready where nobody waits: its sender leaves the job
   // soon.
+  // In a Ready, a counter of 1 says that it makes another step first.
   bool leaves = false;
 
   bool operator==(const Header&) const = default;

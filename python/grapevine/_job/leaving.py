@@ -69,6 +69,7 @@ class Leaving:
         self._replica.numbers.end()
         self._group.send_at_once({"kind": "leave", **self._done(), "can_save": self._can_save})
         if self._can_save:
+            self._recovery.before_state = self._add_last_exchange
             self._supply_state()
 
     def _at_exit(self) -> None:
@@ -83,6 +84,13 @@ class Leaving:
                 self._replica.numbers.end()
             self._group.send_at_once({"kind": "ending", **self._done(), "error": last_error()})
             self._supply_state()
+
+    def _add_last_exchange(self) -> None:
+        """The other worker may have left too, so that this is the only copy of its last steps."""
+        self._recovery.before_state = lambda: None
+        if self._connection.had_peers and not self._ending.finished:
+            with contextlib.suppress(SystemExit):  # the job has released this worker meanwhile
+                self._replica.sync.fetch()
 
     def _done(self) -> dict[str, int]:
         return {"done": self._batches.done, "untrained": 0 if self._ending.finished else self._batches.untrained}
@@ -102,7 +110,11 @@ class Leaving:
             signal.signal(signal.SIGTERM, self._on_sigterm)
 
     def _on_sigterm(self, *_: object) -> None:
-        if self._exiting or not self._is_late and (self._deadline or _whole_job_stops()):
+        if self._exiting or self._deadline and not self._is_late:
+            return
+        if self._can_save:
+            self._group.send_at_once({"kind": "signalled"})
+        if not self._is_late and _whole_job_stops():
             return
         if self._ending.submitted:  # the code after finish() has not completed, so another worker has to run it
             self._group.send_at_once({"kind": "raised", "error": "it got SIGTERM"})  # a wrapper may hide the status

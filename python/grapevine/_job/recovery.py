@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -34,6 +35,7 @@ class Recovery:
         self._requests: list[Message] = []  # for the state; they wait while the weights are not finite
         self._waits = 0  # times that they have waited for the buffer
         self._over = False  # this worker trains no more, so the buffer may not come back
+        self.before_state: Callable[[], None] = lambda: None  # called for each request
         self._warn = connection.log_once  # the job learns of these cases from the sidecar
         connection.on("next", self._on_next)
         connection.on("state", self._on_request)
@@ -64,6 +66,7 @@ class Recovery:
         self._answer()
 
     def _on_request(self, message: Message) -> None:
+        self.before_state()
         self._requests.append(message)
         if len(self._requests) == 1:
             self._answer()
