@@ -143,6 +143,7 @@ absl::Status PrepareResume(const std::string& run, RunOptions& options) {
   }
   options.job.recorded = record.settings;
   options.job.file = record.job_file;
+  options.unchanged = options.job.command.empty() && options.job.set.empty();
   if (options.job.command.empty()) options.job.command = record.command;
   return EnterWorkingFolder(*found, checkpoints, options);
 }

@@ -202,7 +202,7 @@ std::optional<int> WorkersOfJob(const RunOptions& options, const Plan& plan) {
   return std::min<int>(all, api::kMaxReplicas);
 }
 
-absl::Status FixWorldSize(const RunOptions& options, Plan& plan) {
+absl::Status FixScriptSettings(const RunOptions& options, Plan& plan) {
   api::TrainingJobSpec& spec = plan.file.job.spec;
   if (!spec.scripted) return absl::OkStatus();
   const auto size =
@@ -210,6 +210,10 @@ absl::Status FixWorldSize(const RunOptions& options, Plan& plan) {
   if (!size.ok()) return size.status();
   spec.script.world_size = *size;
   plan.file.object["spec"]["script"]["worldSize"] = *size;
+  if (options.unchanged) {  // see python/grapevine/_job/given.py
+    plan.file.object["spec"]["workers"]["template"]["spec"]["containers"][0]["env"].push_back(
+        {{"name", "GRAPEVINE_SAME_COMMAND"}, {"value", "1"}});
+  }
   return absl::OkStatus();
 }
 
@@ -454,7 +458,7 @@ int Run(const RunOptions& options, const sigset_t& signals) {
     recorder.Abandon();
     return Fail(why);
   };
-  if (const absl::Status status = FixWorldSize(options, *plan); !status.ok())
+  if (const absl::Status status = FixScriptSettings(options, *plan); !status.ok())
     return abandon(status);
   const absl::StatusOr<std::string> first_weights = FixFirstWeights(recorder, *plan);
   if (!first_weights.ok()) return abandon(first_weights.status());

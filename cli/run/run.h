@@ -18,10 +18,11 @@ struct RunOptions {
   std::string name;  // empty: the run's earlier one, or a new one
   std::optional<int> gpus_per_worker;
   std::string events;
-  std::string report;     // empty: none
-  std::string resume;     // as for files::FindRun; empty: a new job
-  bool restarts = false;  // `resume` is the uid of a run without a checkpoint
-  std::string from;       // as for files::FindRun; empty: the script's or the seed's weights
+  std::string report;      // empty: none
+  std::string resume;      // as for files::FindRun; empty: a new job
+  bool unchanged = false;  // it resumes with its recorded command and settings
+  bool restarts = false;   // `resume` is the uid of a run without a checkpoint
+  std::string from;        // as for files::FindRun; empty: the script's or the seed's weights
   std::string requeue_name;
   std::string metrics;  // empty: a free port on loopback
   std::string profile;  // folder; empty: none

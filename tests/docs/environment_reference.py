@@ -58,6 +58,8 @@ VARIABLES = {
     "GRAPEVINE_JOB": (SetBy.GRAPEVINE, "Name of the job."),
     "GRAPEVINE_POD": (SetBy.GRAPEVINE, "Name of the worker's pod, or of the worker without Kubernetes."),
     "GRAPEVINE_POD_UID": (SetBy.GRAPEVINE, "UID of that pod."),
+    "GRAPEVINE_SAME_COMMAND": (SetBy.GRAPEVINE, "Set by `grapevine resume` without a command or `--set`, so that the "
+                               "stored settings of the optimisers hold."),
     "GRAPEVINE_FROM": (SetBy.GRAPEVINE, "The checkpoint of `--from`, which `join` loads."),
     "GRAPEVINE_JOB_FOLDER": (SetBy.GRAPEVINE, "The folder of the job's checkpoints. Scripts note there that training "
                              "has begun."),

@@ -2,6 +2,7 @@
 """Tests a script that is stopped and resumed against one that is not, with a fake sidecar."""
 
 import collections
+import os
 import unittest
 import warnings
 from typing import NamedTuple
@@ -135,6 +136,17 @@ class Test(SidecarTest):
             run = self.run_job("steps", first=first, stop=first + 1, checkpoint=checkpoint, epochs=2 + first, lr=rate)
             self.assertEqual(run.rates, [rate])
             checkpoint = run.final
+
+    def test_without_a_new_command_the_stored_settings_hold_and_a_schedule_follows_a_new_length(self):
+        for case, epochs in ((case, epochs) for case in self.cases() for epochs in (3, 5)):
+            with self.subTest(case, epochs=epochs):
+                stopped, whole = self.run_job(*case, stop=6, lr=0.5), self.run_job(*case, epochs=epochs, lr=0.5)
+                with mock.patch.dict(os.environ, GRAPEVINE_SAME_COMMAND="1"):
+                    second = self.run_job(*case, first=6, stop=7, checkpoint=stopped.final, epochs=epochs,
+                                          weight_decay=0.25)
+                third = self.run_job(*case, first=7, checkpoint=second.final, epochs=epochs, lr=0.5)
+                self.assertEqual((second.rates + third.rates, second.group["weight_decay"], second.warnings),
+                                 (whole.rates[6:], 0, ["SettingsKept"]))
 
     def test_only_the_changed_settings_replace_those_that_training_has_reached(self):
         def plateau(factor):

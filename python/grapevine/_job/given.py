@@ -2,11 +2,15 @@
 
 A state records them. If a resumed script passes another value than its checkpoint has recorded, the user has changed
 that value, and it replaces the checkpoint's. All other values continue from where training has taken them.
+
+Without a new command or setting, the user has changed nothing, and another value may be a default for a variable that
+the shell no longer has. So the checkpoint's values hold, except that a schedule follows a new length of the job.
 """
 from __future__ import annotations
 
 import copy
 import math
+import os
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -44,6 +48,21 @@ def _differing(own: Texts, recorded: Texts) -> list[str]:
     return [name for name, text in own.items() if recorded.get(name, text) != text]
 
 
+def _take(texts: Texts, recorded: Texts) -> list[str]:
+    """Replaces the texts that differ by the recorded ones. Returns that in words."""
+    said = [f"{name} stays {recorded[name]} instead of {texts[name]}" for name in _differing(texts, recorded)]
+    texts.update({name: recorded[name] for name in texts.keys() & recorded.keys()})
+    return said
+
+
+def _with_rates(state: dict[str, Any], factors: list[float]) -> dict[str, Any]:
+    """That of a scheduler whose parameter groups began with rates that are larger by these factors."""
+    rates = {name: [rate * factor for rate, factor in zip(state[name], factors, strict=False)]
+             for name in ("base_lrs", "_last_lr") if name in state}
+    parts = [_with_rates(each, factors) for each in state.get("_schedulers", ())]
+    return {**state, **rates, **({"_schedulers": parts} if parts else {})}
+
+
 def _rates(optimizer: Any) -> str:
     return _text([group.get("lr") for group in optimizer.param_groups])
 
@@ -78,7 +97,7 @@ class Given:
         return self._of_job or self._own()
 
     def _own(self) -> Record:
-        return {"start": [self._batches.plan.before, *self._start],
+        return {"start": [self._batches.plan.before, *self._start], "length": self._batches.total,
                 "optimizers": [{"kind": type(each).__name__, "groups": list(map(_texts, groups))}
                                for each, groups in zip(self._optimizers, self._groups, strict=True)],
                 "carry": [{"kind": type(each).__name__, "values": _texts(self._states[at])} if at in self._states
@@ -130,11 +149,38 @@ class Given:
             self._warn_of_held(own, recorded, with_rates)
             self._of_job = recorded if with_rates else None
         elif recorded is not None:
+            if os.environ.get("GRAPEVINE_SAME_COMMAND") and with_rates:
+                own = self._take_recorded(own, objects)
             for number in range(len(self._optimizers)):
                 self._apply_to(number, own, objects, with_rates)
         for at in self._states if with_rates else ():
             if type(self._carry[at]) is LambdaLR:
                 self._follow_function(at, objects)
+
+    def _take_recorded(self, own: Record, objects: dict[str, Any]) -> Record:
+        """Makes it as if the script had passed the checkpoint's values. Returns its record then."""
+        recorded, held = objects["given"], []
+        is_resized = own["length"] != recorded.get("length", own["length"])
+        for number, (mine, other) in enumerate(zip(own["optimizers"], recorded["optimizers"], strict=True)):
+            factors = []  # a schedule that is repeated for a new length begins at the recorded rates
+            for given, texts, before in zip(self._groups[number], mine["groups"], other["groups"], strict=False):
+                rates = {name: float(before[name]) for name in _differing(texts, before)
+                         if name.endswith("lr") and "None" not in (texts[name], before[name])}
+                factors.append(rates["initial_lr"] / given["initial_lr"]
+                               if "initial_lr" in rates and given["initial_lr"] else 1.0)
+                given.update(rates)
+                held += _take(texts, before)
+            for at in self._schedules[number]:
+                if is_resized:
+                    self._states[at] = _with_rates(self._states[at], factors)
+                    own["carry"][at]["values"] = _texts(self._states[at])
+                elif recorded["carry"][at] and not self.replaces(at, recorded):
+                    held += _take(own["carry"][at]["values"], recorded["carry"][at]["values"])
+        if held:
+            self._warn("SettingsKept", f"the run resumes without a new command, so {some_of(list(dict.fromkeys(held)))}"
+                       "; to change that, resume it with its command after --")
+        self._of_job = own
+        return own
 
     def _apply_to(self, number: int, own: Record, objects: dict[str, Any], with_rates: bool) -> None:
         recorded, optimizer = objects["given"], self._optimizers[number]
