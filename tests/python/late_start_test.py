@@ -117,6 +117,15 @@ class Test(SidecarTest):
                     after = {name: Path(name).read_bytes() for name in WRITTEN if os.path.exists(name)}
                     self.assertEqual(after == before, has_begun)
 
+    def test_what_the_script_moves_over_the_jobs_files_is_not_deleted_unless_it_has_made_that(self):
+        write({"input/rows": "1", "table": "2"})
+        begin_training(age=0)
+        os.utime("out/log.csv"), os.utime("out/models/0.pt")
+        with self.before_first_batch():
+            os.replace("table", "out/log.csv")
+            os.replace("input", "out/models")
+        self.assertEqual((files(), Path("input/rows").read_text(), Path("table").read_text()), (WRITTEN, "1", "2"))
+
     def test_training_may_begin_while_the_script_starts(self):
         with self.before_first_batch():
             begin_training()

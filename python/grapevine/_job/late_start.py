@@ -290,7 +290,7 @@ class LateStart:
             self._own.add(target)
             if source in self.saved:
                 self.saved[target] = self.saved.pop(source)
-        elif keeps_source:
+        elif keeps_source or self._own.isdisjoint(_with_parents(source)):  # it may have the only copy of its contents
             self._removed.add(source)
             if os.path.isdir(source):  # a copy of all checkpoints may not fit
                 self._absent.add(source)
