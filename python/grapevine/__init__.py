@@ -97,6 +97,7 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
     """
     from ._compat.wrappers import unwrap
 
+    _job.check_world_size(has_framework=False)
     models, optimizers, others = ([unwrap(each) for each in some] for some in (_list(model), _list(optimizer), carry))
     _here().join(models, optimizers, others, Options(every, lr_scale, exchange_frozen, local_buffers))
 

@@ -65,6 +65,8 @@ VARIABLES = {
                              "has begun."),
     "GRAPEVINE_WORLD_SIZE": (SetBy.GRAPEVINE, "The [world size](../guides/from-torchrun.md#the-world-size) of a "
                              "script's job."),
+    "GRAPEVINE_SHOWN_WORLD_SIZE": (SetBy.GRAPEVINE, "Set by a script that has read the job's world size, so that a "
+                                   "child process which trains can check it."),
     "GRAPEVINE_SEED": (SetBy.GRAPEVINE, "The seed with which the global random generators of all scripts start. It is "
                        "also the default of `PYTHONHASHSEED`."),
     "GRAPEVINE_SEEDED": (SetBy.GRAPEVINE, "Set by a Python that has got that seed, so that its child processes do not, "

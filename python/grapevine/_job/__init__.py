@@ -11,12 +11,14 @@ if TYPE_CHECKING:
     from .._standalone import Standalone
     from .late_start import LateStart
     from .preparation import Preparation
+    from .shown_world_size import ShownWorldSize
     from .worker import Worker
 
 automatic = False  # `python -m grapevine` has started this process or an ancestor, so every Trainer gets a callback
 _current: Standalone | Worker | None = None
 _late_start: LateStart | None = None
 _preparation: Preparation | None = None
+_shown_world_size: ShownWorldSize | None = None
 
 
 def _in_job() -> bool:
@@ -52,8 +54,8 @@ def keeps_files() -> bool:
 
 
 def prepare_script() -> None:
-    """Before it runs. See process_start.py, preparation.py and late_start.py."""
-    global _late_start, _preparation
+    """Before it runs. See process_start.py, preparation.py, late_start.py and shown_world_size.py."""
+    global _late_start, _preparation, _shown_world_size
     if "GRAPEVINE_HUB" not in os.environ:
         return
     from .process_start import outlive_sigterm, seed_alike
@@ -68,6 +70,16 @@ def prepare_script() -> None:
 
         _late_start = LateStart(in_fork_server)
         _preparation = None if in_fork_server else Preparation()
+    if _in_job() and (workers := int(os.environ.get("GRAPEVINE_WORLD_SIZE") or 1)) > 1:
+        from .shown_world_size import ShownWorldSize
+
+        _shown_world_size = ShownWorldSize(workers, lambda: automatic or "grapevine.transformers" in sys.modules)
+
+
+def check_world_size(has_framework: bool) -> None:
+    """When the script joins: raises if it has got a wrong one."""
+    if _shown_world_size is not None:
+        _shown_world_size.join(has_framework)
 
 
 def note_loop() -> None:

@@ -12,7 +12,7 @@ from torch.optim.optimizer import register_optimizer_step_post_hook
 from .._compat import shards
 from .._compat.torch import never_compiled
 from .._data.loader import lease_in_place, plan_of
-from .._job import current
+from .._job import check_world_size, current
 from .._job.chief import Chief
 from .._job.clock import Clock, Steps
 from .._job.schedules import Schedules
@@ -76,6 +76,7 @@ class Loop(Clock):
 
         `extras`: see `Worker.begin`. `together`: see `Plan`.
         """
+        check_world_size(has_framework=True)
         self.worker = worker = connect()
         super().__init__(worker.batches, steps, start)
         total = steps.batches_for(steps.total)
