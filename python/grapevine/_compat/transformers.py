@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import inspect
 import pathlib
 import shutil
@@ -22,7 +23,7 @@ _NAMES = ("trainer:skip_first_batches", "trainer:get_last_checkpoint", "trainer_
           "trainer_callback:CallbackHandler.on_train_begin", "trainer_callback:CallbackHandler.callbacks",
           "trainer:TrainOutput", "trainer:Trainer.get_total_train_batch_size",
           "trainer_callback:TrainerState.best_global_step", "trainer:Trainer.current_flos",
-          "trainer:Trainer.set_initial_training_values")
+          "trainer:Trainer.set_initial_training_values", "trainer:Trainer.get_batch_samples")
 STATE_FILE = "trainer_state.json"  # the last file that is written to a checkpoint
 
 
@@ -75,6 +76,28 @@ def trainer_of(handler: CallbackHandler) -> Any:
     """The Trainer that is calling its callbacks now. It does not pass itself to them."""
     callers = (frame.f_locals.get("self") for frame, _ in traceback.walk_stack(inspect.currentframe()))
     return next(each for each in callers if getattr(each, "__dict__", {}).get("callback_handler") is handler)
+
+
+def change_token_counts(trainer: Any, of_step: Callable[[Any, int], Any], of_generation: Callable[[Any], Any]) -> None:
+    """Changes the numbers by which the training loss is divided, where they are meant to cover all devices.
+
+    `of_step` also gets the step's batches. TRL's GRPO and others count the tokens of each generation instead.
+    """
+    def get_batch_samples(*args: Any, **kwargs: Any) -> tuple[list[Any], Any]:
+        batches, tokens = get(*args, **kwargs)
+        return batches, tokens if tokens is None or not batches else of_step(tokens, len(batches))
+
+    def generate(own: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        if "num_items_in_batch" in (found := own(*args, **kwargs)) and trainer.model.training:
+            found["num_items_in_batch"] = of_generation(found["num_items_in_batch"])
+        return found
+
+    if trainer.args.average_tokens_across_devices:
+        get = trainer.get_batch_samples
+        patch(trainer, "get_batch_samples", get_batch_samples)
+    for name in ("_generate_and_score_completions", "_prepare_training_batch"):
+        if hasattr(trainer, name):
+            patch(trainer, name, functools.partial(generate, getattr(trainer, name)))
 
 
 class Counters:

@@ -1,6 +1,7 @@
 """One call of `train` of Hugging Face's Trainer in a job."""
 from __future__ import annotations
 
+import collections
 import contextlib
 import json
 import os
@@ -9,6 +10,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+import torch
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 from transformers.trainer_callback import DefaultFlowCallback, ExportableState
 
@@ -18,6 +20,7 @@ from .._compat.transformers import (
     STATE_FILE,
     Counters,
     RunningMoments,
+    change_token_counts,
     remove_unfinished_checkpoints,
     replace_training_loss,
     trainer_of,
@@ -69,6 +72,8 @@ class Training(TrainerCallback):
         self._loop = loop = Loop([model], [optimizer], [scheduler], loader, args.train_batch_size, steps,
                                  state.global_step, options, {"counts": counts, "moments": RunningMoments(trainer)},
                                  _batches_of_generation(args))
+        if world_size() > 1:
+            change_token_counts(trainer, _MeanTokens(), _MeanTokens())
         if is_scheduler(scheduler):
             loop.schedules.add(scheduler, lambda: loop.step)
         loop.begin_epoch()
@@ -232,6 +237,21 @@ class _LaterEvaluation(TrainerCallback):
         self._worker.log(only_numbers(kwargs["logs"]))
         if found := _metrics([{**kwargs["logs"], "step": 0}]):
             self._worker.ending.add_result(found)
+
+
+class _MeanTokens:
+    """DDP divides each loss by the mean tokens of all processes. This worker's last steps stand for the others.
+
+    A mean over more steps would give long sequences more weight than DDP does. Counts may be tensors on a GPU.
+    """
+
+    def __init__(self) -> None:
+        self._per_batch: collections.deque[Any] = collections.deque(maxlen=world_size())
+
+    def __call__(self, tokens: Any, batches: int = 1) -> Any:
+        self._per_batch.append(tokens / batches)
+        last = list(self._per_batch)
+        return (torch.stack(last).sum(0) if torch.is_tensor(tokens) else sum(last)) * (batches / len(last))
 
 
 class _Counts:
