@@ -426,12 +426,39 @@ class Test(SidecarTest):
         self.assertEqual((sidecar.model["batches_before"], saved()), (12, [12, 13, 24, 36, 40]))
         self.assertEqual((trainer.model.weight.item(), trainer.lr_scheduler.last_epoch), (12 + 5, 40))
 
-    def test_unfinished_checkpoints_of_the_job_are_deleted(self):
-        os.makedirs("out/checkpoint-7")
-        os.utime("out/checkpoint-7", (2**32, 2**32))  # as if a lost chief had begun it meanwhile
-        with self.job(batches(0), end(40)):
+    def test_folders_that_the_trainer_has_not_written_are_kept(self):
+        def export():
+            for name in 7, "best":
+                os.makedirs(f"out/checkpoint-{name}", exist_ok=True)
+
+        with self.job(batches(0), end(40)) as sidecar:
+            sidecar.on_wait = export
             self.train(**STEPS)
-        self.assertEqual(saved(), [40])
+        self.assertCountEqual(os.listdir("out"), ["checkpoint-7", "checkpoint-40", "checkpoint-best"])
+
+    def test_a_checkpoint_that_was_cut_off_is_not_resumed(self):
+        self.train(max_steps=20, save_steps=5)
+        pathlib.Path("out/checkpoint-20/checkpoint-is-incomplete.txt").touch()
+        os.truncate("out/checkpoint-15/trainer_state.json", 9)
+        os.remove("out/checkpoint-10/trainer_state.json")
+        with self.job():
+            importlib.reload(grapevine.transformers)
+            self.assertEqual(transformers.trainer_utils.get_last_checkpoint("out"), "out/checkpoint-5")
+
+    @unittest.skipUnless(hasattr(transformers.TrainingArguments, "enable_jit_checkpoint"), "needs transformers 5")
+    def test_after_sigterm_each_worker_leaves_and_only_the_chief_saves(self):
+        def request(*_, **__):
+            (manager,) = (each.jit_manager for each in self.trainer.callback_handler.callbacks
+                          if hasattr(each, "jit_manager"))
+            manager.is_checkpoint_requested = True  # as some seconds after the signal
+
+        self.train(max_steps=2, save_steps=2)
+        preempts = transformers.TrainerCallback()
+        preempts.on_optimizer_step = request
+        for member, expected in (2, [2]), (1, [8]):
+            with self.job(batches(7, 8, chief=member == 1), member=member) as sidecar:
+                self.assertRaises(SystemExit, self.train, [preempts], enable_jit_checkpoint=True, save_total_limit=1)
+            self.assertEqual((saved(), sidecar.left["kind"]), (expected, "leave"))
 
     def test_evaluate_gives_the_result(self):
         with self.job(batches(0), end(40)) as sidecar:

@@ -305,5 +305,6 @@ def reopen(logger: Any) -> None:
         experiment: Any = getattr(logger, "experiment", None)
     if rows and not file.exists():
         experiment.metrics = rows
+        experiment.save()  # at once, since this worker may be lost too
     elif rows and isinstance(logger, pl.loggers.CSVLogger):
         experiment.metrics_keys = list(rows[0])

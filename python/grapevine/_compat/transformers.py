@@ -1,11 +1,10 @@
 """The patches of Hugging Face's Trainer, and the names that it does not document."""
 from __future__ import annotations
 
-import contextlib
 import functools
 import inspect
+import json
 import pathlib
-import shutil
 import sys
 import traceback
 from collections.abc import Callable
@@ -25,6 +24,7 @@ _NAMES = ("trainer:skip_first_batches", "trainer:get_last_checkpoint", "trainer_
           "trainer_callback:TrainerState.best_global_step", "trainer:Trainer.current_flos",
           "trainer:Trainer.set_initial_training_values", "trainer:Trainer.get_batch_samples")
 STATE_FILE = "trainer_state.json"  # the last file that is written to a checkpoint
+_INCOMPLETE_FILE = "checkpoint-is-incomplete.txt"  # in one that `enable_jit_checkpoint` has not finished
 
 
 def install(joins: Callable[[CallbackHandler], bool], on_train_begin: Callable[[CallbackHandler], None],
@@ -140,14 +140,25 @@ class RunningMoments:
         self._values.update(state)
 
 
+def around_jit_checkpoints(handler: CallbackHandler, handle: Callable[[Callable[[], None]], None]) -> None:
+    """`handle` gets each call in which `enable_jit_checkpoint` saves after SIGTERM. It bypasses `should_save`."""
+    def execute(manager: Any, save: Callable[[], None]) -> None:
+        manager.is_checkpoint_requested = False
+        handle(save)
+
+    for manager in filter(None, (getattr(each, "jit_manager", None) for each in handler.callbacks)):
+        patch(manager, "execute_jit_checkpoint", functools.partial(execute, manager, manager.execute_jit_checkpoint))
+
+
 def _last_complete_checkpoint(folder: str) -> str | None:
-    found = {int(number): str(file.parent) for file in pathlib.Path(folder).glob(f"checkpoint-*/{STATE_FILE}")
-             if (number := file.parent.name.removeprefix("checkpoint-")).isdigit()}
-    return found[max(found)] if found else None
+    found = {int(number): path for path in pathlib.Path(folder).glob("checkpoint-*")
+             if (number := path.name.removeprefix("checkpoint-")).isdecimal()}
+    return next((str(found[step]) for step in sorted(found, reverse=True) if _is_complete(found[step])), None)
 
 
-def remove_unfinished_checkpoints(folder: pathlib.Path, since: float) -> None:
-    for path in folder.glob("checkpoint-*"):
-        with contextlib.suppress(OSError):
-            if not (path / STATE_FILE).exists() and path.stat().st_mtime > since:
-                shutil.rmtree(path)
+def _is_complete(checkpoint: pathlib.Path) -> bool:
+    try:
+        json.loads((checkpoint / STATE_FILE).read_bytes())
+    except (OSError, ValueError):
+        return False
+    return not (checkpoint / _INCOMPLETE_FILE).exists()

@@ -6,7 +6,6 @@ import contextlib
 import json
 import os
 import pathlib
-import time
 from collections.abc import Callable
 from typing import Any
 
@@ -20,8 +19,8 @@ from .._compat.transformers import (
     STATE_FILE,
     Counters,
     RunningMoments,
+    around_jit_checkpoints,
     change_token_counts,
-    remove_unfinished_checkpoints,
     replace_training_loss,
     trainer_of,
 )
@@ -55,11 +54,12 @@ class Training(TrainerCallback):
                  objects: dict[str, Any], options: Options, evaluate: Callable[[], Any] | None) -> None:
         """`objects`: the keyword arguments that the Trainer passes to each callback."""
         self._handler, self._args, self._state, self._control, self._evaluate = handler, args, state, control, evaluate
-        self._folder, self._began = pathlib.Path(args.output_dir or "."), time.time()
+        self._folder = pathlib.Path(args.output_dir or ".")
         self._own = self._own_in_epoch = self._own_logged = 0  # steps of this worker
         self._cut_epochs = 0  # of the Trainer, which a callback has ended before the job's
         self._start = self._logged = state.global_step
         self._finished = False  # this worker has the final average
+        self._preempted = False  # the Trainer stops because of SIGTERM
         loader, scheduler = objects["train_dataloader"], unwrap(objects["lr_scheduler"])
         accumulated, self._has_length = args.gradient_accumulation_steps, bool(known_length(loader))
         steps = Steps(known_length(loader) or state.max_steps * accumulated, accumulated, state.max_steps)
@@ -82,6 +82,13 @@ class Training(TrainerCallback):
         self._chief.update()
         self._call_all = handler.on_step_end
         patch(handler, "on_step_end", self._end_step)
+        around_jit_checkpoints(handler, self._save_after_sigterm)
+
+    def _save_after_sigterm(self, save: Callable[[], None]) -> None:
+        """Ranks may come here at different steps."""
+        self._preempted = True
+        if self._chief.may_write():
+            save()
 
     def _end_step(self, *args: Any, **kwargs: Any) -> Any:
         """Around all callbacks' `on_step_end`, since any of them may ask for an evaluation."""
@@ -122,6 +129,8 @@ class Training(TrainerCallback):
         if self._own_in_epoch == 0:  # the Trainer takes that for the end of the data
             control.should_training_stop = False
         if control.should_training_stop and not loop.over:  # a callback stops early
+            if not loop.worker.connection.group.meet(not self._preempted):
+                loop.worker.leaving.leave_and_exit()
             self._finish()
         elif not loop.ends_epoch():  # after a checkpoint, the Trainer expects fewer steps in its first epoch
             control.enabled = False
@@ -188,15 +197,12 @@ class Training(TrainerCallback):
 
     def _finish(self) -> None:
         """Returns on one worker, with the final average."""
-        loop, group = self._loop, self._loop.worker.connection.group
+        loop = self._loop
         loop.worker.ending.final_average()
         self._chief.update()
         self._finished = self._control.enabled = self._control.should_training_stop = True
         if loop.interrupted:  # the user may want to resume
             self._control.should_save = self._args.save_strategy != "no"
-        if group.ranks.rank == 0:  # no other worker trains any more, so their writers were lost
-            remove_unfinished_checkpoints(self._folder, self._began)
-        group.meet()  # before any rank begins the next checkpoint
 
     def on_train_end(self, *_: Any, **__: Any) -> None:
         worker, loads_best = self._loop.worker, self._args.load_best_model_at_end
