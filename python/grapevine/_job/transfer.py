@@ -132,9 +132,10 @@ class StateTransfer:
                     self.load_weights(path, self._replica.optimizer_weights, memory.map)
 
     @torch.inference_mode(False)
-    def load_weights(self, path: str, masters: OptimizerWeights, data: mmap.mmap | None = None) -> None:
-        """Of another job's checkpoint, before the first step."""
-        checkpoint.load(self._replica.models, pathlib.Path(path), data)
+    def load_weights(self, path: str, masters: OptimizerWeights, data: mmap.mmap | None = None,
+                     keep: Container[str] = ()) -> None:
+        """Of another job's checkpoint, before the first step. `keep`: see `checkpoint.load`."""
+        checkpoint.load(self._replica.models, pathlib.Path(path), data, keep)
         self._has_weights = True
         with masters.loading(None):
             self._check_frozen(loaded=self._tensors())

@@ -8,6 +8,7 @@ import mmap
 import pathlib
 import re
 import zlib
+from collections.abc import Container
 from concurrent.futures import ThreadPoolExecutor
 
 import torch
@@ -79,8 +80,8 @@ def _newest_in(folder: pathlib.Path) -> pathlib.Path:
     return max(ranks)[2]
 
 
-def load(models: list[torch.nn.Module], path: pathlib.Path, data: mmap.mmap | None = None) -> None:
-    """`data`: the file as the sidecar has read it, with its frozen tensors."""
+def read(path: pathlib.Path, data: mmap.mmap | None = None) -> dict[str, torch.Tensor]:
+    """The tensors of the models. `data`: the file as the sidecar has read it, with its frozen tensors."""
     if path.is_dir():
         path = _newest_in(path)
     metadata, tensors = _read(path, data)
@@ -90,15 +91,22 @@ def load(models: list[torch.nn.Module], path: pathlib.Path, data: mmap.mmap | No
         raise Error(f"{path} must be a script's checkpoint, but it is that of a built-in model")
     if "frozen" in metadata and data is None:
         tensors |= _read_frozen(path, metadata["frozen"])
+    return tensors
+
+
+def load(models: list[torch.nn.Module], path: pathlib.Path, data: mmap.mmap | None = None,
+         keep: Container[str] = ()) -> None:
+    """`keep`: the names of tensors that stay as they are, and that the file may lack."""
+    tensors = {name: each for name, each in read(path, data).items() if name not in keep}
     shards.reshard(shards.fsdp_modules(models))
     try:
         for number, model in enumerate(models):
             _load_derived(model, f"{number}." if len(models) > 1 else "", tensors)
         load_models(models, tensors)  # before the comparison, since it prunes the models and resizes their buffers
     except RuntimeError:
-        _check_fit(models, tensors, path)
+        _check_fit(models, tensors, path, keep)
         raise
-    _check_fit(models, tensors, path)
+    _check_fit(models, tensors, path, keep)
 
 
 def _load_derived(model: torch.nn.Module, prefix: str, tensors: dict[str, torch.Tensor]) -> None:
@@ -113,8 +121,9 @@ def _load_derived(model: torch.nn.Module, prefix: str, tensors: dict[str, torch.
     model.load_state_dict(state, strict=False)
 
 
-def _check_fit(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor], path: pathlib.Path) -> None:
-    own = dict(model_tensors(models))
+def _check_fit(models: list[torch.nn.Module], tensors: dict[str, torch.Tensor], path: pathlib.Path,
+               keep: Container[str]) -> None:
+    own = {name: each for name, each in model_tensors(models) if name not in keep}
     problems = {"the file lacks": [name for name in own if name not in tensors],
                 "the model lacks": [name for name in tensors if name not in own],
                 "the shapes differ for": [name for name, each in own.items()
