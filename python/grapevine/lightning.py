@@ -7,7 +7,7 @@ from typing import Any, Literal
 from ._compat import lightning as compat
 from ._compat.lightning import pl
 from ._job import can_join
-from ._trainers.lightning import Fit, check_trainer, shortened
+from ._trainers.lightning import Fit, check_trainer, load_early, shortened
 from ._trainers.loop import connect
 from ._types import Options
 
@@ -41,6 +41,7 @@ class GossipCallback(compat.EarlyCallback):
             return
         check_trainer(trainer)
         trainer.callbacks = [self, *(each for each in trainer.callbacks if each not in own)]
+        load_early(trainer)
         compat.change_training_loaders(shortened)
         first = connect().connection.role.is_expected
         self._sanity_steps = trainer.num_sanity_val_steps

@@ -8,6 +8,7 @@ from transformers import TrainerCallback, TrainerControl, TrainerState, Training
 
 from . import _job
 from ._compat.transformers import install
+from ._trainers.early_weights import first_weights
 from ._trainers.transformers import ChiefControl, Training, share_loader
 from ._types import Options, Unsupported
 
@@ -62,4 +63,4 @@ def _put_first(handler: Any) -> None:
 
 
 if _job.can_join():
-    install(_joins, _put_first, share_loader)
+    install(_joins, _put_first, share_loader, first_weights)

@@ -26,7 +26,8 @@ __all__ = ["pl"]
 
 LIGHTNING = Library("lightning", "2.6", "2.6")._replace(package=pl.__name__)
 _NAMES = [f"{owner}.{name}" for owner, names in {
-    ":Trainer": "_logger_connector _teardown", "loops:fit_loop": "_process_dataloader",
+    ":Trainer": "_checkpoint_connector _logger_connector _teardown",
+    "loops:fit_loop": "_process_dataloader",
     "callbacks:ModelCheckpoint": "_every_n_train_steps",
     "callbacks:StochasticWeightAveraging": "_average_model _init_n_averaged _latest_update_epoch _scheduler_state "
                                            "_swa_scheduler _model_contains_batch_norm _max_epochs",
@@ -40,6 +41,7 @@ _NAMES = [f"{owner}.{name}" for owner, names in {
     "loops.optimization:_ManualOptimization": "optim_step_progress",
     "loops.progress:_BatchProgress": "is_last_batch total current",
     "trainer.connectors.callback_connector:_CallbackConnector": "_attach_model_logging_functions",
+    "trainer.connectors.checkpoint_connector:_CheckpointConnector": "_restore_modules_and_callbacks",
     "trainer.connectors.logger_connector.result:_ResultMetric": "_forward_cache meta",
     "trainer.connectors.logger_connector:_LoggerConnector": "_callback_metrics log_metrics",
 }.items() for name in names.split()]
@@ -196,6 +198,22 @@ def change_training_loaders(change: Callable[[Any], Any]) -> None:
     loop: Any = pl.loops.fit_loop
     process = inspect.unwrap(loop._process_dataloader)
     patch(loop, "_process_dataloader", functools.wraps(process)(lambda *args: change(process(*args))))
+
+
+def around_restoring(trainer: Any, before: Callable[[], None], after: Callable[[], None]) -> None:
+    """Around the place where this run loads the weights of `ckpt_path`, also if it has none. It follows `setup`."""
+    kind, connector = type(trainer._checkpoint_connector), trainer._checkpoint_connector
+    restore = kind._restore_modules_and_callbacks  # of the class, so that the Trainer can still be copied and saved
+
+    def restore_once(own: Any, *args: Any, **options: Any) -> None:
+        if own is not connector:
+            return restore(own, *args, **options)  # type: ignore[no-any-return]
+        patch(kind, "_restore_modules_and_callbacks", restore)
+        before()
+        restore(own, *args, **options)
+        after()
+
+    patch(kind, "_restore_modules_and_callbacks", restore_once)
 
 
 def scale_sums(trainer: Any, share: Callable[[bool], float]) -> None:

@@ -15,7 +15,7 @@ from transformers import trainer, trainer_utils
 from transformers.trainer_callback import CallbackHandler
 
 from . import Library, changed, force, patch
-from .wrappers import is_redirected
+from .wrappers import is_redirected, unwrap
 
 TRANSFORMERS = Library("transformers", "4.57", "5.27")
 _NAMES = ("trainer:skip_first_batches", "trainer:get_last_checkpoint", "trainer_utils:get_last_checkpoint",
@@ -28,16 +28,18 @@ _INCOMPLETE_FILE = "checkpoint-is-incomplete.txt"  # in one that `enable_jit_che
 
 
 def install(joins: Callable[[CallbackHandler], bool], on_train_begin: Callable[[CallbackHandler], None],
-            share_loader: Callable[[Any, Any], int]) -> None:
+            share_loader: Callable[[Any, Any], int], on_model: Callable[[Any], object]) -> None:
     """Checks and patches the library. `on_train_begin` is called before any callback's.
 
     `share_loader` gets the arguments and the loader before the Trainer counts its steps, and returns the world size.
+    `on_model` gets the model of a new Trainer that has training data, before a callback or a subclass can copy it.
 
     A Trainer that `joins` the job loops until it is told to stop. Its own count of epochs would end too early, since a
     worker's pass may end before the job's epoch does.
     """
     TRANSFORMERS.check(_NAMES)
     begin, initial_values = CallbackHandler.on_train_begin, trainer.Trainer.set_initial_training_values
+    end_init = CallbackHandler.on_init_end
     epochs: dict[CallbackHandler, int] = {}  # that the Trainer has computed, until it begins
 
     def with_endless_epochs(own: Any, args: Any, loader: Any, *of_version_4: int) -> tuple[Any, ...]:
@@ -54,6 +56,12 @@ def install(joins: Callable[[CallbackHandler], bool], on_train_begin: Callable[[
         on_train_begin(handler)
         return begin(handler, args, state, *more, **kwargs)
 
+    def end_init_after(handler: CallbackHandler, *args: Any, **kwargs: Any) -> Any:
+        if trainer_of(handler).train_dataset is not None:
+            on_model(handler.model)
+        return end_init(handler, *args, **kwargs)
+
+    patch(CallbackHandler, "on_init_end", end_init_after)
     patch(trainer.Trainer, "set_initial_training_values", with_endless_epochs)
     patch(CallbackHandler, "on_train_begin", begin_after)
     for module in (trainer, trainer_utils):  # a worker may start while the chief writes a checkpoint
@@ -98,6 +106,18 @@ def change_token_counts(trainer: Any, of_step: Callable[[Any, int], Any], of_gen
     for name in ("_generate_and_score_completions", "_prepare_training_batch"):
         if hasattr(trainer, name):
             patch(trainer, name, functools.partial(generate, getattr(trainer, name)))
+
+
+def has_base_reference(trainer: Any, is_loaded: Callable[[Any], bool]) -> bool:
+    """Whether a Trainer of TRL compares its model with the files that the model came from, or with it without adapters.
+
+    `is_loaded` tells whether a reference model has got other weights since.
+    """
+    reference, source = getattr(trainer, "ref_model", None), getattr(trainer.model, "name_or_path", "")
+    if reference is None:
+        return (hasattr(trainer, "ref_model") and hasattr(trainer.model, "peft_config")
+                and getattr(trainer.args, "beta", None) != 0)
+    return bool(source) and getattr(unwrap(reference), "name_or_path", "") == source and not is_loaded(reference)
 
 
 class Counters:

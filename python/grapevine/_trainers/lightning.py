@@ -22,6 +22,7 @@ from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._sidecar.ranks import ranks, several_hosts, world_size
 from .._types import Options, Unsupported
 from .._weights.state import decode, encode
+from .early_weights import first_weights, load_newest
 from .lightning_averages import Averages, stochastic_averages
 from .lightning_schedulers import NEVER, Schedulers
 from .loop import Loop, check_checkpoint, connect
@@ -45,6 +46,14 @@ def check_trainer(trainer: Any) -> None:
             raise Unsupported("BackboneFinetuning is not supported, since it adds a parameter group during training; "
                               "give the optimizer a group for the backbone from the start, and unfreeze it in "
                               "on_train_epoch_start")
+
+
+def load_early(trainer: Any) -> None:
+    """`--from` is like `load_from_checkpoint`, so it precedes `setup`. The job's own checkpoint is like `ckpt_path`."""
+    module = trainer.lightning_module
+    first = first_weights(module)
+    compat.around_restoring(trainer, lambda: first.load_new_parts(module) if first else None,
+                            lambda: load_newest(module))
 
 
 def shortened(loader: Any) -> Any:

@@ -21,6 +21,7 @@ from .._optimizers.masters import outside_of
 from .._sidecar.connection import Connection
 from .._sidecar.ranks import world_size
 from .._types import Options, Refused
+from .early_weights import first_weights
 
 
 def connect() -> Worker:
@@ -85,6 +86,8 @@ class Loop(Clock):
         lease_in_place(worker.batches, loader)
         worker.register([*models, *_further_parameters(models, optimizers)], optimizers, carry, options)
         self.schedules, self.last_chief = Schedules(worker.decisions), LastChief(worker.connection)
+        if first := first_weights(models[0]):
+            first.finish(worker, has_own_checkpoint=start > 0)
         worker.begin(-(-total // steps.batches), self, {**extras, "chief": self.last_chief})
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:

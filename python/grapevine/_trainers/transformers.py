@@ -21,6 +21,7 @@ from .._compat.transformers import (
     RunningMoments,
     around_jit_checkpoints,
     change_token_counts,
+    has_base_reference,
     replace_training_loss,
     trainer_of,
 )
@@ -31,7 +32,8 @@ from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
 from .._job.worker import Worker
 from .._sidecar.ranks import world_size
-from .._types import Error, Options
+from .._types import Error, Options, Unsupported
+from .early_weights import first_weights
 from .loop import Loop, check_checkpoint, connect
 
 
@@ -69,6 +71,7 @@ class Training(TrainerCallback):
         if self._has_length and state.epoch:
             check_checkpoint(state.global_step, state.epoch, steps.per_epoch, slack=1.5)
         self._counts = counts = _Counts(Counters(trainer := trainer_of(handler)), state.global_step, steps.per_epoch)
+        _load_reference(trainer, model)
         self._loop = loop = Loop([model], [optimizer], [scheduler], loader, args.train_batch_size, steps,
                                  state.global_step, options, {"counts": counts, "moments": RunningMoments(trainer)},
                                  _batches_of_generation(args))
@@ -350,6 +353,16 @@ def share_loader(args: TrainingArguments, loader: Any) -> int:
     """Returns the workers that share it."""
     shorten(loader, _batches_of_generation(args))
     return world_size()
+
+
+def _load_reference(trainer: Any, model: Any) -> None:
+    """With `--from`. TRL reads its reference model from files after the model has got its weights."""
+    if first := first_weights(model):
+        first.load_copies()
+        if has_base_reference(trainer, lambda reference: any(each in first.copies for each in reference.modules())):
+            raise Unsupported("with --from, the reference model of this Trainer would stay the base model; start the "
+                              "job without --from, and load the model or the adapter that the other run has saved "
+                              "with from_pretrained")
 
 
 def _join_search() -> None:
