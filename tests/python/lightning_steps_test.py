@@ -249,7 +249,8 @@ class Test(SidecarTest):
     def test_a_successor_continues_the_logs_and_the_best_model_of_a_lost_chief(self):
         with self.job(batches(0, 6, 11, 16)) as lost:
             self.assertRaises(InterruptedError, self.fit, Module(losses=[3, 1], lost=15), val_check_interval=5)
-        self.assertEqual(list(lost.published[-1]), ["epochs", "versions", "metrics", "plateaus", "keys", "monitors"])
+        self.assertEqual(list(lost.published[-1]), ["epochs", "number", "carry", "large", "after", "position",
+                                                    "changes", "versions", "metrics", "keys", "monitors"])
         with self.job(batches(1, 16, chief=False, state=lost.published[-1]), batches(18, 22), end(40), member=2):
             self.fit(val_check_interval=5)
         self.assertEqual((logged("val_loss"), [step for _, step in kept()]), 2 * ([5, 10, 15, 20, 40],))

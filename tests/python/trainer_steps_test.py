@@ -328,8 +328,8 @@ class Test(SidecarTest):
     def test_a_successor_continues_the_history_and_the_best_model_of_a_lost_chief(self):
         with self.job(batches(0, 6, 11, 16)) as lost:
             self.assertRaises(InterruptedError, self.train, [Lost(15)], scores=[3, 1], **STEPS, **BEST)
-        self.assertEqual(list(lost.published[-1]), ["epochs", "evaluations", "found", "saved", "best", "callbacks",
-                                                    "counts"])
+        self.assertEqual(list(lost.published[-1]), ["epochs", "number", "carry", "large", "after", "position",
+                                                    "changes", "saved", "best", "callbacks", "counts"])
         with self.job(batches(1, 16, chief=False, state=lost.published[-1]), batches(18, 22), end(40), member=2):
             trainer = self.train(**STEPS, **BEST, disable_tqdm=False)
         self.assertEqual((evaluated(trainer), saved()), 2 * ([5, 10, 15, 20, 40],))
@@ -356,7 +356,7 @@ class Test(SidecarTest):
                    "learning_rate": 1, **STEPS, **BEST}
         with self.job(batches(0, 6, 11, 16, 17), end(40, finalizes=False)) as chief:
             self.assertRaises(SystemExit, self.train, scores=[1, 2, 3], **options)
-        told = [batches(1 + at, chief=False, state=state) for at, state in enumerate(chief.published)]
+        told = [batches(21 + at, chief=False, state=state) for at, state in enumerate(chief.published)]
         with self.job(*told, end(40, chief=False, finalizes=False), member=2):
             self.assertRaises(SystemExit, self.train, **options)
         self.assertEqual(self.trainer.optimizer.param_groups[0]["lr"], 0.25)

@@ -16,12 +16,12 @@ from .._compat import lightning as compat
 from .._compat.lightning import pl
 from .._compat.shards import fsdp1
 from .._data.loader import IterableLoader, lease_in_place, shorten, warn_of_new_size
-from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
 from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._sidecar.ranks import ranks, several_hosts, world_size
 from .._types import Options, Unsupported
 from .._weights.state import decode, encode
+from .deciding_chief import DecidingChief
 from .early_weights import first_weights, load_newest
 from .lightning_averages import Averages, stochastic_averages
 from .lightning_schedulers import NEVER, Schedulers
@@ -141,7 +141,7 @@ class Fit(pl.Callback):
             # The Trainer counts this epoch as one step, without which it would save no checkpoint of it.
             self._estimating, self._validated = True, loop.step + 1
             return
-        self._chief.publish()
+        self._chief.publish_decisions()
         self._schedulers.update(loop.step)
         if (loader := self._longest_loader()) is not self._loader:  # reload_dataloaders_every_n_epochs
             self._loader = loader
@@ -154,11 +154,12 @@ class Fit(pl.Callback):
         self._set_step(step, step + 1)
         self._fit.begin_epoch(loop.epoch, loop.epoch * loop.steps.batches)
         self._chief.update()
+        self._chief.before_epoch_start(loop.epoch_start)
 
     def on_train_batch_start(self, *_: Any, **__: Any) -> None:
         if self._estimating:
             return self._fit.begin_batch(last=False)  # so that no optimiser steps
-        self._chief.publish()
+        self._chief.before_batch()
         self._chief.check_role()
         self._chief.find_plateaus()
         self._schedulers.begin_batch()
@@ -186,6 +187,8 @@ class Fit(pl.Callback):
             self._end_step(self._last or self._loop.ends_epoch())
         else:
             self._chief.keep_role()  # checkpoints may be due by time
+        if self._chief.steps_plateau_by_batch():
+            self._chief.before_validation()
 
     def _end_step(self, last: bool) -> None:
         """Moves the Trainer to its next step. That is in an earlier epoch if the chief has to make up for one."""
@@ -246,6 +249,7 @@ class Fit(pl.Callback):
     def on_validation_start(self, *_: Any, **__: Any) -> None:
         self._loop.worker.replica.before_evaluation()
         self._set_step(self._validated, self._validated)
+        self._chief.before_validation()
         self._chief.note_change()
 
     def on_validation_batch_end(self, *_: Any, **__: Any) -> None:
@@ -270,6 +274,7 @@ class Fit(pl.Callback):
         if (bar := trainer.progress_bar_callback) is not None:  # it only knows where the last batch began
             position = self._position(chief.step, trainer.current_epoch)
             bar.on_train_batch_end(trainer, self._module, None, None, position - 1)
+        chief.before_epoch_end((trainer.current_epoch + 1) * self._loop.steps.per_epoch)
         chief.note_change()
 
     def _has_run_out(self) -> bool:
@@ -310,9 +315,9 @@ class Fit(pl.Callback):
             self._loop.worker.leave()
 
 
-class _Chief(Chief):
+class _Chief(DecidingChief):
     def __init__(self, loop: Loop, trainer: Any) -> None:
-        super().__init__(loop.worker.connection, loop)
+        super().__init__(loop, trainer.num_training_batches != math.inf)
         self._trainer, self._limit = trainer, trainer.limit_val_batches
         self._monitors = [*trainer.early_stopping_callbacks, *trainer.checkpoint_callbacks]
         self._plateaus: list[tuple[Any, int]] = []  # each config and its frequency, also of replaced schedulers
@@ -333,30 +338,27 @@ class _Chief(Chief):
                 each.load_state_dict(decode(saved[each.state_key]))
 
     def find_plateaus(self) -> None:
-        """A callback may add one at any time."""
+        """Only the chief has their metric. A callback may add one at any time."""
         for config in self._trainer.lr_scheduler_configs:
             if config.reduce_on_plateau and not any(config is each for each, _ in self._plateaus):
                 self._plateaus.append((config, config.frequency))
                 config.frequency = config.frequency if self.active else NEVER
 
+    def steps_plateau_by_batch(self) -> bool:
+        return bool(self.active) and any(config.interval == "step" for config, _ in self._plateaus)
+
     def state(self) -> dict[str, Any]:
         state = {**super().state(), "versions": [each.version for each in self._trainer.loggers],
                  "metrics": only_numbers(self._trainer.callback_metrics),
-                 "plateaus": [encode(config.scheduler.state_dict()) for config, _ in self._plateaus],
                  "keys": [each.state_key for each in self._monitors],
                  "monitors": [encode(each.state_dict()) for each in self._monitors]}
         return state if len(json.dumps(state)) <= MOST_CHIEF_STATE else {**state, "monitors": []}
 
     def load_state(self, state: dict[str, Any]) -> None:
+        super().load_state(state)
         for logger, version in zip(self._trainer.loggers, state["versions"], strict=True):
             compat.set_version(logger, version)
         self._trainer.callback_metrics.update({name: torch.tensor(value) for name, value in state["metrics"].items()})
-        for (config, _), own in zip(self._plateaus, state["plateaus"], strict=False):
-            if not any(config is each for each in self._trainer.lr_scheduler_configs):
-                continue
-            (scheduler := config.scheduler).load_state_dict(decode(own))
-            for group, rate in zip(scheduler.optimizer.param_groups, scheduler.get_last_lr(), strict=True):
-                group["lr"] = rate
         for each, own in zip(self._monitors, state["monitors"], strict=False):
             if "dirpath" in own:
                 each.dirpath = own["dirpath"]
@@ -368,6 +370,7 @@ class _Chief(Chief):
                               "use them only if trainer.is_global_zero")
 
     def set_role(self, active: bool) -> None:
+        super().set_role(active)
         trainer, module, starts = self._trainer, self._trainer.lightning_module, self.active is None
         compat.set_rank(trainer, ranks().rank + (not active))
         compat.enable_monitors(trainer, self._monitors, active, self._warn_of_metric)

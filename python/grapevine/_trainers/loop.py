@@ -14,6 +14,7 @@ from .._compat.torch import never_compiled
 from .._data.loader import lease_in_place, plan_of
 from .._job import check_world_size, current
 from .._job.chief import Chief
+from .._job.chief_carry import ChiefCarry, Publications
 from .._job.clock import Clock, Steps
 from .._job.schedules import Schedules
 from .._job.worker import Worker
@@ -85,10 +86,14 @@ class Loop(Clock):
             total=total, before=steps.batches_for(start), by_epoch=True, steps=steps.per_epoch))
         lease_in_place(worker.batches, loader)
         worker.register([*models, *_further_parameters(models, optimizers)], optimizers, carry, options)
-        self.schedules, self.last_chief = Schedules(worker.decisions), LastChief(worker.connection)
         if first := first_weights(models[0]):
             first.finish(worker, has_own_checkpoint=start > 0)
-        worker.begin(-(-total // steps.batches), self, {**extras, "chief": self.last_chief})
+        self.schedules, self.last_chief = Schedules(worker.decisions), LastChief(worker.connection)
+        publications = Publications()
+        self.chief_carry = ChiefCarry(worker.connection, carry, publications, lambda: worker.replica.steps > 0)
+        worker.transfer.carried = self.chief_carry.state_of
+        worker.begin(-(-total // steps.batches), self,
+                     {**extras, "chief": self.last_chief, "publications": publications})
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         super().advance(own, ends_epoch)

@@ -28,11 +28,11 @@ from .._compat.transformers import (
 from .._compat.wrappers import unwrap
 from .._data.loader import shorten
 from .._job import note_loop
-from .._job.chief import Chief
 from .._job.clock import Steps, last_multiple
 from .._job.worker import Worker
 from .._sidecar.ranks import world_size
 from .._types import Error, Options, Unsupported
+from .deciding_chief import DecidingChief
 from .early_weights import first_weights
 from .loop import Loop, check_checkpoint, connect
 
@@ -106,21 +106,25 @@ class Training(TrainerCallback):
         control = self._call_all(*args, **kwargs)
         if control.should_evaluate:
             self._loop.worker.replica.before_evaluation()
+        if control.should_evaluate or control.should_save:
+            self._chief.before_validation()
         return control
 
     def on_epoch_begin(self, *_: Any, **__: Any) -> None:
         if self._finished:  # the job was interrupted, and the Trainer has saved
             self._submit()
         self._own_in_epoch = 0
-        self._chief.publish()
+        self._chief.publish_decisions()
         self._loop.begin_epoch()
+        self._chief.before_epoch_start(self._loop.epoch_start)
 
     def on_step_begin(self, *_: Any, **__: Any) -> None:
-        self._chief.publish()
+        self._chief.before_batch()
 
     def on_epoch_end(self, *_: Any, **__: Any) -> None:
         if not self._finished:
             self._end_epoch()
+        self._chief.before_epoch_end(self._state.global_step if self._chief.active else self._loop.step)
         if self._finished and self._loop.interrupted:  # at its end, the Trainer may delete its last checkpoint
             self._control.should_training_stop = False
 
@@ -190,13 +194,12 @@ class Training(TrainerCallback):
         self._loop.worker.connection.activity.note_progress()
 
     def on_evaluate(self, *_: Any, **__: Any) -> None:
-        self._chief.evaluations += 1
         self._chief.note_change()
 
     def on_save(self, *_: Any, **__: Any) -> None:
         self._chief.saved = str(self._folder / f"checkpoint-{self._state.global_step}")
         self._chief.note_change()
-        self._chief.publish()  # at once, since older checkpoints may have been deleted
+        self._chief.publish_decisions()  # at once, since older checkpoints may have been deleted
 
     def _finish(self) -> None:
         """Returns on one worker, with the final average."""
@@ -301,41 +304,40 @@ class _Counts:
         self._step = step
 
 
-class _Chief(Chief):
+class _Chief(DecidingChief):
     def __init__(self, loop: Loop, handler: Any, args: TrainingArguments, state: TrainerState, control: ChiefControl,
                  objects: dict[str, Any], counts: _Counts) -> None:
-        super().__init__(loop.worker.connection, loop)
+        super().__init__(loop, bool(known_length(objects["train_dataloader"])))
         self._counts = counts
         self._handler, self._args, self._state, self._control, self._objects = handler, args, state, control, objects
         self._stateful: list[Any] = [each for each in handler.callbacks if isinstance(each, ExportableState)]
-        self.evaluations = 0
         self.saved: str | None = None  # the last checkpoint
         # The user may have chosen another folder since, or deleted the best checkpoint.
         last, folder = loop.last_chief.begin(self), pathlib.Path(args.output_dir or ".")
         if last and ((best := last["best"][2]) is None or pathlib.Path(best) in folder.glob("*")):
-            self.load_state({**last, "counts": counts.state_dict()})
+            self._load_results({**last, "counts": counts.state_dict()})
 
     def state(self) -> dict[str, Any]:
         own = self._state
-        return {**super().state(), "evaluations": self.evaluations, "found": _metrics(own.log_history),
-                "saved": self.saved, "best": [own.best_metric, own.best_global_step, own.best_model_checkpoint],
+        return {**super().state(), "saved": self.saved,
+                "best": [own.best_metric, own.best_global_step, own.best_model_checkpoint],
                 "callbacks": {type(each).__name__: each.state()["attributes"] for each in self._stateful},
                 "counts": self._counts.state_dict()}
 
     def load_state(self, state: dict[str, Any]) -> None:
+        super().load_state(state)
+        self._load_results(state)
+
+    def _load_results(self, state: dict[str, Any]) -> None:
         self._state.best_metric, self._state.best_global_step, self._state.best_model_checkpoint = state["best"]
         self._counts.load_state_dict(state["counts"])
         for each in self._stateful:
             for name, value in state["callbacks"].get(type(each).__name__, {}).items():
                 setattr(each, name, value)
-        # The scheduler that a new worker has copied has already seen the earlier evaluations.
-        is_new = self.active is not None and state["evaluations"] > self.evaluations
-        self.saved, self.evaluations = state["saved"], max(state["evaluations"], self.evaluations)
-        metric = "eval_" + (self._args.metric_for_best_model or "loss").removeprefix("eval_")
-        if is_new and metric in state["found"] and not is_scheduler(plateau := unwrap(self._objects["lr_scheduler"])):
-            plateau.step(state["found"][metric])
+        self.saved = state["saved"]
 
     def set_role(self, active: bool) -> None:
+        super().set_role(active)
         state, self._control.enabled = self._state, active
         # Trackers and progress bars look at these.
         state.is_world_process_zero = state.is_local_process_zero = active and self._connection.group.ranks.rank == 0
