@@ -237,6 +237,19 @@ def before_loads(action: Callable[[torch.nn.Module], None]) -> None:
     patch(torch.nn.Module, "load_state_dict", call)
 
 
+def before_copies(models: list[torch.nn.Module], action: Callable[[], None]) -> None:
+    """Calls it before `copy.deepcopy` copies one of their parameters, until the job ends."""
+    own = {id(each) for model in models for each in model.parameters()}
+    make_copy: Callable[..., Any] = torch.nn.Parameter.__deepcopy__
+
+    def call(parameter: torch.nn.Parameter, memo: dict[int, Any]) -> Any:
+        if id(parameter) in own:
+            action()
+        return make_copy(parameter, memo)
+
+    patch(torch.nn.Parameter, "__deepcopy__", call)
+
+
 def wait_for_gloo() -> None:
     """For `atexit`: gloo aborts the process if it frees the tensors of the last collective while Python shuts down.
 

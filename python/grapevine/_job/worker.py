@@ -24,6 +24,7 @@ from .._sidecar.process import record_error_for_torchrun
 from .._sidecar.protocol import Message
 from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
+from .._weights import checkpoint
 from .._weights.chief_buffers import ChiefBuffers
 from .._weights.replica import Replica
 from . import note_first_batch, note_loop
@@ -89,12 +90,21 @@ class Worker:
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
-        """The script may use the weights of `--from` before its loop."""
+        """The script may use the weights of `--from`, or else those of the job's checkpoint, before its loop."""
         self.register(models, optimizers, carry, options)
         if path := os.environ.get("GRAPEVINE_FROM"):
             if not os.path.exists(path):
                 raise Unsupported(f"this node does not find the checkpoint of --from; it must be at {path}")
             self.transfer.load_weights(path, OptimizerWeights(models, optimizers))
+        elif tensors := checkpoint.newest_of_job():
+            checkpoint.load_matching(models, tensors)
+            torch_compat.before_copies(models, self._warn_of_copy)
+
+    def _warn_of_copy(self) -> None:
+        if not self.transfer.extras:  # the loop has not begun
+            self.connection.warn("ModelCopied", "the script copies its model after join(), where a resumed job or a "
+                                 "new worker has the weights of the last checkpoint; to keep a reference model or a "
+                                 "moving average as it was, make it before join(), and pass it to that")
 
     def register(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
                  options: Options) -> None:

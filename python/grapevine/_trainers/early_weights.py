@@ -6,7 +6,7 @@ import gc
 import os
 import pathlib
 import weakref
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 
 import torch
 
@@ -14,8 +14,9 @@ from .._compat import shards
 from .._compat.wrappers import unwrap
 from .._job.worker import Worker
 from .._optimizers.optimizer_weights import OptimizerWeights
-from .._types import Error, Unsupported
+from .._types import Unsupported
 from .._weights import checkpoint
+from .._weights.checkpoint import load_matching, newest_of_job, with_values
 from .._weights.tensors import model_tensors, modules
 
 _SAMPLED = 64  # values of each tensor, by which a copy is recognised
@@ -35,7 +36,7 @@ class FirstWeights:
         self._names, self._initial = _parameter_names(core), _samples(core)
         self.copies: weakref.WeakSet[torch.nn.Module] = weakref.WeakSet()  # outside the model
         self._copied: set[str] = set()  # the tensors in parts of the model that are copies of other parts
-        _load(model, self._tensors)
+        load_matching([model], self._tensors)
         self.load_copies()
         self._parts, self._loaded = [prefix for prefix, _ in modules([model])], _samples(model)
 
@@ -44,7 +45,7 @@ class FirstWeights:
         tensors = _under(self._prefix, self._tensors)
         for each in [each for each in gc.get_objects() if issubclass(type(each), torch.nn.Module)]:
             if _parameter_names(each) == self._names and _are_in(_samples(each), self._initial):
-                _load(each, tensors)
+                load_matching([each], tensors)
                 self.copies.add(each)
 
     def load_new_parts(self, model: torch.nn.Module) -> None:
@@ -54,7 +55,8 @@ class FirstWeights:
             if (any(len(each.unique()) > 1 for each in samples.values())  # all new normalisations are equal
                     and any(_are_in(samples, self._loaded, part) for part in self._parts)):
                 self._copied |= {prefix + name for name in samples}
-        _load(model, {name: each for name, each in _of_model(self._tensors, model).items() if name not in self._copied})
+        tensors = _of_model(self._tensors, model)
+        load_matching([model], {name: each for name, each in tensors.items() if name not in self._copied})
 
     def finish(self, worker: Worker, has_own_checkpoint: bool) -> None:
         """Loads all models that the worker has registered, and raises if they do not fit."""
@@ -76,9 +78,8 @@ def first_weights(model: torch.nn.Module) -> FirstWeights | None:
 
 
 def load_newest(model: torch.nn.Module) -> None:
-    """Of this job, if it has a checkpoint that this node can read. Its present weights arrive when the worker joins."""
-    with contextlib.suppress(KeyError, OSError, Error):
-        _load(model, _of_model(checkpoint.read(pathlib.Path(os.environ["GRAPEVINE_JOB_FOLDER"])), model))
+    """Of this job. Its present weights arrive when the worker joins."""
+    load_matching([model], _of_model(newest_of_job(), model))
 
 
 def _of_model(tensors: Tensors, model: torch.nn.Module) -> Tensors:
@@ -102,21 +103,9 @@ def _parameter_names(module: torch.nn.Module) -> list[str]:
     return []
 
 
-def _with_values(module: torch.nn.Module) -> Iterator[tuple[str, torch.Tensor]]:
-    return ((name, each) for name, each in model_tensors([module])
-            if not (torch.nn.parameter.is_lazy(each) or each.is_meta))
-
-
-@torch.no_grad()
-def _load(module: torch.nn.Module, tensors: Tensors) -> None:
-    for name, own in _with_values(module):
-        if name in tensors and tensors[name].shape == own.shape:
-            shards.copy_into(own, tensors[name])
-
-
 def _samples(module: torch.nn.Module) -> Tensors:
     return {name: each.flatten()[::each.numel() // _SAMPLED + 1].to("cpu", copy=True)
-            for name, each in _with_values(module) if shards.is_plain(each) and each.is_floating_point()}
+            for name, each in with_values([module]) if shards.is_plain(each) and each.is_floating_point()}
 
 
 def _are_in(samples: Tensors, others: Tensors, prefix: str = "") -> bool:

@@ -1,14 +1,15 @@
-"""Loads the model of a job's checkpoint, outside of that job. worker/checkpoint/checkpoint.h describes the files."""
+"""Loads the model of a job's checkpoint, without the sidecar. worker/checkpoint/checkpoint.h describes the files."""
 from __future__ import annotations
 
 import contextlib
 import ctypes
 import json
 import mmap
+import os
 import pathlib
 import re
 import zlib
-from collections.abc import Container
+from collections.abc import Container, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 
 import torch
@@ -92,6 +93,29 @@ def read(path: pathlib.Path, data: mmap.mmap | None = None) -> dict[str, torch.T
     if "frozen" in metadata and data is None:
         tensors |= _read_frozen(path, metadata["frozen"])
     return tensors
+
+
+def newest_of_job() -> dict[str, torch.Tensor]:
+    """Like `read`, in a job. Empty unless it has a checkpoint that this node can read."""
+    with contextlib.suppress(KeyError, OSError):
+        files = pathlib.Path(os.environ["GRAPEVINE_JOB_FOLDER"]).glob("*.safetensors")
+        for _, _, file in sorted((rank for rank in map(_rank, files) if rank[0] >= 0), reverse=True):
+            with contextlib.suppress(OSError, Error):  # the job also goes back to an earlier one then
+                return read(file)
+    return {}
+
+
+def with_values(models: list[torch.nn.Module]) -> Iterator[tuple[str, torch.Tensor]]:
+    return ((name, each) for name, each in model_tensors(models)
+            if not (torch.nn.parameter.is_lazy(each) or each.is_meta))
+
+
+@torch.no_grad()
+def load_matching(models: list[torch.nn.Module], tensors: Mapping[str, torch.Tensor]) -> None:
+    """Only the tensors that the models have with the same shape. The script may still be building them."""
+    for name, own in with_values(models):
+        if name in tensors and tensors[name].shape == own.shape:
+            shards.copy_into(own, tensors[name])
 
 
 def load(models: list[torch.nn.Module], path: pathlib.Path, data: mmap.mmap | None = None,
