@@ -55,7 +55,7 @@ class Test(SidecarTest):
     def test_a_script_that_does_not_catch_the_interrupt_exits_without_an_error(self):
         ended = subprocess.run([sys.executable, "-B", "-c", STOPPED_SCRIPT], cwd=pathlib.Path(__file__).parent,
                                capture_output=True, text=True)
-        self.assertEqual((ended.returncode, ended.stdout), (0, "error: \n"), ended.stderr)
+        self.assertEqual((ended.returncode, ended.stdout), (130, "error: \n"), ended.stderr)
         self.assertNotIn("Traceback", ended.stderr)
 
     def test_weights_that_it_loads_are_neither_in_the_average_nor_in_the_checkpoint_of_a_stopped_job(self):

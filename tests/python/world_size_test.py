@@ -130,7 +130,7 @@ class EpochsTest(WorldTest):
 
     def test_a_fast_worker_whose_counter_ends_its_loop_leaves_the_rest_and_the_last_turn_to_others(self):
         for leaves_epochs in (False, True):
-            with self.assertRaisesRegex(SystemExit, "^0$"):
+            with self.assertRaisesRegex(SystemExit, "^143$"):
                 self.counted(batches(0, 3, 6, 9, 12, 14, 16, 18, 20, *[21] * (not leaves_epochs)), last=8,
                              leaves_epochs=leaves_epochs)
             self.assertEqual((self.turns, self.sidecar.warnings), ([0], ["EpochLeftEarly"]))

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import contextlib
 import math
+import signal
 import sys
 from collections.abc import Callable
 from types import TracebackType
@@ -13,20 +14,25 @@ from .._compat import undo_patches
 from .._data.batches import Batches
 from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
+from .._sidecar.group import Group
 from .._sidecar.protocol import Message
+from .._types import Error
 from .._weights.replica import Replica
 from . import launcher
 from .recovery import Recovery
 
 
-def _exit_quietly_on_interrupt() -> None:
-    """Python would print a traceback and die of SIGINT. torchrun would then kill the ranks that still save."""
+def _exit_quietly_on_interrupt(group: Group) -> None:
+    """Python would print a traceback. torchrun kills all ranks once one has exited, so they wait for each other."""
     report = sys.excepthook
 
     def hook(kind: type[BaseException], error: BaseException, frames: TracebackType | None) -> None:
         if isinstance(error, KeyboardInterrupt):
             sys.last_value = None  # which the job would get as the script's error
-            sys.exit(0)
+            signal.signal(signal.SIGTERM, signal.SIG_IGN)
+            with contextlib.suppress(Error):  # another rank has caught the interrupt, and has exited since
+                group.meet()
+            sys.exit(128 + signal.SIGINT)
         report(kind, error, frames)
 
     sys.excepthook = hook
@@ -86,7 +92,7 @@ class Ending:
         if self._group.ranks.rank == 0:
             print_result(result)
         if self._batches.interrupted:
-            _exit_quietly_on_interrupt()
+            _exit_quietly_on_interrupt(self._group)
             raise KeyboardInterrupt("the job was stopped before the end of its training")
 
     def add_result(self, numbers: dict[str, float]) -> None:

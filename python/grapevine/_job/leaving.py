@@ -67,7 +67,8 @@ class Leaving:
             with self._connection.uninterrupted:
                 self._replica.sync.flush()
         self._replica.numbers.end()
-        self._group.send_at_once({"kind": "leave", **self._done(), "can_save": self._can_save})
+        self._group.send_at_once({"kind": "leave", **self._done(), "can_save": self._can_save,
+                                  "runs_on": not self._exiting})
         if self._can_save:
             self._recovery.before_state = self._add_last_exchange
             self._supply_state()
@@ -151,10 +152,14 @@ class Leaving:
         if not self._group.meet(not self._got_sigterm):
             self.leave_and_exit()
 
-    def leave_and_exit(self) -> NoReturn:
+    def leave_before_exit(self) -> int:
+        """Returns the status with which the script is to exit."""
         self._exiting = True
         self.leave()
-        raise SystemExit(0)
+        return 128 + signal.SIGTERM
+
+    def leave_and_exit(self) -> NoReturn:
+        raise SystemExit(self.leave_before_exit())
 
     def _is_in_step(self) -> bool:
         """Or in an evaluation. The script's state may be half updated then."""
@@ -174,4 +179,4 @@ class Leaving:
             self._exiting = True
             if not (self._is_late and self._is_in_step()):  # else the script may have to restore its weights first
                 self.leave()
-            raise SystemExit(0)
+            raise SystemExit(128 + signal.SIGTERM)

@@ -29,6 +29,7 @@ from .ranks import Ranks, ranks_of_one_node
 
 _WARN_SECONDS = 60.0  # that a rank waits for another one before it warns
 _EXIT_SECONDS = 5.0  # that a rank waits for the others when it exits
+_EXIT_STATUSES = {"over": 0, "interrupted": 130, "removed": 143}  # see HowStopped in worker/assembly/work.cc
 _SAME_CALLS = "all ranks must make the same grapevine calls and take the same steps"
 
 
@@ -152,7 +153,7 @@ class Group(abc.ABC):
             raise Refused(message["reason"])
         if message["how"] == "failed":
             raise Error(message["reason"])
-        raise SystemExit(0)  # the job is over, or no longer needs this worker
+        raise SystemExit(_EXIT_STATUSES[message["how"]])
 
 
 def open_group(receive: Callable[[Message], None]) -> Group:

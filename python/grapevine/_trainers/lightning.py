@@ -310,9 +310,9 @@ class Fit(pl.Callback):
         if moves:
             module.to(device)
 
-    def on_exception(self, *_: Any, **__: Any) -> None:
-        if self._trainer.received_sigterm:  # Lightning then exits as if training were complete
-            self._loop.worker.leave()
+    def on_exception(self, _trainer: Any, _module: Any, exception: BaseException) -> None:
+        if self._trainer.received_sigterm and isinstance(exception, SystemExit):  # with 0, as if training were complete
+            exception.code = self._loop.worker.leaving.leave_before_exit()
 
 
 class _Chief(DecidingChief):
