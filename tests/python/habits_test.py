@@ -25,7 +25,8 @@ class Test(RunTest):
     def test_a_job_whose_workers_have_different_data_fails(self):
         report = self.run_script("faulty.py", "--workers", "2", "--set", "script.worldSize=1", status=1,
                                  FAULTS="other data", MEMBERS="1")
-        self.assertEqual((report["state"], report["reason"]), ("Failed", "DifferentData"))
+        self.assertEqual(report["state"], "Failed")
+        self.assertIn("All workers need the same data", (self.folder / "output").read_text())
         logs = "".join(log.read_text() for log in self.folder.glob("checkpoints/*/logs/*"))
         self.assertRegex(logs, r"Refused: the training set has \d+ samples, the job's has \d+")
 
