@@ -18,6 +18,7 @@ from exchanging_sidecar import ExchangeTest, worker
 from fake_sidecar import batches, end
 from grapevine._optimizers.gpu_rates import GpuStepRates
 from grapevine._optimizers.measures import StepRates
+from grapevine._optimizers.scales import Scale
 from grapevine._weights import changes, stage
 from grapevine._weights.state import read_state
 from grapevine._weights.sync import WeightSync
@@ -142,7 +143,7 @@ class RatesTest(GpuTest):
                 for group, tensor in zip(optimizer.param_groups, tensors, strict=False):
                     group["lr"] = tensor.fill_(rate)
                 for each in (late, at_once):
-                    each.note_step(2.0)
+                    each.note_step(lambda _: Scale(2.0))
                 optimizer.zero_grad()
             late.take()
             self.assertEqual(late.report()["rate_sum"], 0, "the copy has not finished")
@@ -156,7 +157,7 @@ class RatesTest(GpuTest):
         self.optimizer.param_groups[0]["lr"] = torch.full((), 0.5, device="cuda")
         rates = GpuStepRates([self.optimizer])
         for _ in range(100):
-            rates.note_step(1.0)
+            rates.note_step(lambda _: Scale())
         torch.cuda.synchronize()
         self.assertEqual((rates.report()["rate_sum"], rates.first_rate()), (32, 0.5))
 
@@ -244,7 +245,8 @@ class GraphTest(GpuTest):
                         self.optimizer.step()
                         if worker().batches.extra:
                             self.assertEqual(self.weight(), before)
-                            with torch.cuda.graph(graph), mock.patch.object(worker().replica, "rate_factor", 3.0):
+                            scales = worker().replica.scales
+                            with torch.cuda.graph(graph), mock.patch.multiple(scales, lr_scale="linear", workers=3):
                                 self.optimizer.step()
                     grapevine.turn()
             before = self.weight()

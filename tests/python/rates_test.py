@@ -6,7 +6,8 @@ import unittest
 
 import torch
 
-from grapevine._optimizers.hooks import StepHooks, rate_factor
+from grapevine._optimizers.hooks import StepHooks
+from grapevine._optimizers.scales import Scale, StepScales
 
 
 class RatesTest(unittest.TestCase):
@@ -14,11 +15,10 @@ class RatesTest(unittest.TestCase):
         self.weight = torch.nn.Parameter(torch.zeros(1, dtype=torch.float64))
         self.weight.grad = -torch.ones_like(self.weight)
         self.optimizer = torch.optim.SGD([self.weight], lr=0.5)
-        self.workers = 4
 
     def hooks(self, factor):
         self.counted, self.warned = [], set()
-        return StepHooks([self.optimizer], lambda _: None, self.counted.append, lambda _: factor(),
+        return StepHooks([self.optimizer], lambda _: None, self.counted.append, lambda _: Scale(factor()),
                          warn=lambda reason, _: self.warned.add(reason))
 
     def steps(self, count):
@@ -32,14 +32,15 @@ class RatesTest(unittest.TestCase):
         return factors
 
     def test_the_factor_follows_the_workers_from_the_first_step(self):
-        scale = "linear"
-        self.hooks(lambda: rate_factor(scale, self.workers))
+        scales = StepScales([self.optimizer])
+        scales.lr_scale, scales.workers = "linear", 4
+        self.hooks(lambda: scales.of(self.optimizer).factor)
         self.assertEqual(self.steps(2), [4, 4])
-        scale = "sqrt"
+        scales.lr_scale = "sqrt"
         self.assertEqual(self.steps(1), [2])
-        self.workers = 9
+        scales.workers = 9
         self.assertEqual(self.steps(1), [3])
-        scale = "none"
+        scales.lr_scale = "none"
         self.assertEqual(self.steps(1), [1])
 
     def test_a_step_that_fails_leaves_the_rate(self):

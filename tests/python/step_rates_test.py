@@ -5,6 +5,8 @@ import unittest
 import torch
 
 from grapevine._optimizers.measures import StepLength, StepRates
+from grapevine._optimizers.scales import Scale
+from grapevine._optimizers.traits import Decay
 
 
 class StepRatesTest(unittest.TestCase):
@@ -19,7 +21,7 @@ class StepRatesTest(unittest.TestCase):
         for pair in rates:
             for group, rate in zip(self.optimizer.param_groups, pair, strict=True):
                 group["lr"] = rate
-            self.rates.note_step(factor)
+            self.rates.note_step(lambda _: Scale(factor))
         report = self.rates.report()
         return report["rate_sum"], report["training_changed"]
 
@@ -47,7 +49,7 @@ class StepRatesTest(unittest.TestCase):
 
     def test_a_sum_that_is_not_finite_is_left_out(self):
         self.optimizer.param_groups[0]["lr"] = float("inf")
-        self.rates.note_step(1)
+        self.rates.note_step(lambda _: Scale())
         self.assertEqual(self.rates.report(), {"decay_sum": 0, "bound_sum": 0, "training_changed": False})
 
     def test_decay_is_amplified_by_momentum_and_only_adam_and_rmsprop_have_a_bound(self):
@@ -56,10 +58,18 @@ class StepRatesTest(unittest.TestCase):
                                         (torch.optim.AdamW(weights, 0.1, weight_decay=0.5), 0.1, 20),
                                         (torch.optim.RMSprop(weights, 0.1), 0, 20)):
             rates = StepRates([optimizer])
-            rates.note_step(factor=2)
+            rates.note_step(lambda _: Scale(2))
             report = rates.report()
             self.assertAlmostEqual(report["decay_sum"], decay)
             self.assertAlmostEqual(report["bound_sum"], bound)
+
+    def test_each_optimizer_has_its_own_factor_and_a_divided_decay_has_none(self):
+        adamw = torch.optim.AdamW([torch.nn.Parameter(torch.zeros(100))], 0.1, weight_decay=0.5)
+        sgd = torch.optim.SGD(self.parameters, 1.0, weight_decay=0.01)
+        rates = StepRates([adamw, sgd])
+        rates.note_step({adamw: Scale(4, (Decay(0, "weight_decay"),)), sgd: Scale(0.5)}.get)
+        self.assertEqual(rates.report(), {"rate_sum": 0.5, "decay_sum": 0.05, "bound_sum": 40,
+                                          "training_changed": False})
 
 
 class StepLengthTest(unittest.TestCase):

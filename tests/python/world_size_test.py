@@ -15,7 +15,7 @@ from torch.utils.data import DataLoader, DistributedSampler
 import grapevine
 from fake_sidecar import SidecarTest, batches, donate, end, even
 from grapevine._data.plan import share_of
-from grapevine._optimizers.probe import grows_with_gradient
+from grapevine._optimizers.traits import traits_of
 from grapevine._sidecar.protocol import BUFFER_COPIES
 from grapevine._weights.state import write_state
 from single import Single
@@ -344,8 +344,9 @@ class RateTest(WorldTest):
     def test_finds_the_optimizers_whose_step_grows_with_the_gradient(self):
         optim = torch.optim
         for kind, options, grows in ((optim.SGD, {"momentum": 0.9, "weight_decay": 0.1}, True), (optim.ASGD, {}, True),
-                                     (optim.AdamW, {}, False), (optim.RMSprop, {}, False), (optim.Adagrad, {}, False)):
-            self.assertEqual(grows_with_gradient(kind(self.model.parameters(), 0.1, **options)), grows, kind)
+                                     (optim.AdamW, {}, False), (optim.RMSprop, {}, False), (optim.Adagrad, {}, False),
+                                     (optim.RAdam, {}, False)):
+            self.assertEqual(traits_of(kind(self.model.parameters(), 0.1, **options)).like_sgd, grows, kind)
 
     def test_an_optimizer_may_have_an_annotation_that_only_a_type_checker_knows(self):
         class Annotated(torch.optim.SGD):
@@ -353,7 +354,7 @@ class RateTest(WorldTest):
                 return super().step(closure)
 
         Annotated.step.__annotate__ = lambda _: {"closure": Unknown}  # as since Python 3.14  # noqa: F821
-        self.assertTrue(grows_with_gradient(Annotated(self.model.parameters(), 0.1)))
+        self.assertTrue(traits_of(Annotated(self.model.parameters(), 0.1)).like_sgd)
 
     def test_the_default_factor_gives_the_rate_of_ddp(self):
         for kind, lr_scale, factor in ((torch.optim.SGD, "auto", 0.5), (torch.optim.Adam, "auto", 3**0.5),

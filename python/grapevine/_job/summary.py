@@ -61,12 +61,13 @@ def _rate(replica: Replica, workers: int) -> str:
     own = (rate_of({"lr": group.get("initial_lr", group.get("lr"))}) for group in groups)
     if not (rates := list(dict.fromkeys(f"{rate:.3g}" for rate in own if rate is not None))):
         return "learning rate: chosen by the optimizer, without a factor"
-    if replica.lr_scale not in _FACTORS:
+    scales = replica.scales
+    if scales.lr_scale not in _FACTORS:
         return f"learning rate: {some_of(rates)}, without a factor"
-    factors = " and ".join(dict.fromkeys(f"{replica.factor_of(each, workers):.3g}" for each in replica.optimizers))
-    return (f"learning rate: {some_of(rates)}, times {_FACTORS[replica.lr_scale]} "
+    factors = " and ".join(dict.fromkeys(f"{scales.factor(each, workers):.3g}" for each in replica.optimizers))
+    return (f"learning rate: {some_of(rates)}, times {_FACTORS[scales.lr_scale]} "
             f"({factors} with {_counted(workers, 'worker')})"
-            + ", after a ramp" * (replica.ramp is not None))
+            + ", after a ramp" * (scales.ramp < math.inf))
 
 
 def _exchanges(replica: Replica, job_every: int | None) -> list[str]:

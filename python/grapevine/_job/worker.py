@@ -19,6 +19,7 @@ from .._data.loader import make_loader, share
 from .._data.signals import shield_all_loaders
 from .._optimizers.hooks import StepHooks, is_capturing
 from .._optimizers.optimizer_weights import OptimizerWeights
+from .._optimizers.scales import Scale
 from .._sidecar.connection import Connection
 from .._sidecar.process import record_error_for_torchrun
 from .._sidecar.protocol import Message
@@ -127,11 +128,11 @@ class Worker:
             note_first_batch()
             self._saves = Saves(self.connection)
 
-    def _rate_factor(self, optimizer: torch.optim.Optimizer) -> float:
+    def _rate_factor(self, optimizer: torch.optim.Optimizer) -> Scale:
         """A CUDA graph keeps the factor of its capture for all later batches."""
         if self.batches.extra and not is_capturing():
-            return 0.0
-        return 1.0 if self._averaged else self.replica.factor_of(optimizer)
+            return Scale(0.0)
+        return Scale() if self._averaged else self.replica.scales.of(optimizer)
 
     def _with_gradients(self) -> None:
         if not is_capturing():

@@ -2,13 +2,15 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 import torch
 
 from .._sidecar.protocol import Message
-from .measures import StepRates, rate_of
+from .measures import Factors, StepRates, rate_of
+from .scales import Scale
 
 _MOST_KEPT = 64  # steps, if hand-overs are rare
 
@@ -16,7 +18,7 @@ _MOST_KEPT = 64  # steps, if hand-overs are rare
 @dataclass
 class _Step:
     groups: list[dict[str, Any]]  # copies, with the rates of that time
-    factor: float
+    factors: list[Factors]
     thawed: list[bool]
 
 
@@ -36,16 +38,17 @@ class GpuStepRates(StepRates):
         self._copying: deque[tuple[list[_Step], list[torch.cuda.Event]]] = deque()
         self._first_rate: float | None = None  # of the last step that has arrived
 
-    def note_step(self, factor: float) -> None:
+    def note_step(self, scale_of: Callable[[Any], Scale]) -> None:
+        factors = self._factors(scale_of)
         groups = [group for each in self._optimizers for group in each.param_groups]
         if not (self._kept or self._copying or any(map(_is_on_gpu, groups))):
-            self._add(groups, factor)
+            self._add(groups, factors)
             return
         if len(self._kept) == _MOST_KEPT:
             self.take()
         copies = [{**each, "lr": rate.detach().clone() if isinstance(rate := each.get("lr"), torch.Tensor) else rate}
                   for each in groups]
-        self._kept.append(_Step(copies, factor, [self._thaws(*each) for each in enumerate(groups)]))
+        self._kept.append(_Step(copies, factors, [self._thaws(*each) for each in enumerate(groups)]))
 
     def take(self) -> None:
         if not self._kept:
@@ -66,6 +69,6 @@ class GpuStepRates(StepRates):
     def report(self) -> Message:
         while self._copying and all(event.query() for event in self._copying[0][1]):
             for step in self._copying.popleft()[0]:
-                self._add(step.groups, step.factor, step.thawed)
+                self._add(step.groups, step.factors, step.thawed)
                 self._first_rate = rate_of(step.groups[0])
         return super().report()

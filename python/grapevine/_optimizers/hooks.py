@@ -1,10 +1,10 @@
-"""The one pair of hooks around each step of the script's optimisers, and the factor of their learning rates."""
+"""The one pair of hooks around each step of the script's optimisers, which scales their learning rates."""
 from __future__ import annotations
 
 import functools
 from collections.abc import Callable
 from numbers import Real
-from typing import Any
+from typing import Any, NamedTuple
 
 import torch
 from torch.optim.optimizer import register_optimizer_step_post_hook
@@ -12,19 +12,19 @@ from torch.optim.optimizer import register_optimizer_step_post_hook
 from .._compat import until_job_ends
 from .._compat.torch import around_step, never_compiled, was_written
 from .._types import Unsupported
-from .probe import inner_optimizers, parameters
-
-_POWERS = {"auto": 0.5, "none": 0.0, "sqrt": 0.5, "linear": 1.0}
-_STEPS_TO_DOUBLE = 50  # as in worker/builtin/optimizer/schedule.h
-
-
-def rate_factor(lr_scale: str, workers: float) -> float:
-    return float(workers ** _POWERS[lr_scale])
+from .probe import inner_optimizers
+from .scales import Scale
+from .small_copy import parameters
 
 
-def ramped(counted: float, workers: int) -> float:
-    """With a ramp: the workers that the factor counts one step later."""
-    return min(counted * float(2 ** (1 / _STEPS_TO_DOUBLE)), workers)
+class _Scaled(NamedTuple):
+    """A learning rate or a weight decay that is multiplied at present."""
+
+    settings: dict[str, Any]  # a parameter group, or the optimiser's attributes
+    name: str
+    own: Any
+    scaled: Any
+    factor: float
 
 
 def is_capturing() -> bool:
@@ -43,19 +43,18 @@ def _differ(rate: Any, other: Any) -> bool:
 class StepHooks:
     """A step of an inner optimiser or of a base class is part of the step that calls it.
 
-    The learning rates are multiplied during the step only, and not in its closure, where Lightning runs
-    `training_step`. So schedulers and the script see and set their own.
+    Learning rates and weight decays are scaled during the step only, and not in its closure, where Lightning runs
+    `training_step`. So schedulers, the script and checkpoints see and set their own.
     """
 
     def __init__(self, optimizers: list[Any], before: Callable[[Any], None], after: Callable[[Any], None],
-                 factor: Callable[[Any], float] = lambda _: 1.0, with_gradients: Callable[[], None] = lambda: None,
+                 scale: Callable[[Any], Scale] = lambda _: Scale(), with_gradients: Callable[[], None] = lambda: None,
                  warn: Callable[[str, str], None] = lambda *_: None) -> None:
-        """`before`, `after` and `factor` get one of `optimizers`. `with_gradients`: see `around_step`."""
-        self._before, self._after, self._factor, self._warn = before, after, factor, warn
+        """`before`, `after` and `scale` get one of `optimizers`. `with_gradients`: see `around_step`."""
+        self._before, self._after, self._scale_of, self._warn = before, after, scale, warn
         self._depth = dict.fromkeys(map(id, optimizers), 0)  # calls of step() that have not returned
-        # By optimiser: each scaled group, its own rate, the scaled rate, and the factor.
-        self._rates: dict[int, list[tuple[dict[str, Any], Any, Any, float]]] = {}
-        self._not_always_set: set[tuple[int, int]] = set()  # by optimiser and group: a step has left the rate alone
+        self._scaled: dict[int, list[_Scaled]] = {}  # by optimiser
+        self._not_always_set: set[tuple[int, int]] = set()  # by optimiser and place there: a step has left it alone
         self._known = {id(each): each for each in optimizers}
         for optimizer in optimizers:
             inner = {id(each): each for each in inner_optimizers(optimizer) if id(each) not in self._known}
@@ -106,30 +105,33 @@ class StepHooks:
 
     def _scale(self, optimizer: Any) -> None:
         key = id(optimizer)
-        if self._depth[key] and key not in self._rates and (factor := self._factor(optimizer)) != 1:
-            groups = [each for each in optimizer.param_groups if each.get("lr") is not None]
-            self._rates[key] = [(each, each["lr"], each["lr"] * factor, factor) for each in groups]
-            for group, _, scaled, _ in self._rates[key]:
-                group["lr"] = scaled
+        if not self._depth[key] or key in self._scaled or (scale := self._scale_of(optimizer)).factor == 1:
+            return
+        places = [(group, "lr", scale.factor) for group in optimizer.param_groups]
+        places += [(each.settings(optimizer), each.name, scale.factor**-each.power) for each in scale.decays]
+        self._scaled[key] = [_Scaled(settings, name, own, own * factor, factor) for settings, name, factor in places
+                             if (own := settings.get(name)) is not None]
+        for each in self._scaled[key]:
+            each.settings[each.name] = each.scaled
 
     def _unscale(self, key: int, at_end: bool = False) -> None:
-        """A rate that was set meanwhile may come from the scaled one, so the next step must not multiply it again.
+        """A value that was set meanwhile may come from the scaled one, so the next step must not multiply it again.
 
-        The exception is a constant schedule, which sets the script's own rate in every step. A decay by exactly the
-        factor gives that rate too, but only in some steps.
+        The exception is a constant schedule, which sets the script's own value in every step. A decay by exactly the
+        factor gives that value too, but only in some steps.
         """
-        for at, (group, rate, scaled, factor) in enumerate(self._rates.pop(key, ())):
-            now, group["lr"] = group.get("lr", scaled), rate
+        for at, (settings, name, own, scaled, factor) in enumerate(self._scaled.pop(key, ())):
+            now, settings[name] = settings.get(name, scaled), own
             is_untouched = now is scaled and not was_written(scaled)
-            if is_untouched or not factor or not _differ(now, rate * factor):
+            if is_untouched or not factor or not _differ(now, own * factor):
                 if at_end and factor:
                     self._not_always_set.add((key, at))
                 continue
-            if (key, at) in self._not_always_set or _differ(now, rate):
+            if (key, at) in self._not_always_set or _differ(now, own):
                 if now is scaled:  # the script or a compiled step may hold its tensor
-                    rate.detach().copy_(scaled.detach() / factor)
+                    own.detach().copy_(scaled.detach() / factor)
                 else:
-                    group["lr"] = now / factor
-            self._warn("RateSetByOptimizer", "the optimizer or one of its hooks sets the learning rate inside of "
-                       "step(). This rate may lack the factor for the number of workers, and follows only this "
-                       "worker's steps; if that matters, set it with a scheduler outside of step()")
+                    settings[name] = now / factor
+            self._warn("RateSetByOptimizer", "the optimizer or one of its hooks sets the learning rate or the weight "
+                       "decay inside of step(). This value may lack the factor for the number of workers, and follows "
+                       "only this worker's steps; if that matters, set it with a scheduler outside of step()")

@@ -12,7 +12,8 @@ import torch
 
 from .._compat import shards
 from .._types import Unsupported
-from .probe import Finding, copies_in_state, other_tensors, parameters, probe, rounds_to, tensors_at, tensors_by_place
+from .probe import Finding, copies_in_state, other_tensors, probe, rounds_to, tensors_at, tensors_by_place
+from .small_copy import parameters
 
 _SEARCHES = (1, 2, 4, 8, 16, 32, 64)  # steps after which master weights are looked for, if the probe could not run
 _ENOUGH_STEPS = 8  # for that search to find those of any optimiser that has them in its state

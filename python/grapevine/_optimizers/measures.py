@@ -2,13 +2,15 @@
 from __future__ import annotations
 
 import math
-from typing import Any
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 import torch
 
 from .._compat import shards
 from .._sidecar.protocol import Message
-from .probe import parameters
+from .scales import Scale
+from .small_copy import parameters
 
 _JUMP = 4.0  # a rate that grows by more than this factor in one step
 _MOST_STEP = 10.0  # of Adam and RMSprop for one weight, as a multiple of the learning rate
@@ -28,6 +30,13 @@ def _divides_by_gradient(group: dict[str, Any]) -> bool:
     return "betas" in group or "alpha" in group and "eps" in group
 
 
+class Factors(NamedTuple):
+    """By which a step has multiplied the effects of a parameter group's settings."""
+
+    rate: float
+    decay: float
+
+
 class StepRates:
     """Sums the learning rates of steps, and notices when earlier updates stop being a measure for the next ones.
 
@@ -43,31 +52,41 @@ class StepRates:
         self._elements: dict[int, int] = {}  # by group
         self._changed = False
 
-    def note_step(self, factor: float) -> None:
-        """`factor`: what the rates were multiplied by during the step."""
-        self._add([group for each in self._optimizers for group in each.param_groups], factor)
+    def note_step(self, scale_of: Callable[[Any], Scale]) -> None:
+        """`scale_of`: gives that of an optimiser during the step."""
+        self._add([group for each in self._optimizers for group in each.param_groups], self._factors(scale_of))
 
-    def _add(self, groups: list[dict[str, Any]], factor: float, thawed: list[bool] | None = None) -> None:
+    def _factors(self, scale_of: Callable[[Any], Scale]) -> list[Factors]:
+        """By group."""
+        found = []
+        for optimizer in self._optimizers:
+            factor, decays = scale_of(optimizer)
+            divided = {each.group for each in decays if each.name == "weight_decay"}
+            found += [Factors(factor, 1.0 if at in divided else factor) for at in range(len(optimizer.param_groups))]
+        return found
+
+    def _add(self, groups: list[dict[str, Any]], factors: list[Factors], thawed: list[bool] | None = None) -> None:
         """`thawed`: for an earlier step, what `_thaws` has returned then for each group."""
         self._steps += 1
         largest, decay, squares, changed = 0.0, 0.0, 0.0, False
-        for number, group in enumerate(groups):
+        for number, (group, factor) in enumerate(zip(groups, factors, strict=True)):
             if not (rate := 1.0 if (own := rate_of(group)) is None else own) > 0:
                 continue
-            largest = max(largest, factor * rate)
+            largest = max(largest, factor.rate * rate)
             if own is not None:
-                decay = max(decay, rate * _number(group, "weight_decay") / max(1 - _number(group, "momentum"), 0.01))
+                shrinks = factor.decay * rate * _number(group, "weight_decay")
+                decay = max(decay, shrinks / max(1 - _number(group, "momentum"), 0.01))
             if own is not None and _divides_by_gradient(group):
                 if number not in self._elements:
                     self._elements[number] = sum(each.numel() for each in group["params"] if each.requires_grad)
-                squares += self._elements[number] * rate**2
+                squares += self._elements[number] * (factor.rate * rate) ** 2
             changed |= rate > _JUMP * self._rates.get(number, 0.0)
             self._rates[number] = rate
             changed |= self._thaws(number, group) if thawed is None else thawed[number]
         self._changed |= changed and self._steps > len(self._optimizers)  # a first step has nothing to differ from
         self._sum += largest
-        self._decay += factor * decay
-        self._bound += factor * _MOST_STEP * math.sqrt(squares)
+        self._decay += decay
+        self._bound += _MOST_STEP * math.sqrt(squares)
 
     def _thaws(self, number: int, group: dict[str, Any]) -> bool:
         """Whether one of its parameters has a gradient for the first time."""

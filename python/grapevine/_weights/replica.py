@@ -11,11 +11,11 @@ import torch
 
 from .._compat import shards
 from .._optimizers.gpu_rates import GpuStepRates
-from .._optimizers.hooks import ramped, rate_factor
 from .._optimizers.measures import StepLength, StepRates
 from .._optimizers.optimizer_weights import OptimizerWeights
-from .._optimizers.probe import grows_with_gradient, parameters
 from .._optimizers.reset import OptimizerReset
+from .._optimizers.scales import StepScales
+from .._optimizers.small_copy import parameters
 from .._sidecar.connection import Connection
 from .._sidecar.numbers import Numbers
 from .._sidecar.protocol import Memory, Message
@@ -45,11 +45,7 @@ class Replica:
         self.buffers = BufferRules()  # likewise
         self.began = False  # the models have the job's weights
         self.optimizer_weights = OptimizerWeights()
-        self.rate_factor = 1.0  # for the workers that train now
-        self._like_sgd: set[int] = set()  # the id() of optimisers whose step grows with the gradient
-        self._root_of_world = math.sqrt(world_size())
-        self._job_lr_scale = ""
-        self.ramp: float | None = None  # the most workers that the factor counts now; None: all
+        self.scales = StepScales()  # from `begin` on
         self.unfreezing = Unfreezing([], [], [], connection.group, None)
         self.averaged_frozen: list[Slot] = []  # from `take_settings` on
         self._sync: WeightSync | None = None
@@ -81,22 +77,9 @@ class Replica:
         return self._sync
 
     @property
-    def lr_scale(self) -> str:
-        return self._job_lr_scale or self.options.lr_scale
-
-    @property
     def has_constraints(self) -> bool:
         """Whether the script changes the weights after its steps, as by a mask or a clamp."""
         return self._constraints.seen
-
-    def factor_of(self, optimizer: Any, workers: int | None = None) -> float:
-        """Of its learning rates: now, or with so many workers.
-
-        DDP averages gradients, so a step of SGD is the mean of the workers' steps, as it is after an exchange. An
-        optimiser such as Adam scales that mean up again, by the square root of their number.
-        """
-        factor = self.rate_factor if workers is None else rate_factor(self.lr_scale, workers)
-        return factor / self._root_of_world if self.lr_scale == "auto" and id(optimizer) in self._like_sgd else factor
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], options: Options) -> None:
         shards.check_supported(models, optimizers)
@@ -111,7 +94,6 @@ class Replica:
         self.options = own._replace(exchange_frozen=settings.get("exchange_frozen", own.exchange_frozen))
         self.buffers = BufferRules((*own.local_buffers, *settings.get("local_buffers", ())),
                                    settings.get("averaged_buffers", ()))
-        self.ramp = 1.0 if settings.get("lr_ramp") else None
         self.buffers.check(self.models)
         shards.reshard(shards.fsdp_modules(self.models))
         frozen, with_all = list(slots(self.models, frozen=True)), self.options.exchange_frozen
@@ -124,7 +106,7 @@ class Replica:
         shards.reshard(shards.fsdp_modules(self.models))
         self.optimizer_weights = OptimizerWeights(self.models, self.optimizers)
         self._resets = [OptimizerReset(each) for each in self.optimizers]
-        self._like_sgd = {id(each) for each in self.optimizers if world_size() > 1 and grows_with_gradient(each)}
+        self.scales = StepScales(self.optimizers, world_size(), ramp=bool(self._connection.settings.get("lr_ramp")))
         group, options = self._connection.group, self.options
         self._groups = sum(len(each.param_groups) for each in self.optimizers)
         buffer = SharedBuffer(self.models, step_samples, self.averaged_frozen, group, self.optimizer_weights,
@@ -174,13 +156,9 @@ class Replica:
 
     def _follow_plan(self, message: Message) -> None:
         plan = message["plan"]
-        self._job_lr_scale = plan["lr_scale"]
-        self._update_factor()
+        self.scales.lr_scale, self.scales.workers = plan["lr_scale"] or self.options.lr_scale, self._connection.workers
         self.sync.follow(ExchangePlan(plan["every"], plan["wait"]))
         self.sync.buffer.optimizer_weights.additions_apart = max(1, plan["exchange_steps"] / plan["every"])
-
-    def _update_factor(self) -> None:
-        self.rate_factor = rate_factor(self.lr_scale, min(self.ramp or math.inf, self._connection.workers))
 
     def reset_optimizers(self, discarded: bool = False) -> None:
         """`discarded`: the sidecar's weights are about to replace the model's."""
@@ -229,7 +207,7 @@ class Replica:
         if self._streams is not None:
             self._streams.note_step()
         self._unreported.note_step()
-        self._rates.note_step(max(map(self.factor_of, self.optimizers), default=self.rate_factor))
+        self._rates.note_step(self.scales.of)
         self.steps += 1
         if self.steps == self._enlarges_at:
             self.sync.buffer.enlarge()
@@ -237,9 +215,8 @@ class Replica:
             self._next_check += min(self.steps, _MOST_BETWEEN_CHECKS)
             self.check()
         is_first = len(self._stepped) <= 1
-        if is_first and self.ramp is not None:
-            self.ramp = ramped(self.ramp, max(self._connection.workers, 1))
-            self._update_factor()
+        if is_first:
+            self.scales.advance_ramp()
         if is_first and self._connection.had_peers:
             self._constraints.begin_iteration()
         with self._connection.uninterrupted:
@@ -283,6 +260,10 @@ class Replica:
             for name in unknown:
                 self._connection.log_once(f"grapevine could not examine {name}; if it computes the weights from a "
                                           "state of its own, its steps undo the averaging with other workers")
+            for each in self.scales.assumed if self.scales.lr_scale == "auto" else ():
+                self._connection.log_once(f"grapevine could not examine {type(each).__name__}, and takes its weight "
+                                          "decay for decoupled; if it is added to the gradient, set "
+                                          "script.learningRateScaling=Sqrt")
 
     def report(self) -> Message:
         """What has happened since the last call."""

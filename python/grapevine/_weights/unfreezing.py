@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from .._optimizers.probe import parameters
+from .._optimizers.small_copy import parameters
 from .._sidecar.group import Group
 from .tensors import Slot
 
