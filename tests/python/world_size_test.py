@@ -15,6 +15,7 @@ from torch.utils.data import DataLoader, DistributedSampler
 import grapevine
 from fake_sidecar import SidecarTest, batches, donate, end, even
 from grapevine._data.plan import share_of
+from grapevine._optimizers.scales import Scale, StepScales
 from grapevine._optimizers.traits import traits_of
 from grapevine._sidecar.protocol import BUFFER_COPIES
 from grapevine._weights.state import write_state
@@ -368,6 +369,13 @@ class RateTest(WorldTest):
                     optimizer.step()
                 grapevine.finish()
             self.assertAlmostEqual(rates[0], factor)
+
+    def test_added_workers_do_not_raise_the_rate_of_sgd(self):
+        optimizer = torch.optim.SGD(self.model.parameters(), 1.0)
+        for world, workers, factor in ((1, 4, 1), (4, 16, 1), (4, 4, 1), (4, 1, 0.5)):
+            scales = StepScales([optimizer], world)
+            scales.workers = workers
+            self.assertEqual(scales.of(optimizer), Scale(factor))
 
 
 class SeedsTest(SidecarTest):

@@ -47,8 +47,9 @@ class StepScales:
     def factor(self, optimizer: Any, workers: float) -> float:
         if self.lr_scale != "auto":
             return float(workers ** _POWERS[self.lr_scale])
-        like_sgd = self._traits[id(optimizer)].like_sgd and self._world > 1
-        return math.sqrt(workers / self._world if like_sgd else workers)
+        if self._traits[id(optimizer)].like_sgd:  # the mean of fewer gradients has more noise
+            return math.sqrt(min(workers / self._world, 1))
+        return math.sqrt(workers)
 
     def advance_ramp(self) -> None:
         """Once in each iteration."""
