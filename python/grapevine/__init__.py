@@ -88,9 +88,9 @@ def join(model: torch.nn.Module | Sequence[torch.nn.Module],
         every: Optimizer steps between two exchanges. By default as few as possible, while exchanges take about 15 %
             of the time. The job's spec can override it with a value above 1.
         lr_scale: The factor of the learning rate for n workers: 1 for "none", √n for "sqrt", n for "linear". "auto"
-            gives the rate of DDP: it is √n for optimizers such as Adam, and √(n / world size), but at most 1, for
-            those such as SGD. Unlike the others, it leaves decoupled weight decay as it is. The job's spec can
-            override it.
+            gives the step and the weight decay of DDP. For optimizers such as Adam it is from 1, if the gradients of
+            all batches agree, to √n, if they are mostly noise. For those such as SGD it is √(n / world size), but at
+            most 1. The job's spec can override it.
         exchange_frozen: Whether to average frozen parameters too. Set it if you change them while they are frozen, or
             to avoid a restart when you unfreeze them. The job's spec can override it.
         local_buffers: Buffers of which each worker keeps its own, instead of following the chief's: their names in

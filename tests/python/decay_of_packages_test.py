@@ -33,9 +33,10 @@ class Test(unittest.TestCase):
         for scales in (False, True):
             optimizer = Adafactor(weights(), 0.1, relative_step=False, scale_parameter=scales)
             self.assertEqual(traits_of(optimizer), DECOUPLED)
-        self.assertEqual(traits_of(optimizer := Adafactor(weights())), Traits())
+        without_rate = Traits(decays=(Decay(0, "weight_decay", power=0),))
+        self.assertEqual(traits_of(optimizer := Adafactor(weights())), without_rate)
         optimizer.param_groups[0]["lr"] = 0.1  # as its scheduler does
-        self.assertEqual(traits_of(optimizer), Traits())
+        self.assertEqual(traits_of(optimizer), without_rate)
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ from exchanging_sidecar import ExchangeTest, worker
 from fake_sidecar import batches, end
 from grapevine._optimizers.gpu_rates import GpuStepRates
 from grapevine._optimizers.measures import StepRates
-from grapevine._optimizers.scales import Scale
+from grapevine._optimizers.scales import Scale, StepScales
 from grapevine._weights import changes, stage
 from grapevine._weights.state import read_state
 from grapevine._weights.sync import WeightSync
@@ -131,6 +131,19 @@ class RatesTest(GpuTest):
         waits, sums = self.run_with(torch.ones((), device="cuda").fill_)
         self.assertEqual(sums, [(step * (step + 1) / 2, step) for step in range(1, 21)])
         self.assertEqual(waits, self.run_with(float)[0])
+
+    def test_the_factor_follows_the_gradients_without_a_wait_or_a_copy_in_the_training_stream(self):
+        scales, gradient = StepScales([self.optimizer]), torch.ones(ELEMENTS, device="cuda")
+        scales.workers, factors, copied = 4, [], torch.cuda.current_stream().host_bytes
+        self.machine.waits.clear()
+        for step in range(20):
+            self.model[0].grad = gradient * (step % 2)  # consecutive ones have nothing in common
+            scales.note_gradients(self.optimizer)
+            scales.after_step(self.optimizer)
+            scales.update()
+            factors.append(scales.of(self.optimizer).factor)
+        self.assertEqual((factors[:2], factors[-1]), ([1, 1], 2))
+        self.assertEqual((self.machine.waits, torch.cuda.current_stream().host_bytes), ({}, copied))
 
     def test_the_reports_are_those_of_rates_that_are_read_at_once(self):
         weights = [torch.nn.Parameter(torch.zeros(4)) for _ in range(4)]

@@ -361,14 +361,16 @@ class RateTest(WorldTest):
         for kind, lr_scale, factor in ((torch.optim.SGD, "auto", 0.5), (torch.optim.Adam, "auto", 3**0.5),
                                        (torch.optim.SGD, "sqrt", 3**0.5)):
             optimizer, rates = kind(self.model.parameters(), 1.0), []
-            with (self.job(even(1, 12), end(12), world=12),
+            with (self.job(even(3, 12), end(36), world=12),
                   mock.patch.dict(sys.modules["fake_sidecar"]._PLAN["plan"], lr_scale="")):
                 grapevine.join(self.model, optimizer, lr_scale=lr_scale)
                 optimizer.register_step_pre_hook(lambda own, *_, rates=rates: rates.append(own.param_groups[0]["lr"]))
-                for _ in grapevine.steps(1):
+                for step in grapevine.steps(3):
+                    for each in self.model.parameters():
+                        each.grad = torch.full_like(each, step % 2)  # consecutive ones have nothing in common
                     optimizer.step()
                 grapevine.finish()
-            self.assertAlmostEqual(rates[0], factor)
+            self.assertAlmostEqual(rates[-1], factor)
 
     def test_added_workers_do_not_raise_the_rate_of_sgd(self):
         optimizer = torch.optim.SGD(self.model.parameters(), 1.0)

@@ -176,9 +176,18 @@ class ForwardHook:
         self._action = None
 
 
+def _compiler_counts(name: str) -> Mapping[str, int]:
+    counts: Mapping[str, int] = getattr(sys.modules.get("torch._dynamo.utils"), "counters", {}).get(name, {})
+    return counts
+
+
+def compiled_graphs() -> int:
+    """How many torch.compile has made in this process."""
+    return _compiler_counts("stats").get("unique_graphs", 0)
+
+
 def _has_compiled() -> bool:
-    counters = getattr(sys.modules.get("torch._dynamo.utils"), "counters", {})
-    return bool(counters.get("frames") or counters.get("stats", {}).get("unique_graphs"))
+    return bool(_compiler_counts("frames") or compiled_graphs())
 
 
 def apply_pairs(operation: str, pairs: list[tuple[torch.Tensor, torch.Tensor]], **options: float) -> None:

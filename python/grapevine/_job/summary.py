@@ -64,7 +64,9 @@ def _rate(replica: Replica, workers: int) -> str:
     scales = replica.scales
     if scales.lr_scale not in _FACTORS:
         return f"learning rate: {some_of(rates)}, without a factor"
-    factors = " and ".join(dict.fromkeys(f"{scales.factor(each, workers):.3g}" for each in replica.optimizers))
+    ranges = (dict.fromkeys(f"{scales.factor(each, workers, share):.3g}" for share in (1, 0))
+              for each in replica.optimizers)
+    factors = " and ".join(dict.fromkeys(map(" to ".join, ranges)))
     return (f"learning rate: {some_of(rates)}, times {_FACTORS[scales.lr_scale]} "
             f"({factors} with {_counted(workers, 'worker')})"
             + ", after a ramp" * (scales.ramp < math.inf))

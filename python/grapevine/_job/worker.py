@@ -134,9 +134,9 @@ class Worker:
             return Scale(0.0)
         return Scale() if self._averaged else self.replica.scales.of(optimizer)
 
-    def _with_gradients(self) -> None:
+    def _with_gradients(self, optimizer: torch.optim.Optimizer) -> None:
         if not is_capturing():
-            self.replica.note_gradients()
+            self.replica.note_gradients(optimizer)
             self._initial.note_step()
 
     def _before_step(self, optimizer: torch.optim.Optimizer) -> None:

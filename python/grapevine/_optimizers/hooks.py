@@ -48,9 +48,10 @@ class StepHooks:
     """
 
     def __init__(self, optimizers: list[Any], before: Callable[[Any], None], after: Callable[[Any], None],
-                 scale: Callable[[Any], Scale] = lambda _: Scale(), with_gradients: Callable[[], None] = lambda: None,
+                 scale: Callable[[Any], Scale] = lambda _: Scale(),
+                 with_gradients: Callable[[Any], None] = lambda _: None,
                  warn: Callable[[str, str], None] = lambda *_: None) -> None:
-        """`before`, `after` and `scale` get one of `optimizers`. `with_gradients`: see `around_step`."""
+        """All but `warn` get one of `optimizers`. `with_gradients`: see `around_step`."""
         self._before, self._after, self._scale_of, self._warn = before, after, scale, warn
         self._depth = dict.fromkeys(map(id, optimizers), 0)  # calls of step() that have not returned
         self._scaled: dict[int, list[_Scaled]] = {}  # by optimiser
@@ -61,8 +62,8 @@ class StepHooks:
             self._known |= inner
             for each in (optimizer, *inner.values()):
                 around_step(each, functools.partial(self._enter, optimizer), functools.partial(self._leave, optimizer),
-                            with_gradients, functools.partial(self._unscale, id(optimizer)),
-                            functools.partial(self._scale, optimizer))
+                            functools.partial(with_gradients, optimizer),
+                            functools.partial(self._unscale, id(optimizer)), functools.partial(self._scale, optimizer))
 
     def watch_others(self, models: list[torch.nn.Module], on_step: Callable[[Any], None]) -> None:
         """From now on, any other optimiser that updates these models raises. `on_step` gets the remaining ones."""

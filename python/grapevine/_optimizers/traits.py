@@ -112,16 +112,17 @@ def _examine(small: Any) -> Traits:
         pairs = zip(moved(decay.name, **values), moved(**values), strict=True)
         return length([with_decay - without for with_decay, without in pairs], decay.group)
 
-    def power_of(decay: Decay) -> int:
-        """0 for a coupled one. A larger gradient weakens that, while the other kind grows with the weights."""
+    def power_of(decay: Decay) -> int | None:
+        """None for a coupled one. A larger gradient weakens that, while the other kind grows with the weights."""
         if (effect(decay) > _NOTICEABLE * length(moved(), decay.group)
                 and effect(decay, gradient=_LARGER, weight=_HEAVIER) > _HEAVIER**0.5 * effect(decay)):
             return round(math.log2(effect(decay, rate=2 * _RATE) / effect(decay)))
-        return 0
+        return None
 
     if length(moved(gradient=_LARGER)) > _LARGER**0.5 * length(moved()):
         return Traits(like_sgd=True)
-    return Traits(decays=tuple(each._replace(power=power) for each in settings if (power := power_of(each)) > 0))
+    return Traits(decays=tuple(each._replace(power=power) for each in settings
+                               if (power := power_of(each)) is not None))
 
 
 def _moved(small: Any, decays: dict[Decay, float], rate: float, gradient: float, weight: float) -> list[torch.Tensor]:

@@ -165,6 +165,7 @@ class Replica:
         for optimizer, each in zip(self.optimizers, self._resets, strict=True):
             each.reset(self.optimizer_weights.keys_in_state(optimizer))
         self.optimizer_weights.restart(discarded)
+        self.scales.forget_gradients()
 
     def discard_steps(self) -> None:
         """The sidecar has discarded an update. Drops all that was computed from those weights."""
@@ -178,8 +179,9 @@ class Replica:
         """The script gets a batch."""
         self._unreported.note_batch(self.sync.buffer.uses)
 
-    def note_gradients(self) -> None:
-        """The weights are as an optimiser is about to use them."""
+    def note_gradients(self, optimizer: Any) -> None:
+        """The weights and the gradients are as this optimiser is about to use them."""
+        self.scales.note_gradients(optimizer)
         self._constraints.compare()
 
     def before_step(self, optimizer: Any) -> None:
@@ -194,6 +196,7 @@ class Replica:
 
     def after_step(self, optimizer: Any) -> None:
         self._length.after_step()
+        self.scales.after_step(optimizer)
         self.optimizer_weights.after_step(optimizer)
 
     def note_step(self) -> None:
@@ -221,6 +224,7 @@ class Replica:
             self._constraints.begin_iteration()
         with self._connection.uninterrupted:
             self._in_step = True
+            self.scales.update(self._connection.group.agree)
             self.sync.note_step()
             if is_first and self._connection.workers > 1:  # a single worker has no exchanges that its lead could delay
                 self.sync.wait_for_previous_step()
