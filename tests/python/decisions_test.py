@@ -13,6 +13,7 @@ from torch.optim import lr_scheduler
 import grapevine
 from fake_sidecar import SidecarTest, batches, donate, end, even
 from grapevine import _job
+from grapevine._sidecar.protocol import MOST_CHIEF_STATE
 
 EPOCHS, SIZE = 6, 10
 STEPS = EPOCHS * SIZE
@@ -282,6 +283,30 @@ class Test(SidecarTest):
 
         seen = self.as_other(Worse, "turn last", self.as_chief(OwnMetric, "turn last"), -2)
         self.assert_follows(seen, self.alone(OwnMetric, "turn last"), 4)
+
+    def test_the_chiefs_state_stays_within_its_limit_with_many_parameter_groups(self):
+        def with_groups(count):
+            class Many(Script):
+                def make(self):
+                    for number in range(count):
+                        self.optimizer.add_param_group({"params": [], "lr": 0.9 ** (number // 12)})
+                    return []
+
+                def decide(self, epoch):
+                    for group in self.optimizer.param_groups:
+                        group["lr"] *= 0.3
+
+                def observe(self):
+                    return round(self.optimizer.param_groups[-1]["lr"], 12)
+
+            return Many
+
+        published = self.as_chief(many := with_groups(600), "turn last")
+        self.assert_follows(self.as_other(many, "turn last", published, 0), self.alone(many, "turn last"), 3)
+        with self.job(even(11, 2), end(22)[:1], world=2) as chief:
+            with_groups(3000)().run("turn last")
+        self.assertEqual(chief.warnings, ["TooManyGroups"])
+        self.assertLess(max(len(json.dumps(each)) for each in [*published, *chief.published]), MOST_CHIEF_STATE)
 
     def test_a_large_object_follows_too(self):
         class Teacher(Script):

@@ -23,7 +23,7 @@ STOPPED = {"kind": "stopped", "how": "over", "reason": "the job needs no new mem
 _PLAN = {"members": 3, "plan": {"every": 10**6, "wait": 0, "exchange_steps": 0, "lr_scale": "none"}}
 # What the chief of a hand-written loop publishes at its start.
 CHIEF_STATE = {"epochs": 0, "number": 1, "turn": 0, "takes_turns": False, "carry": {}, "large": {}, "order": None,
-               "after": 0, "position": -1, "changes": {}}
+               "after": 0, "position": -1, "changes": ""}
 
 
 def batches(*done, chief=True, state=None):

@@ -9,15 +9,20 @@ counts epochs or samples, since workers of other sizes count other steps.
 """
 from __future__ import annotations
 
+import base64
 import contextlib
+import json
 import math
+import zlib
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._weights.state import settings_for, settings_of
 
 _MOST_KEPT = 64  # positions for which the chief has not published yet
+_MOST_PUBLISHED = MOST_CHIEF_STATE // 2 - 500  # characters; enough for about a thousand parameter groups
 
 Publication = dict[str, Any]
 
@@ -48,11 +53,19 @@ def _lists(changes: dict[str, _Change]) -> dict[str, list[Any]]:
     return {name: list(each) for name, each in changes.items() if each != _Change()}
 
 
+def _as_text(changes: dict[str, _Change]) -> str:
+    return base64.b64encode(zlib.compress(json.dumps(_lists(changes)).encode())).decode() if _lists(changes) else ""
+
+
+def _from_text(text: str) -> dict[str, _Change]:
+    return _changes(json.loads(zlib.decompress(base64.b64decode(text))) if text else {})
+
+
 class Decisions:
     """All ranks call each method."""
 
-    def __init__(self, optimizers: list[Any]) -> None:
-        self._optimizers = optimizers
+    def __init__(self, optimizers: list[Any], warn: Callable[[str, str], None] = lambda *_: None) -> None:
+        self._optimizers, self._warn = optimizers, warn
         self._is_watching, self._pauses = False, 0
         self._seen: dict[str, Any] = {}  # the settings, when they were last read
         self._changes = _changes({})
@@ -111,8 +124,12 @@ class Decisions:
         """`after`: the position that a worker has to reach before it follows this."""
         if self._waiting:  # an earlier chief has got further
             return {name: self._waiting[-1][name] for name in ("after", "position", "changes")}
-        return {"after": max(after, self.position), "position": self.position,
-                "changes": _lists(self._history.get(self.position, self._changes))}
+        position, text = self.position, _as_text(self._history.get(self.position, self._changes))
+        if len(text) > _MOST_PUBLISHED:
+            self._warn("TooManyGroups", "the optimizers have too many parameter groups with settings of their own, so "
+                       "what only the chief changes in those does not reach the other workers; use fewer groups")
+            position, text = -2, ""  # which no worker has had
+        return {"after": max(after, self.position), "position": position, "changes": text}
 
     def receive(self, publication: Publication) -> None:
         """It may have further entries, for the caller of `reach`."""
@@ -123,7 +140,7 @@ class Decisions:
         reached = []
         while self._waiting and self._waiting[0]["after"] <= position and not self._is_watching:
             reached.append(first := self._waiting.pop(0))
-            self._follow(first["position"], _changes(first["changes"]))
+            self._follow(first["position"], _from_text(first["changes"]))
         return reached
 
     def _follow(self, position: float, of_chief: dict[str, _Change]) -> None:

@@ -116,7 +116,7 @@ class Worker:
         shards.check(models)
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
-        self.decisions = Decisions(optimizers)
+        self.decisions = Decisions(optimizers, self.connection.warn)
         self._log = torch_compat.never_compiled(self._log)
         self._hooks = StepHooks(optimizers, self._before_step, self._after_step, self._rate_factor,
                                 self._with_gradients, self.connection.warn)

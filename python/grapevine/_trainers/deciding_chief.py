@@ -24,7 +24,7 @@ class DecidingChief(Chief):
         self._decisions, self._carry = loop.worker.decisions, loop.chief_carry
         self._samples = 0 if has_length else loop.worker.batches.plan.samples_at_once * loop.steps.accumulated
         self._watched: float | None = None
-        self._changes: dict[str, Any] = {}  # in the last state
+        self._changes = ""  # in the last state
         self._loads = loop.loads
         self._carry.note_loaded(self._decisions.position)
 
