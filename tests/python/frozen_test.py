@@ -87,6 +87,8 @@ class DigestTest(unittest.TestCase):
                 original = torch.randint(0, 2 if dtype == torch.bool else 100, (size, size)).to(dtype)
                 before = digest(original)
                 for name, change in changes.items():
+                    if name == "negated" and dtype == torch.float8_e8m0fnu:  # which has no sign
+                        continue
                     with self.subTest(name, dtype=dtype, size=size):
                         tensors, watched = {"name": original.clone()}, frozen.FrozenTensors(Single())
                         watched.find(tensors, ())
