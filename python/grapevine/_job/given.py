@@ -57,8 +57,8 @@ def _take(texts: Texts, recorded: Texts) -> list[str]:
 
 def _with_rates(state: dict[str, Any], factors: list[float]) -> dict[str, Any]:
     """That of a scheduler whose parameter groups began with rates that are larger by these factors."""
-    rates = {name: [rate * factor for rate, factor in zip(state[name], factors, strict=False)]
-             for name in ("base_lrs", "_last_lr") if name in state}
+    rates: dict[str, Any] = {name: [rate * factor for rate, factor in zip(state[name], factors, strict=False)]
+                             for name in ("base_lrs", "_last_lr") if name in state}
     parts = [_with_rates(each, factors) for each in state.get("_schedulers", ())]
     return {**state, **rates, **({"_schedulers": parts} if parts else {})}
 
