@@ -14,7 +14,7 @@ def load_task():
 
 
 def wait_for_the_others():
-    wait_for_all(WORKERS * int(os.environ.get("WORLD_SIZE", "1")))
+    wait_for_all(WORKERS * int(os.environ.get("LOCAL_WORLD_SIZE", "1")))
 
 
 def write_loss(loss):
