@@ -260,9 +260,7 @@ std::vector<std::string> Gone(const Exported& before, const Exported& now) {
 TEST(MonitoringNames, WhatTheLastReleaseExportedStillIs) {
   const Exported now = Scraped();
   RecordProperty("exported", json(now).dump(1));  // tests/promises/record.py keeps it
-  // CHANGELOG.md has the upgrade step for each.
-  EXPECT_THAT(Gone(MetricsOfLastRelease().get<Exported>(), now),
-              ElementsAre("grapevine_job_epoch"));
+  EXPECT_THAT(Gone(MetricsOfLastRelease().get<Exported>(), now), IsEmpty());
 }
 
 TEST(MonitoringNames, WhatIsGoneIsFound) {

@@ -286,7 +286,7 @@ class StoredRunsTest(unittest.TestCase):
         for other in f"checkpoints/{stored[1].name}", f"checkpoints/{stored[1].name}/.":
             self.assertIn("must be outside", self.call("export", stored[0].name, f"{other}/1.safetensors", status=2))
         self.assertEqual({each["uid"] for each in self.runs()}, {each.name for each in stored})
-        self.assertIn("has no record of its command", self.call("resume", status=2))
+        self.assertIn("has no record of its command", self.call("resume", stored[0].name, status=2))
         self.call("delete", "--yes", *(each.name for each in stored))
         self.assertEqual(list(self.folder.glob("checkpoints/*")), [])
 

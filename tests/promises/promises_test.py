@@ -26,13 +26,7 @@ STORED = HERE / "stored"
 PROGRAMS = pathlib.Path(sys.argv.pop(1)).resolve() if len(sys.argv) > 1 else ROOT / "build/release"
 
 # What users of the last release lose, by the beginning of its line. CHANGELOG.md has the upgrade step for each.
-BREAKS = ("protocol.", "import grapevine.Nesterov:", "import grapevine.advance:", "import grapevine.join.outer:",
-          "import grapevine.lightning.GossipCallback.outer:", "import grapevine.transformers.GossipCallback.outer:",
-          "import grapevine.join.lr_scale:", "import grapevine.lightning.GossipCallback.lr_scale:",
-          "import grapevine.transformers.GossipCallback.lr_scale:",
-          "reasons.GpuUnused:",
-          "trainingjobs all: new rule: spec.script.worldSize",  # a field that it did not have
-          "import grapevine.transformers.SpeakersControl:")  # which the manual did not name
+BREAKS = ("protocol.", "reasons.GpuUnused:")
 
 
 def broken(released, today):

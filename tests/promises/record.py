@@ -39,8 +39,11 @@ def run(build, folder):
     for report, job in {"job.json": [STORED / "job.yaml"], "script.json": script}.items():
         subprocess.run([build / "grapevine", "run", "--report", report, *job], cwd=folder, env=ENVIRONMENT, check=True)
         (folder / report).write_text((folder / report).read_text().replace(f"{folder}/", ""))
-    for logs in folder.glob("checkpoints/*/logs"):
-        shutil.rmtree(logs)
+    for stored in folder.glob("checkpoints/*"):  # without the paths of this machine
+        shutil.rmtree(stored / "logs")
+        (stored / "output.log").unlink()
+        record = stored / "grapevine-run.json"
+        record.write_text(record.read_text().replace(sys.executable, "python").replace(str(ROOT), "/grapevine"))
 
 
 def run_frozen(build, folder):

@@ -152,6 +152,12 @@ spec:
                       minimum: 0
                       maximum: 9007199254740991
                       description: The first incomplete epoch, counted from 0.
+                    stepBatches:
+                      type: integer
+                      format: int64
+                      minimum: 1
+                      maximum: 9007199254740991
+                      description: The batches in a step of all workers, if the job's world size is above 1.
                     samplesPerDataEpoch:
                       type: integer
                       format: int64

@@ -77,6 +77,12 @@ spec:
                 !has(oldSelf.status.conditions) ||
                 !oldSelf.status.conditions.exists(c, c.type == 'Initialized' && c.status == 'True')
               message: spec.exchange.encryption cannot change once the job has started
+            - rule: >-
+                !has(self.spec.script) || !has(self.spec.script.worldSize) || !has(oldSelf.status) ||
+                !has(oldSelf.status.worldSize) || self.spec.script.worldSize == oldSelf.status.worldSize ||
+                (has(oldSelf.spec.script) && has(oldSelf.spec.script.worldSize) &&
+                self.spec.script.worldSize == oldSelf.spec.script.worldSize)
+              message: spec.script.worldSize cannot change once the job has started
           properties:
             apiVersion:
               type: string
@@ -91,8 +97,8 @@ spec:
             spec:
               type: object
               description: >-
-                What to train and with how many workers. algorithm, training, checkpoint.path and exchange.encryption
-                are immutable once the job has started; all other fields can be changed at any time.
+                What to train and with how many workers. algorithm, training, script.worldSize, checkpoint.path and
+                exchange.encryption are immutable once the job has started; all other fields can be changed at any time.
               x-kubernetes-validations:
                 # The schema does not know what is in a pod template. The operator looks for the command.
                 - rule: >-
@@ -387,14 +393,29 @@ spec:
                       description: Random seed of the training.
                 script:
                   type: object
-                  description: Overrides for the options of a training script. Must be unset for a built-in model.
+                  description: Settings for a training script. Must be unset for a built-in model.
                   properties:
+                    worldSize:
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 10000
+                      description: >-
+                        The number of workers for which the script's lengths and steps count, as they do for the
+                        processes of DDP. Scaling does not change it. Unset means the workers that the job asks for at
+                        its first start.
+                    evenShares:
+                      type: boolean
+                      description: >-
+                        Whether workers wait for each other as long as it takes, so that all make the same number of
+                        steps while there are `worldSize` of them. Unset means that they wait for up to 30 seconds at
+                        the start, and then for at most a tenth of the time.
                     learningRateScaling:
                       type: string
                       enum: [Linear, Sqrt, None]
                       description: >-
                         How the learning rate grows with the number of ready workers: linearly, with the square root, or
-                        not at all. Overrides the script's `lr_scale` option, which defaults to the square root.
+                        not at all. Overrides the script's `lr_scale` option, whose default gives the rate of DDP.
                     learningRateRamp:
                       type: boolean
                       description: >-
@@ -404,7 +425,8 @@ spec:
                     exchangeFrozen:
                       type: boolean
                       description: >-
-                        Whether workers also average frozen parameters. Set it if the script changes or unfreezes them.
+                        Whether workers also average frozen parameters. Set it if the script changes them while they are
+                        frozen, or to avoid a restart when it unfreezes them.
                         Overrides the script's `exchange_frozen` option. It must stay the same throughout a job.
                     localBuffers:
                       type: array
@@ -416,9 +438,21 @@ spec:
                         maxLength: 200
                         description: The name of a buffer, or a pattern.
                       description: >-
-                        Buffers of the model that workers do not average, such as queues and memory banks. Each item is
-                        a name as in `state_dict`, in which `*` matches any text. Adds to the script's `local_buffers`
-                        option. It must stay the same throughout a job.
+                        Buffers of the model of which each worker keeps its own, instead of following the chief's. Each
+                        item is a name as in `state_dict`, in which `*` matches any text. Adds to the script's
+                        `local_buffers` option. It must stay the same throughout a job.
+                    averagedBuffers:
+                      type: array
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        minLength: 1
+                        maxLength: 200
+                        description: The name of a buffer, or a pattern.
+                      description: >-
+                        Buffers of the model that workers average like weights, instead of following the chief's. The
+                        items are as in `localBuffers`. The statistics of normalisation layers are always averaged.
                     ownShards:
                       type: boolean
                       description: >-
@@ -457,7 +491,7 @@ spec:
                       description: >-
                         Number of local steps between the exchanges that a worker on the graph's active side starts.
                         A value above 1 overrides the script's `every` option; 1 has no effect on a script that sets
-                        `every` or `outer`. Defaults to 1, or to the number of steps that an exchange takes.
+                        `every`. Defaults to 1, or to the number of steps that an exchange takes.
                     encoding:
                       type: string
                       enum: [Float32, BFloat16, Int8, Delta4, Delta3]
@@ -484,9 +518,7 @@ spec:
                         Whether workers authenticate each other and encrypt their exchanges. MutualTLS: each pod gets
                         its own token and a certificate that is valid for a day, and workers accept only workers of the
                         same job. None: exchanges are not encrypted, and anyone who knows the job's name can join. In a
-                        cluster, the connection to the operator is encrypted either way. `grapevine run` applies this
-                        field only with `--listen`; without it, all workers are on one node and exchanges are not
-                        encrypted.
+                        cluster, the connection to the operator is encrypted either way.
                 graph:
                   type: object
                   default: {}
@@ -579,7 +611,8 @@ spec:
                       description: >-
                         Pod template of the workers, at most 64 KiB. Changing it replaces the pods one at a time. All
                         pods share the PersistentVolumeClaims that it names; if one is ReadWriteOnce, they are scheduled
-                        on the same node.
+                        on the same node. The pods prefer one zone, unless the template has a podAffinity, or a
+                        podAntiAffinity or spread constraint over zones.
                       properties:
                         metadata:
                           type: object
@@ -685,7 +718,8 @@ spec:
                       maxLength: 4096
                       description: >-
                         Checkpoint directory. All workers must share it, for example through a PersistentVolumeClaim in
-                        the pod template. If unset, no checkpoints are written.
+                        the pod template. If unset, the operator chooses a folder on such a volume: see
+                        `status.checkpointPath`. Without one, no checkpoints are written.
                     everySeconds:
                       type: integer
                       format: int32
@@ -775,6 +809,16 @@ spec:
                   format: date-time
                   maxLength: 40
                   description: When the job started, or was last resumed.
+                worldSize:
+                  type: integer
+                  format: int32
+                  minimum: 1
+                  maximum: 2147483647
+                  description: The world size of a script's job, from its first start. See `script.worldSize`.
+                checkpointPath:
+                  type: string
+                  maxLength: 8192
+                  description: The checkpoint directory that the operator has chosen, if `checkpoint.path` is unset.
                 completionTime:
                   type: string
                   format: date-time
@@ -981,6 +1025,15 @@ spec:
                       description: >-
                         Measured bandwidth of the slowest link in each direction, as a decimal number. Absent if all
                         links are fast.
+                bytesSent:
+                  type: integer
+                  format: int64
+                  minimum: 0
+                  maximum: 9007199254740991
+                  description: >-
+                    Bytes that the job's workers, including former ones, have sent each other through sockets, for
+                    exchanges, state transfers and the final average. It leaves out shared memory, GPU memory, NCCL, and
+                    what was sent while no operator ran. It never falls, and is only updated along with other fields.
                 graph:
                   type: object
                   description: >-

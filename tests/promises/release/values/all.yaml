@@ -84,8 +84,8 @@ crds:
   # Install and upgrade them with the release. Set it to false if you apply the chart's files/crds yourself, or if
   # another release has installed them.
   enabled: true
-  # Keep them on uninstall, and when `enabled` is turned off. If false, either action deletes the CRDs and with them all
-  # jobs in the cluster. Change it in a separate upgrade, before you turn `enabled` off.
+  # Keep them on uninstall, and when `enabled` is turned off, also under Argo CD. If false, either action deletes the
+  # CRDs and with them all jobs in the cluster. Change it in a separate upgrade, before you turn `enabled` off.
   keep: true
 
 # Resources of each operator pod. Set the resources of workers in the job's pod template.
@@ -121,9 +121,10 @@ affinity: {}
 topologySpreadConstraints: []
 # PriorityClass of the operator pods. Empty: the cluster's default.
 priorityClassName: ""
-# Extra labels of the operator pods.
+# Extra labels of the operator pods. They replace the defaults of the same name, which keep the pods out of Istio:
+# {istio.io/dataplane-mode: none, sidecar.istio.io/inject: "false"}.
 podLabels: {}
-# Extra annotations of the operator pods.
+# Extra annotations of the operator pods, merged in the same way. Default: {linkerd.io/inject: disabled}.
 podAnnotations: {}
 
 # A PodDisruptionBudget that allows evicting only one operator pod at a time.
@@ -133,13 +134,14 @@ podDisruptionBudget:
 
 # Ingress NetworkPolicies, if the cluster's network plugin enforces them. Except on the metrics port, workers accept
 # traffic only from other workers: pods in the same namespace with the label grapevine.dev/job-name. The operator's
-# coordinator port, 7070, stays open to everyone.
+# coordinator port, 7070, and that of its probes stay open to everyone.
 networkPolicy:
   # Create them.
   enabled: true
   # Who may reach the port named `metrics` of operators and workers, including the web UI. It is 8080, unless a job's
   # pod template sets another one. Empty: everyone. Otherwise include Prometheus. Entries are NetworkPolicy peers:
   # [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}].
+  # If both the operator and workers are in a service mesh, include those workers too.
   metricsFrom: []
   # Additional namespaces for the workers' policy. They must exist. The policy is always created in watchNamespaces, or
   # in the release's namespace if that list is empty. Workers in other namespaces run without a policy.
