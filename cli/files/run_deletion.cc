@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_join.h"
 #include "api/checkpoint_file.h"
+#include "api/object_fields.h"
 #include "base/volume_read.h"
 #include "cli/files/checkpoint_header.h"
 #include "cli/files/run_lock.h"
@@ -23,7 +24,7 @@ constexpr const char* kWrittenFiles[] = {
     R"((grapevine-run|machines)\.json(\.\w{6}\.draft)?)",
     R"((web-ui|\.request-stop|\.request-scale)\.key(\.\w{6}\.draft)?)",
     R"(\.\w{6}-(token\.key|stop)|\.mark-\w{8}|slurm-.*-[\d_]+-\d+\.json)",
-    R"((output|logs/grapevine|logs/[-.a-z\d]+(-(0|[1-9]\d*)){2})\.log(\.1|\.new)?)",
+    R"((output|logs/grapevine)\.log(\.1|\.new)?)",
     R"(\d{15}\.safetensors\.[\da-f]{16}\.tmp)",
     R"((from/)?frozen/[\da-f]{16}\.safetensors(\.[\da-f]{16}\.(tmp|safetensors))?)",
     R"(curves/[^/]+/events\.out\.tfevents\.\d+\.\d{6})",
@@ -39,6 +40,19 @@ bool IsWrittenFolder(const StoredRun& run, const fs::path& name) {
   return std::regex_match(name.string(), kNames);
 }
 
+// A pod's name begins with that of its job, which may differ between the starts of a run. A run
+// without a record has no name to compare.
+bool IsWorkersLog(const RunRecord& record, const fs::path& name) {
+  static const std::regex kName(R"(logs/[-.a-z\d]+(-(0|[1-9]\d*)){2}\.log(\.1|\.new)?)");
+  const auto is_of_job = [&name](const nlohmann::json& settings) {
+    const std::string job = api::Text(api::Child(settings, "metadata"), "name");
+    return !job.empty() && name.filename().string().starts_with(job + "-");
+  };
+  return std::regex_match(name.string(), kName) &&
+         (record.settings.is_null() || is_of_job(record.settings) ||
+          std::ranges::any_of(record.earlier_starts, is_of_job, &EarlierStart::settings));
+}
+
 bool IsWrittenFile(const StoredRun& run, const fs::path& name) {
   const fs::path file = run.folder.path() / name;
   if (const auto samples = api::SamplesInName(name); samples && !name.has_parent_path()) {
@@ -46,7 +60,7 @@ bool IsWrittenFile(const StoredRun& run, const fs::path& name) {
     return !header.ok() || (header->job_uid == run.folder.uid() && header->samples == *samples);
   }
   static const std::regex kNames(absl::StrJoin(kWrittenFiles, "|"));
-  if (std::regex_match(name.string(), kNames)) return true;
+  if (std::regex_match(name.string(), kNames) || IsWorkersLog(run.record, name)) return true;
   return name.parent_path() == "from" &&
          file == run.folder.FirstWeightsFile(run.folder.KeptSource().value_or(""));
 }

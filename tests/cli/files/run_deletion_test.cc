@@ -40,6 +40,7 @@ class RunDeletionTest : public ::testing::Test {
                              "logs/grapevine.log",
                              "logs/train-0-0.log",
                              "logs/train-n2.lab-10-1.log.1",
+                             "logs/warm-up-1-0.log",
                              kFrozen,
                              "frozen/ffffffffffffffff.safetensors.0123456789abcdef.tmp",
                              "000000000000030.safetensors",
@@ -50,7 +51,10 @@ class RunDeletionTest : public ::testing::Test {
                              "started/00000002-0000-0000-0000-000000000000.123"}) {
       Write(name);
     }
-    Write("grapevine-run.json", ToJson(RunRecord{.name = "first"}).dump());
+    const RunRecord record{.name = "first",
+                           .settings = {{"metadata", {{"name", "train"}}}},
+                           .earlier_starts = {{.settings = {{"metadata", {{"name", "warm-up"}}}}}}};
+    Write("grapevine-run.json", ToJson(record).dump());
     Write("from/source", "/other/best.safetensors");
     Write(api::CheckpointName(20), FakeCheckpoint(kUid, 20, "0123456789abcdef"));
   }
@@ -82,8 +86,9 @@ TEST_F(RunDeletionTest, FilesWithSimilarNamesStay) {
   for (const char* name :
        {"notes.md", "notes.tmp", "20.safetensors", "000000000000020.best.safetensors",
         "000000000000020.safetensors.1.tmp", "grapevine-run.json.backup", "output.log.old",
-        "slurm-7.out", "logs/notes-2027-01.log", "logs/train-0-0.log.bak", "from/notes.md",
-        "from/000000000000020.safetensors", "frozen/base.safetensors", "curves/first/plot.png"}) {
+        "slurm-7.out", "logs/notes-2027-01.log", "logs/eval-1-2.log", "logs/train-0-0.log.bak",
+        "from/notes.md", "from/000000000000020.safetensors", "frozen/base.safetensors",
+        "curves/first/plot.png"}) {
     files.insert(Write(name));
   }
   files.insert(Write(api::CheckpointName(1), FakeCheckpoint(kUid, 20)));
