@@ -20,7 +20,7 @@ from .._types import Unsupported
 
 _ABSENT = object()
 _warned: set[str] = set()
-_hooks: list[Any] = []
+_at_end: list[Callable[[], object]] = []
 _originals: dict[tuple[int, str], tuple[weakref.ref[Any], Any]] = {}  # by the id of an object and an attribute's name
 
 
@@ -82,15 +82,15 @@ def patch(owner: Any, name: str, value: Any) -> None:
     force(owner, name, value)
 
 
-def until_job_ends(*hooks: Any) -> None:
-    """`undo_patches` removes these hooks, which are PyTorch's `RemovableHandle`s."""
-    _hooks.extend(hooks)
+def at_end_of_job(*actions: Callable[[], object]) -> None:
+    """`undo_patches` calls them, as to remove hooks."""
+    _at_end.extend(actions)
 
 
 def undo_patches() -> None:
     """Runs when the job ends."""
-    while _hooks:
-        _hooks.pop().remove()
+    while _at_end:
+        _at_end.pop()()
     while _originals:
         (_, name), (reference, original) = _originals.popitem()
         if (owner := reference()) is not None and original is not _ABSENT:

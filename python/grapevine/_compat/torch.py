@@ -13,7 +13,7 @@ from typing import Any, cast
 
 import torch
 
-from . import Library, patch, until_job_ends
+from . import Library, at_end_of_job, patch
 
 TORCH = Library("torch", "2.11", "2.16")
 _NAMES = ("nn:Module._parameters", "nn:Module._buffers", "nn:Module._non_persistent_buffers_set",
@@ -136,7 +136,7 @@ def around_step(optimizer: Any, before: Callable[[], None], after: Callable[[], 
 
     last: Callable[..., None] = never_compiled(lambda *_: after())
     if hasattr(optimizer, "_optimizer_step_post_hooks"):
-        until_job_ends(optimizer.register_step_pre_hook(first), optimizer.register_step_post_hook(last))
+        at_end_of_job(optimizer.register_step_pre_hook(first).remove, optimizer.register_step_post_hook(last).remove)
         return
     step = optimizer.step
 
@@ -160,7 +160,7 @@ class ForwardHook:
     def __init__(self, action: Callable[[], None]) -> None:
         self._action: Callable[[], None] | None = action
         self._handle: Any = None
-        until_job_ends(self)
+        at_end_of_job(self.remove)
 
     def switch(self, on: bool) -> None:
         """It stays off in a script that compiles, since a global hook would make that compile again."""

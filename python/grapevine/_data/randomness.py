@@ -6,14 +6,13 @@ import functools
 import os
 import random
 import sys
-import types
 import zlib
 from collections.abc import Callable, Sequence
 from typing import Any
 
 import torch
 
-from .._compat import changed, until_job_ends
+from .._compat import at_end_of_job, changed
 from .._compat.files import intercept
 
 RANK_STRIDE = 1_000_003  # more than the epochs, which are added to a seed too
@@ -43,7 +42,7 @@ class OwnSeeds:
             generator.manual_seed((generator.initial_seed() + own) % 2**63)
         self._offset = zlib.crc32(str(member).encode()) if member > 1 else 0
         undo = contextlib.ExitStack()
-        until_job_ends(types.SimpleNamespace(remove=undo.close))
+        at_end_of_job(undo.close)
         for module, name in SEEDING if self._offset else ():
             intercept(undo, module, name, functools.partial(self._set_seed, module.partition(".")[0]))
 

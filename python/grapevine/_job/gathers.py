@@ -5,13 +5,12 @@ import contextlib
 import functools
 import sys
 import traceback
-import types
 from collections.abc import Callable
 from typing import Any, NoReturn
 
 import torch
 
-from .._compat import changed, patch, until_job_ends
+from .._compat import at_end_of_job, changed, patch
 from .._compat.torch import has_process_group
 from .._sidecar.activity import Activity, Place
 from .._types import Unsupported
@@ -46,7 +45,7 @@ class Gathers:
 
     def watch(self) -> None:
         """Until the job ends."""
-        until_job_ends(types.SimpleNamespace(remove=self.end_iteration))
+        at_end_of_job(self.end_iteration)
         for module, name, at in _GATHERS if has_process_group() else ():
             if hasattr(owner := sys.modules.get(module), name):
                 patch(owner, name, self._watched(getattr(owner, name), at))

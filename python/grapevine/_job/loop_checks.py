@@ -8,7 +8,7 @@ from typing import Any
 
 import torch
 
-from .._compat import shards, until_job_ends
+from .._compat import at_end_of_job, shards
 from .._compat.datasets import selection_of
 from .._data.batches import Batches
 from .._optimizers.hooks import is_capturing
@@ -108,7 +108,7 @@ class FirstInputs:
         self._digests: list[int] = []
         self._hooks = [each.register_forward_pre_hook(_note, with_kwargs=True) for each in models
                        if not isinstance(each, torch.jit.ScriptModule)]
-        until_job_ends(*self._hooks)  # a compiled model keeps them, or it would be compiled again
+        at_end_of_job(*(each.remove for each in self._hooks))  # removing them earlier would make a model compile again
         _seen.clear()
 
     def end_step(self) -> None:

@@ -4,11 +4,10 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-import types
 from collections.abc import Callable
 from typing import Any
 
-from .._compat import until_job_ends
+from .._compat import at_end_of_job
 from .._compat.files import Save, entry, intercept, intercept_saves, written_at
 from .._sidecar.connection import Connection
 from . import keeps_files, saved_before_first_batch
@@ -27,7 +26,7 @@ class Saves:
         if not keeps_files():
             return
         undo = contextlib.ExitStack()
-        until_job_ends(types.SimpleNamespace(remove=undo.close))
+        at_end_of_job(undo.close)
         intercept_saves(undo, self._save)
         for name in ("rename", "replace"):
             intercept(undo, "os", name, self._rename)

@@ -12,11 +12,10 @@ import functools
 import os
 import pathlib
 import sys
-import types
 import warnings
 from collections.abc import Callable
 
-from .._compat import until_job_ends
+from .._compat import at_end_of_job
 from .._compat.world_size import intercept_world_size, script_files, variable
 from .._types import Unsupported
 from .world_size_uses import Uses, find_uses
@@ -76,7 +75,7 @@ class ShownWorldSize:
         if self._modules:
             self._update()
         self._has_framework = self._trains = has_framework
-        until_job_ends(types.SimpleNamespace(remove=lambda: setattr(self, "_trains", False)))
+        at_end_of_job(lambda: setattr(self, "_trains", False))
         if has_framework:
             self._check_framework()
         elif self._inherited or self._has_shown_job:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import torch
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
-from .._compat import until_job_ends
+from .._compat import at_end_of_job
 from .._compat.torch import around_step, never_compiled, was_written
 from .._types import Unsupported
 from .probe import inner_optimizers
@@ -79,7 +79,7 @@ class StepHooks:
                                   "the layers that a callback trains in that callback")
             on_step(optimizer)
 
-        until_job_ends(register_optimizer_step_post_hook(never_compiled(check)))
+        at_end_of_job(register_optimizer_step_post_hook(never_compiled(check)).remove)
 
     def forget_failed_steps(self) -> None:
         """Call it outside of any step. PyTorch calls no hook after one that has raised an error."""
