@@ -91,6 +91,10 @@ class ShownWorldSize:
             raise Unsupported(f"the script needs the number of this worker's ranks at {place}, but computes with the "
                               f"same world size at {uses.scales}; {_REMEDY}"
                               + or_torchrun * ", or start the script with torchrun --standalone")
+        if shown and uses.length:
+            raise Unsupported(f"the script divides its data among this worker's ranks at {place}, and computes with "
+                              f"the length of that part at {uses.length}, which {self._workers} workers share; remove "
+                              "that division, which the job makes, and divide the whole length by the world size")
         if place and self._has_shown_job:
             raise Unsupported(f"the script needs the number of this worker's ranks at {place}, but has got the job's "
                               "world size before it imported that file; import it earlier")

@@ -12,8 +12,8 @@ _COLLECTIVES = ("all_reduce", "all_gather", "all_gather_object", "all_gather_int
 _OF_WORKER = ("RANK", "LOCAL_RANK", "rank", "local_rank", "global_rank", "get_rank", "process_index",
               "local_process_index", "num_items_in_batch", *_COLLECTIVES)
 # Functions and keywords that take the number of processes which there really are.
-_TAKE_RANKS = ("DistributedSampler", "shard", "split_dataset_by_node", "init_process_group", "init_device_mesh",
-               "spawn", "devices", "num_nodes", "num_replicas")
+_DIVIDE_DATA = ("DistributedSampler", "shard", "split_dataset_by_node")
+_TAKE_RANKS = (*_DIVIDE_DATA, "init_process_group", "init_device_mesh", "spawn", "devices", "num_nodes", "num_replicas")
 _PASS_ON = ("int", "float", "str", "max", "min", "round", "ceil", "floor", "sqrt", "get", "getenv", "getattr")
 _PRINT = ("print", "print0", "format", "debug", "info", "warning", "warn", "error", "rank_zero_info", "log")
 
@@ -23,6 +23,7 @@ class Uses(NamedTuple):
 
     scales: str = ""  # it computes another number from the world size
     with_ranks: str = ""  # it combines the world size with a rank or a collective, as to divide data
+    length: str = ""  # it computes a number from the length of a rank's part of the data
     with_group: str = ""  # it calls torch.distributed, perhaps only if the world size is above 1
     asks_group: bool = False  # it scales by the size of the process group, perhaps with a default of 1
     makes_group: bool = False
@@ -47,12 +48,13 @@ def find_uses(sources: Mapping[str, ast.Module]) -> Uses:
     asks_group = any(_scales(node, of_group, defined) for node in scales)
     compares = any(isinstance(node, ast.Compare) and any(map(size.is_in, _operands(node))) for node in places)
     with_group = [node for node in calls if (compares or asks_group) and _needs_group(node)]
+    lengths = _lengths_of_parts([node for node in places if node not in explained], with_ranks, flows)
     imported = {name for node in places for name in _imported(node)}
 
     def first(found: Sequence[ast.expr | ast.stmt]) -> str:
         return places[found[0]] if found else ""
 
-    return Uses(first(scales), first(with_ranks), first(with_group), asks_group,
+    return Uses(first(scales), first(with_ranks), first(lengths), first(with_group), asks_group,
                 makes_group=any(_called(node) == "init_process_group" for node in calls),
                 has_own_loop=any(map(_has_own_loop, sources.values())),
                 imports_lightning=not imported.isdisjoint(("lightning", "pytorch_lightning")))
@@ -172,6 +174,31 @@ def _is_with_ranks(node: ast.AST, size: _Value, of_worker: _Value, defined: set[
             return False
     return any(size.is_in(one) and of_worker.is_in(other)
                for one in operands for other in operands if one is not other)
+
+
+def _lengths_of_parts(nodes: Sequence[ast.expr | ast.stmt], with_ranks: Sequence[ast.AST],
+                      flows: list[tuple[str, ast.AST]]) -> list[ast.expr]:
+    """As in `len(loader) * epochs` or `T_max=len(loader)`. A mean that is divided by such a length is right."""
+    def has_part(node: ast.AST) -> bool:
+        return any(each in divides or _name(each) in parts and not isinstance(each, ast.Constant)
+                   for each in ast.walk(node))
+
+    divides = {node for node in with_ranks if isinstance(node, ast.Slice) or _called(node) in _DIVIDE_DATA}
+    parts: set[str] = set()
+    while divides and (new := {name for name, source in flows if name not in parts and has_part(source)}):
+        parts |= new
+    used: list[ast.expr] = []
+    for node in nodes:
+        match node:
+            case ast.BinOp() if any(_called(each) == "status" for each in ast.walk(node.right)):
+                pass
+            case ast.BinOp(left=left, op=ast.Mult(), right=right):
+                used += left, right
+            case ast.BinOp(left=left, op=ast.Div() | ast.FloorDiv()):
+                used.append(left)
+            case ast.Call(keywords=keywords):
+                used += (each.value for each in keywords)
+    return [each for each in used if _called(each) == "len" and has_part(each)]
 
 
 def _scales(node: ast.AST, size: _Value, defined: set[str]) -> bool:
