@@ -27,7 +27,9 @@ from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
 from .._weights import checkpoint
 from .._weights.chief_buffers import ChiefBuffers
+from .._weights.copies import Copies
 from .._weights.replica import Replica
+from .._weights.tensors import model_tensors
 from . import note_first_batch, note_loop
 from .chief_carry import ChiefCarry, Publications
 from .clock import Clock, Steps
@@ -68,6 +70,7 @@ class Worker:
         self._hooks = StepHooks([], self._before_step, self._after_step)
         self._log = self.replica.numbers.add
         self._has_batches = False  # from `loader` or `share`
+        self._has_loop = False  # from the call of `begin` on
         self._clock: Clock | None = None  # from `begin` on
         self._schedules: LoopSchedules | None = None
         self.decisions = Decisions([])  # from `register` on
@@ -91,18 +94,23 @@ class Worker:
 
     def join(self, models: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer], carry: list[Any],
              options: Options) -> None:
-        """The script may use the weights of `--from`, or else those of the job's checkpoint, before its loop."""
+        """Before its loop, the script finds the weights of the job's checkpoint in its models.
+
+        Those of `--from` take the place of the initial ones, also in the copies that it has made.
+        """
         self.register(models, optimizers, carry, options)
-        if path := os.environ.get("GRAPEVINE_FROM"):
-            if not os.path.exists(path):
-                raise Unsupported(f"this node does not find the checkpoint of --from; it must be at {path}")
+        if path := checkpoint.first_of_job():
+            copies = list(map(Copies, models))
             self.transfer.load_weights(path, OptimizerWeights(models, optimizers))
-        elif tensors := checkpoint.newest_of_job():
-            checkpoint.load_matching(models, tensors)
+            for model, each in zip(models, copies, strict=True):
+                each.load(dict(model_tensors([model])))
+        if tensors := checkpoint.newest_of_job():
+            with OptimizerWeights(models, optimizers).loading(None):
+                checkpoint.load_matching(models, tensors)
             torch_compat.before_copies(models, self._warn_of_copy)
 
     def _warn_of_copy(self) -> None:
-        if not self.transfer.extras:  # the loop has not begun
+        if not self._has_loop:
             self.connection.warn("ModelCopied", "the script copies its model after join(), where a resumed job or a "
                                  "new worker has the weights of the last checkpoint; to keep a reference model or a "
                                  "moving average as it was, make it before join(), and pass it to that")
@@ -214,6 +222,7 @@ class Worker:
         if ranks() != connection.group.ranks:
             raise Unsupported("call torch.distributed.init_process_group() before the first call of grapevine")
         connection.check_thread()
+        self._has_loop = True
         note_loop()
         connection.wait_for_id()
         replica.take_settings()

@@ -361,7 +361,7 @@ def _load_reference(trainer: Any, model: Any) -> None:
     """With `--from`. TRL reads its reference model from files after the model has got its weights."""
     if first := first_weights(model):
         first.load_copies()
-        if has_base_reference(trainer, lambda reference: any(each in first.copies for each in reference.modules())):
+        if has_base_reference(trainer, lambda reference: not first.copies.loaded.isdisjoint(reference.modules())):
             raise Unsupported("with --from, the reference model of this Trainer would stay the base model; start the "
                               "job without --from, and load the model or the adapter that the other run has saved "
                               "with from_pretrained")

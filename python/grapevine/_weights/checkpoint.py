@@ -16,7 +16,7 @@ import torch
 
 from .._compat import shards
 from .._compat.torch import plain_name
-from .._types import Error
+from .._types import Error, Unsupported
 from .state import is_registered, load_models, read_file, tensors_of_objects
 from .tensors import model_tensors, some_of
 
@@ -93,6 +93,13 @@ def read(path: pathlib.Path, data: mmap.mmap | None = None) -> dict[str, torch.T
     if "frozen" in metadata and data is None:
         tensors |= _read_frozen(path, metadata["frozen"])
     return tensors
+
+
+def first_of_job() -> str | None:
+    """The path of `--from`."""
+    if (path := os.environ.get("GRAPEVINE_FROM")) and not os.path.exists(path):
+        raise Unsupported(f"this node does not find the checkpoint of --from; it must be at {path}")
+    return path
 
 
 def newest_of_job() -> dict[str, torch.Tensor]:

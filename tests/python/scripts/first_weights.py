@@ -3,6 +3,7 @@
 It reads $WIDTH, $SEED, $RATE and $STEPS, and sets a bias to $BIAS after `join`.
 """
 
+import copy
 import os
 
 import others
@@ -16,7 +17,9 @@ model = torch.nn.Sequential(torch.nn.Linear(width, 4096), torch.nn.Linear(4096, 
 model[0].requires_grad_(False)
 pairs = [(each, each.detach().float().requires_grad_()) for each in model[1].parameters()]
 optimizer = torch.optim.Adam([master for _, master in pairs], lr=float(os.environ["RATE"]))
+reference = copy.deepcopy(model)
 grapevine.join(model, optimizer)
+torch.save(reference.state_dict(), f"reference-{grapevine.status().member}")
 torch.save(model.state_dict(), f"before-{grapevine.status().member}")
 if "BIAS" in os.environ:
     model[0].bias.fill_(float(os.environ["BIAS"]))
