@@ -1,5 +1,6 @@
 """Tests what the other workers do while the chief validates, against a fake sidecar."""
 
+import json
 import unittest
 import warnings
 from unittest import mock
@@ -40,7 +41,7 @@ class Test(SidecarTest):
         """How often the worker sleeps, if the chief ends its turn after so many times; and its warnings."""
         def sleep(_):
             if clock.sleep.call_count == sleeps:
-                sidecar._job["chief_evaluates"] = False
+                sidecar._job["chief_state"] = json.dumps({**CHIEF_STATE, "turn": 2, "takes_turns": True})
 
         with (self.job(messages, end(50, chief=False)[:1], member=2, **settings) as sidecar, warnings.catch_warnings(),
               mock.patch("grapevine._data.batches.time") as clock):
@@ -121,8 +122,12 @@ class Test(SidecarTest):
         self.assertEqual(sidecar.warnings, ["StepsNotCounted"])
         self.assertIn("outside of the first pass", str(log.write.call_args_list))
 
-    def test_it_does_not_wait_for_a_chief_that_is_slow_elsewhere_or_if_the_job_says_so(self):
-        self.assertEqual(self.waits([{**each, "chief_evaluates": False} for each in in_turn(0, 5, 40)]), (0, []))
+    def test_it_waits_five_seconds_once_for_a_chief_that_is_slow_elsewhere(self):
+        messages = [{**each, "chief_evaluates": False} for each in in_turn(0, 5, 40, 41, 42)]
+        sleeps, warned = self.waits(messages, sleeps=None)
+        self.assertEqual((round(sleeps * 0.05), warned), (5, []))
+
+    def test_it_does_not_wait_if_the_job_says_so(self):
         self.assertEqual(self.waits(in_turn(1, 5, 30), wait_for_turns=False), (0, []))
 
     def test_a_compiled_model_is_not_compiled_again_for_each_validation(self):

@@ -16,6 +16,7 @@ from .script_chief import ScriptChief
 from .transfer import StateTransfer
 
 _LONG_WAIT = 0.5  # seconds; a shorter one may only be for news of the chief
+_MOST_WAIT = 5.0  # seconds, once for each turn, for a chief that has not got to it
 _LATER = 1e-9  # epochs; the code between two epochs follows the last step of one, and precedes the first of the next
 
 
@@ -43,6 +44,7 @@ class EpochLoop:
         self._has_passed = False  # over the job's batches, in the last epoch
         self._left_pass = False  # the script has ended the last epoch inside its pass over the job's batches
         self._order = OrderCheck(batches.sequence, chief, connection.warn) if batches.sequence is not None else None
+        self._waited_for: int | None = None  # the turn to which the chief has not got in time
         self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         schedules.on_batch_step = lambda scheduler: epoch_schedules.forget(scheduler, self._state.schedulers or [])
@@ -238,14 +240,19 @@ class EpochLoop:
         self._state.turn = self.chief.turn
 
     def _waits_for_chief(self) -> bool:
-        """Otherwise its turns for earlier epochs would all have the final model."""
-        connection, chief = self._connection, self.chief
-        if not (self.running and connection.chief_evaluates) or connection.role.is_named:
+        """Otherwise its turns for several epochs would have the same model, which a script takes for a plateau."""
+        connection, chief, held = self._connection, self.chief, self._batches.held_seconds
+        if not self.running or connection.role.is_named:
             return False
         chief.update()
-        waits = chief.takes_turns and self._clock.reported >= (chief.turn + 2) * self._clock.steps.per_epoch
-        if waits and self._batches.held_seconds >= _LONG_WAIT:
+        if not (chief.takes_turns and self._clock.reported >= (chief.turn + 2) * self._clock.steps.per_epoch):
+            return False
+        if not connection.chief_evaluates:
+            if held >= _MOST_WAIT:
+                self._waited_for = chief.turn
+            return self._waited_for != chief.turn
+        if held >= _LONG_WAIT:
             connection.warn("WaitsForTurns", "the code under turn() takes longer than an epoch, so the other workers "
                             "wait for the chief; make it shorter, or use --set script.waitForTurns=false to give it "
                             "models of later epochs")
-        return waits
+        return True

@@ -462,7 +462,7 @@ spec:
                     waitForTurns:
                       type: boolean
                       description: >-
-                        Whether workers wait while the chief is in `grapevine.turn()` for an epoch that ended more than
+                        Whether workers wait for the chief's `grapevine.turn()` of an epoch that ended more than
                         one epoch ago. Unset means true.
                     gatherWithinWorker:
                       type: boolean
