@@ -171,6 +171,15 @@ class Plateau(Script):
         self.carry[0].step(1.0)
 
 
+class PlateauOutsideCarry(Plateau):
+    def make(self):
+        (self.plateau,) = super().make()
+        return []
+
+    def decide(self, epoch):
+        self.plateau.step(1.0)
+
+
 class Curriculum(Script):
     """One object has entries of the chief and of all workers."""
 
@@ -253,6 +262,11 @@ class Test(SidecarTest):
                 self.assertEqual({step: seen[step] for step in range(25, STEPS)},
                                  {step: each for step, each in self.alone(script, loop).items() if step >= 25})
 
+    def test_a_successor_has_the_state_of_a_plateau_that_was_not_passed_to_join(self):
+        for loop in "turn last", "steps":
+            seen = self.as_other(PlateauOutsideCarry, loop, self.as_chief(PlateauOutsideCarry, loop), 0, chief_from=25)
+            self.assert_follows(seen, self.alone(PlateauOutsideCarry, loop), 3)
+
     def test_a_new_worker_follows_what_its_donor_had_not_heard_of_and_repeats_nothing(self):
         for (script, loop), lead in itertools.product(CASES_OF_LATE_WORKERS, (0, -7)):
             with self.subTest(script=script.__name__, loop=loop, lead=lead):
@@ -319,17 +333,38 @@ class Test(SidecarTest):
             def observe(self):
                 return self.carry[0].weights[0].item()
 
+        class WithAverage(Teacher):
+            """Every worker changes another entry of the same object."""
+
+            def make(self):
+                return [Holder(weights=torch.ones(10**4), average=torch.zeros(10**4))]
+
+            def after_step(self):
+                self.carry[0].average += 1
+
+            def observe(self):
+                return super().observe(), self.carry[0].average[0].item()
+
+        for script in Teacher, WithAverage:
+            with self.subTest(script.__name__):
+                self.assert_copies_once(script)
+
+    def assert_copies_once(self, script):
         def supply(step):
             published.append(chief.published[-1])
             if step == 21:
                 _job.current().connection._receive({"kind": "carry_state", "number": 1})
 
-        published = []
+        def offer(_):
+            sidecars.append(_job.current().connection.group._sidecar)
+            sidecars[0].carry = chief.carry
+
+        published, sidecars = [], []
         with self.job(even(STEPS, 2), end(2 * STEPS)[:1], world=2) as chief:
-            Teacher().run("turn last", supply)
-        seen = self.as_other(Teacher, "turn last", published, 0,
-                             on_step=lambda _: setattr(_job.current().connection.group._sidecar, "carry", chief.carry))
-        self.assert_follows(seen, self.alone(Teacher, "turn last"), 3)
+            script().run("turn last", supply)
+        self.assert_follows(self.as_other(script, "turn last", published, 0, on_step=offer),
+                            self.alone(script, "turn last"), 3)
+        self.assertEqual(len(sidecars[0].copies), 1)
 
 
 if __name__ == "__main__":

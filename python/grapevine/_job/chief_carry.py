@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import copy
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any, NamedTuple
 
 import torch
@@ -20,6 +20,9 @@ from .._weights.tensors import TYPES
 from . import carry as carried
 from .decisions import Publication
 
+_ALL = ""  # as the key of an entry: the whole state
+_MOST_NUMBERS = 1000  # characters, for the entries of all large objects
+
 
 def _fingerprint(value: Any) -> int:
     """Of this rank's part. It is comparable only within this process."""
@@ -30,7 +33,11 @@ def _fingerprint(value: Any) -> int:
 
 def _fingerprints(state: Any) -> dict[str, int]:
     """Of each entry of a dict. Any other state is one entry."""
-    return {str(key): _fingerprint(each) for key, each in (state if isinstance(state, dict) else {"": state}).items()}
+    return {str(key): _fingerprint(each) for key, each in (state if isinstance(state, dict) else {_ALL: state}).items()}
+
+
+def _differing(before: dict[str, int], now: dict[str, int]) -> set[str]:
+    return {key for key in now.keys() | before.keys() if now.get(key) != before.get(key)}
 
 
 class _Changes:
@@ -38,17 +45,25 @@ class _Changes:
 
     def __init__(self, carry: Any) -> None:
         self._carry = carry
-        self._before = _fingerprints(carried.state_of(carry))
         self.known: set[str] = set()
+        self.last = _fingerprints(carried.state_of(carry))
 
     def find(self) -> set[str]:
-        now = _fingerprints(carried.state_of(self._carry))
-        self.known |= {key for key in now.keys() | self._before.keys() if now.get(key) != self._before.get(key)}
-        self._before = now
+        before, self.last = self.last, _fingerprints(carried.state_of(self._carry))
+        self.known |= _differing(before, self.last)
         return self.known
 
     def note_load(self) -> None:
-        self._before = _fingerprints(carried.state_of(self._carry))
+        self.last = _fingerprints(carried.state_of(self._carry))
+
+    def others(self, keys: Collection[str]) -> set[str]:
+        """Those of these entries that it has not changed. It reads the state only if that can change the answer."""
+        def left() -> set[str]:
+            return {key for key in keys if key not in self.known and not (key == _ALL and self.known)}
+
+        if left():
+            self.find()
+        return left()
 
 
 def _as_tree(carry: Any, room: int) -> list[Any] | None:
@@ -67,7 +82,7 @@ class _Inherited(NamedTuple):
     state: Any
     name: str
     tensors: dict[str, torch.Tensor]
-    changed: set[str] | None = None  # the entries, of a small object
+    changed: Collection[str]  # the entries that chiefs have changed
 
 
 def _from_tree(name: str, changed: set[str], tree: Any, entries: dict[str, list[Any]]) -> _Inherited:
@@ -96,20 +111,20 @@ class ChiefCarry:
     It does so once it has got as far as the chief was, since its script may be about to make the same change. A
     successor of the chief, and a checkpoint, get the values at once.
 
-    Small objects are in what the chief publishes. Of a large one, that only says when it has changed, and each worker
-    that has changed none of its entries then copies it from the chief. A moving average of the weights causes no copy.
+    Small objects are in what the chief publishes. Of a large one, that only says when each entry has changed, and a
+    worker that needs any of them copies the object from the chief. A moving average of the weights causes no copy. A
+    large object with many changed entries, such as a module, counts as one entry.
     """
 
-    def __init__(self, connection: Connection, carry: list[Any], publications: Publications,
-                 has_stepped: Callable[[], bool]) -> None:
-        self._connection, self._has, self._has_stepped = connection, publications, has_stepped
-        self._carry = carry
+    def __init__(self, connection: Connection, carry: list[Any], has_stepped: Callable[[], bool]) -> None:
+        self._connection, self._has_stepped = connection, has_stepped
+        self.publications = self._has = Publications()
         self._objects = {str(at): each for at, each in enumerate(carry)}
         self._own = {at: _Changes(each) for at, each in self._objects.items()}  # since it got them or gave up the role
         self._of_chiefs: dict[str, list[str]] = {}  # the entries that they have changed
         self._inherited: dict[str, _Inherited] = {}  # the newest states, until they are loaded
-        self._large: dict[str, int] = {}  # the publication in which each has changed last; 0: in none
-        self._published: dict[str, int] = {}  # their fingerprints at that time, if this worker knows them
+        self._large: dict[str, dict[str, int]] = {}  # the publication in which each of their entries has changed last
+        self._published: dict[str, dict[str, int]] = {}  # their fingerprints at that time, if this worker knows them
         self._followed = self._asked = 0  # the last publication that it has got, and whose large objects it asked for
         self._reached = 0  # the last one that it has got as far as
         self._adopts: dict[str, _Inherited] = {}  # its small objects, until this worker has made a step
@@ -127,26 +142,28 @@ class ChiefCarry:
 
     def note_not_chief(self) -> None:
         self._own = {at: _Changes(each) for at, each in self._objects.items()}
-        self._published = {at: _fingerprint(carried.state_of(each)) for at, each in self._objects.items()}
+        self._published = {at: each.last for at, each in self._own.items()}
 
     def publish(self, room: int) -> dict[str, Any]:
         """The part of the chief's state that `follow` needs. `room`: in characters."""
         self._has.small = self._has.large = number = max(self._has.small, self._followed) + 1
-        room -= len(json.dumps(dict.fromkeys(self._objects, number)))
-        texts = {at: json.dumps([sorted({*self._of_chiefs.get(at, ()), *self._own[at].find()}), tree])
+        room -= _MOST_NUMBERS + len(json.dumps(dict.fromkeys(self._objects, {_ALL: number})))
+        changed = {at: sorted({*self._of_chiefs.get(at, ()), *own.find()}) for at, own in self._own.items()}
+        texts = {at: json.dumps([changed[at], tree])
                  for at, each in self._objects.items() if (tree := _as_tree(each, room)) is not None}
         small = {}
         for at, text in sorted(texts.items(), key=lambda each: (is_scheduler(self._objects[each[0]]), len(each[1]))):
             if len(text) <= room:
                 small[at], room = json.loads(text), room - len(text)
                 self._published.pop(at, None)
-        self._large = {at: number if self._has_changed(at) else self._large.get(at, 0)
-                       for at, each in self._objects.items() if at not in small and not is_scheduler(each)}
+        large = [at for at, each in self._objects.items() if at not in small and not is_scheduler(each)]
+        self._large = {at: self._numbers_of(at, number, _MOST_NUMBERS // len(large)) for at in large}
         return {"number": number, "carry": small, "large": self._large}
 
-    def _has_changed(self, at: str) -> bool:
-        before, self._published[at] = self._published.get(at), _fingerprint(carried.state_of(self._objects[at]))
-        return before != self._published[at]
+    def _numbers_of(self, at: str, number: int, room: int) -> dict[str, int]:
+        before, self._published[at] = self._published.get(at, {}), self._own[at].last
+        numbers = self._large.get(at, {}) | dict.fromkeys(sorted(_differing(before, self._published[at])), number)
+        return {_ALL: max(numbers.values())} if _ALL in numbers or len(json.dumps(numbers)) > room else numbers
 
     def _small(self, state: Publication) -> dict[str, _Inherited]:
         return {at: _from_tree(carried.name_of(self._objects[at]), set(changed), *tree)
@@ -171,26 +188,24 @@ class ChiefCarry:
         for at in self._large.keys() & self._inherited.keys() if self._has.large <= self._reached else ():
             self._load(at, self._inherited.pop(at))
 
-    def _is_unchanged(self, at: str) -> bool:
-        return not (self._own[at].known or self._own[at].find())
-
     def _outdated(self) -> list[str]:
         """Before its first step, a worker cannot tell which ones its script changes."""
-        return [at for at, number in self._large.items()
-                if number > self._has.large and self._has_stepped() and self._is_unchanged(at)]
+        return [at for at, numbers in self._large.items() if self._has_stepped()
+                and self._own[at].others([key for key, number in numbers.items() if number > self._has.large])]
 
     def fetch(self) -> None:
         """Call it between steps. If a copy fails, it asks again after the next publication."""
         if self._asked != self._followed and not self._is_copying and self._has_stepped():
             self._asked, self._is_copying = self._followed, bool(self._outdated())
             if self._is_copying:
-                self._connection.group.send_at_once({"kind": "copy_carry", "number": max(self._large.values())})
+                newest = max(number for each in self._large.values() for number in each.values())
+                self._connection.group.send_at_once({"kind": "copy_carry", "number": newest})
 
     def _supply(self, message: Message) -> None:
         if message["number"] >= BUFFER_COPIES:
             return
         group = self._connection.group
-        states = {at: self.state_of(int(at)) for at, number in self._large.items() if number}
+        states = {at: [self.state_of(int(at)), list(numbers)] for at, numbers in self._large.items() if numbers}
         with self._connection.activity.working_on_state():
             memory = write_state({"number": self._has.large, **states}, {}, group)
         group.send({"kind": "carry_state", "number": self._has.large}, [memory.file])
@@ -206,19 +221,18 @@ class ChiefCarry:
             states, tensors = read_state(memory.map)
             if (number := states.pop("number")) > self._has.large:
                 self._has.large = number
-                self._inherited |= {at: _Inherited(state, at, tensors) for at, state in states.items()
-                                    if at in self._large}
+                self._inherited |= {at: _Inherited(state, f"{at}.0", tensors, changed)
+                                    for at, (state, changed) in states.items() if at in self._large}
 
     def _merged(self, at: str, of_chief: _Inherited | None) -> _Inherited | None:
         """The state that this worker's object should have. None if it has that already."""
-        if of_chief is None or of_chief.changed is None:
-            return of_chief if of_chief is not None and self._is_unchanged(at) else None
-        own, keys = carried.state_of(self._objects[at]), of_chief.changed - self._own[at].find()
-        before, after = _fingerprints(own), _fingerprints(of_chief.state)
-        if all(before.get(key) == after.get(key) for key in keys):
+        if of_chief is None or not (keys := self._own[at].others(of_chief.changed)):
             return None
-        if not (isinstance(own, dict) and isinstance(of_chief.state, dict)):
+        own = carried.state_of(self._objects[at])
+        if _ALL in keys or not (isinstance(own, dict) and isinstance(of_chief.state, dict)):
             return of_chief
+        if keys.isdisjoint(_differing(self._own[at].last, _fingerprints(of_chief.state))):
+            return None
         state = copy.copy(own)
         for key in [each for each in own if str(each) in keys and each not in of_chief.state]:
             del state[key]
@@ -234,7 +248,7 @@ class ChiefCarry:
     def state_of(self, at: int) -> Any:
         """Of an object of `carry`, for a state: any worker may supply that."""
         found = self._merged(str(at), self._inherited.get(str(at)))
-        return carried.state_of(self._carry[at]) if found is None else found.state
+        return carried.state_of(self._objects[str(at)]) if found is None else found.state
 
     def take_over(self) -> None:
         for at in self._outdated():

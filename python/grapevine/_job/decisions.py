@@ -69,6 +69,7 @@ class Decisions:
         self._is_watching, self._pauses = False, 0
         self._seen: dict[str, Any] = {}  # the settings, when they were last read
         self._changes = _changes({})
+        self._ended_with = _lists(self._changes)
         self.position = -1.0  # of the last `end`
         self._history = {self.position: _changes({})}  # the changes at the positions that the script has not skipped
         self._waiting: list[Publication] = []  # the oldest one that this worker has not reached, and the newest
@@ -85,8 +86,11 @@ class Decisions:
         if not self._is_watching:
             self._is_watching, self._seen = True, self._settings()
 
-    def end(self, position: float, is_exact: bool = True) -> None:
-        """Without `is_exact`, the script has skipped this position, and has run the code for a later one."""
+    def end(self, position: float, is_exact: bool = True) -> bool:
+        """Returns whether `publication` has other changes than after the last call.
+
+        Without `is_exact`, the script has skipped this position, and has run the code for a later one.
+        """
         self._note()
         self._is_watching, self._pauses = False, 0
         self.position = max(self.position, position)  # a new chief repeats earlier turns
@@ -94,6 +98,8 @@ class Decisions:
             self._history[self.position] = _changes(self._changes)
         if len(self._history) > _MOST_KEPT:
             del self._history[sorted(self._history)[1]]
+        before, self._ended_with = self._ended_with, _lists(self._changes)
+        return before != self._ended_with
 
     def pause(self) -> None:
         """Until `resume`, changes do not count: those of an optimiser's step, and of a scheduler for each batch."""

@@ -48,7 +48,7 @@ class EpochLoop:
         self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         schedules.on_batch_step = lambda scheduler: epoch_schedules.forget(scheduler, self._state.schedulers or [])
-        batches.after_pass, chief.position = self._after_pass, self._position
+        batches.after_pass, chief.find_position = self._after_pass, self._position
         if connection.settings.get("wait_for_turns", True):
             batches.is_held = self._waits_for_chief
 

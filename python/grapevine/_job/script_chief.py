@@ -1,39 +1,35 @@
 """The chief of a hand-written loop."""
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
 from typing import Any
 
 from .._sidecar.connection import Connection
 from .._sidecar.protocol import MOST_CHIEF_STATE
-from .chief import Chief
 from .chief_carry import ChiefCarry
 from .clock import Clock, last_multiple
+from .deciding_chief import DecidingChief
 from .decisions import Decisions
 
 _MOST_CARRY = MOST_CHIEF_STATE - 250  # characters, with the decisions; the rest is for the chief's own numbers
 
 
-class ScriptChief(Chief):
-    """It also publishes its turns, its decisions and the `carry` objects."""
+class ScriptChief(DecidingChief):
+    """It also publishes its turns."""
 
     def __init__(self, connection: Connection, clock: Clock, carry: ChiefCarry, decisions: Decisions,
                  position_of: Callable[[int], float]) -> None:
         """`position_of`: a step, for `decisions`."""
-        super().__init__(connection, clock)
-        self._carry, self.decisions = carry, decisions
+        super().__init__(connection, clock, carry, decisions, _MOST_CARRY)
         self.position_of = position_of
-        self.position: Callable[[], float] = lambda: position_of(self.step)  # of the code that the script is in
-        self._watched: tuple[float, bool] | None = None
+        self.find_position: Callable[[], float] = lambda: position_of(self.step)
         self.turn = 0  # the first epoch whose turn no chief has finished
         self.takes_turns = False  # the script calls turn(), here or on an earlier chief
         self.order: list[int] | None = None  # the chief's last epoch, and a digest of its sequence of batches in that
         self._intervals: dict[int, tuple[int, int]] = {}  # that the script has asked for: the last multiple, and when
 
-    def update(self) -> None:
-        super().update()
-        self._carry.fetch()
+    def position(self) -> float:
+        return self.find_position()
 
     def next_step(self) -> int:
         """Like `advance`, with the intervals that the script has asked for. It writes only once one is due."""
@@ -55,19 +51,10 @@ class ScriptChief(Chief):
             self.watch(min(position, self.position()), multiple == self.step and position <= self.position())
         return due
 
-    def watch(self, position: float, is_exact: bool) -> None:
-        """Every worker calls it where the chief may decide something: see `Decisions`."""
-        self.decisions.begin()
-        self._watched = max(self._watched or (-1.0, False), (position, is_exact))
-
     def reach(self, position: float) -> None:
-        """The script has run all its code up to here."""
-        if self._watched is not None:
-            self.decisions.end(*self._watched)
-            self._watched = None
+        if self._watched is not None:  # the script may have changed its objects
             self.note_change()
-        self.read()
-        self._carry.adopt(self.decisions.reach(position))
+        super().reach(position)
 
     def begin_turn(self) -> bool:
         """False unless this worker may write. The others learn of the turn at once, since they may have to wait."""
@@ -91,20 +78,14 @@ class ScriptChief(Chief):
         self._carry.note_loaded(self.decisions.position)
 
     def state(self) -> dict[str, Any]:
-        decisions = self.decisions.publication(self.position())
-        return {**super().state(), **self._carry.publish(_MOST_CARRY - len(json.dumps(decisions))), **decisions,
-                "turn": self.turn, "takes_turns": self.takes_turns, "order": self.order}
+        return {**super().state(), "turn": self.turn, "takes_turns": self.takes_turns, "order": self.order}
 
     def load_state(self, state: dict[str, Any]) -> None:
         self.turn = max(self.turn, state["turn"])
         self.takes_turns |= state["takes_turns"]
         self.order = state["order"]
-        self._carry.follow(state)
-        self.decisions.receive(state)
+        super().load_state(state)
 
     def set_role(self, active: bool) -> None:
         self._before = self.step  # nothing is due until the next `advance`
-        if active:
-            self._carry.take_over()
-        else:
-            self._carry.note_not_chief()
+        super().set_role(active)

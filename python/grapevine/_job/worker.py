@@ -31,7 +31,7 @@ from .._weights.copies import Copies
 from .._weights.replica import Replica
 from .._weights.tensors import model_tensors
 from . import note_first_batch, note_loop
-from .chief_carry import ChiefCarry, Publications
+from .chief_carry import ChiefCarry
 from .clock import Clock, Steps
 from .decisions import Decisions
 from .ending import Ending
@@ -42,6 +42,7 @@ from .initial_weights import InitialWeights
 from .leaving import Leaving
 from .loop_checks import AccumulationCheck, FirstInputs, OtherOptimizers
 from .new_schedulers import NewSchedulers
+from .plateaus import OtherPlateaus
 from .recovery import Recovery
 from .saves import Saves
 from .schedules import EpochSchedules, LoopSchedules, Start
@@ -212,7 +213,7 @@ class Worker:
         self._has_batches = True
         return shared
 
-    def begin(self, epochs: int, clock: Clock, extras: dict[str, Any]) -> None:
+    def begin(self, epochs: int, clock: Clock, extras: dict[str, Any]) -> ChiefCarry:
         """Tells the job what is trained here, and waits until this worker has the job's weights.
 
         `extras`: see `StateTransfer.extras`.
@@ -233,8 +234,12 @@ class Worker:
             shards.check_data_parallel(replica.models)
         self._buffers.begin(replica.models, replica.buffers)
         same_data = DataCheck(connection, plan.batch_size, Data(*self.batches.selection, torch.initial_seed()))
+        plateaus = OtherPlateaus(replica.optimizers, self.transfer.carry)
+        carry = ChiefCarry(connection, [*self.transfer.carry, plateaus], lambda: replica.steps > 0)
+        self.transfer.carried = carry.state_of
         self.transfer.extras = dict(settings=same_data, limits=replica.limits, unfrozen=replica.unfreezing,
-                                    decisions=self.decisions, **extras)
+                                    decisions=self.decisions, publications=carry.publications, plateaus=plateaus,
+                                    **extras)
         if self.batches.order is not None:
             self.batches.order.note_carry(self.transfer.carry)
         self.recovery.note_healthy()
@@ -251,6 +256,7 @@ class Worker:
                                      connection.settings.get("every_steps")))
         if connection.group.ranks.size > 1:
             connection.group.ask({"kind": "status"})
+        return carry
 
     def epochs(self, count: int, start: int = 0, max_steps: int | None = None, accumulate: int = 1) -> Iterator[int]:
         batches, warn = self.batches, self.connection.warn
@@ -316,10 +322,7 @@ class Worker:
         self._handled = sys.exc_info()[1]
         start = Start(self.batches, self.transfer.carry)
         new = NewSchedulers(self.connection, self.batches, self.replica.optimizers)
-        publications = Publications()
-        carry = ChiefCarry(self.connection, self.transfer.carry, publications, lambda: self.replica.steps > 0)
-        self.transfer.carried = carry.state_of
-        self.begin(epochs, clock, {"start": start, "new_schedulers": new, "publications": publications, **extras})
+        carry = self.begin(epochs, clock, {"start": start, "new_schedulers": new, **extras})
         wrappers.set_scheduler_steps(self.batches.world * self.batches.ranks.size)
         torch_compat.before_new_schedulers(new.before_new)
         torch_compat.before_loads(self.replica.loads.before_load)

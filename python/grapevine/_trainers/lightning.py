@@ -21,8 +21,8 @@ from .._sidecar.protocol import MOST_CHIEF_STATE
 from .._sidecar.ranks import ranks, several_hosts, world_size
 from .._types import Options, Unsupported
 from .._weights.state import decode, encode
-from .deciding_chief import DecidingChief
 from .early_weights import first_weights, load_newest
+from .framework_chief import FrameworkChief
 from .lightning_averages import Averages, stochastic_averages
 from .lightning_schedulers import NEVER, Schedulers
 from .loop import Loop, check_checkpoint, connect
@@ -315,7 +315,7 @@ class Fit(pl.Callback):
             exception.code = self._loop.worker.leaving.leave_before_exit()
 
 
-class _Chief(DecidingChief):
+class _Chief(FrameworkChief):
     def __init__(self, loop: Loop, trainer: Any) -> None:
         super().__init__(loop, trainer.num_training_batches != math.inf)
         self._trainer, self._limit = trainer, trainer.limit_val_batches

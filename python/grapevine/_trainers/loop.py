@@ -14,7 +14,6 @@ from .._compat.torch import never_compiled
 from .._data.loader import lease_in_place, plan_of
 from .._job import check_world_size, current
 from .._job.chief import Chief
-from .._job.chief_carry import ChiefCarry, Publications
 from .._job.clock import Clock, Steps
 from .._job.schedules import Schedules
 from .._job.worker import Worker
@@ -89,11 +88,7 @@ class Loop(Clock):
         if first := first_weights(models[0]):
             first.finish(worker, has_own_checkpoint=start > 0)
         self.schedules, self.last_chief = Schedules(worker.decisions), LastChief(worker.connection)
-        publications = Publications()
-        self.chief_carry = ChiefCarry(worker.connection, carry, publications, lambda: worker.replica.steps > 0)
-        worker.transfer.carried = self.chief_carry.state_of
-        worker.begin(-(-total // steps.batches), self,
-                     {**extras, "chief": self.last_chief, "publications": publications})
+        self.chief_carry = worker.begin(-(-total // steps.batches), self, {**extras, "chief": self.last_chief})
 
     def advance(self, own: int, ends_epoch: bool = False) -> None:
         super().advance(own, ends_epoch)

@@ -32,8 +32,8 @@ from .._job.clock import Steps, last_multiple
 from .._job.worker import Worker
 from .._sidecar.ranks import world_size
 from .._types import Error, Options, Unsupported
-from .deciding_chief import DecidingChief
 from .early_weights import first_weights
+from .framework_chief import FrameworkChief
 from .loop import Loop, check_checkpoint, connect
 
 
@@ -304,7 +304,7 @@ class _Counts:
         self._step = step
 
 
-class _Chief(DecidingChief):
+class _Chief(FrameworkChief):
     def __init__(self, loop: Loop, handler: Any, args: TrainingArguments, state: TrainerState, control: ChiefControl,
                  objects: dict[str, Any], counts: _Counts) -> None:
         super().__init__(loop, bool(known_length(objects["train_dataloader"])))
