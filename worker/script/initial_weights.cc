@@ -60,6 +60,7 @@ void InitialWeights::OnProgress(double progress) {
 
 void InitialWeights::Withdraw() {
   MutexLock lock(mutex_);
+  overwritten_ = true;
   offer_ends_ = Time::min();
 }
 

@@ -31,7 +31,7 @@ class InitialWeights {
   bool OnWeights();
   // `progress`: the share of the job that is done.
   void OnProgress(double progress);
-  void Withdraw();
+  void Withdraw();  // also an offer that has not begun
 
  private:
   const std::span<const float> buffer_;

@@ -217,6 +217,8 @@ void ScriptTrainer::Restore(std::shared_ptr<MappedFile> state, const std::string
                             std::function<void(absl::Status)> done) {
   link_.Post([this, state = std::move(state), weights_of, done = std::move(done)]() mutable {
     exchange_.FinishPasses();
+    // The script may have begun with these weights, but a joiner needs the optimisers' state too.
+    if (weights_of.empty()) initial_.Withdraw();
     restored_ = std::move(done);
     state_.OnLoad();
     link_.Send({{"kind", "load"}, {"weights_of", weights_of}}, state);

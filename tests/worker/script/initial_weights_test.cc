@@ -45,6 +45,12 @@ TEST_F(InitialWeightsTest, TheOfferEndsAfterThirtySeconds) {
   EXPECT_EQ(initial_.offer(), nullptr);
 }
 
+TEST_F(InitialWeightsTest, NoOfferBeginsOnceItIsWithdrawn) {
+  initial_.Withdraw();
+  EXPECT_FALSE(initial_.OnWeights());
+  EXPECT_EQ(initial_.offer(), nullptr);
+}
+
 TEST_F(InitialWeightsTest, TheOfferEndsAfterATenthOfTheJob) {
   initial_.OnWeights();
   initial_.OnProgress(0.1);
