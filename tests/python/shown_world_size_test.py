@@ -80,7 +80,7 @@ class Test(unittest.TestCase):
         self.assertEqual(self.output(source), [1, 2, 3])
 
     def test_a_script_that_computes_with_the_length_of_its_part_is_refused(self):
-        source = TOP + "rows = [1, 2, 3][int(os.getenv('RANK', 0))::size]\nsteps = 5 * len(rows)" + FRAMEWORK
+        source = TOP + "rows = [1, 2, 3][int(os.getenv('RANK', 0))::size]\ndict(max_steps=len(rows))" + FRAMEWORK
         self.assert_refused("train.py:3, .*train.py:4, which 3 workers share", source)
 
     def test_a_script_that_needs_both_numbers_is_refused(self):

@@ -44,15 +44,17 @@ class Test(unittest.TestCase):
     def test_a_part_that_is_computed_in_two_steps_is_found(self):
         self.assertEqual(uses(TOP + "each = len(data) // n\ndata = data[me * each:][:each]").with_ranks, "0.py:4")
 
-    def test_a_number_from_the_length_of_a_part_is_found(self):
-        loader = "def batches(self): return DataLoader(data, sampler=DistributedSampler(data, n, me))\n"
-        for line in ("data = data.shard(n, me).map(f)\nsteps = len(data) // 8", "own = data[me::n]\nk = 3 * len(own)",
-                     loader + "OneCycleLR(optimizer, 0.1, steps_per_epoch=len(self.batches()))"):
+    def test_steps_from_the_length_of_a_part_are_found(self):
+        loader = "def batches(self): return DataLoader(rows, sampler=DistributedSampler(rows, n, me))\n"
+        for line in ("data = data.shard(n, me).map(f)\nTrainingArguments(max_steps=len(data) // 8)",
+                     "own = data[me::n]; k = len(own); all = 3 * k\nget_linear_schedule_with_warmup(optimizer, 0, all)",
+                     loader + "OneCycleLR(optimizer, 0.1, steps_per_epoch=len(self.batches()))",
+                     loader + "CosineAnnealingLR(optimizer, len(batches()))"):
             self.assertEqual(uses(TOP + line).length, "0.py:4", line)
-        for line in (loader + "mean = total / len(batches())", loader + "print(f'{len(batches()) * 8} samples')",
-                     loader + "k = len(batches()) // grapevine.status().world_size", loader + "k = len(labels) * 8",
-                     "all = self.all_gather(x).sum(0) / n\nk = len(all) * 2"):
-            self.assertEqual(uses(TOP + line).length, "", line)
+        for line in ("mean = total / len(batches())", "tqdm(total=len(batches()))", "k = int(0.9 * len(batches()))",
+                     "f(max_steps=len(batches()) // grapevine.status().world_size)", "f(max_steps=len(labels) * 8)",
+                     "f(max_steps=len(batches().dataset) // 64)", "all = self.all_gather(x) / n\nStepLR(o, len(all))"):
+            self.assertEqual(uses(TOP + loader + line).length, "", line)
 
     def test_values_are_followed_into_other_files(self):
         found = uses(TOP + "settings.count, settings.own = n, me", "\nk = 8 // settings.count",

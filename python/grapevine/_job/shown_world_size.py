@@ -92,7 +92,7 @@ class ShownWorldSize:
                               f"same world size at {uses.scales}; {_REMEDY}"
                               + or_torchrun * ", or start the script with torchrun --standalone")
         if shown and uses.length:
-            raise Unsupported(f"the script divides its data among this worker's ranks at {place}, and computes with "
+            raise Unsupported(f"the script divides its data among this worker's ranks at {place}, and has steps from "
                               f"the length of that part at {uses.length}, which {self._workers} workers share; remove "
                               "that division, which the job makes, and divide the whole length by the world size")
         if place and self._has_shown_job:

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -23,7 +24,7 @@ class Uses(NamedTuple):
 
     scales: str = ""  # it computes another number from the world size
     with_ranks: str = ""  # it combines the world size with a rank or a collective, as to divide data
-    length: str = ""  # it computes a number from the length of a rank's part of the data
+    length: str = ""  # it computes its steps from the length of a rank's part of the data
     with_group: str = ""  # it calls torch.distributed, perhaps only if the world size is above 1
     asks_group: bool = False  # it scales by the size of the process group, perhaps with a default of 1
     makes_group: bool = False
@@ -48,7 +49,7 @@ def find_uses(sources: Mapping[str, ast.Module]) -> Uses:
     asks_group = any(_scales(node, of_group, defined) for node in scales)
     compares = any(isinstance(node, ast.Compare) and any(map(size.is_in, _operands(node))) for node in places)
     with_group = [node for node in calls if (compares or asks_group) and _needs_group(node)]
-    lengths = _lengths_of_parts([node for node in places if node not in explained], with_ranks, flows)
+    lengths = _steps_from_parts(calls, with_ranks, flows)
     imported = {name for node in places for name in _imported(node)}
 
     def first(found: Sequence[ast.expr | ast.stmt]) -> str:
@@ -64,14 +65,17 @@ class _Value:
     """The names that have a value, or a number that is computed from it."""
 
     def __init__(self, names: tuple[str, ...], flows: list[tuple[str, ast.AST]],
-                 ends: Callable[[ast.BinOp], bool] = lambda _: False) -> None:
-        """`ends`: whether the result of this operation is another kind of number."""
-        self._names, self._ends = set(names), ends
+                 ends: Callable[[ast.BinOp], bool] = lambda _: False,
+                 begins: Callable[[ast.AST], bool] = lambda _: False) -> None:
+        """`ends`: whether the result of this operation is another kind of number. `begins`: whether this is one."""
+        self._names, self._ends, self._begins = set(names), ends, begins
         while new := {name for name, source in flows if name not in self._names and self.is_in(source)}:
             self._names |= new
 
     def is_in(self, node: ast.AST) -> bool:
         match node:
+            case _ if self._begins(node):
+                return True
             case ast.Attribute(value=ast.Call() as call) if _called(call) == "status":  # which is always the job's
                 return False
             case ast.Call(func=function, args=arguments):
@@ -98,7 +102,7 @@ def _called(node: ast.AST) -> str:
     return _name(node.func) if isinstance(node, ast.Call) else ""
 
 
-def _operands(node: ast.AST) -> list[ast.AST]:
+def _operands(node: ast.AST) -> list[ast.expr]:
     """Also the arguments of a call, and the parts of a slice."""
     if isinstance(node, ast.Call):
         return [*node.args, *(each.value for each in node.keywords)]
@@ -176,29 +180,24 @@ def _is_with_ranks(node: ast.AST, size: _Value, of_worker: _Value, defined: set[
                for one in operands for other in operands if one is not other)
 
 
-def _lengths_of_parts(nodes: Sequence[ast.expr | ast.stmt], with_ranks: Sequence[ast.AST],
+def _steps_from_parts(calls: list[ast.Call], with_ranks: Sequence[ast.AST],
                       flows: list[tuple[str, ast.AST]]) -> list[ast.expr]:
-    """As in `len(loader) * epochs` or `T_max=len(loader)`. A mean that is divided by such a length is right."""
+    """The arguments of schedulers, and those named like `max_steps`, that come from the length of a rank's data."""
     def has_part(node: ast.AST) -> bool:
         return any(each in divides or _name(each) in parts and not isinstance(each, ast.Constant)
                    for each in ast.walk(node))
+
+    def is_length(node: ast.AST) -> bool:
+        return _called(node) == "len" and any((_called(each) or _name(each)) in parts for each in _operands(node))
 
     divides = {node for node in with_ranks if isinstance(node, ast.Slice) or _called(node) in _DIVIDE_DATA}
     parts: set[str] = set()
     while divides and (new := {name for name, source in flows if name not in parts and has_part(source)}):
         parts |= new
-    used: list[ast.expr] = []
-    for node in nodes:
-        match node:
-            case ast.BinOp() if any(_called(each) == "status" for each in ast.walk(node.right)):
-                pass
-            case ast.BinOp(left=left, op=ast.Mult(), right=right):
-                used += left, right
-            case ast.BinOp(left=left, op=ast.Div() | ast.FloorDiv()):
-                used.append(left)
-            case ast.Call(keywords=keywords):
-                used += (each.value for each in keywords)
-    return [each for each in used if _called(each) == "len" and has_part(each)]
+    length = _Value((), flows, lambda node: any(_called(each) == "status" for each in ast.walk(node.right)), is_length)
+    steps = [each.value for call in calls for each in call.keywords if (each.arg or "").endswith("_steps")]
+    steps += (each for call in calls if re.search("LR$|schedule", _called(call)) for each in _operands(call))
+    return [each for each in steps if length.is_in(each)]
 
 
 def _scales(node: ast.AST, size: _Value, defined: set[str]) -> bool:
