@@ -17,27 +17,28 @@ class OtherPlateaus:
 
     def __init__(self, optimizers: list[Any], carry: list[Any]) -> None:
         self._optimizers, self._carry = optimizers, carry
-        self._progress: dict[int, dict[str, Any]] = {}  # by the number of the optimiser
-        self._received: dict[int, dict[str, Any]] = {}
+        self._progress: dict[str, dict[str, Any]] = {}  # by the number of the optimiser, and the mode
+        self._received: dict[str, dict[str, Any]] = {}
         step = ReduceLROnPlateau.step
 
         @functools.wraps(step)
         def call(plateau: ReduceLROnPlateau, *args: Any, **kwargs: Any) -> None:
-            if (number := self._number_of(plateau)) is None:
+            if (key := self._key_of(plateau)) is None:
                 return step(plateau, *args, **kwargs)
-            vars(plateau).update(self._received.pop(number, {}))
+            vars(plateau).update(self._received.pop(key, {}))
             step(plateau, *args, **kwargs)
-            self._progress[number] = {name: getattr(plateau, name) for name in _PROGRESS}
+            self._progress[key] = {name: getattr(plateau, name) for name in _PROGRESS}
 
         patch(ReduceLROnPlateau, "step", call)
 
-    def _number_of(self, plateau: ReduceLROnPlateau) -> int | None:
+    def _key_of(self, plateau: ReduceLROnPlateau) -> str | None:
         if any(unwrap(each) is plateau for each in self._carry):
             return None
-        return next((at for at, each in enumerate(self._optimizers) if unwrap(plateau.optimizer) is each), None)
+        return next((f"{at} {plateau.mode}" for at, each in enumerate(self._optimizers)
+                     if unwrap(plateau.optimizer) is each), None)
 
-    def state_dict(self) -> dict[int, dict[str, Any]]:
+    def state_dict(self) -> dict[str, dict[str, Any]]:
         return dict(self._progress)
 
-    def load_state_dict(self, state: dict[int, dict[str, Any]]) -> None:
+    def load_state_dict(self, state: dict[str, dict[str, Any]]) -> None:
         self._progress, self._received = dict(state), dict(state)
