@@ -37,9 +37,10 @@ class Test(SidecarTest):
             end_epoch()
         return rates
 
-    def waits(self, messages, sleeps=3, **settings):
+    def waits(self, messages, sleeps=3, evaluates_at=None, **settings):
         """How often the worker sleeps, if the chief ends its turn after so many times; and its warnings."""
         def sleep(_):
+            sidecar._job["chief_evaluates"] |= clock.sleep.call_count == evaluates_at
             if clock.sleep.call_count == sleeps:
                 sidecar._job["chief_state"] = json.dumps({**CHIEF_STATE, "turn": 2, "takes_turns": True})
 
@@ -126,6 +127,10 @@ class Test(SidecarTest):
         messages = [{**each, "chief_evaluates": False} for each in in_turn(0, 5, 40, 41, 42)]
         sleeps, warned = self.waits(messages, sleeps=None)
         self.assertEqual((round(sleeps * 0.05), warned), (5, []))
+
+    def test_a_short_turn_of_a_late_chief_causes_no_warning(self):
+        messages = [{**each, "chief_evaluates": False} for each in in_turn(1, 5, 30)]
+        self.assertEqual(self.waits(messages, sleeps=23, evaluates_at=20), (23, []))
 
     def test_it_does_not_wait_if_the_job_says_so(self):
         self.assertEqual(self.waits(in_turn(1, 5, 30), wait_for_turns=False), (0, []))

@@ -45,6 +45,7 @@ class EpochLoop:
         self._left_pass = False  # the script has ended the last epoch inside its pass over the job's batches
         self._order = OrderCheck(batches.sequence, chief, connection.warn) if batches.sequence is not None else None
         self._waited_for: int | None = None  # the turn to which the chief has not got in time
+        self._held_before_turn = 0.0  # seconds of the present wait
         self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         schedules.on_batch_step = lambda scheduler: epoch_schedules.forget(scheduler, self._state.schedulers or [])
@@ -247,11 +248,13 @@ class EpochLoop:
         chief.update()
         if not (chief.takes_turns and self._clock.reported >= (chief.turn + 2) * self._clock.steps.per_epoch):
             return False
+        if not (connection.chief_evaluates and held):
+            self._held_before_turn = held
         if not connection.chief_evaluates:
             if held >= _MOST_WAIT:
                 self._waited_for = chief.turn
             return self._waited_for != chief.turn
-        if held >= _LONG_WAIT:
+        if held - self._held_before_turn >= _LONG_WAIT:
             connection.warn("WaitsForTurns", "the code under turn() takes longer than an epoch, so the other workers "
                             "wait for the chief; make it shorter, or use --set script.waitForTurns=false to give it "
                             "models of later epochs")
