@@ -86,7 +86,7 @@ class LoadCheckpointTest(unittest.TestCase):
         self.assertEqual(model.scale, 3.0)
 
     def test_a_job_notices_that_its_script_has_loaded_other_weights(self):
-        loads = Loads(list(slots([model := network()])))
+        loads = Loads(list(slots([model := network()])), {})
         self.addCleanup(undo_patches)
         before_loads(loads.before_load)
         grapevine.load_checkpoint(model, self.path)

@@ -87,7 +87,7 @@ class Test(SidecarTest):
 
     def test_a_load_that_changes_one_of_many_weights_is_found(self):
         model = torch.nn.Embedding(10_000, 1)
-        loads = Loads(list(slots([model])))
+        loads = Loads(list(slots([model])), {})
         loads.before_load(model)
         self.assertFalse(loads.are_in_model())
         model.weight.data[1] += 1

@@ -133,12 +133,13 @@ class StateTransfer:
 
     @torch.inference_mode(False)
     def load_weights(self, path: str, masters: OptimizerWeights, data: mmap.mmap | None = None,
-                     keep: Container[str] = ()) -> None:
-        """Of another job's checkpoint, before the first step. `keep`: see `checkpoint.load`."""
-        checkpoint.load(self._replica.models, pathlib.Path(path), data, keep)
+                     keep: Container[str] = ()) -> dict[str, torch.Tensor]:
+        """Of another job's checkpoint, before the first step: see `checkpoint.load`."""
+        tensors = checkpoint.load(self._replica.models, pathlib.Path(path), data, keep)
         self._has_weights = True
         with masters.loading(None):
             self._check_frozen(loaded=self._tensors())
+        return tensors
 
     def _replace(self, message: Message) -> None:
         self.load_attached(message, resumes=True)

@@ -27,9 +27,10 @@ from .._sidecar.ranks import ranks
 from .._types import Options, Status, Unsupported
 from .._weights import checkpoint
 from .._weights.chief_buffers import ChiefBuffers
-from .._weights.copies import Copies
+from .._weights.copies import Copies, under
+from .._weights.health import tensors_in
 from .._weights.replica import Replica
-from .._weights.tensors import model_tensors
+from . import carry as carried
 from . import note_first_batch, note_loop
 from .chief_carry import ChiefCarry
 from .clock import Clock, Steps
@@ -100,15 +101,26 @@ class Worker:
         Those of `--from` take the place of the initial ones, also in the copies that it has made.
         """
         self.register(models, optimizers, carry, options)
-        if path := checkpoint.first_of_job():
-            copies = list(map(Copies, models))
-            self.transfer.load_weights(path, OptimizerWeights(models, optimizers))
-            for model, each in zip(models, copies, strict=True):
-                each.load(dict(model_tensors([model])))
-        if tensors := checkpoint.newest_of_job():
+        path, tensors = checkpoint.first_of_job(), checkpoint.newest_of_job()
+        if path or tensors:
+            self.replica.note_built()
+        if path:
+            self._load_first_weights(path)
+        if tensors:
             with OptimizerWeights(models, optimizers).loading(None):
-                checkpoint.load_matching(models, tensors)
+                checkpoint.load_before_loop(models, tensors)
             torch_compat.before_copies(models, self._warn_of_copy)
+
+    def _load_first_weights(self, path: str) -> None:
+        models = self.replica.models
+        copies = list(map(Copies, models))
+        tensors = self.transfer.load_weights(path, OptimizerWeights(models, self.replica.optimizers))
+        for number, of_model in enumerate(copies):
+            own = under(f"{number}." * (len(models) > 1), tensors)
+            of_model.load(own)
+            for each in self.transfer.carry:
+                if of_model.load_listed(own, list(tensors_in(state := carried.state_of(each), "").values())):
+                    carried.load(each, state, "", {})  # the state may have had copies
 
     def _warn_of_copy(self) -> None:
         if not self._has_loop:

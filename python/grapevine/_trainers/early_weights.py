@@ -61,7 +61,7 @@ def first_weights(model: torch.nn.Module) -> FirstWeights | None:
 
 def load_newest(model: torch.nn.Module) -> None:
     """Of this job. Its present weights arrive when the worker joins."""
-    load_matching([model], _of_model(newest_of_job(), model))
+    checkpoint.load_before_loop([model], _of_model(newest_of_job(), model))
 
 
 def _of_model(tensors: Tensors, model: torch.nn.Module) -> Tensors:

@@ -15,10 +15,10 @@ from concurrent.futures import ThreadPoolExecutor
 import torch
 
 from .._compat import shards
-from .._compat.torch import plain_name
+from .._compat.torch import own_tensors, plain_name
 from .._types import Error, Unsupported
 from .state import is_registered, load_models, read_file, tensors_of_objects
-from .tensors import model_tensors, some_of
+from .tensors import can_average, model_tensors, modules, some_of
 
 _FORMATS = [f"grapevine checkpoint {number}" for number in (2, 3, 4)]
 _CHECKSUMS = "__checksums__"  # see worker/checkpoint/checksums.h
@@ -112,9 +112,12 @@ def newest_of_job() -> dict[str, torch.Tensor]:
     return {}
 
 
+def _has_values(tensor: torch.Tensor) -> bool:
+    return not (torch.nn.parameter.is_lazy(tensor) or tensor.is_meta)
+
+
 def with_values(models: list[torch.nn.Module]) -> Iterator[tuple[str, torch.Tensor]]:
-    return ((name, each) for name, each in model_tensors(models)
-            if not (torch.nn.parameter.is_lazy(each) or each.is_meta))
+    return ((name, each) for name, each in model_tensors(models) if _has_values(each))
 
 
 @torch.no_grad()
@@ -125,9 +128,17 @@ def load_matching(models: list[torch.nn.Module], tensors: Mapping[str, torch.Ten
             shards.copy_into(own, tensors[name])
 
 
+def load_before_loop(models: list[torch.nn.Module], tensors: Mapping[str, torch.Tensor]) -> None:
+    """Like `load_matching`. Only finite buffers have a place in `slots`, so the others wait for the job's state."""
+    kept = {prefix + key for prefix, module in modules(models) for key, own in own_tensors(module, False).items()
+            if own is not None and prefix + key in tensors and _has_values(own) and can_average(own)
+            and not (shards.local(own).isfinite().all() and tensors[prefix + key].isfinite().all())}
+    load_matching(models, {name: each for name, each in tensors.items() if name not in kept})
+
+
 def load(models: list[torch.nn.Module], path: pathlib.Path, data: mmap.mmap | None = None,
-         keep: Container[str] = ()) -> None:
-    """`keep`: the names of tensors that stay as they are, and that the file may lack."""
+         keep: Container[str] = ()) -> dict[str, torch.Tensor]:
+    """Returns the tensors that it has loaded. `keep`: the names of those that stay, and that the file may lack."""
     tensors = {name: each for name, each in read(path, data).items() if name not in keep}
     shards.reshard(shards.fsdp_modules(models))
     try:
@@ -138,6 +149,7 @@ def load(models: list[torch.nn.Module], path: pathlib.Path, data: mmap.mmap | No
         _check_fit(models, tensors, path, keep)
         raise
     _check_fit(models, tensors, path, keep)
+    return tensors
 
 
 def _load_derived(model: torch.nn.Module, prefix: str, tensors: dict[str, torch.Tensor]) -> None:

@@ -14,17 +14,17 @@ def digest_of(slots: list[Slot]) -> list[int]:
 
 
 class Loads:
-    def __init__(self, trained: list[Slot]) -> None:
-        """Before they get the job's values."""
+    def __init__(self, trained: list[Slot], built: dict[str, list[int]]) -> None:
+        """Before they get the job's values. `built`: their digests by name, if a checkpoint has replaced those."""
         self._slots, self._trained = trained, {id(each.full()) for each in trained}
-        self._initial = digest_of(self._slots)
+        self._initial = digest_of(trained), [digest for each in trained for digest in built.get(each.name, ())]
         self._before: list[int] | None = None  # the first load; a script may restore them after an evaluation
 
     def are_in_model(self) -> bool:
         return self._before is not None and self._before != digest_of(self._slots)
 
     def are_initial(self) -> bool:
-        return self._initial == digest_of(self._slots)
+        return bool(now := digest_of(self._slots)) and now in self._initial
 
     def forget(self) -> None:
         """The script's loop goes on."""

@@ -24,7 +24,7 @@ from .._types import Error, Options, Unsupported
 from .buffer import SharedBuffer
 from .changes import Changes, Constraints
 from .limits import Limits
-from .loads import Loads
+from .loads import Loads, digest_of
 from .step_timer import StepTimer
 from .steps import UnreportedSteps
 from .sync import ExchangePlan, WeightSync
@@ -55,7 +55,8 @@ class Replica:
         self.limits = Limits()
         self._in_step = False  # so the script's own constraint follows an exchange
         self._constraints = Constraints([], connection.group, int, int, self.limits)
-        self.loads = Loads([])
+        self.loads = Loads([], {})
+        self._built: dict[str, list[int]] = {}
         self._resets: list[OptimizerReset] = []  # one for each optimiser
         self._rates = StepRates([])
         self._length = StepLength([])
@@ -88,6 +89,10 @@ class Replica:
         self._unreported = UnreportedSteps(optimizers, self._connection.warn)
         self._enlarges_at = _FIRST_STEPS * len(optimizers)
 
+    def note_built(self) -> None:
+        """The models are about to get a checkpoint's weights, before `begin`."""
+        self._built = {each.name: digest_of([each]) for each in slots(self.models) if each.trained}
+
     def take_settings(self) -> None:
         """Once the job has assigned an id."""
         settings, own = self._connection.settings, self.options
@@ -119,7 +124,7 @@ class Replica:
         in_optimizers = {id(each) for some in map(parameters, self.optimizers) for each in some}
         trained = [each for each in buffer.slots if id(each.full()) in in_optimizers]
         self._constraints = Constraints(trained, group, left, lambda: buffer.uses, self.limits)
-        self.loads = Loads(trained)
+        self.loads = Loads(trained, self._built)
         sync = self._sync = WeightSync(
             buffer, group, lambda fields: group.send({"kind": "weights", **fields, **length.report(), **self.report(),
                                                       "job_step": job_step()}),
