@@ -47,7 +47,7 @@ def run(build, folder):
 
 
 def run_frozen(build, folder):
-    """Packs a regular checkpoint of frozen.py, which has format 3, with the file of frozen tensors."""
+    """Packs a regular checkpoint of frozen.py, with its file of frozen tensors."""
     with tempfile.TemporaryDirectory() as scratch:
         subprocess.run([build / "grapevine", "run", "--workers", "1", "--set", "checkpoint.everySeconds=1", "--",
                         sys.executable, STORED / "frozen.py", "7"], cwd=scratch, env=ENVIRONMENT, check=True)

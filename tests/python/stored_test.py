@@ -34,7 +34,8 @@ class StoredTest(RunTest):
                 self.setUp()
                 shutil.unpack_archive(archive, self.folder)
                 (checkpoint,) = self.folder.glob("checkpoints/*/*.safetensors")
-                self.assertIn(b"grapevine checkpoint 3", checkpoint.read_bytes())
+                (frozen,) = checkpoint.parent.glob("frozen/*")
+                self.assertIn(f'"frozen":"{frozen.stem}"'.encode(), checkpoint.read_bytes())
                 now = self.run_script(STORED / "frozen.py", "--resume", checkpoint.parent.name,
                                       "--workers", "1", arguments=["3"])
                 self.assertEqual(now["metrics"]["base"], 7)
