@@ -248,6 +248,38 @@ class Test(SidecarTest):
                 with self.subTest(script=script.__name__, loop=loop, lead=lead):
                     self.assert_follows(self.as_other(script, loop, published, lead), expected, delay)
 
+    def late_steps(self, script, loop="turn last", **settings):
+        """Those with another rate than alone, if each turn ends after five steps, or after a wait of a second."""
+        def in_turn(step):
+            return step >= SIZE and step % SIZE < 5
+
+        def message(step, state):
+            return {"chief_evaluates": state != step,
+                    "chief_state": json.dumps({**published[state], "takes_turns": loop != "steps"})}
+
+        def sleep(_):
+            if clock.sleep.call_count % 20 == 0:
+                step = sidecar._job["place"]
+                sidecar._job.update(message(step + 1, step + 1))
+                for each in itertools.islice(sidecar.unplayed, 4 - step % SIZE):
+                    each.update(message(each["place"], each["place"]))
+
+        published, expected = self.as_chief(script, loop), self.alone(script, loop)
+        messages = [{**each, "is_chief": False, **message(step, step - step % SIZE - 1 if in_turn(step) else step)}
+                    for step, each in enumerate(even(STEPS, 2, rank=1))]
+        with (self.job(messages, end(2 * STEPS, chief=False)[:1], member=2, world=2, **settings) as sidecar,
+              mock.patch("grapevine._data.batches.time") as clock):
+            clock.sleep.side_effect, sidecar.starts_on_request = sleep, True
+            return [step for step, seen in script().run(loop).items() if seen != expected[step]]
+
+    def test_a_worker_waits_for_each_turn_once_it_expects_decisions(self):
+        self.assertEqual(self.late_steps(Plateau), [])
+        self.assertEqual(self.late_steps(Script), [10, 11, 12, 13, 14])
+        self.assertIn(30, self.late_steps(Plateau, wait_for_turns=False))
+
+    def test_it_waits_for_due_too_and_follows_after_the_step_that_has_the_call(self):
+        self.assertEqual(self.late_steps(Plateau, "steps"), [30, 50])
+
     def test_a_worker_that_is_behind_the_chief_changes_nothing_early(self):
         for script, lead in itertools.product((Script, DecayInAllWorkers, SchedulerInAllWorkers), (4, 14)):
             with self.subTest(script=script.__name__, lead=lead):

@@ -2,7 +2,9 @@
 """Tests that what a framework's hooks change in the chief reaches another worker, against a fake sidecar."""
 
 import importlib
+import json
 import unittest
+from unittest import mock
 
 import lightning
 import torch
@@ -48,6 +50,21 @@ class Cases:
         with self.job(*told, end(STEPS), member=2):
             self.assertEqual(self.train(**options)[-1], last)
 
+    def assert_waits(self, expected, **options):
+        """The chief's validations after each fourth step end only when the other worker waits, or a step later."""
+        def sleep(_):
+            sidecar._job.update(chief_evaluates=False, chief_state=json.dumps(heard[sidecar._job["done"] + 1]))
+
+        heard = []
+        with self.job(batches(*range(STEPS)), end(STEPS)) as chief:
+            chief.on_wait = lambda: heard.append(chief.published[-1] if chief.published else None)
+            self.train(**options)
+        told = [{**batches(step, chief=False, state=heard[step])[0], "chief_evaluates": step in (4, 8)}
+                for step in range(STEPS)]
+        with self.job(told, end(STEPS), member=2) as sidecar, mock.patch("grapevine._data.batches.time") as clock:
+            clock.sleep.side_effect, sidecar.starts_on_request = sleep, True
+            self.assertEqual([rate for rate, _ in self.train(**options)], expected)
+
 
 class TrainerTest(Cases, SidecarTest):
     def train(self, hooks, schedule=False, **options):
@@ -69,6 +86,10 @@ class TrainerTest(Cases, SidecarTest):
     def test_an_evaluation_after_an_epoch_or_a_step(self):
         self.assert_follows((0.25, 0), hooks={"on_evaluate": halve})
         self.assert_follows((1, 0.75), hooks={"on_evaluate": set_decay}, eval_strategy="steps", eval_steps=3)
+
+    def test_a_worker_waits_for_an_evaluation_after_the_first_decision(self):
+        self.assert_waits(5 * [1] + 3 * [0.5] + 4 * [0.25], hooks={"on_evaluate": halve}, eval_strategy="steps",
+                          eval_steps=4)
 
     def test_a_save(self):
         self.assert_follows((0.25, 0), hooks={"on_save": halve}, save_strategy="epoch")
@@ -138,6 +159,9 @@ class LightningTest(Cases, SidecarTest):
         for name, times in ("on_train_epoch_end", 4), ("on_train_epoch_start", 5), ("on_train_batch_end", 13):
             with self.subTest(name):
                 self.assert_follows((round(2**-times, 6), 0), hooks={"on_validation_end": halve, name: halve})
+
+    def test_a_worker_waits_for_the_validation_of_a_plateau(self):
+        self.assert_waits(8 * [1] + 4 * [0.5], hooks={}, plateau={"monitor": "val_loss"})
 
     def test_a_plateau_by_epochs_or_by_steps(self):
         self.assert_follows((0.5, 0), hooks={}, plateau={"monitor": "val_loss"})

@@ -43,8 +43,10 @@ class Batches:
         """`end_iteration` is called whenever the script comes for its next batch."""
         self._connection, self._group, self._replica = connection, connection.group, replica
         self._end_iteration = end_iteration
-        self.is_held: Callable[[], bool] = lambda: False  # whether this worker has to wait before its next step
-        self.held_seconds = 0.0  # for which it has done so
+        # Whether this worker has to wait before its next step. It gets the seconds for which it has done so.
+        self.is_held: Callable[[float], bool] = lambda _: False
+        self._held_seconds = 0.0
+        self.after_asking: Callable[[], None] = lambda: None  # whether a batch may start
         self.on_start: Callable[[], None] = lambda: None  # called before each pass, and when this worker finishes
         self.before_early_stop: Callable[[], None] = lambda: None
         self.ranks, self.activity, self.warn = connection.group.ranks, connection.activity, connection.warn
@@ -401,7 +403,7 @@ class Batches:
         self._delivered += 1
         self._completed += draw.last
         self.taken += 1
-        self.last, self.needs_batch, self.held_seconds = draw, False, 0.0
+        self.last, self.needs_batch, self._held_seconds = draw, False, 0.0
         return True
 
     def take_back(self) -> None:
@@ -420,14 +422,16 @@ class Batches:
                 with self._connection.uninterrupted:
                     self._replica.sync.flush()
                 time.sleep(_HELD_SECONDS)
-                self.held_seconds += _HELD_SECONDS
+                self._held_seconds += _HELD_SECONDS
             self._ask(0, wait=False)
+            self.after_asking()
         if self.over:
             return False
         return self._may_start.popleft() if self._prepared.popleft().last else self._may_start[0]
 
     def _must_wait(self) -> bool:
-        return not self._delivered and self.is_held()
+        return (not self._delivered and self._connection.settings.get("wait_for_turns", True)
+                and self.is_held(self._held_seconds))
 
     def note_step(self) -> None:
         self._since_message, self._ahead = self._since_message + self._delivered, None

@@ -10,6 +10,8 @@ from .chief_carry import ChiefCarry
 from .clock import Clock
 from .decisions import Decisions
 
+MOST_TO_BEGIN = 1.5  # seconds for the chief to get to a decision; that it evaluates may be reported a second late
+
 
 class DecidingChief(Chief):
     """Each kind of loop says where the chief may decide something. `Decisions` describes the positions."""
@@ -20,10 +22,29 @@ class DecidingChief(Chief):
         super().__init__(connection, clock)
         self._carry, self.decisions, self._room = carry, decisions, room
         self._watched: tuple[float, bool] | None = None
+        self._given_up: dict[str, int] = {}  # by `waits`
 
     def position(self) -> float:
         """Of the code that the script is in."""
         raise NotImplementedError
+
+    def last_evaluation(self, step: int) -> int:
+        """The last step, up to this one, at which the chief evaluates. 0 if there is none."""
+        raise NotImplementedError
+
+    def is_awaited(self, held: float) -> bool:
+        """Whether this worker's next step needs a decision that is still to come. It has waited for `held` seconds."""
+        if not self.decisions.are_expected or self.active or self._connection.role.is_named:
+            return False
+        self.read()
+        step = self.last_evaluation(self._clock.reported)
+        return step > max(self._published, 0) and self.waits("step", step, held >= MOST_TO_BEGIN)
+
+    def waits(self, kind: str, number: int, is_overdue: bool) -> bool:
+        """For this work of the chief: while it evaluates, and otherwise until that has once been overdue."""
+        if is_overdue and not self._connection.chief_evaluates:
+            self._given_up[kind] = number
+        return self._connection.chief_evaluates or self._given_up.get(kind) != number
 
     def watch(self, position: float, is_exact: bool = True) -> None:
         """The script is about to run code in which the chief may decide something. Every worker calls it."""

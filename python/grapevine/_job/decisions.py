@@ -66,6 +66,7 @@ class Decisions:
 
     def __init__(self, optimizers: list[Any], warn: Callable[[str, str], None] = lambda *_: None) -> None:
         self._optimizers, self._warn = optimizers, warn
+        self.are_expected = False  # the chief has made one, or the script has a scheduler that needs a metric
         self._is_watching, self._pauses = False, 0
         self._seen: dict[str, Any] = {}  # the settings, when they were last read
         self._changes = _changes({})
@@ -171,6 +172,7 @@ class Decisions:
         elif _is_scalable(now) and not math.isclose(factor, 1):
             new = now * factor
         if new != now:
+            self.are_expected = True
             number, key = name.split(" ", 1)
             group = self._groups()[int(number)]
             group.update(settings_for(group, {key: tuple(new) if isinstance(new, list) else new}))

@@ -10,13 +10,14 @@ from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._weights.replica import Replica
 from .clock import Clock
+from .deciding_chief import MOST_TO_BEGIN
 from .loop_checks import OrderCheck
 from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
 from .transfer import StateTransfer
 
 _LONG_WAIT = 0.5  # seconds; a shorter one may only be for news of the chief
-_MOST_WAIT = 5.0  # seconds, once for each turn, for a chief that has not got to it
+_MOST_WAIT = 5.0  # seconds, once for each turn, for a chief that is an epoch late for it
 _LATER = 1e-9  # epochs; the code between two epochs follows the last step of one, and precedes the first of the next
 
 
@@ -44,14 +45,12 @@ class EpochLoop:
         self._has_passed = False  # over the job's batches, in the last epoch
         self._left_pass = False  # the script has ended the last epoch inside its pass over the job's batches
         self._order = OrderCheck(batches.sequence, chief, connection.warn) if batches.sequence is not None else None
-        self._waited_for: int | None = None  # the turn to which the chief has not got in time
         self._held_before_turn = 0.0  # seconds of the present wait
         self._uncounted = 0  # steps in this epoch, outside the pass over the job's batches
         self._stepped_at = 0, 0  # the pass of the last step, and the batches that were taken by then
         schedules.on_batch_step = lambda scheduler: epoch_schedules.forget(scheduler, self._state.schedulers or [])
         batches.after_pass, chief.find_position = self._after_pass, self._position
-        if connection.settings.get("wait_for_turns", True):
-            batches.is_held = self._waits_for_chief
+        batches.is_held, batches.after_asking = self._waits_for_chief, self._reach_batch
 
     @property
     def step(self) -> int:
@@ -217,9 +216,12 @@ class EpochLoop:
         lost = self._left_turns and chief.takes_turns and chief.turn < self._batches.epochs_begun()
         return chief.turn if lost and not self._is_unfinished(chief.turn) else None
 
+    def _reach_batch(self) -> None:
+        self.chief.reach(self._position(steps_back=1))
+
     def end_iteration(self) -> None:
         """The script comes for its next batch."""
-        self.chief.reach(self._position(steps_back=1))
+        self._reach_batch()
         if self._order is not None and self._connection.had_peers:
             self._order.check(self.epoch)
 
@@ -240,22 +242,24 @@ class EpochLoop:
         self.chief.next_step()
         self._state.turn = self.chief.turn
 
-    def _waits_for_chief(self) -> bool:
-        """Otherwise its turns for several epochs would have the same model, which a script takes for a plateau."""
-        connection, chief, held = self._connection, self.chief, self._batches.held_seconds
+    def _waits_for_chief(self, held: float) -> bool:
+        """The next epoch needs the decisions of a turn, if the chief makes any.
+
+        No later one may begin before the turn is over. Otherwise several turns would have the same model, which a
+        script takes for a plateau.
+        """
+        connection, chief = self._connection, self.chief
         if not self.running or connection.role.is_named:
             return False
         chief.update()
-        if not (chief.takes_turns and self._clock.reported >= (chief.turn + 2) * self._clock.steps.per_epoch):
-            return False
+        lead = (self._clock.reported // self._clock.steps.per_epoch - chief.turn) * chief.takes_turns
         if not (connection.chief_evaluates and held):
             self._held_before_turn = held
-        if not connection.chief_evaluates:
-            if held >= _MOST_WAIT:
-                self._waited_for = chief.turn
-            return self._waited_for != chief.turn
-        if held - self._held_before_turn >= _LONG_WAIT:
+        if lead > 1 and held - self._held_before_turn >= _LONG_WAIT:
             connection.warn("WaitsForTurns", "the code under turn() takes longer than an epoch, so the other workers "
                             "wait for the chief; make it shorter, or use --set script.waitForTurns=false to give it "
                             "models of later epochs")
-        return True
+        if lead > 1:
+            return chief.waits("late turn", chief.turn, held >= _MOST_WAIT)
+        return (lead > 0 and chief.decisions.are_expected and chief.waits("turn", chief.turn, held >= MOST_TO_BEGIN)
+                or chief.is_awaited(held))

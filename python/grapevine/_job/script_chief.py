@@ -31,6 +31,11 @@ class ScriptChief(DecidingChief):
     def position(self) -> float:
         return self.find_position()
 
+    def last_evaluation(self, step: int) -> int:
+        """Without the intervals that the script has stopped asking for."""
+        return max((multiple for every, (asked, _) in self._intervals.items()
+                    if (multiple := last_multiple(step, every)) <= asked + every), default=0)
+
     def next_step(self) -> int:
         """Like `advance`, with the intervals that the script has asked for. It writes only once one is due."""
         self.update()

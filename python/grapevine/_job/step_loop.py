@@ -34,6 +34,7 @@ class StepLoop:
         batches.peek(wait=True)
         clock.step = clock.first - 1
         chief.go_back()
+        batches.is_held = chief.is_awaited
         self.running = False
         self._step = 0  # that the script got last
         self._read: deque[int] = deque(maxlen=_ODD_STEPS)  # batches from the script's loader, in the last steps

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 import torch
+from torch.optim.lr_scheduler import ReduceLROnPlateau
 from torch.utils.data import DataLoader
 
 from .. import _checks as checks
@@ -138,6 +139,7 @@ class Worker:
         self.replica.join(models, optimizers, options)
         self.transfer.join(carry)
         self.decisions = Decisions(optimizers, self.connection.warn)
+        self.decisions.are_expected = any(isinstance(wrappers.unwrap(each), ReduceLROnPlateau) for each in carry)
         self._log = torch_compat.never_compiled(self._log)
         self._hooks = StepHooks(optimizers, self._before_step, self._after_step, self._rate_factor,
                                 self._with_gradients, self.connection.warn)

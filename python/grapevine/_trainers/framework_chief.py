@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 
 from .._job.deciding_chief import DecidingChief
 from .._sidecar.protocol import MOST_CHIEF_STATE
@@ -16,15 +17,19 @@ class FrameworkChief(DecidingChief):
     At one step, these are three positions in a row. Hooks that run for each batch are not watched.
     """
 
-    def __init__(self, loop: Loop, has_length: bool) -> None:
+    def __init__(self, loop: Loop, has_length: bool, last_evaluation: Callable[[int], int]) -> None:
         """Without `has_length` the job is one epoch, which may be longer when it resumes."""
         super().__init__(loop.worker.connection, loop, loop.chief_carry, loop.worker.decisions, _MOST_CARRY)
         self._samples = 0 if has_length else loop.worker.batches.plan.samples_at_once * loop.steps.accumulated
-        self._loads = loop.loads
+        self._loads, self._last_evaluation = loop.loads, last_evaluation
+        loop.worker.batches.is_held = self.is_awaited
         self._carry.note_loaded(self.decisions.position)
 
     def position(self) -> float:
         return self._position_of(self.step)
+
+    def last_evaluation(self, step: int) -> int:
+        return self._last_evaluation(step)
 
     def _position_of(self, step: int) -> float:
         return step * self._samples if self._samples else step / self._clock.steps.per_epoch

@@ -109,7 +109,8 @@ class Fit(pl.Callback):
         self._fit.restart(loop.steps.batches)
         self._fit.around_validation_check(self._validates)
         loop.begin_epoch()
-        self._chief = _Chief(loop, trainer)
+        self._chief = _Chief(loop, trainer, lambda step: max(self._last_validation(step),
+                                                             last_multiple(step, steps.per_epoch)))
         compat.scale_sums(trainer, self._share_of_sums)
         compat.on_logged_metrics(trainer, self._log)
         self._chief.update()
@@ -316,8 +317,8 @@ class Fit(pl.Callback):
 
 
 class _Chief(FrameworkChief):
-    def __init__(self, loop: Loop, trainer: Any) -> None:
-        super().__init__(loop, trainer.num_training_batches != math.inf)
+    def __init__(self, loop: Loop, trainer: Any, last_evaluation: Callable[[int], int]) -> None:
+        super().__init__(loop, trainer.num_training_batches != math.inf, last_evaluation)
         self._trainer, self._limit = trainer, trainer.limit_val_batches
         self._monitors = [*trainer.early_stopping_callbacks, *trainer.checkpoint_callbacks]
         self._plateaus: list[tuple[Any, int]] = []  # each config and its frequency, also of replaced schedulers

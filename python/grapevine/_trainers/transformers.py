@@ -81,7 +81,7 @@ class Training(TrainerCallback):
             loop.schedules.add(scheduler, lambda: loop.step)
         loop.begin_epoch()
         state.global_step, state.epoch = loop.step, self._epoch(loop.step)
-        self._chief = _Chief(loop, handler, args, state, control, objects, counts)
+        self._chief = _Chief(loop, handler, args, state, control, objects, counts, lambda step: self._stops(step)[1])
         self._chief.update()
         self._call_all = handler.on_step_end
         patch(handler, "on_step_end", self._end_step)
@@ -306,8 +306,8 @@ class _Counts:
 
 class _Chief(FrameworkChief):
     def __init__(self, loop: Loop, handler: Any, args: TrainingArguments, state: TrainerState, control: ChiefControl,
-                 objects: dict[str, Any], counts: _Counts) -> None:
-        super().__init__(loop, bool(known_length(objects["train_dataloader"])))
+                 objects: dict[str, Any], counts: _Counts, last_evaluation: Callable[[int], int]) -> None:
+        super().__init__(loop, bool(known_length(objects["train_dataloader"])), last_evaluation)
         self._counts = counts
         self._handler, self._args, self._state, self._control, self._objects = handler, args, state, control, objects
         self._stateful: list[Any] = [each for each in handler.callbacks if isinstance(each, ExportableState)]

@@ -462,8 +462,8 @@ spec:
                     waitForTurns:
                       type: boolean
                       description: >-
-                        Whether workers wait for the chief's `grapevine.turn()` of an epoch that ended more than
-                        one epoch ago. Unset means true.
+                        Whether workers wait for a chief whose validations set the rate, or whose `grapevine.turn()`
+                        is an epoch late. Unset means true.
                     gatherWithinWorker:
                       type: boolean
                       description: >-
