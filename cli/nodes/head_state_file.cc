@@ -25,13 +25,13 @@ absl::StatusOr<std::optional<std::string>> HeadStateFile::Read() const {
 
 absl::StatusOr<std::string> HeadStateFile::Write(const HeadState& state) const {
   const std::string text = SerializeHeadState(state);
-  const absl::Status status = files::WriteSecret(folder_.head_state_file(), text);
+  absl::Status status = files::WriteSecret(folder_.head_state_file(), text);
   if (status.ok()) return folder_.head_state_file();
   if (!absl::IsPermissionDenied(status)) return status;
   absl::Status in_home = home_.Create().status();
   if (in_home.ok()) in_home = files::WriteSecret(InHome(), text);
   // The nodes are left out too: they have keys, and their pods have the job's variables.
-  const absl::Status rest = files::WritePrivately(
+  absl::Status rest = files::WritePrivately(
       folder_.head_state_file(),
       SerializeHeadState({.port = state.port, .slurm_jobs = state.slurm_jobs}));
   if (!rest.ok()) return rest;
