@@ -15,7 +15,7 @@ class HeadStateFileTest : public ::testing::Test {
   ~HeadStateFileTest() override { SetVolumeFaults("", nullptr); }
 
   static void IgnoreModes(const std::string& folder) {
-    SetVolumeFaults(folder, [](auto, auto) { return VolumeFault{.ignores_modes = true}; });
+    SetVolumeFaults(folder, [](auto, const auto&) { return VolumeFault{.ignores_modes = true}; });
   }
   HeadState Read() const { return ParseHeadState(file_.Read().value().value()).value(); }
 

@@ -11,7 +11,8 @@ namespace {
 TEST(RequeueKey, IsNotWrittenWhereModesAreIgnored) {
   const TemporaryFolder home("/dev/shm");
   const TemporaryFolder bucket;
-  SetVolumeFaults(bucket.path(), [](auto, auto) { return VolumeFault{.ignores_modes = true}; });
+  SetVolumeFaults(bucket.path(),
+                  [](auto, const auto&) { return VolumeFault{.ignores_modes = true}; });
   EXPECT_EQ(RequeueKey(home.path(), bucket.path()).size(), 32u);
   EXPECT_EQ(RequeueKey(bucket.path(), bucket.path()), "");
   SetVolumeFaults("", nullptr);
