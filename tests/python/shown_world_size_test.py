@@ -83,6 +83,11 @@ class Test(unittest.TestCase):
         source = TOP + "rows = [1, 2, 3][int(os.getenv('RANK', 0))::size]\ndict(max_steps=len(rows))" + FRAMEWORK
         self.assert_refused("train.py:3, .*train.py:4, which 3 workers share", source)
 
+    def test_another_use_of_that_length_gives_a_warning(self):
+        source = (TOP + "rows = [1, 2, 3][int(os.getenv('RANK', 0))::size]\ntotal = 2 * len(rows)" + FRAMEWORK
+                  + "import json; sys.modules['grapevine']._job.warn_of_length(lambda *both: print(json.dumps(both)))")
+        self.assertRegex(" ".join(self.output(source)), "LengthOfPart .*train.py:4 is 3 times that under DDP")
+
     def test_a_script_that_needs_both_numbers_is_refused(self):
         both = "rows = [1, 2, 3][int(os.getenv('RANK', 0))::size]\nk = 6 // size\n"
         self.assert_refused(r"train.py:3, .*train.py:4; use grapevine.status\(\).world_size", TOP + both + FRAMEWORK)

@@ -49,12 +49,18 @@ class Test(unittest.TestCase):
         for line in ("data = data.shard(n, me).map(f)\nTrainingArguments(max_steps=len(data) // 8)",
                      "own = data[me::n]; k = len(own); all = 3 * k\nget_linear_schedule_with_warmup(optimizer, 0, all)",
                      loader + "OneCycleLR(optimizer, 0.1, steps_per_epoch=len(self.batches()))",
-                     loader + "CosineAnnealingLR(optimizer, len(batches()))"):
-            self.assertEqual(uses(TOP + line).length, "0.py:4", line)
+                     loader + "CosineAnnealingLR(optimizer, len(batches()))",
+                     loader + "LambdaLR(optimizer, lambda step: 1 - step / len(batches()))"):
+            self.assertEqual(uses(TOP + line).steps, "0.py:4", line)
         for line in ("mean = total / len(batches())", "tqdm(total=len(batches()))", "k = int(0.9 * len(batches()))",
                      "f(max_steps=len(batches()) // grapevine.status().world_size)", "f(max_steps=len(labels) * 8)",
                      "f(max_steps=len(batches().dataset) // 64)", "all = self.all_gather(x) / n\nStepLR(o, len(all))"):
-            self.assertEqual(uses(TOP + loader + line).length, "", line)
+            self.assertEqual(uses(TOP + loader + line).steps, "", line)
+
+    def test_any_other_use_of_that_length_is_found_unless_it_is_printed(self):
+        for line, place in (("self.total = 3 * len(own)", "0.py:4"), ("if step == len(own): stop()", "0.py:4"),
+                            ("print(len(own))", ""), ("k = len(data)", "")):
+            self.assertEqual(uses(f"{TOP}own = data[me::n]\n{line}").length, place, line)
 
     def test_values_are_followed_into_other_files(self):
         found = uses(TOP + "settings.count, settings.own = n, me", "\nk = 8 // settings.count",

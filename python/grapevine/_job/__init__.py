@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from .._types import Unsupported
@@ -80,6 +81,11 @@ def check_world_size(has_framework: bool) -> None:
     """When the script joins: raises if it has got a wrong one."""
     if _shown_world_size is not None:
         _shown_world_size.join(has_framework)
+
+
+def warn_of_length(warn: Callable[[str, str], None]) -> None:
+    if _shown_world_size is not None:
+        _shown_world_size.warn_of_length(warn)
 
 
 def note_loop() -> None:

@@ -83,6 +83,13 @@ class ShownWorldSize:
                               "world size in place of this worker's; import the module that calls grapevine.join() "
                               "before anything reads WORLD_SIZE, and start the script without `-m grapevine`")
 
+    def warn_of_length(self, warn: Callable[[str, str], None]) -> None:
+        """After `join`, for a framework."""
+        if self._shown and self._uses.length:
+            warn("LengthOfPart", f"the script divides its data among this worker's ranks at {self._uses.with_ranks}, "
+                 f"so the length at {self._uses.length} is {self._workers} times that under DDP; if it counts steps "
+                 "with it, divide it by grapevine.status().world_size")
+
     def _check_framework(self) -> None:
         uses, shown, ranks = self._uses, self._shown, int(variable("WORLD_SIZE") or 1)
         place, right = self._needs_ranks(ranks), self._workers * ranks
@@ -91,9 +98,9 @@ class ShownWorldSize:
             raise Unsupported(f"the script needs the number of this worker's ranks at {place}, but computes with the "
                               f"same world size at {uses.scales}; {_REMEDY}"
                               + or_torchrun * ", or start the script with torchrun --standalone")
-        if shown and uses.length:
+        if shown and uses.steps:
             raise Unsupported(f"the script divides its data among this worker's ranks at {place}, and has steps from "
-                              f"the length of that part at {uses.length}, which {self._workers} workers share; remove "
+                              f"the length of that part at {uses.steps}, which {self._workers} workers share; remove "
                               "that division, which the job makes, and divide the whole length by the world size")
         if place and self._has_shown_job:
             raise Unsupported(f"the script needs the number of this worker's ranks at {place}, but has got the job's "

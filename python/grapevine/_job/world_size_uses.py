@@ -24,7 +24,8 @@ class Uses(NamedTuple):
 
     scales: str = ""  # it computes another number from the world size
     with_ranks: str = ""  # it combines the world size with a rank or a collective, as to divide data
-    length: str = ""  # it computes its steps from the length of a rank's part of the data
+    length: str = ""  # it takes the length of a rank's part of the data, and does not only print that
+    steps: str = ""  # it computes its steps from that length
     with_group: str = ""  # it calls torch.distributed, perhaps only if the world size is above 1
     asks_group: bool = False  # it scales by the size of the process group, perhaps with a default of 1
     makes_group: bool = False
@@ -49,13 +50,15 @@ def find_uses(sources: Mapping[str, ast.Module]) -> Uses:
     asks_group = any(_scales(node, of_group, defined) for node in scales)
     compares = any(isinstance(node, ast.Compare) and any(map(size.is_in, _operands(node))) for node in places)
     with_group = [node for node in calls if (compares or asks_group) and _needs_group(node)]
-    lengths = _steps_from_parts(calls, with_ranks, flows)
+    length = _length_of_parts(with_ranks, flows)
+    lengths = [node for node in calls if _called(node) == "len" and node not in explained and length.is_in(node)]
+    steps = [node for node in _steps(calls) if length.is_in(node)]
     imported = {name for node in places for name in _imported(node)}
 
     def first(found: Sequence[ast.expr | ast.stmt]) -> str:
         return places[found[0]] if found else ""
 
-    return Uses(first(scales), first(with_ranks), first(lengths), first(with_group), asks_group,
+    return Uses(first(scales), first(with_ranks), first(lengths), first(steps), first(with_group), asks_group,
                 makes_group=any(_called(node) == "init_process_group" for node in calls),
                 has_own_loop=any(map(_has_own_loop, sources.values())),
                 imports_lightning=not imported.isdisjoint(("lightning", "pytorch_lightning")))
@@ -180,9 +183,8 @@ def _is_with_ranks(node: ast.AST, size: _Value, of_worker: _Value, defined: set[
                for one in operands for other in operands if one is not other)
 
 
-def _steps_from_parts(calls: list[ast.Call], with_ranks: Sequence[ast.AST],
-                      flows: list[tuple[str, ast.AST]]) -> list[ast.expr]:
-    """The arguments of schedulers, and those named like `max_steps`, that come from the length of a rank's data."""
+def _length_of_parts(with_ranks: Sequence[ast.AST], flows: list[tuple[str, ast.AST]]) -> _Value:
+    """Of a rank's data, unless it is divided by the job's world size."""
     def has_part(node: ast.AST) -> bool:
         return any(each in divides or _name(each) in parts and not isinstance(each, ast.Constant)
                    for each in ast.walk(node))
@@ -194,10 +196,14 @@ def _steps_from_parts(calls: list[ast.Call], with_ranks: Sequence[ast.AST],
     parts: set[str] = set()
     while divides and (new := {name for name, source in flows if name not in parts and has_part(source)}):
         parts |= new
-    length = _Value((), flows, lambda node: any(_called(each) == "status" for each in ast.walk(node.right)), is_length)
+    return _Value((), flows, lambda node: any(_called(each) == "status" for each in ast.walk(node.right)), is_length)
+
+
+def _steps(calls: list[ast.Call]) -> list[ast.expr]:
+    """The arguments of schedulers, also the results of their functions, and those named like `max_steps`."""
     steps = [each.value for call in calls for each in call.keywords if (each.arg or "").endswith("_steps")]
     steps += (each for call in calls if re.search("LR$|schedule", _called(call)) for each in _operands(call))
-    return [each for each in steps if length.is_in(each)]
+    return [each.body if isinstance(each, ast.Lambda) else each for each in steps]
 
 
 def _scales(node: ast.AST, size: _Value, defined: set[str]) -> bool:

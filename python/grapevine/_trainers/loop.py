@@ -12,7 +12,7 @@ from torch.optim.optimizer import register_optimizer_step_post_hook
 from .._compat import shards
 from .._compat.torch import never_compiled
 from .._data.loader import lease_in_place, plan_of
-from .._job import check_world_size, current
+from .._job import check_world_size, current, warn_of_length
 from .._job.chief import Chief
 from .._job.clock import Clock, Steps
 from .._job.schedules import Schedules
@@ -79,6 +79,7 @@ class Loop(Clock):
         """
         check_world_size(has_framework=True)
         self.worker = worker = connect()
+        warn_of_length(worker.connection.warn)
         super().__init__(worker.batches, steps, start)
         total = steps.batches_for(steps.total)
         worker.batches.set_plan(plan_of(loader, batch_size, steps.batches, together)._replace(
