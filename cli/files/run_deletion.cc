@@ -40,8 +40,7 @@ bool IsWrittenFolder(const StoredRun& run, const fs::path& name) {
   return std::regex_match(name.string(), kNames);
 }
 
-// A pod's name begins with that of its job, which may differ between the starts of a run. A run
-// without a record has no name to compare.
+// A pod's name begins with that of its job, which may differ between the starts of a run.
 bool IsWorkersLog(const RunRecord& record, const fs::path& name) {
   static const std::regex kName(R"(logs/[-.a-z\d]+(-(0|[1-9]\d*)){2}\.log(\.1|\.new)?)");
   const auto is_of_job = [&name](const nlohmann::json& settings) {
@@ -49,7 +48,7 @@ bool IsWorkersLog(const RunRecord& record, const fs::path& name) {
     return !job.empty() && name.filename().string().starts_with(job + "-");
   };
   return std::regex_match(name.string(), kName) &&
-         (record.settings.is_null() || is_of_job(record.settings) ||
+         (is_of_job(record.settings) ||
           std::ranges::any_of(record.earlier_starts, is_of_job, &EarlierStart::settings));
 }
 

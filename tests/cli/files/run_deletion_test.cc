@@ -109,6 +109,13 @@ TEST_F(RunDeletionTest, OtherFoldersAndLinksStayWithAllThatIsInThem) {
   EXPECT_EQ(Left(), files);
 }
 
+TEST_F(RunDeletionTest, WithoutARecordNoLogIsKnownToBeAWorkers) {
+  fs::remove(folder_.record_file());
+  const std::string log = Write("logs/eval-1-2.log");
+  EXPECT_THAT(Delete().value().foreign, testing::Contains(log));
+  EXPECT_TRUE(fs::exists(log));
+}
+
 TEST_F(RunDeletionTest, AKeptCopyKeepsItsFrozenTensors) {
   const std::string copy = Write("best.bak", FakeCheckpoint(kUid, 20, "0123456789abcdef"));
   const std::string frozen = Write(kFrozen);
