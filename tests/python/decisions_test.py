@@ -13,6 +13,8 @@ from torch.optim import lr_scheduler
 import grapevine
 from fake_sidecar import SidecarTest, batches, donate, end, even
 from grapevine import _job
+from grapevine._job.decisions import Decisions
+from grapevine._job.script_chief import ScriptChief
 from grapevine._sidecar.protocol import MOST_CHIEF_STATE
 
 EPOCHS, SIZE = 6, 10
@@ -279,6 +281,20 @@ class Test(SidecarTest):
 
     def test_it_waits_for_due_too_and_follows_after_the_step_that_has_the_call(self):
         self.assertEqual(self.late_steps(Plateau, "steps"), [30, 50])
+
+    def test_it_does_not_wait_for_a_short_interval_beside_a_long_one(self):
+        chief = ScriptChief(mock.Mock(), mock.Mock(step=0, steps=mock.Mock(per_epoch=1000)), None, Decisions([]), float)
+        chief.interval_due(10)
+        self.assertEqual(chief.last_evaluation(15), 10)
+        chief.interval_due(500)
+        self.assertEqual([chief.last_evaluation(each) for each in (15, 505)], [0, 500])
+
+    def test_its_patience_begins_anew_when_the_chief_has_evaluated(self):
+        connection = mock.Mock(chief_evaluates=True)
+        chief = ScriptChief(connection, mock.Mock(step=0), None, Decisions([]), float)
+        self.assertTrue(chief.waits("step", 10, 60))
+        connection.chief_evaluates = False
+        self.assertEqual([chief.waits("step", 10, held) for held in (61, 62, 0)], [True, False, False])
 
     def test_a_worker_that_is_behind_the_chief_changes_nothing_early(self):
         for script, lead in itertools.product((Script, DecayInAllWorkers, SchedulerInAllWorkers), (4, 14)):

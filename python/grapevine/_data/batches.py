@@ -431,7 +431,7 @@ class Batches:
 
     def _must_wait(self) -> bool:
         return (not self._delivered and self._connection.settings.get("wait_for_turns", True)
-                and self.is_held(self._held_seconds))
+                and self._group.agree(self.is_held(self._held_seconds)))  # only rank 0 may know what is due
 
     def note_step(self) -> None:
         self._since_message, self._ahead = self._since_message + self._delivered, None

@@ -10,7 +10,7 @@ from .chief_carry import ChiefCarry
 from .clock import Clock
 from .decisions import Decisions
 
-MOST_TO_BEGIN = 1.5  # seconds for the chief to get to a decision; that it evaluates may be reported a second late
+_MOST_TO_BEGIN = 1.5  # seconds for the chief to get to a decision; that it evaluates may be reported a second late
 
 
 class DecidingChief(Chief):
@@ -23,6 +23,7 @@ class DecidingChief(Chief):
         self._carry, self.decisions, self._room = carry, decisions, room
         self._watched: tuple[float, bool] | None = None
         self._given_up: dict[str, int] = {}  # by `waits`
+        self._evaluated_at = 0.0  # seconds into the present wait
 
     def position(self) -> float:
         """Of the code that the script is in."""
@@ -38,13 +39,15 @@ class DecidingChief(Chief):
             return False
         self.read()
         step = self.last_evaluation(self._clock.reported)
-        return step > max(self._published, 0) and self.waits("step", step, held >= MOST_TO_BEGIN)
+        return step > max(self._published, 0) and self.waits("step", step, held)
 
-    def waits(self, kind: str, number: int, is_overdue: bool) -> bool:
-        """For this work of the chief: while it evaluates, and otherwise until that has once been overdue."""
-        if is_overdue and not self._connection.chief_evaluates:
+    def waits(self, kind: str, number: int, held: float, most: float = _MOST_TO_BEGIN) -> bool:
+        """For this work of the chief: while it evaluates, and otherwise until `most` seconds have once passed."""
+        evaluates = self._connection.chief_evaluates
+        self._evaluated_at = held if evaluates else min(self._evaluated_at, held)
+        if held - self._evaluated_at >= most:
             self._given_up[kind] = number
-        return self._connection.chief_evaluates or self._given_up.get(kind) != number
+        return evaluates or self._given_up.get(kind) != number
 
     def watch(self, position: float, is_exact: bool = True) -> None:
         """The script is about to run code in which the chief may decide something. Every worker calls it."""

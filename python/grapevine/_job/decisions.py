@@ -183,7 +183,7 @@ class Decisions:
 
     def state_dict(self) -> dict[str, Any]:
         self._note()
-        return {"position": self.position, "changes": _lists(self._changes),
+        return {"position": self.position, "changes": _lists(self._changes), "are_expected": self.are_expected,
                 "history": [[position, _lists(changes)] for position, changes in self._history.items()],
                 "waiting": [self.publication(0)] if self._waiting else []}
 
@@ -191,5 +191,6 @@ class Decisions:
         """After the optimisers' state, which has these changes."""
         self.position, self._changes = state["position"], _changes(state["changes"])
         self._history = {position: _changes(changes) for position, changes in state["history"]}
+        self.are_expected |= state.get("are_expected", False)
         self._waiting = self._waiting or list(state["waiting"])
         self._seen = self._settings()

@@ -10,7 +10,6 @@ from .._sidecar.activity import Place
 from .._sidecar.connection import Connection
 from .._weights.replica import Replica
 from .clock import Clock
-from .deciding_chief import MOST_TO_BEGIN
 from .loop_checks import OrderCheck
 from .schedules import EpochSchedules, LoopSchedules
 from .script_chief import ScriptChief
@@ -260,6 +259,6 @@ class EpochLoop:
                             "wait for the chief; make it shorter, or use --set script.waitForTurns=false to give it "
                             "models of later epochs")
         if lead > 1:
-            return chief.waits("late turn", chief.turn, held >= _MOST_WAIT)
-        return (lead > 0 and chief.decisions.are_expected and chief.waits("turn", chief.turn, held >= MOST_TO_BEGIN)
+            return chief.waits("late turn", chief.turn, held, _MOST_WAIT)
+        return (lead > 0 and chief.decisions.are_expected and chief.waits("turn", chief.turn, held)
                 or chief.is_awaited(held))

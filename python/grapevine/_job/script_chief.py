@@ -12,6 +12,7 @@ from .deciding_chief import DecidingChief
 from .decisions import Decisions
 
 _MOST_CARRY = MOST_CHIEF_STATE - 250  # characters, with the decisions; the rest is for the chief's own numbers
+_SHORT = 20  # so many short intervals fit into the script's longest one, or into an epoch with a turn
 
 
 class ScriptChief(DecidingChief):
@@ -32,9 +33,11 @@ class ScriptChief(DecidingChief):
         return self.find_position()
 
     def last_evaluation(self, step: int) -> int:
-        """Without the intervals that the script has stopped asking for."""
+        """Without the intervals that the script has stopped asking for, and without short ones, as for logging."""
+        longest = max([*self._intervals, self._clock.steps.per_epoch * self.takes_turns])
         return max((multiple for every, (asked, _) in self._intervals.items()
-                    if (multiple := last_multiple(step, every)) <= asked + every), default=0)
+                    if every * _SHORT > longest and (multiple := last_multiple(step, every)) <= asked + every),
+                   default=0)
 
     def next_step(self) -> int:
         """Like `advance`, with the intervals that the script has asked for. It writes only once one is due."""

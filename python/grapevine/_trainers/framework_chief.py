@@ -45,6 +45,8 @@ class FrameworkChief(DecidingChief):
 
     def before_batch(self) -> None:
         self.reach(math.nextafter(self._position_of(self._clock.step), math.inf))
+        if self.last_evaluation(self._done) > self._published:  # others wait, also for one that the framework skips
+            self.note_change()
         self.publish()
 
     def publish_decisions(self) -> None:
