@@ -24,11 +24,11 @@ class ClusterTest(BrowserTest):
         with log.open("w") as file:
             process = self.enterContext(subprocess.Popen(
                 [PROGRAMS / "grapevine", "operator", "--kubeconfig", self.server.folder / "kubeconfig",
-                 *(f"--{port}=127.0.0.1:0" for port in ("metrics", "health", "topology"))],
+                 *(f"--{port}=127.0.0.1:0" for port in ("metrics", "health", "topology", "page-address"))],
                 env={"POD_NAME": name, "POD_IP": "127.0.0.1"}, stdout=file, stderr=file))
         self.addCleanup(process.kill)
         end = time.monotonic() + PATIENCE / 1000
-        while not (found := re.search(r"metrics on port (\d+)", log.read_text())):
+        while not (found := re.search(r"web UI on port (\d+)", log.read_text())):
             self.assertTrue(process.poll() is None and time.monotonic() < end, log.read_text())
             time.sleep(0.05)
         return process, int(found[1])
