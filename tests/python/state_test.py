@@ -17,6 +17,7 @@ import torch
 from torch.nn.utils import prune
 
 from grapevine._data.plan import Draw, Plan
+from grapevine._job.chief_carry import ChiefCarry
 from grapevine._job.worker import Worker
 from grapevine._types import Error, Options
 from grapevine._weights.state import decode, encode, load_optimizer, read_state, write_state
@@ -54,7 +55,13 @@ def worker(draws, state=None, batches=100, steps=10):
     job.batches.set_plan(Plan(batches, 1, batches))
     job.batches.peek = lambda wait: Draw(next(draws), 0, True, [])
     job.replica._sync = types.SimpleNamespace(buffer=types.SimpleNamespace(slots=[]))
-    job.begin = lambda *_: state and job.transfer.load(state.map)
+
+    def begin(*_):
+        if state:
+            job.transfer.load(state.map)
+        return ChiefCarry(job.connection, [], bool)
+
+    job.begin = begin
     return job, scheduler
 
 
