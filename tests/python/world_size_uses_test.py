@@ -25,7 +25,11 @@ WITH_RANKS = ["data = data.shard(n, me)", "data = data.shard(num_shards=n, index
               "parts = [torch.empty(3) for _ in range(n)]",
               "loss *= self.accelerator.num_processes\nloss = loss + penalty",
               "def both(): return me, n\na, b = both()\ndata = data[a::b]",
-              "dist.init_process_group('gloo', world_size=n, rank=me)", "Trainer(devices=n)"]
+              "dist.init_process_group('gloo', world_size=n, rank=me)", "Trainer(devices=n)",
+              "init_device_mesh('cuda', (n // 2, 2))", "DeviceMesh('cuda', list(range(n)))", "dist.new_group(range(n))",
+              "load(path, distributed_config=DistributedConfig(fsdp_size=n) if n > 1 else None)",
+              "load(path, tp_size=n)", "ParallelismConfig(dp_shard_size=n)",
+              "ModelParallelStrategy(data_parallel_size=n)"]
 NEITHER = ["print(n, me)", "print(f'{8 * n} samples')", "is_ddp = n != 1", "k = 8 // grapevine.status().world_size"]
 
 

@@ -14,7 +14,10 @@ _OF_WORKER = ("RANK", "LOCAL_RANK", "rank", "local_rank", "global_rank", "get_ra
               "local_process_index", "num_items_in_batch", *_COLLECTIVES)
 # Functions and keywords that take the number of processes which there really are.
 _DIVIDE_DATA = ("DistributedSampler", "shard", "split_dataset_by_node")
-_TAKE_RANKS = (*_DIVIDE_DATA, "init_process_group", "init_device_mesh", "spawn", "devices", "num_nodes", "num_replicas")
+_DIVIDE_MODEL = ("init_device_mesh", "DeviceMesh", "DistributedConfig", "ParallelismConfig", "ModelParallelStrategy",
+                 "tp_size")
+_TAKE_RANKS = (*_DIVIDE_DATA, *_DIVIDE_MODEL, "init_process_group", "new_group", "spawn", "devices", "num_nodes",
+               "num_replicas")
 _PASS_ON = ("int", "float", "str", "max", "min", "round", "ceil", "floor", "sqrt", "get", "getenv", "getattr")
 _PRINT = ("print", "print0", "format", "debug", "info", "warning", "warn", "error", "rank_zero_info", "log")
 
@@ -163,7 +166,7 @@ def _is_with_ranks(node: ast.AST, size: _Value, of_worker: _Value, defined: set[
     operands = _operands(node)
     match node:
         case ast.Call(keywords=keywords):
-            if (_called(node) in _TAKE_RANKS and any(map(size.is_in, operands))
+            if (_called(node) in _TAKE_RANKS and any(size.is_in(part) for each in operands for part in ast.walk(each))
                     or any(each.arg in _TAKE_RANKS and size.is_in(each.value) for each in keywords)):
                 return True
             if _called(node) in defined or _called(node) in (*_PRINT, "dict") or _called(node).endswith(
