@@ -10,7 +10,7 @@ torch.manual_seed(0)
 inputs = torch.randn(4800, 4)
 loader = grapevine.loader(inputs, batch_size=16)
 model = torch.nn.Linear(4, 4)
-optimizer = torch.optim.SGD(model.parameters(), 0.05)
+optimizer = torch.optim.SGD(model.parameters(), 0.1)
 decay = torch.optim.lr_scheduler.MultiStepLR(optimizer, [2])
 warm_up = torch.optim.lr_scheduler.LinearLR(optimizer, 0.001, total_iters=len(loader) - 1)
 grapevine.join(model, optimizer, decay, warm_up)
@@ -21,7 +21,7 @@ for epoch in grapevine.epochs(3):
         optimizer.step()
         warm_up.step()
         if warm_up.last_epoch >= len(loader):
-            assert math.isclose(optimizer.param_groups[0]["lr"], 0.05 if epoch < 2 else 0.005), optimizer
+            assert math.isclose(optimizer.param_groups[0]["lr"], 0.1 if epoch < 2 else 0.01), optimizer
     decay.step()
 grapevine.finish()
 
