@@ -17,6 +17,7 @@ import subprocess
 import sys
 import sysconfig
 import time
+import types
 from collections.abc import Callable, Iterable
 
 import torch
@@ -105,6 +106,9 @@ def optimizers_for(task: str, model: Gpt | Cnn) -> list[torch.optim.Optimizer]:
     if task == "defaults":
         return [torch.optim.AdamW(model.parameters(), fused=True)]
     if task == "muon":
+        # It orthogonalises in bfloat16. On CPUs that emulate that type, this would take longer than a step's sleep.
+        vars(sys.modules[torch.optim.Muon.step.__module__])["torch"] = types.SimpleNamespace(
+            **{**vars(torch), "bfloat16": torch.float32})
         return [torch.optim.Muon(model.blocks.parameters(), lr=RATE, momentum=0.9, adjust_lr_fn="match_rms_adamw"),
                 adamw([each for name, each in model.named_parameters() if not name.startswith("blocks.")])]
     rate, momentum = (0.2, 0.9) if task == "cnn" else (0.5, 0.0)
