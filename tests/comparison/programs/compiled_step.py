@@ -16,7 +16,7 @@ torch.manual_seed(0)
 loader = grapevine.loader(torch.randn(800, 8), batch_size=8)
 model = torch.nn.Linear(8, 1)
 # A weight decay is a constant of the graph, and would be compiled for each factor of the rate.
-optimizer = torch.optim.AdamW(model.parameters(), torch.tensor(0.01), weight_decay=0)
+optimizer = torch.optim.AdamW(model.parameters(), torch.tensor(0.01), weight_decay=0.0)
 step = torch.compile(lambda: optimizer.step(), backend=backend)
 grapevine.join(model, optimizer)
 for epoch in grapevine.epochs(3):
