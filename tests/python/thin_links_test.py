@@ -52,7 +52,8 @@ class Test(RunTest):
     def test_members_choose_a_delta_on_a_thin_link_and_learn(self):
         for transport in ("Auto", "GRPC"):
             with self.subTest(transport):
-                found = self.run_behind(6, "--set", f"exchange.transport={transport}")
+                found = self.run_behind(6, "--set", f"exchange.transport={transport}",
+                                        "--set", "script.learningRateScaling=Sqrt")
                 self.assertEqual(found["exchange"]["encoding"], "Delta3")
                 self.assertLess(found["exchange"]["megabits_per_second"], 12)
                 self.assertEqual((found["settled_by"], found["members"]["lost"]), ("tree", 0))
